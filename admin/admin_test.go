@@ -16,7 +16,7 @@ type world struct {
 	*Service
 	t         *testing.T
 	committed *raftmeta.Image
-	seen      *raftmeta.Image // by this node; behind committed after elsewhere
+	seen      *raftmeta.Image // applied by this node; lags committed after a call of elsewhere
 	proposals int
 	limits    []string // that were reached
 }

@@ -8,7 +8,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-// judge is Kafka's rule as one would say it: a DENY that is about it decides, then an ALLOW, then nothing.
+// judge is a direct model of Kafka's rule: a matching DENY wins, then a matching ALLOW, and the default is to deny.
 func judge(rules []Rule, o Operation, kind Kind, name string) bool {
 	allowed := false
 	for _, r := range rules {
@@ -40,7 +40,7 @@ func drawRules(t *rapid.T, names []string) []Rule {
 	}), 0, 12).Draw(t, "rules")
 }
 
-// TestAccessAgreesWithModel compares what was compiled with the rules themselves, on names that begin with each other.
+// TestAccessAgreesWithModel compares the compiled rules with the model, on names that are prefixes of each other.
 func TestAccessAgreesWithModel(t *testing.T) {
 	names := []string{"a", "ab", "abc", "b", "*", "*a", "ä"}
 	rapid.Check(t, func(t *rapid.T) {
@@ -99,7 +99,7 @@ func TestMaySome(t *testing.T) {
 	}
 }
 
-// TestACheckIsCheap: it is made for each topic of each request.
+// TestACheckIsCheap matters because a check runs for each topic of each request.
 func TestACheckIsCheap(t *testing.T) {
 	a := Compile(slices.Values([]Rule{{Topic, "orders.", true, Read, false}, {Topic, "x", false, Read, true}}), nil)
 	if n := testing.AllocsPerRun(100, func() {

@@ -17,7 +17,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/testkit/testutil"
 )
 
-// noon is when the tokens of these tests are judged.
+// noon is the time at which these tests verify tokens.
 var noon = time.Unix(1_700_000_000, 0)
 
 // issuer signs tokens.
@@ -60,7 +60,7 @@ func (i issuer) tokens() *Tokens {
 	}
 }
 
-// Only a token counts that the issuer signed with its own key, for this service, for a user, and for now.
+// A token is valid only if the issuer signed it with its own key, for this service and a user, and it has not expired.
 func TestTokensThatLogIn(t *testing.T) {
 	i := newIssuer(t)
 	public, err := x509.MarshalPKIXPublicKey(i.key.Public())

@@ -16,7 +16,7 @@ import (
 
 var writeNames = flag.Bool("write-names", false, "write testdata/names.hex for testdata/Names.java, which makes names.golden of it")
 
-// exampleNames are subjects as certificates have them, and odd ones.
+// exampleNames are typical certificate subjects, and some unusual ones.
 func exampleNames(t *testing.T) (names [][]byte) {
 	t.Helper()
 	add := func(v any) {
@@ -52,7 +52,7 @@ func exampleNames(t *testing.T) (names [][]byte) {
 	return names
 }
 
-// TestNamesAreJavas holds names to what X500Principal.getName of OpenJDK says.
+// TestNamesAreJavas compares names with the output of OpenJDK's X500Principal.getName.
 func TestNamesAreJavas(t *testing.T) {
 	if *writeNames {
 		var out strings.Builder

@@ -18,7 +18,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/testkit/testutil"
 )
 
-// few iterations derive the passwords of tests: it is not their strength that is tested.
+// few is a low iteration count, because these tests do not test password strength.
 const few = 64
 
 // people are the users of a test by name and mechanism.
@@ -29,7 +29,7 @@ func (p people) Verifier(name string, m Mechanism) (Verifier, bool) {
 	return v, ok
 }
 
-// Token is there for "token of alice", with the password that alice has.
+// Token returns a token named "token of alice", with alice's password.
 func (p people) Token(id string, m Mechanism) (Token, bool) {
 	owner, ok := strings.CutPrefix(id, "token of ")
 	v, known := p[owner][m]
@@ -60,7 +60,7 @@ func fixedNonce() string { return "server" }
 
 func newTestPasswords() *Passwords { return NewPasswords([]byte("k"), 1, time.Now) }
 
-// login speaks for a client. The answers are what the server has said.
+// login runs the client side of an exchange, and returns the server's responses.
 func login(t fatalfer, users Users, m Mechanism, name, password, as string) (answers []string, err error) {
 	t.Helper()
 	x := Begin(m, Means{Users: users, Nonce: fixedNonce, Passwords: newTestPasswords()})
@@ -144,7 +144,7 @@ func TestLoginDoesNotRevealWhichUsersExist(t *testing.T) {
 	}
 }
 
-// TestDelegationTokens log in their owner, and are no users, though they may be called like one.
+// TestDelegationTokens checks that a token authenticates its owner, and is not a user even if it has a user's name.
 func TestDelegationTokens(t *testing.T) {
 	for name, c := range map[string]struct {
 		id, extension string
@@ -161,7 +161,7 @@ func TestDelegationTokens(t *testing.T) {
 	}
 }
 
-// TestNonces: the one of the exchange, and what older librdkafka makes of it.
+// TestNonces covers the exchange's nonce, and the form that older versions of librdkafka send.
 func TestNonces(t *testing.T) {
 	for nonce, good := range map[string]bool{"clientserver": true, "clientclientserver": true, "client": false, "server": false, "clientserverx": false, "": false} {
 		if _, done, err := proved(t, "id", "", nonce); done != good {
@@ -170,7 +170,8 @@ func TestNonces(t *testing.T) {
 	}
 }
 
-// TestTwoPasswords: an older one counts beside the new one, for every mechanism, and not a moment longer than it is there.
+// TestTwoPasswords checks that an older password is valid alongside the new one, for every mechanism, until it is
+// removed.
 func TestTwoPasswords(t *testing.T) {
 	users, passwords := people{}, newTestPasswords()
 	users.add(t, "alice", "old", SCRAM256, SCRAM512)
@@ -200,7 +201,7 @@ func TestTwoPasswords(t *testing.T) {
 	}
 }
 
-// proved goes through an exchange by hand, with a proof that is right.
+// proved runs an exchange by hand, with a correct proof.
 func proved(t *testing.T, id, extension, nonce string) (x Exchange, done bool, err error) {
 	users := people{}
 	users.add(t, "id", "key", SCRAM256)
@@ -220,7 +221,7 @@ func proved(t *testing.T, id, extension, nonce string) (x Exchange, done bool, e
 	return x, done, err
 }
 
-// TestVerifierOfRFC7677 holds the derivation to the example of the standard.
+// TestVerifierOfRFC7677 compares the derivation with the example in the standard.
 func TestVerifierOfRFC7677(t *testing.T) {
 	salt, _ := base64.StdEncoding.DecodeString("W22ZaJ0SNY7soEsUEjb6gQ==")
 	v, err := SCRAM256.Derive("pencil", salt, 4096)
@@ -235,7 +236,7 @@ func TestVerifierOfRFC7677(t *testing.T) {
 	}
 }
 
-// TestAPasswordIsDerivedOnce, until there is another one or some time has passed.
+// TestAPasswordIsDerivedOnce checks that a password is cached until it changes or the cache entry expires.
 func TestAPasswordIsDerivedOnce(t *testing.T) {
 	now := time.Unix(0, 0)
 	p := NewPasswords([]byte("k"), 1, func() time.Time { return now })
@@ -293,7 +294,7 @@ func TestNames(t *testing.T) {
 	}
 }
 
-// FuzzExchange: no nonsense logs in, or gets more than one answer.
+// FuzzExchange checks that no garbage authenticates, or gets more than one response.
 func FuzzExchange(f *testing.F) {
 	for _, seed := range []string{"n,,n=alice,r=c", "n,,n=alice,r=c,tokenauth=true", "y,a=x,n=a=2Cb,r=", "p=tls-exporter,,n=a,r=b", "\x00alice\x00no", "\x00\x00", ",,,,", "c=biws,r=cserver,p="} {
 		f.Add([]byte(seed), []byte("c=biws,r=cserver,p=AAAA"))

@@ -19,7 +19,7 @@ func TestParseKey(t *testing.T) {
 	}
 }
 
-// FuzzParseKey: what is taken apart comes together again.
+// FuzzParseKey checks that a parsed key encodes to the same header again.
 func FuzzParseKey(f *testing.F) {
 	for _, seed := range []string{"ApiKey aWQ6c2VjcmV0", "ApiKey ", "ApiKey aWQ6Og==", "Bearer x", " ", "ApiKey \x00"} {
 		f.Add(seed)

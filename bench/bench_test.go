@@ -22,8 +22,8 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// The whole program against the real broker, with windows too short for figures: every quick
-// experiment is verified and reported.
+// This runs the whole program against the real broker, with very short windows. Every quick experiment must be verified
+// and reported.
 func TestSmoke(t *testing.T) {
 	bin, err := fleet.Build(t.Context(), "..", t.TempDir())
 	if err != nil {
@@ -37,7 +37,7 @@ func TestSmoke(t *testing.T) {
 	t.Run("security", func(t *testing.T) { smokeSecurity(t, bin) })
 }
 
-// smokeRebalance does not wait for latecomers before the first generation, so that there will be some.
+// smokeRebalance does not wait for late members before the first generation, so that some members are late.
 func smokeRebalance(t *testing.T, bin string) {
 	target, err := newBroker(chronik(bin), flushOS, t.TempDir(), false, alone, "--set", "group.initial.rebalance.delay.ms=0")
 	if err != nil {
@@ -49,7 +49,7 @@ func smokeRebalance(t *testing.T, bin string) {
 	}
 }
 
-// smokeMatch has Chronik compete with itself, which takes all but Kafka.
+// smokeMatch compares Chronik with itself, which covers everything except Kafka.
 func smokeMatch(t *testing.T, bin string) {
 	o, err := parse([]string{"--kafka", "--quick", "--pairs", "2", "--only", "P1,R1,N1", "--window", "100ms", "--warmup", "10ms", "--dir", t.TempDir()}, io.Discard)
 	if err != nil {
@@ -129,7 +129,7 @@ func smokeBench(t *testing.T, bin string) {
 	}
 }
 
-// A topic that holds something else than what was sent does not pass.
+// Verification fails if a topic differs from what was sent.
 func smokeVerify(t *testing.T, bin string) {
 	target, err := newBroker(chronik(bin), flushOS, t.TempDir(), false, alone)
 	if err != nil {
@@ -174,7 +174,7 @@ func smokeVerify(t *testing.T, bin string) {
 	killedProducer(t, ctx, target, o)
 }
 
-// killedProducer sees a producer through the death of its broker: it ends by itself, with an error.
+// killedProducer checks that a producer ends with an error when its broker dies.
 func killedProducer(t *testing.T, ctx context.Context, target Target, o load.ProduceOptions) {
 	producer, err := load.StartProducer(ctx, o)
 	if err != nil {

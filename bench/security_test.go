@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// smokeSecurity has windows too short for figures: each row has a number beside its bar.
+// smokeSecurity uses very short windows, and checks that each row has a result and a target.
 func smokeSecurity(t *testing.T, bin string) {
 	var out strings.Builder
 	err := bench(t.Context(), []string{"--security", "--pairs", "2", "--window", "100ms", "--fill-gb", "0.01", "--bin", bin, "--dir", t.TempDir()}, &out, io.Discard)

@@ -14,7 +14,8 @@ import (
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
-// TestAProducerThatComesEarlyWaits: a broker that is to lead by its metadata begins before it answers.
+// TestAProducerThatComesEarlyWaits checks that a broker which its metadata names as leader takes that role before it
+// responds.
 func TestAProducerThatComesEarlyWaits(t *testing.T) {
 	n := startNode(t, nil)
 	n.createTopic("t", 1)
@@ -66,7 +67,8 @@ func TestVirtualStaleProducerWaitsAtMostOnce(t *testing.T) {
 	}
 }
 
-// TestEveryRefusalNamesALeader while the lead goes to and fro. Without a name franz-go waits for metadata, up to 5 s.
+// TestEveryRefusalNamesALeader moves leadership back and forth. If an error names no leader, franz-go waits up to 5 s
+// for metadata.
 func TestEveryRefusalNamesALeader(t *testing.T) {
 	t.Parallel()
 	nodes := startCluster(t, 3, nil)
@@ -97,7 +99,7 @@ func TestEveryRefusalNamesALeader(t *testing.T) {
 		replicas := nodes[0].partitionOn("t", 0).Replicas
 		next := slices.Concat(replicas[1:], replicas[:1])
 		until(t, "the lead does not move", func() bool {
-			// Either is refused once it is done, or while the replica lags.
+			// Either election is rejected once it is done, or while the replica lags.
 			_, _ = nodes[0].b.meta.Propose(ctx, &raftmeta.Reassign{TopicID: id, Replicas: next})
 			_, _ = nodes[0].b.meta.Propose(ctx, &raftmeta.ElectLeader{TopicID: id})
 			return nodes[0].partitionOn("t", 0).Leader == next[0]

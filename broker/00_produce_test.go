@@ -84,8 +84,8 @@ func TestIdempotentProducer(t *testing.T) {
 	}
 }
 
-// TestAcksNone sends produces without acknowledgement before a request with one: no bytes may come for
-// them, or every later correlation id is off by one. On an error the connection is the message.
+// TestAcksNone sends acks=0 requests before one with acks. They must get no response, or every later correlation id
+// would be off by one. On an error, the broker closes the connection.
 func TestAcksNone(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, nil)

@@ -113,7 +113,7 @@ func TestFetchErrors(t *testing.T) {
 	n := startNode(t, nil)
 	n.createTopic("t", 1)
 	n.stop()
-	n.start() // into an epoch that has an older one
+	n.start() // at an epoch that has an older one
 	n.raw().produce(9, -1, "t", 0, testBatch(t, nil, "a"))
 	ask := func(change func(*kmsg.FetchRequest, *kmsg.FetchRequestTopicPartition)) kmsg.FetchResponseTopicPartition {
 		req := fetchRequest("t", n.topicID("t"), 0, 0)

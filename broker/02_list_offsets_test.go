@@ -8,7 +8,7 @@ import (
 	"github.com/chronik-stream/chronik/wire/record"
 )
 
-// listByTime asks where records of a time begin.
+// listByTime requests the first offset at or after a time.
 func (c *rawConn) listByTime(topic string, ts int64) kmsg.ListOffsetsResponseTopicPartition {
 	c.t.Helper()
 	req := kmsg.NewPtrListOffsetsRequest()
@@ -53,7 +53,7 @@ func TestListOffsetsByTime(t *testing.T) {
 	}
 }
 
-// TestListOffsetsFindsWhatCannotBeOpened: a producer of nonsense harms its own batch, not every search.
+// TestListOffsetsFindsWhatCannotBeOpened checks that one undecodable batch does not break every lookup by time.
 func TestListOffsetsFindsWhatCannotBeOpened(t *testing.T) {
 	n := startNode(t, nil)
 	n.createTopic("t", 1)

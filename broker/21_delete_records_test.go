@@ -18,8 +18,8 @@ func (c *rawConn) deleteRecords(topic string, timeoutMillis int32) kmsg.DeleteRe
 	return c.ask(req, 2).(*kmsg.DeleteRecordsResponse).Topics[0].Partitions[0]
 }
 
-// TestDeletedRecordsAreGoneEverywhere: success means that no replica has them any more, whichever leads next. One that does
-// not delete them in time makes it a timeout, and one that is down is not waited for.
+// TestDeletedRecordsAreGoneEverywhere checks that success means that no replica has the records, whichever leads next. A
+// slow replica causes a timeout, and one that is down is not waited for.
 func TestDeletedRecordsAreGoneEverywhere(t *testing.T) {
 	t.Parallel()
 	nodes := startCluster(t, 3, map[string]string{"replica.lag.time.max.ms": "60000"})
@@ -59,7 +59,7 @@ func TestDeletedRecordsAreGoneEverywhere(t *testing.T) {
 	if code := leader.raw().produce(9, -1, "t0", 0, testBatch(t, nil, "b")).ErrorCode; code != 0 {
 		t.Fatalf("produce: code %d", code)
 	}
-	follower.b.host.StopCopying(h) // it copies nothing any more, and its broker lives
+	follower.b.host.StopCopying(h) // it stops replicating, but its broker stays alive
 	if got := leader.raw().deleteRecords("t0", 300); got.ErrorCode != kerr.RequestTimedOut.Code {
 		t.Errorf("with a follower that does not delete: code %d", got.ErrorCode)
 	}

@@ -10,10 +10,10 @@ import (
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
-// nextRelease knows a level more than this one.
+// nextRelease supports one more feature level than this release.
 var nextRelease = raftmeta.Levels{Min: raftmeta.SupportedLevels.Min, Max: raftmeta.SupportedLevels.Max + 1}
 
-// updateFeature returns the code of the answer, which has a message if it is one.
+// updateFeature returns the response's error code, and checks that an error has a message.
 func (n *testNode) updateFeature(version int16, validateOnly bool, update kmsg.UpdateFeaturesRequestFeatureUpdate) int16 {
 	n.t.Helper()
 	req := kmsg.NewPtrUpdateFeaturesRequest()
@@ -29,7 +29,7 @@ func (n *testNode) updateFeature(version int16, validateOnly bool, update kmsg.U
 func TestUpdateFeaturesRefusals(t *testing.T) {
 	n := &testNode{t: t, dir: t.TempDir(), options: Options{levels: nextRelease}}
 	n.start()
-	now := int16(nextRelease.Max) // the only founder knows it
+	now := int16(nextRelease.Max) // the only initial voter supports it
 	const safeDowngrade, unsafeDowngrade = 2, 3
 	for _, c := range []struct {
 		name    string
@@ -77,8 +77,8 @@ func (n *testNode) finalized() int16 {
 	return finalized.MaxVersionLevel
 }
 
-// TestUpgradeNodeByNode: a founder of this release keeps the cluster at its level until it is replaced by the next
-// release and an operator raises the level. From then on this release stays outside.
+// TestUpgradeNodeByNode checks that an initial voter of this release keeps the cluster at its level until it is upgraded
+// and an operator raises the level. After that, this release cannot join.
 func TestUpgradeNodeByNode(t *testing.T) {
 	t.Parallel()
 	nodes := startCluster(t, 3, nil, func(o *Options) {

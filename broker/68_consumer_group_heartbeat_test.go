@@ -12,7 +12,8 @@ import (
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
-// TestTheConsumerProtocolWaitsForItsLevel: until then it is not offered, and a client that can do without it does.
+// TestTheConsumerProtocolWaitsForItsLevel checks that the protocol is not offered below its feature level, and that
+// clients fall back.
 func TestTheConsumerProtocolWaitsForItsLevel(t *testing.T) {
 	n := startCluster(t, 1, map[string]string{"group.initial.rebalance.delay.ms": "0"}, func(o *Options) {
 		o.levels = raftmeta.Levels{Min: raftmeta.FirstLevel, Max: raftmeta.SecurityLevel}

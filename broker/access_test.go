@@ -43,7 +43,7 @@ func (n *testNode) login(user string) *rawConn {
 	return c
 }
 
-// allow gives alice exactly these rights, on all resources.
+// allow gives alice exactly these permissions, on all resources.
 func (n *testNode) allow(list ...kafkaapi.Right) {
 	n.t.Helper()
 	change := &raftmeta.AlterACLs{}
@@ -64,18 +64,18 @@ func (n *testNode) allow(list ...kafkaapi.Right) {
 
 var forbidden = []int16{kerr.TopicAuthorizationFailed.Code, kerr.GroupAuthorizationFailed.Code, kerr.ClusterAuthorizationFailed.Code, kerr.TransactionalIDAuthorizationFailed.Code}
 
-// refuses tells whether an answer says that a right is missing.
+// refuses reports whether a response contains an authorization error.
 func refuses(resp kmsg.Response) bool {
 	found := false
 	walkErrorCodes(resp, func(code int16) { found = found || slices.Contains(forbidden, code) })
 	return found
 }
 
-// silent are answers that have no place to say that something was refused: they hold nothing instead.
+// silent lists the responses that have no field for an authorization error, and are empty instead.
 var silent = map[string]bool{"ElectLeaders-v0": true, "DescribeLogDirs-v0": true, "DescribeLogDirs-v1": true, "DescribeLogDirs-v2": true}
 
-// TestAccessMatrix sends each version of each API what succeeds, as a user with all the rights that the API says it needs, with none, and
-// with all but one.
+// TestAccessMatrix sends a valid request in each version of each API, as a user with all its required permissions, with
+// none, and with all but one.
 func TestAccessMatrix(t *testing.T) {
 	t.Parallel()
 	n := enforcing(t)
@@ -104,14 +104,14 @@ func TestAccessMatrix(t *testing.T) {
 					t.Errorf("%s is done without %v", name, wanted[i])
 				}
 			}
-			if resp := ask(wanted...); len(errorsIn(resp)) > 0 { // last: what was refused has changed nothing
+			if resp := ask(wanted...); len(errorsIn(resp)) > 0 { // last, because the denied requests have changed nothing
 				t.Errorf("%s with %v: errors %v in %+v", name, wanted, errorsIn(resp), resp)
 			}
 		}
 	}
 }
 
-// TestListsShowWhatOneMaySee, and a topic that one may not see looks like one that is not there.
+// TestListsShowWhatOneMaySee also checks that a forbidden topic looks like a missing one.
 func TestListsShowWhatOneMaySee(t *testing.T) {
 	n := enforcing(t)
 	n.createTopic("hidden", 1)
@@ -146,7 +146,7 @@ func TestListsShowWhatOneMaySee(t *testing.T) {
 	}
 }
 
-// TestRightsAreRevokedAtOnce, for connections that are there, too, and for a fetch that waits.
+// TestRightsAreRevokedAtOnce includes existing connections and a waiting fetch.
 func TestRightsAreRevokedAtOnce(t *testing.T) {
 	n := enforcing(t)
 	n.allow(kafkaapi.Right{Operation: auth.Read, Kind: auth.Topic})
@@ -239,7 +239,8 @@ func TestEnforcingRequiresASuperUser(t *testing.T) {
 	}
 }
 
-// TestTheHTTPPortHasTheSameRights: what ACLs say of a topic holds for searches, and the state of the cluster is for those who may describe it.
+// TestTheHTTPPortHasTheSameRights checks that topic ACLs apply to searches, and that the cluster's state needs the
+// Describe permission.
 func TestTheHTTPPortHasTheSameRights(t *testing.T) {
 	n := enforcing(t)
 	n.options.Config["super.users"] = "User:root"

@@ -17,7 +17,7 @@ import (
 
 var update = flag.Bool("update", false, "rewrite the generated parts of docs")
 
-// TestAPIsTableInDocs holds the table of APIs to what is registered.
+// TestAPIsTableInDocs compares the manual's table of APIs with the registered ones.
 func TestAPIsTableInDocs(t *testing.T) {
 	holdGenerated(t, filepath.Join("..", "docs", "apis.md"), "apis", apisTable(t))
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// TestAuditLog: who logs in, who changes something, and who is refused stands in the file, and no password.
+// TestAuditLog checks that logins, changes and denials are in the file, and that passwords are not.
 func TestAuditLog(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "audit.log")
 	n := &testNode{t: t, dir: t.TempDir(), options: Options{AuditLog: path, Config: map[string]string{"super.users": "User:root"}}}

@@ -19,7 +19,8 @@ import (
 	"github.com/chronik-stream/chronik/internal/testkit/testca"
 )
 
-// TestACertificateIsALogin, by its name as Kafka has it, and a password on top counts more. The HTTP port speaks both, too.
+// TestACertificateIsALogin checks that a certificate authenticates under Kafka's name for it, and that a password takes
+// precedence. The HTTP port also accepts both TLS and plaintext.
 func TestACertificateIsALogin(t *testing.T) {
 	ca, clients := testca.Authority(t, "ca"), testca.Authority(t, "clients")
 	files, web := t.TempDir(), httpListener(t)

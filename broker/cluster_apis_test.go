@@ -73,8 +73,8 @@ func TestElectLeadersRefusals(t *testing.T) {
 	}
 }
 
-// TestElectionOfAllThatNeedOne: without a list of topics only partitions are named that another leader is
-// due to, with the reason why they do not get it.
+// TestElectionOfAllThatNeedOne checks that a request without topics lists only the partitions that need another leader,
+// each with the reason why it did not get one.
 func TestElectionOfAllThatNeedOne(t *testing.T) {
 	n := startNode(t, nil)
 	n.createTopic("t", 3)
@@ -123,7 +123,7 @@ func (n *testNode) reassign(t *testing.T, topic string, partition int32, replica
 	}
 }
 
-// TestReassignments walks one through its life, as far as one broker can see it.
+// TestReassignments follows one reassignment through its stages, as one broker sees them.
 func TestReassignments(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, nil)
@@ -174,7 +174,7 @@ func TestReassignments(t *testing.T) {
 	}
 }
 
-// TestAddedPartitionsHaveAsManyReplicas as those that the topic has.
+// TestAddedPartitionsHaveAsManyReplicas checks that new partitions get the topic's replication factor.
 func TestAddedPartitionsHaveAsManyReplicas(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, nil)
@@ -216,7 +216,7 @@ func TestUnregisterBroker(t *testing.T) {
 	remove(n.activeStranger(), kerr.InvalidRequest.Code)
 }
 
-// TestDraining: the config stands for the state of the broker, and placement heeds it.
+// TestDraining checks that the config reflects the broker's state, and that placement respects it.
 func TestDraining(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, nil)
@@ -263,7 +263,7 @@ func TestDraining(t *testing.T) {
 	}
 }
 
-// strangerID registers a broker that is not there, fenced, and returns its id.
+// strangerID registers a fenced broker that does not exist, and returns its id.
 func (n *testNode) strangerID() int32 {
 	n.t.Helper()
 	const id = 77
@@ -271,7 +271,7 @@ func (n *testNode) strangerID() int32 {
 	return id
 }
 
-// activeStranger is strangerID for a broker that is taken for alive.
+// activeStranger is like strangerID, for an active broker.
 func (n *testNode) activeStranger() int32 {
 	n.t.Helper()
 	id := n.strangerID()
@@ -280,7 +280,7 @@ func (n *testNode) activeStranger() int32 {
 	return id
 }
 
-// propose has cmd applied, also if the controller changes meanwhile.
+// propose applies cmd, even if the controller changes meanwhile.
 func (n *testNode) propose(cmd raftmeta.Command) {
 	n.t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), defaultWait)
@@ -288,7 +288,7 @@ func (n *testNode) propose(cmd raftmeta.Command) {
 	for unknown := false; ; unknown = true {
 		_, err := n.b.meta.Propose(ctx, cmd)
 		var no raftmeta.Rejection
-		if err == nil || unknown && errors.As(err, &no) { // because it was applied the time before
+		if err == nil || unknown && errors.As(err, &no) { // the previous attempt was applied
 			return
 		}
 		if !errors.Is(err, raftmeta.ErrOutcomeUnknown) || deadline.Sleep(ctx, 10*time.Millisecond) != nil {

@@ -10,8 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// TestConsumersReadInTheirRack: a leader sends a consumer to a replica in its rack that has what is asked for
-// (KIP-392), and that replica serves what it knows to be committed.
+// TestConsumersReadInTheirRack checks that a leader redirects a consumer to a replica in its rack that has the requested
+// offset (KIP-392), and that this replica serves only committed records.
 func TestConsumersReadInTheirRack(t *testing.T) {
 	t.Parallel()
 	nodes := startCluster(t, 3, map[string]string{"replica.selector.class": "org.apache.kafka.common.replica.RackAwareReplicaSelector"})
@@ -37,7 +37,7 @@ func TestConsumersReadInTheirRack(t *testing.T) {
 		got := fetch(leader, 0, follower.options.Rack)
 		return got.PreferredReadReplica == follower.b.nodeID && len(got.RecordBatches) == 0
 	})
-	until(t, "the follower serves nothing", func() bool { // it hears of the high watermark with its next fetch
+	until(t, "the follower serves nothing", func() bool { // it learns the high watermark from its next fetch
 		got := fetch(follower, 0, follower.options.Rack)
 		return got.ErrorCode == 0 && len(got.RecordBatches) > 0 && fmt.Sprint(valuesFrom(t, 12, got.RecordBatches, 0)) == "[a b]"
 	})

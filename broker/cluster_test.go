@@ -47,7 +47,7 @@ func startCluster(t *testing.T, n int, config map[string]string, change ...func(
 	return nodes
 }
 
-// until asks again and again whether cond holds.
+// until polls cond until it holds.
 func until(t *testing.T, what string, cond func() bool) {
 	t.Helper()
 	testutil.Eventually(t, 20*time.Second, what, cond)
@@ -164,8 +164,7 @@ func TestCorruptReplicaIsRebuilt(t *testing.T) {
 	}
 }
 
-// TestALostMetadataLogIsNotFoundedAgain: the same server must not begin an empty log under its old name
-// (I24).
+// TestALostMetadataLogIsNotFoundedAgain checks that a server never starts an empty log under its old id (I24).
 func TestALostMetadataLogIsNotFoundedAgain(t *testing.T) {
 	n := startNode(t, nil)
 	n.createTopic("t", 1)

@@ -9,7 +9,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/config"
 )
 
-// TestConfigTablesInDocs holds docs/configuration.md to the schemas.
+// TestConfigTablesInDocs compares docs/configuration.md with the schemas.
 func TestConfigTablesInDocs(t *testing.T) {
 	path := filepath.Join("..", "docs", "configuration.md")
 	topic, broker := splitKeys(config.Topic), splitKeys(config.Broker)
@@ -20,7 +20,7 @@ func TestConfigTablesInDocs(t *testing.T) {
 	holdGenerated(t, path, "broker-configs-fixed", fixedTable(broker.fixed))
 }
 
-// keySets are the keys of a schema by what may be done with them.
+// keySets groups the keys of a schema by how they can be set.
 type keySets struct{ acting, byFlag, fixed []*config.Key }
 
 func splitKeys(s *config.Schema) (sets keySets) {
@@ -80,7 +80,7 @@ func flagTable(keys []*config.Key) string {
 	return out.String()
 }
 
-// fixedTable asks the key itself why it takes no other value.
+// fixedTable gets from each key the reason why it accepts only one value.
 func fixedTable(keys []*config.Key) string {
 	var out strings.Builder
 	out.WriteString("| key | only value | why | meaning in Kafka |\n| --- | --- | --- | --- |\n")

@@ -160,7 +160,8 @@ func (c *virtualCluster) makeLead(n *virtualNode) bool {
 	return leads
 }
 
-// committedIn appends the records from offset from on that a consumer which checks CRCs gets, and returns where it goes on.
+// committedIn appends the records from offset from on that a consumer which checks CRCs gets, and returns the next
+// offset.
 func committedIn(list []stored, batches []byte, aborted log.AbortedSet, from int64) (_ []stored, next int64, _ error) {
 	for next = from; len(batches) > 0; {
 		b, rest, err := record.Next(batches)
@@ -169,7 +170,7 @@ func committedIn(list []stored, batches []byte, aborted log.AbortedSet, from int
 		}
 		if err == nil && !b.IsControl() && !aborted.Has(b) {
 			err = b.Each(record.Limits{}, func(r *record.Record) error {
-				if r.Offset >= next && r.Value != nil { // tombstones go when their time has come
+				if r.Offset >= next && r.Value != nil { // tombstones are removed when they expire
 					list = append(list, stored{r.Offset, r.Timestamp, string(r.Value)})
 				}
 				return nil

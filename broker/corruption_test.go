@@ -21,7 +21,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/testkit/testutil"
 )
 
-// When a fault hits its node.
+// The moments at which a fault hits its node.
 const (
 	whileStopped = "stopped"
 	whileKilled  = "killed"

@@ -27,7 +27,7 @@ func hotPath(t *testing.T) (c *rawConn, frames map[string][]byte) {
 	return c, frames
 }
 
-// again sends a frame and reads the answer into buf, without decoding it.
+// again resends a frame and reads the response into buf, without decoding it.
 func (c *rawConn) again(frame, buf []byte) error {
 	if _, err := c.conn.Write(frame); err != nil {
 		return err
@@ -39,7 +39,7 @@ func (c *rawConn) again(frame, buf []byte) error {
 	return err
 }
 
-// TestAllocationsOnTheHotPath holds what a request may allocate in the whole broker.
+// TestAllocationsOnTheHotPath bounds the allocations of a request in the whole broker.
 func TestAllocationsOnTheHotPath(t *testing.T) {
 	if raceEnabled {
 		t.Skip("pools lose things on purpose under the race detector")

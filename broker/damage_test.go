@@ -51,7 +51,7 @@ func (n *testNode) flipInSegment(topic string, i int) {
 	}
 }
 
-// read is what a consumer of partition 0 gets at offset. Batches are checked: a damaged one ends the test.
+// read returns what a consumer of partition 0 gets at offset. A corrupt batch fails the test.
 func (n *testNode) read(topic string, id uuid.ID, offset int64) (values []string, code int16) {
 	n.t.Helper()
 	got := n.raw().ask(fetchRequest(topic, id, 0, offset), 12).(*kmsg.FetchResponse).Topics[0].Partitions[0]
@@ -143,7 +143,7 @@ func TestBitRotIsRepaired(t *testing.T) {
 					t.Fatalf("the damaged replica serves %q", values[0])
 				}
 				kept, err := filepath.Glob(filepath.Join(victim.dir, "log", "t-0.*-damaged"))
-				now := nodes[0].partitionOn("t", 0) // perhaps as it was before the damage: then the leader epoch has not risen
+				now := nodes[0].partitionOn("t", 0) // this may still be the state before the corruption, with the old leader epoch
 				return err == nil && len(kept) == 1 && len(now.ISR) == 3 && now.LeaderEpoch > before.LeaderEpoch
 			})
 			leader := nodeOf(t, nodes, nodes[0].partitionOn("t", 0).Leader)
@@ -153,7 +153,7 @@ func TestBitRotIsRepaired(t *testing.T) {
 				got = append(got, values...)
 				return code == 0 && slices.Contains(got, want[len(want)-1])
 			})
-			// What was on its way when the leader epoch rose was sent again, and this producer is not idempotent.
+			// A batch that was in flight when the leader epoch rose was retried, and this producer is not idempotent.
 			got = slices.Compact(got)
 			if !slices.Equal(got, want) {
 				t.Errorf("read %q, want %q", got, want)
@@ -213,7 +213,7 @@ func TestDamageWithoutAnotherReplica(t *testing.T) {
 	}
 }
 
-// TestUnknownTopicsAreMovedAside: the directory of a topic that the cluster has never heard of makes room, and is kept.
+// TestUnknownTopicsAreMovedAside checks that the directory of an unknown topic is renamed, not deleted.
 func TestUnknownTopicsAreMovedAside(t *testing.T) {
 	n := startNode(t, nil)
 	n.createTopic("known", 1)

@@ -75,7 +75,7 @@ func TestProgramsThatEmbedANode(t *testing.T) {
 	}
 }
 
-// holdMetrics finds every metric that a node of the first release had: dashboards and alerts are programs, too.
+// holdMetrics checks that every metric of the first release still exists, because dashboards and alerts depend on them.
 func holdMetrics(t *testing.T, registry *prometheus.Registry) {
 	t.Helper()
 	released, err := os.ReadFile("testdata/metrics-1.txt")

@@ -11,8 +11,8 @@ import (
 	"github.com/chronik-stream/chronik/broker"
 )
 
-// A node inside a Go program, as a test uses it that needs a Kafka broker: it is ready after some 50 ms, and all that it
-// keeps is in one directory.
+// This example runs a node inside a Go program, for a test that needs a Kafka broker. It is ready in about 50 ms, and
+// keeps all its data in one directory.
 func ExampleRun() {
 	dir, err := os.MkdirTemp("", "chronik")
 	check(err)

@@ -20,7 +20,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/oauth"
 )
 
-// plainLogin logs in by PLAIN, and says for how long that counts.
+// plainLogin authenticates with PLAIN, and returns the session lifetime.
 func (c *rawConn) plainLogin(user, password string) (code int16, life time.Duration) {
 	c.t.Helper()
 	handshake := kmsg.NewPtrSASLHandshakeRequest()
@@ -88,7 +88,8 @@ func TestLoginsExpire(t *testing.T) {
 	}
 }
 
-// issuer returns the configs of a node that trusts it by a file of keys, and a way to log in with a token for alice that has more claims.
+// issuer returns the configs of a node that trusts it through a key file, and a function that logs in with a token for
+// alice with extra claims.
 func issuer(t *testing.T) (config map[string]string, issue func(more map[string]any) sasl.Mechanism) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {

@@ -7,8 +7,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// TestErrorsBesideOthersWait fetches a quiet partition together with what there is not. The answer has to come with the
-// first record, and not at once with the errors alone: the client would ask again at once.
+// TestErrorsBesideOthersWait fetches an idle partition together with missing ones. The response must wait for the first
+// record. If it returned the errors at once, the client would retry in a loop.
 func TestErrorsBesideOthersWait(t *testing.T) {
 	n := startNode(t, nil)
 	n.createTopic("t", 1)

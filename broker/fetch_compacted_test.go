@@ -12,8 +12,8 @@ import (
 	"github.com/chronik-stream/chronik/wire/record"
 )
 
-// TestFetchOfWhatIsCompactedAway reads a topic of which compaction has left nothing up to the end. A client that knows
-// batches is led there by a control batch; an older one waits at its offset, and does not spin.
+// TestFetchOfWhatIsCompactedAway reads a topic whose records were all compacted away. A control batch advances a modern
+// client to the end. An older client waits at its offset without spinning.
 func TestFetchOfWhatIsCompactedAway(t *testing.T) {
 	n := startNode(t, nil)
 	n.createTopic("t", 1)
@@ -50,7 +50,7 @@ func TestFetchOfWhatIsCompactedAway(t *testing.T) {
 	}
 }
 
-// compact makes a topic a compacted one and has all of l compacted.
+// compact enables compaction on a topic and compacts all of l.
 func (n *testNode) compact(topic string, l *log.Log) {
 	n.t.Helper()
 	policy := "compact"
@@ -68,7 +68,7 @@ func (n *testNode) compact(topic string, l *log.Log) {
 	ctx, cancel := context.WithTimeout(n.t.Context(), 20*time.Second)
 	defer cancel()
 	for {
-		stats, err := l.Compact(ctx) // the closed segment counts once its indexes are on disk, too
+		stats, err := l.Compact(ctx) // a closed segment is eligible once its indexes are on disk too
 		if err != nil {
 			n.t.Fatal(err)
 		}

@@ -16,8 +16,8 @@ import (
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
-// TestLostGroupsAreNotAnsweredFor: a broker that does not coordinate a group says so in every version, and
-// never that it has committed nothing, upon which a client would start at one end of the log.
+// TestLostGroupsAreNotAnsweredFor checks that a broker which is not a group's coordinator returns an error in every
+// version. If it reported no committed offsets, a client would reset to one end of the log.
 func TestLostGroupsAreNotAnsweredFor(t *testing.T) {
 	n := startNode(t, nil)
 	n.createTopic("logs", 1)
@@ -56,7 +56,7 @@ func TestLostGroupsAreNotAnsweredFor(t *testing.T) {
 		t.Errorf("Heartbeat: code %d", code)
 	}
 
-	// With no broker active, and this one not to be again, the group has no coordinator at all.
+	// With no active broker, and this one staying fenced, the group has no coordinator at all.
 	if _, err := n.b.meta.Propose(t.Context(), &raftmeta.BeginShutdown{ID: n.b.NodeID(), Epoch: n.b.brokerEpoch.Load()}); err != nil {
 		t.Fatal(err)
 	}
@@ -130,8 +130,8 @@ func TestTheNewCoordinatorKnowsThatItIs(t *testing.T) {
 	}
 }
 
-// TestManyGroupsWaitTogether: a request that names many groups which are not coordinated here asks the controller about all of them
-// at once. Else it could hold up its connection for as long as it likes.
+// TestManyGroupsWaitTogether checks that a request which names many groups of other coordinators asks the controller
+// only once. Otherwise it could block its connection indefinitely.
 func TestManyGroupsWaitTogether(t *testing.T) {
 	n := startNode(t, nil)
 	n.b.groups.SetShards(nil)
@@ -151,7 +151,7 @@ func TestManyGroupsWaitTogether(t *testing.T) {
 	}
 }
 
-// TestGroupsOfOthersAreShownAsSaved: by HTTP every node tells of every group.
+// TestGroupsOfOthersAreShownAsSaved checks that every node describes every group over HTTP.
 func TestGroupsOfOthersAreShownAsSaved(t *testing.T) {
 	n := startNode(t, nil)
 	n.createTopic("logs", 1)

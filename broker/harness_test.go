@@ -25,7 +25,7 @@ import (
 
 const defaultTenant = ""
 
-// What package kafkaapi has under these names, too.
+// These match the constants of the same names in package kafkaapi.
 const (
 	latestTimestamp   = -1
 	earliestTimestamp = -2
@@ -69,10 +69,10 @@ type testNode struct {
 	dir     string
 	options Options
 	addr    string
-	peer    string       // to come back at; empty: anywhere
+	peer    string       // the address to restart on; empty picks any
 	logTo   *slog.Logger // instead of the test's log
-	loose   bool         // what comes in is not checked as strictly as tests want it
-	client  string       // id of the clients that ask it; default "raw"
+	loose   bool         // disables the strict checks of incoming requests
+	client  string       // the client id of requests; default "raw"
 	b       *Broker
 	tenant  string // requests are sent as this tenant's super user root; "": anonymously
 	ready   chan *Broker
@@ -181,7 +181,7 @@ type rawConn struct {
 	next int32
 }
 
-// raw is a connection to ask by.
+// raw returns a new connection.
 func (n *testNode) raw() *rawConn {
 	n.t.Helper()
 	if n.tenant != "" {
@@ -212,7 +212,7 @@ func (c *rawConn) send(req kmsg.Request, version int16) int32 {
 	return c.next
 }
 
-// receive reads the answer to a request and checks that it is that one, and nothing more.
+// receive reads the response to a request, and checks its correlation id and that it has no extra bytes.
 func (c *rawConn) receive(req kmsg.Request, correlation int32) kmsg.Response {
 	c.t.Helper()
 	body, err := c.frame()
@@ -230,7 +230,7 @@ func (c *rawConn) receive(req kmsg.Request, correlation int32) kmsg.Response {
 	if err := resp.ReadFrom(r.Src); err != nil {
 		c.t.Fatalf("%s v%d: answer cannot be decoded: %v", kmsg.NameForKey(req.Key()), req.GetVersion(), err)
 	}
-	// Java clients refuse an answer with a byte too many.
+	// Java clients reject a response with an extra byte.
 	if again := resp.AppendTo(nil); len(again) != len(r.Src) {
 		c.t.Fatalf("%s v%d: answer has %d bytes, decoded and encoded again %d", kmsg.NameForKey(req.Key()), req.GetVersion(), len(r.Src), len(again))
 	}

@@ -12,7 +12,7 @@ import (
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
-// TestClusterView: a partition for each thing that can be wrong, and a healthy one.
+// TestClusterView has one partition for each kind of problem, and a healthy one.
 func TestClusterView(t *testing.T) {
 	n := startNode(t, nil)
 	n.createTopic("healthy", 1)

@@ -296,7 +296,8 @@ func TestWorstHTTPRequests(t *testing.T) {
 	until(t, "memory stays reserved", func() bool { return n.b.budget.Memory.Used() == 0 })
 }
 
-// TestRecordTooLargeToIndexIsReported: the node goes on, and no search that could match the record claims to be whole.
+// TestRecordTooLargeToIndexIsReported checks that the node keeps running, and that any search which could match the
+// record is reported as incomplete.
 func TestRecordTooLargeToIndexIsReported(t *testing.T) {
 	n := &testNode{t: t, dir: t.TempDir()}
 	n.options.process = budget.Process{MemoryBytes: worstMemory, CPUs: 2, Descriptors: 1024}

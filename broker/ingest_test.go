@@ -87,7 +87,7 @@ func TestIngestNeedsAProducersPermissions(t *testing.T) {
 	}
 }
 
-// A node that demands a login on its Kafka port does so for HTTP too, also before ACLs are enforced.
+// A node that requires authentication on its Kafka port does so for HTTP too, even before ACLs are enforced.
 func TestIngestIsNoWayAroundARequiredLogin(t *testing.T) {
 	n := startNode(t, nil)
 	n.addUser("alice", "right")

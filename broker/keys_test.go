@@ -25,7 +25,7 @@ func (n *testNode) ask(method, path, authorization, body string) *httptest.Respo
 	return w
 }
 
-// web does that and reads the answer.
+// web sends such a request and decodes the response.
 func (n *testNode) web(method, path, authorization, body string) (status int, answer struct {
 	ID, Name, Encoded string
 	Username          string

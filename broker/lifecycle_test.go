@@ -7,15 +7,15 @@ import (
 	"github.com/chronik-stream/chronik/internal/vfs"
 )
 
-// TestDataDirSurvives: after the first start a loss of power takes no directory of the data directory's
-// path, be they new or not. A node that lost its identity would be another one, and a stranger to its voters.
+// TestDataDirSurvives checks that a power loss after the first start removes no directory on the data directory's path.
+// A node that lost its identity would be unknown to the other voters.
 func TestDataDirSurvives(t *testing.T) {
 	for _, existing := range []string{"/", "/srv", "/srv/chronik", "/srv/chronik/data"} {
 		m := vfs.NewMem()
 		if err := m.MkdirAll(existing); err != nil {
 			t.Fatal(err)
 		}
-		for dir := existing; ; dir = filepath.Dir(dir) { // as if it had been there for long
+		for dir := existing; ; dir = filepath.Dir(dir) { // as if it had existed for a long time
 			if err := m.SyncDir(dir); err != nil {
 				t.Fatal(err)
 			}

@@ -7,7 +7,7 @@ import (
 	"github.com/chronik-stream/chronik/kafkaapi"
 )
 
-// TestFilesAreShared: whatever the limit of the process, the shares fit into it, and a large one changes nothing.
+// TestFilesAreShared checks that the shares fit into any descriptor limit, and stop growing at a large one.
 func TestFilesAreShared(t *testing.T) {
 	for _, limit := range []int{256, 512, 1024, 4096, 10_000, 65_536, 1 << 20, 1<<31 - 1} {
 		s := shareFiles(budget.Process{Descriptors: limit, MemoryBytes: 1 << 50})

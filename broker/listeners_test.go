@@ -33,7 +33,7 @@ func (n *testNode) withListener(change func(*Listener)) string {
 	return port.Addr().String()
 }
 
-// by is a connection to another listener of a node.
+// by returns a connection to another listener of a node.
 func (n *testNode) by(address string) *rawConn {
 	n.t.Helper()
 	conn, err := net.Dial("tcp", address)
@@ -44,7 +44,7 @@ func (n *testNode) by(address string) *rawConn {
 	return &rawConn{t: n.t, conn: conn}
 }
 
-// TestListeners: clients hear the addresses of the listener by which they came, in every answer that has some.
+// TestListeners checks that every response with addresses uses the listener that the client connected to.
 func TestListeners(t *testing.T) {
 	n := &testNode{t: t, dir: t.TempDir(), options: Options{Config: map[string]string{
 		"group.initial.rebalance.delay.ms": "0", "listener.security.protocol.map": "PLAINTEXT:PLAINTEXT", // what older releases took
@@ -94,7 +94,8 @@ func TestListeners(t *testing.T) {
 	}
 }
 
-// TestABrokerWithoutTheListener is not there for clients of that, and what it leads has no leader that they can reach.
+// TestABrokerWithoutTheListener checks that clients of the listener do not see that broker, and see no leader for its
+// partitions.
 func TestABrokerWithoutTheListener(t *testing.T) {
 	t.Parallel()
 	port, err := net.Listen("tcp", "127.0.0.1:0")
@@ -167,7 +168,7 @@ func TestWhereTheLeaderIsNow(t *testing.T) {
 	}
 }
 
-// TestListenersHaveRulesOfTheirOwn: one demands logins, the other does not.
+// TestListenersHaveRulesOfTheirOwn has one listener that requires authentication and one that does not.
 func TestListenersHaveRulesOfTheirOwn(t *testing.T) {
 	n := &testNode{t: t, dir: t.TempDir()}
 	inside := n.withListener(func(l *Listener) { l.Security.KafkaAuth = "required" })
@@ -182,7 +183,7 @@ func TestListenersHaveRulesOfTheirOwn(t *testing.T) {
 	}
 }
 
-// TestAListenerWithItsOwnCertificate: TLS there demands a certificate of clients, and the main port stays plain.
+// TestAListenerWithItsOwnCertificate requires client certificates on that listener, while the main port stays plaintext.
 func TestAListenerWithItsOwnCertificate(t *testing.T) {
 	ca, files := testca.Authority(t, "ca"), t.TempDir()
 	s := Security{

@@ -16,8 +16,8 @@ import (
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
-// silentBroker is one that the metadata take for active, and whose peer port accepts and never answers, as that of
-// a paused process does.
+// silentBroker is a broker that is active in the metadata, and whose peer port accepts connections but never responds,
+// like a paused process.
 func (n *testNode) silentBroker(id int32) *raftmeta.Broker {
 	n.t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -43,7 +43,7 @@ func (c *rawConn) knownBrokers() (ids []int32) {
 	return ids
 }
 
-// TestMetadataWaitForASilentBroker: a client that asks who leads is not told of a broker that is about to be fenced.
+// TestMetadataWaitForASilentBroker checks that a Metadata response does not name a leader that is about to be fenced.
 func TestMetadataWaitForASilentBroker(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, nil)
@@ -54,7 +54,7 @@ func TestMetadataWaitForASilentBroker(t *testing.T) {
 	}
 }
 
-// TestDoubtDoesNotLastForEver: what the controller takes for alive for longer is answered for without a wait.
+// TestDoubtDoesNotLastForEver checks that Metadata stops waiting if the controller keeps the broker active.
 func TestDoubtDoesNotLastForEver(t *testing.T) {
 	n := startNode(t, nil)
 	c := n.raw()
@@ -65,7 +65,7 @@ func TestDoubtDoesNotLastForEver(t *testing.T) {
 	}
 }
 
-// TestALeaderOutOfTouchSendsClientsAway: alone it cannot know who leads by now.
+// TestALeaderOutOfTouchSendsClientsAway matters because a partitioned broker cannot know the current leader.
 func TestALeaderOutOfTouchSendsClientsAway(t *testing.T) {
 	t.Parallel()
 	nodes := startCluster(t, 3, nil)
@@ -97,7 +97,7 @@ func TestALeaderOutOfTouchSendsClientsAway(t *testing.T) {
 	}
 }
 
-// TestARefusalNamesTheLeader: clients go there without asking for metadata first (KIP-951).
+// TestARefusalNamesTheLeader checks that clients can go to the leader without requesting metadata (KIP-951).
 func TestARefusalNamesTheLeader(t *testing.T) {
 	t.Parallel()
 	nodes := startCluster(t, 3, nil)

@@ -10,7 +10,7 @@ import (
 	"github.com/chronik-stream/chronik/kafkaapi"
 )
 
-// TestWhoMayAlterLoggers, and that a refused change leaves all levels alone.
+// TestWhoMayAlterLoggers also checks that a rejected change leaves all levels unchanged.
 func TestWhoMayAlterLoggers(t *testing.T) {
 	n := startNode(t, map[string]string{"chronik.security": "enforcing", "super.users": "User:boss;User:ANONYMOUS"})
 	n.addUser("boss", "right")

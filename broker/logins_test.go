@@ -65,7 +65,7 @@ func (n *testNode) addUser(name, password string) {
 	}
 }
 
-// ping asks as a client of franz-go does.
+// ping sends a request with franz-go.
 func (n *testNode) ping(login sasl.Mechanism, opts ...kgo.Opt) error {
 	n.t.Helper()
 	opts = append(opts, kgo.SeedBrokers(n.addr), kgo.RequestRetries(0))
@@ -116,7 +116,7 @@ func TestClientsLogIn(t *testing.T) {
 	}
 }
 
-// TestOldHandshake is how kafka-python 2.0 logs in: bare tokens behind version 0 of SaslHandshake.
+// TestOldHandshake authenticates like kafka-python 2.0, with bare tokens after version 0 of SaslHandshake.
 func TestOldHandshake(t *testing.T) {
 	n := startNode(t, nil)
 	n.addUser("alice", "right")
@@ -150,7 +150,7 @@ func TestOldHandshake(t *testing.T) {
 	}
 }
 
-// TestLoginsInOrder: a token needs a handshake, and a connection logs in once.
+// TestLoginsInOrder checks that a SASL token needs a handshake, and that a connection authenticates once.
 func TestLoginsInOrder(t *testing.T) {
 	n := startNode(t, nil)
 	n.addUser("alice", "right")
@@ -233,7 +233,7 @@ func TestUsersAreAlteredAsKafkaDoes(t *testing.T) {
 	}
 }
 
-// unpackedBundle is all files of a debug bundle in a row.
+// unpackedBundle returns the concatenated files of a debug bundle.
 func (n *testNode) unpackedBundle() string {
 	packed := n.askWeb("GET", "/v1/debug/bundle", "").Body.Bytes()
 	files, err := zip.NewReader(bytes.NewReader(packed), int64(len(packed)))
@@ -256,8 +256,8 @@ func (n *testNode) unpackedBundle() string {
 	return all.String()
 }
 
-// TestNoSecretIsKept: passwords, delegation tokens, API keys, and what is as good as one of them, are nowhere in the data directory, the log, the
-// metrics, the answers that list them, or a debug bundle.
+// TestNoSecretIsKept checks that passwords, delegation tokens, API keys and their equivalents do not appear in the data
+// directory, the log, the metrics, list responses or a debug bundle.
 func TestNoSecretIsKept(t *testing.T) {
 	t.Parallel()
 	const canary, wrong = "canary-3f9a-right", "canary-3f9a-wrong"

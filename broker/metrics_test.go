@@ -14,7 +14,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/testkit/testca"
 )
 
-// commitAt commits an offset of partition 0, and tells whether the node took it.
+// commitAt commits an offset of partition 0, and reports whether the node accepted it.
 func (n *testNode) commitAt(group, topic string, offset int64) bool {
 	req, p := kmsg.NewPtrOffsetCommitRequest(), kmsg.NewOffsetCommitRequestTopicPartition()
 	p.Offset = offset
@@ -72,7 +72,8 @@ func TestLagInRecordsAndSeconds(t *testing.T) {
 	}
 }
 
-// TestLagIsBounded in the number of groups and the length of their names, whatever these are, and tenants see none of it.
+// TestLagIsBounded checks the limits on the number of groups and the length of their names, and that tenants cannot see
+// the metrics.
 func TestLagIsBounded(t *testing.T) {
 	n := startNode(t, map[string]string{"metrics.max.groups": "3", "super.users": "User:boss"})
 	n.addUser("boss", "right")

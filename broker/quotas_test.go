@@ -19,7 +19,7 @@ import (
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
-// limit gives all clients a quota. 0 takes it away.
+// limit gives all clients a quota. 0 removes it.
 func (n *testNode) limit(key raftmeta.QuotaKey, value float64) {
 	n.t.Helper()
 	e := raftmeta.QuotaEntity{Client: raftmeta.QuotaName{Given: true}}
@@ -29,7 +29,8 @@ func (n *testNode) limit(key raftmeta.QuotaKey, value float64) {
 	n.propose(&raftmeta.AlterQuotas{Changes: []raftmeta.Quota{{Entity: e, Limits: []raftmeta.QuotaLimit{{Key: key, Value: value}}}}})
 }
 
-// TestProducerQuota: what is sent is stored and acknowledged at once, and the connection waits after it.
+// TestProducerQuota checks that records are stored and acknowledged at once, and that the connection is throttled
+// afterward.
 func TestProducerQuota(t *testing.T) {
 	n := startNode(t, nil)
 	n.createTopic("there", 1)
@@ -57,7 +58,8 @@ func TestProducerQuota(t *testing.T) {
 	}
 }
 
-// TestConsumerQuota: who has read too much gets empty answers for a while, with and without a fetch session, and then the rest.
+// TestConsumerQuota checks that a consumer over its quota gets empty responses for a while, with and without a fetch
+// session, and then the remaining records.
 func TestConsumerQuota(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, nil)
@@ -141,7 +143,7 @@ func TestRequestQuota(t *testing.T) {
 	}
 }
 
-// TestMutationQuota: clients that understand it are refused, the others done and held back.
+// TestMutationQuota checks that clients which support the quota are rejected, while older ones are served and throttled.
 func TestMutationQuota(t *testing.T) {
 	n := startNode(t, nil)
 	n.limit(raftmeta.ControllerMutationRate, 1)
@@ -176,7 +178,7 @@ func TestMutationQuota(t *testing.T) {
 	}
 }
 
-// TestQuotasKeepGroups: a connection with a member of a group waits for a third of its session at most.
+// TestQuotasKeepGroups checks that a group member's connection is throttled for at most a third of its session timeout.
 func TestQuotasKeepGroups(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, map[string]string{"group.initial.rebalance.delay.ms": "0", "group.min.session.timeout.ms": "300"})
@@ -204,7 +206,7 @@ func TestQuotasKeepGroups(t *testing.T) {
 
 func TestConnectionQuota(t *testing.T) {
 	n := startNode(t, nil)
-	n.limit(raftmeta.ConnectionCreationRate, 0.5) // five are saved up, and one more begins to owe
+	n.limit(raftmeta.ConnectionCreationRate, 0.5) // five are in the burst, and one more goes into debt
 	for range 6 {
 		n.raw().ask(kmsg.NewPtrApiVersionsRequest(), 0)
 	}
@@ -222,8 +224,8 @@ func TestConnectionQuota(t *testing.T) {
 	}
 }
 
-// TestProducerOutwaitsALimitOfConnections: it has lost its connections, and is refused new ones for a while. If one for metadata ends in
-// order, franz-go gives up the records that it has not sent yet.
+// TestProducerOutwaitsALimitOfConnections has a producer that has lost its connections and gets no new ones for a while.
+// If its metadata connection is closed normally, franz-go fails the records that it has not sent yet.
 func TestProducerOutwaitsALimitOfConnections(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, nil)

@@ -2,5 +2,5 @@
 
 package broker
 
-// raceEnabled tells that this test binary runs several times slower.
+// raceEnabled is true if the race detector is on, which makes tests several times slower.
 const raceEnabled = false

@@ -13,8 +13,8 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
-// TestReauthentication: 1,000 connections of a stock client that log in at once, as after a restart, log in again with their first request after
-// that has expired. None is lost, and no request fails.
+// TestReauthentication has 1,000 connections of a stock client authenticate at once, as after a restart. Each
+// reauthenticates with its first request after the session has expired. No connection is lost, and no request fails.
 func TestReauthentication(t *testing.T) {
 	if testing.Short() {
 		t.Skip("waits for logins to expire")
@@ -32,7 +32,7 @@ func TestReauthentication(t *testing.T) {
 	defer client.Close()
 	askAll := func() (accepted, logins float64) {
 		var asking errgroup.Group
-		asking.SetLimit(100) // on a slow machine more would wait for longer than a login counts
+		asking.SetLimit(100) // on a slow machine, more would wait longer than a session lasts
 		for _, connection := range client.SeedBrokers() {
 			asking.Go(func() error {
 				_, err := kmsg.NewPtrMetadataRequest().RequestWith(t.Context(), connection)
@@ -51,7 +51,8 @@ func TestReauthentication(t *testing.T) {
 	}
 }
 
-// TestLoginsReturnSpreadOut: who logs in at one moment is not asked back at one moment, and never too late.
+// TestLoginsReturnSpreadOut checks that clients which authenticate together get different session lifetimes, none of
+// them too long.
 func TestLoginsReturnSpreadOut(t *testing.T) {
 	t.Parallel()
 	const connections, life = 1000, time.Hour

@@ -16,9 +16,8 @@ import (
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
-// TestDamagedPartition starts on a partition whose identity is unreadable: it alone is refused, it has one
-// retry pending however often the node is brought up to date, and nothing of it stays when the topic is
-// deleted.
+// TestDamagedPartition starts with a partition whose identity is unreadable. Only that partition is unavailable, it has
+// one pending retry however often the node reconciles, and deleting the topic removes all of it.
 func TestDamagedPartition(t *testing.T) {
 	n := startNode(t, nil)
 	n.createTopic("damaged", 1)
@@ -55,8 +54,8 @@ func TestDamagedPartition(t *testing.T) {
 	}
 }
 
-// TestRecreatedBetweenTwoLooks deletes a topic and makes another of its name before the node looks at either: it gives up
-// the old one's directories before it needs their names.
+// TestRecreatedBetweenTwoLooks deletes and recreates a topic between two reconciliations. The node must remove the old
+// directories before it creates the new ones.
 func TestRecreatedBetweenTwoLooks(t *testing.T) {
 	for name, look := range map[string]func(*hosting.Host){"changes": (*hosting.Host).CatchUp, "everything": (*hosting.Host).Registered} {
 		t.Run(name, func(t *testing.T) {
@@ -80,8 +79,8 @@ func TestRecreatedBetweenTwoLooks(t *testing.T) {
 	}
 }
 
-// TestAStartDoesNotLiveThroughThePast lets a host run that has not begun, as while a start replays the log: it takes
-// nothing of what the images on the way say. TestChaos lost the only good copies of a partition by that.
+// TestAStartDoesNotLiveThroughThePast checks that a host which has not begun ignores the intermediate images while a
+// start replays the log. Acting on them could delete the only good copy of a partition.
 func TestAStartDoesNotLiveThroughThePast(t *testing.T) {
 	n := startNode(t, nil)
 	ctx, end := context.WithCancel(t.Context())

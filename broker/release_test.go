@@ -40,7 +40,7 @@ func TestADirectoryOfEachReleaseOpensWhole(t *testing.T) {
 				}
 				n.stop()
 			}
-			// The index segments of format 1 are rebuilt in the background. Later ones are used as they are.
+			// The index segments of format 1 are rebuilt in the background. Later ones are used unchanged.
 			if now := sealedSegments(t, n.dir); release != "bf47705" && !slices.Equal(now, sealed) {
 				t.Errorf("the sealed segments were %v, and are %v", sealed, now)
 			}
@@ -228,7 +228,7 @@ func unpack(archive, dir string) error {
 	}
 }
 
-// endOf is the offset behind the last of some batches.
+// endOf returns the offset after the last of some batches.
 func endOf(t *testing.T, batches []byte) (next int64) {
 	t.Helper()
 	for len(batches) > 0 {

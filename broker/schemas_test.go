@@ -188,7 +188,8 @@ func TestRegistryGuardsEveryRoute(t *testing.T) {
 	}
 }
 
-// TestSearchFollowsTheRegistry: between a change of what an id means and the new index, a search is never wrong.
+// TestSearchFollowsTheRegistry checks that a search is never wrong between a change of a schema id and the rebuilt
+// index.
 func TestSearchFollowsTheRegistry(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, nil)
@@ -231,7 +232,7 @@ func TestSearchWithAnExternalRegistry(t *testing.T) {
 		switch user, password, _ := r.BasicAuth(); {
 		case down.Load() || user+":"+password != "me:secret":
 			failed.Add(1)
-			http.NotFound(w, r) // as a proxy would; it does not say that the schema is missing
+			http.NotFound(w, r) // as a proxy would; this does not mean that the schema is missing
 		case r.URL.Path == "/schemas/ids/7":
 			fmt.Fprint(w, schemaBody(`"Order"`, `"references":[{"name":"Order","subject":"order","version":1}]`))
 		case r.URL.Path == "/subjects/order/versions/1":

@@ -21,7 +21,7 @@ import (
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
-// find searches through a node, and gives the records it found as "partition-offset".
+// find searches through a node, and returns the hits as "partition-offset".
 func (n *testNode) find(topic, query string) ([]string, error) {
 	ask := url.Values{"q": {query}, "size": {"1000"}, "allow_partial_search_results": {"false"}}
 	w := httptest.NewRecorder()
@@ -47,7 +47,7 @@ func (n *testNode) find(topic, query string) ([]string, error) {
 	return found, nil
 }
 
-// finds waits until a search through a node finds just these records, and says how long that took.
+// finds waits until a search through a node finds exactly these records, and returns how long that took.
 func (n *testNode) finds(topic, query string, want ...string) time.Duration {
 	n.t.Helper()
 	began := time.Now()
@@ -94,8 +94,8 @@ func (n *testNode) indexes() []string {
 	return found
 }
 
-// TestSearchOnOneNode lives through what can become of a searchable topic: it has records before, gets more, its node is
-// started again, and it is deleted and comes back under its name.
+// TestSearchOnOneNode follows a searchable topic through its life: it has earlier records, gets more, survives a
+// restart, and is deleted and recreated.
 func TestSearchOnOneNode(t *testing.T) {
 	n := startNode(t, nil)
 	n.createTopic("logs", 2)
@@ -132,7 +132,7 @@ func TestSearchOnOneNode(t *testing.T) {
 	until(t, "the index is still there without search", func() bool { return len(n.indexes()) == 0 })
 }
 
-// TestSearchConfigIsJudged: what only the index understands is refused when it is set, with the reason.
+// TestSearchConfigIsJudged checks that an invalid search config is rejected with a reason when it is set.
 func TestSearchConfigIsJudged(t *testing.T) {
 	n := startNode(t, nil)
 	n.createTopic("t", 1)
@@ -151,7 +151,7 @@ func TestSearchConfigIsJudged(t *testing.T) {
 	}
 }
 
-// TestOrphanedIndexesAreSwept: a node that was down when its topic went finds the index that is left.
+// TestOrphanedIndexesAreSwept checks that a node which was down when a topic was deleted removes its index.
 func TestOrphanedIndexesAreSwept(t *testing.T) {
 	n := startNode(t, nil)
 	n.createTopic("t", 1, "search.enable", "true")
@@ -168,8 +168,8 @@ func TestOrphanedIndexesAreSwept(t *testing.T) {
 	n.finds("t", "a", "0-0")
 }
 
-// TestSearchOnThreeNodes: every node answers for all, within a second of the producer's acknowledgement, the followers
-// index and the leader is spared, and the death of any node costs nothing but a moment.
+// TestSearchOnThreeNodes checks that every node finds every record within a second of its acknowledgment, that the
+// followers index instead of the leader, and that the death of any node causes only a brief interruption.
 func TestSearchOnThreeNodes(t *testing.T) {
 	nodes := startCluster(t, 3, nil)
 	nodes[0].createReplicated("logs", 1, 3, "search.enable", "true")

@@ -27,7 +27,7 @@ type team struct {
 	stop          func()
 }
 
-// work starts both, as user or, if that is "", without a login. They go on from where others have stopped.
+// work starts both programs as user, or anonymously if that is "". They continue where the previous ones stopped.
 func (w *team) work(nodes []*testNode, user string) {
 	w.t.Helper()
 	opts := func(more ...kgo.Opt) *kgo.Client {
@@ -82,15 +82,14 @@ func (w *team) work(nodes []*testNode, user string) {
 	}
 }
 
-// goOn waits until some more was written and read.
+// goOn waits until more records have been written and read.
 func (w *team) goOn() {
 	w.t.Helper()
 	written, read := w.written.Load(), w.read.Load()
 	until(w.t, "nobody works", func() bool { return w.written.Load() > written+20 && w.read.Load() > read+20 })
 }
 
-// TestSecurityStepByStep brings a cluster of nodes that know no users to one that enforces ACLs, node by node and client by client, while
-// they work.
+// TestSecurityStepByStep takes a cluster from no users to enforced ACLs, one node and client at a time, under load.
 func TestSecurityStepByStep(t *testing.T) {
 	t.Parallel()
 	nodes := startCluster(t, 3, nil, func(o *Options) { o.levels = raftmeta.Levels{Min: raftmeta.FirstLevel, Max: raftmeta.FirstLevel} })

@@ -24,7 +24,7 @@ import (
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
-// arrival is how a stock client comes, and what becomes of it: "TENANT at HOST", the name of an error code, or "closed".
+// arrival is how a stock client connects, and the outcome: "TENANT at HOST", the name of an error code, or "closed".
 type arrival struct {
 	address string
 	tls     *tls.Config
@@ -162,7 +162,7 @@ func TestTokensNameTheirTenant(t *testing.T) {
 	})
 }
 
-// TestTokensOnTheHTTPPort name a user and a tenant as they do for Kafka.
+// TestTokensOnTheHTTPPort checks that tokens name a user and a tenant as they do on the Kafka port.
 func TestTokensOnTheHTTPPort(t *testing.T) {
 	config, issue := issuer(t)
 	_, forge := issuer(t)
@@ -197,7 +197,8 @@ func TestTokensOnTheHTTPPort(t *testing.T) {
 	}
 }
 
-// TestRulesNameCertificates: only the name that the rules make has the rights, and who gets none is not served.
+// TestRulesNameCertificates checks that only the mapped name has the permissions, and that a client without a mapped
+// name is rejected.
 func TestRulesNameCertificates(t *testing.T) {
 	ours, files, later := testca.Authority(t, "ours"), t.TempDir(), time.Now().Add(time.Hour)
 	s := Security{CertFile: filepath.Join(files, "node.pem"), KeyFile: filepath.Join(files, "node.key"), ClientCAFile: filepath.Join(files, "ours.pem")}
@@ -227,7 +228,8 @@ func TestRulesNameCertificates(t *testing.T) {
 	}
 }
 
-// TestOperatorsInATenant cannot use what is about the cluster there. They do that from the default tenant, also to a tenant's partitions.
+// TestOperatorsInATenant checks that cluster operations are unavailable inside a tenant. Operators run them from the
+// default tenant, also for a tenant's partitions.
 func TestOperatorsInATenant(t *testing.T) {
 	n := startNode(t, nil)
 	n.addUser("boss", "right")

@@ -9,7 +9,8 @@ import (
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
-// TestTenantWork: a tenant at its limits is not indexed and not answered, another one is, and a higher limit counts at once.
+// TestTenantWork checks that a tenant at its limits is not indexed and its searches are rejected, that other tenants are
+// unaffected, and that a higher limit applies at once.
 func TestTenantWork(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, nil)

@@ -25,7 +25,7 @@ import (
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
-// in is the node as the super user root of a tenant sees it.
+// in returns the node as the super user root of a tenant sees it.
 func (n *testNode) in(tenant string) *testNode {
 	of := *n
 	of.tenant = tenant
@@ -51,12 +51,12 @@ func (n *testNode) addTenant(name string, limits map[string]int64) *testNode {
 	return n.in(name)
 }
 
-// canary is a name of a tenant's own. All are equally long.
+// canary returns a name that only one tenant has. All have the same length.
 func (n *testNode) canary() string { return "canary-" + (n.tenant + "main")[:4] }
 
 const nowhere = "canary-none"
 
-// furnish gives a tenant what the others have under the same names, and what it alone has.
+// furnish creates a tenant's resources: some with the same names as in other tenants, and some with unique names.
 func (n *testNode) furnish() {
 	n.t.Helper()
 	n.client = n.canary()
@@ -88,7 +88,7 @@ func (n *testNode) furnish() {
 	}
 }
 
-// renamed puts a name, and the id of a topic, in the place of those in a request, and tells whether there were any.
+// renamed replaces the names and topic ids in a request, and reports whether it had any.
 func renamed(v reflect.Value, id [16]byte, name string, nameID [16]byte) (found bool) {
 	switch v.Kind() {
 	case reflect.Pointer, reflect.Interface:
@@ -201,7 +201,7 @@ func TestTwoTenants(t *testing.T) {
 	}
 }
 
-// varying is what differs between two answers to one question.
+// varying matches the fields that differ between two responses to the same request.
 var varying = regexp.MustCompile(`"took": ?\d+`)
 
 // askWeb sends a request to the HTTP port, as root of the tenant.
@@ -225,20 +225,20 @@ func testWebOfTenant(t *testing.T, who *testNode, foreign func(who *testNode, wh
 	for _, pattern := range slices.Concat(httpapi.Routes(), search.Endpoints(), ingest.Endpoints(), console.Routes(), registry.Routes()) {
 		method, path, _ := strings.Cut(pattern, " ")
 		if method == http.MethodDelete {
-			continue // that it is refused is tested with the rest of its kind
+			continue // its rejection is tested with similar routes
 		}
 		if method != http.MethodGet && slices.Contains(ingest.Endpoints(), pattern) {
 			continue // it would create the names that are probed; see TestIngestInTenants
 		}
 		if path == "/v1/debug/bundle" && who.tenant == "" {
-			continue // it tells operators of everything
+			continue // it shows operators all tenants
 		}
 		fill := func(name string) string {
 			return strings.NewReplacer("{topics}", name, "{topic}", name, "{group}", name, "{transaction}", name, "{tenant}", name, "{name}", name, "{id}", "0-0").Replace(path)
 		}
 		for _, name := range []string{"there", "*", "simple", who.canary()} {
 			w := who.askWeb(method, fill(name), "")
-			if path != "/metrics" || who.tenant != "" { // which tell operators of everything
+			if path != "/metrics" || who.tenant != "" { // these show operators all tenants
 				foreign(who, pattern, w.Body.Bytes())
 			}
 			if isForSuperUsers(path) && who.tenant != "" && w.Code != http.StatusForbidden {
@@ -259,7 +259,7 @@ func testWebOfTenant(t *testing.T, who *testNode, foreign func(who *testNode, wh
 	}
 }
 
-// TestTenantLimits goes to each limit that this package judges, and on to what operators do with tenants.
+// TestTenantLimits reaches each limit that this package enforces, and then tests the operations on tenants.
 func TestTenantLimits(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, nil)

@@ -18,7 +18,7 @@ import (
 	"github.com/chronik-stream/chronik/kafkaapi"
 )
 
-// saslLogin speaks for a client that logs in, and says for how long that counts.
+// saslLogin runs the client side of a SASL exchange, and returns the session lifetime.
 func (c *rawConn) saslLogin(m sasl.Mechanism) (code int16, life time.Duration) {
 	c.t.Helper()
 	handshake := kmsg.NewPtrSASLHandshakeRequest()
@@ -80,7 +80,7 @@ func (c *rawConn) describeTokens(version int16, owners ...string) *kmsg.Describe
 	return c.ask(req, version).(*kmsg.DescribeDelegationTokenResponse)
 }
 
-// TestDelegationTokens: who has one logs in as its owner until it ends, and can do nothing to tokens.
+// TestDelegationTokens checks that a token authenticates as its owner until it expires, and cannot manage tokens.
 func TestDelegationTokens(t *testing.T) {
 	n := enforcing(t)
 	n.allow(kafkaapi.Right{Operation: auth.Describe, Kind: auth.Topic})
@@ -120,7 +120,7 @@ func TestDelegationTokens(t *testing.T) {
 	}
 }
 
-// TestTokensOfOthers: rights and renewers are as with Apache Kafka.
+// TestTokensOfOthers checks that permissions and renewers work as in Apache Kafka.
 func TestTokensOfOthers(t *testing.T) {
 	n := enforcing(t)
 	n.addUser("bob", "right")
@@ -176,7 +176,8 @@ func TestTokensOfOthers(t *testing.T) {
 	}
 }
 
-// TestTokensExpire: the connections end with the token, and it does not stay in the metadata.
+// TestTokensExpire checks that connections close when their token expires, and that the token is removed from the
+// metadata.
 func TestTokensExpire(t *testing.T) {
 	var ahead atomic.Int64 // of the node's clock; a session ends by the real one
 	n := &testNode{t: t, dir: t.TempDir(), options: Options{
@@ -213,11 +214,11 @@ func dialLocally(t *testing.T, n *testNode) net.Conn {
 	return conn
 }
 
-// TestTheOwnerOfTheDirectoryIsAdministrator, on a node that demands neither logins nor TLS, too.
+// TestTheOwnerOfTheDirectoryIsAdministrator includes a node that requires neither authentication nor TLS.
 func TestTheOwnerOfTheDirectoryIsAdministrator(t *testing.T) {
 	n := startNode(t, map[string]string{"chronik.security": "enforcing", "super.users": "User:root"})
 	locally := &rawConn{t: t, conn: dialLocally(t, n)}
-	meant := kmsg.NewPtrApiVersionsRequest() // for the controller, say, which clients look for
+	meant := kmsg.NewPtrApiVersionsRequest() // for example for the controller, which clients look up
 	meant.ClientSoftwareName, meant.ClientSoftwareVersion, meant.NodeID = "kgo", "1", n.b.nodeID+1
 	cluster := n.b.meta.Image().ClusterID().String()
 	meant.ClusterID = &cluster

@@ -129,7 +129,7 @@ func TestRestartKeepsEverything(t *testing.T) {
 	}
 }
 
-// TestAutoCreate asks for metadata of a topic that does not exist, with and without leave to create it.
+// TestAutoCreate asks for metadata of a topic that does not exist, with and without permission to create it.
 func TestAutoCreate(t *testing.T) {
 	n := startNode(t, map[string]string{"num.partitions": "4"})
 	ask := func(version int16, name string, create bool) kmsg.MetadataResponseTopic {

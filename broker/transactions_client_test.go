@@ -11,7 +11,8 @@ import (
 	"github.com/chronik-stream/chronik/wire/record"
 )
 
-// transactor is a transactional producer that sends exactly what it is told. Its methods return the code of the answer.
+// transactor is a transactional producer that sends exactly what it is told. Its methods return the response's error
+// code.
 type transactor struct {
 	*rawConn
 	name      string
@@ -36,7 +37,7 @@ func (p *transactor) want(want *kerr.Error, code int16) {
 	}
 }
 
-// answer is ask, again and again while markers are on their way.
+// answer is like ask, but retries while markers are being written.
 func (p *transactor) answer(req kmsg.Request, version int16) (resp kmsg.Response, code int16) {
 	p.t.Helper()
 	until(p.t, "the last transaction does not end", func() bool {
@@ -75,7 +76,7 @@ func (p *transactor) groupEnrolment(group string) *kmsg.AddOffsetsToTxnRequest {
 	return &kmsg.AddOffsetsToTxnRequest{TransactionalID: p.name, ProducerID: p.pid, ProducerEpoch: p.epoch, Group: group}
 }
 
-// offsets commits one for partition 0 of "there".
+// offsets commits an offset for partition 0 of "there".
 func (p *transactor) offsets(group string, offset int64) *kmsg.TxnOffsetCommitRequest {
 	return &kmsg.TxnOffsetCommitRequest{
 		TransactionalID: p.name, ProducerID: p.pid, ProducerEpoch: p.epoch, Group: group, Generation: -1,
@@ -125,7 +126,7 @@ func (p *transactor) await(state string) {
 	})
 }
 
-// plausibleInTransaction is plausible for the APIs of transactions, nil for others.
+// plausibleInTransaction is like plausible for the transaction APIs, and returns nil for others.
 func plausibleInTransaction(n *testNode, key kmsg.Key, name string) kmsg.Request {
 	if !strings.Contains(key.Name(), "Txn") && !strings.Contains(key.Name(), "Transactions") {
 		return nil

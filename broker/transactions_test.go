@@ -21,7 +21,7 @@ import (
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
-// committedFrom is what franz-go makes of the answers to a reader of committed records in partition 0.
+// committedFrom returns the records that a read_committed franz-go consumer gets from partition 0.
 func (n *testNode) committedFrom(topic string, from int64, version int16) string {
 	var values []string
 	for c := n.raw(); ; {
@@ -39,7 +39,8 @@ func (n *testNode) committedFrom(topic string, from int64, version int16) string
 	}
 }
 
-// TestAbortedRecordsAreNeverRead: no version of Fetch, from no offset, and no search; also over segments and restarts.
+// TestAbortedRecordsAreNeverRead covers every version of Fetch, every start offset, and searches, across segments and
+// restarts.
 func TestAbortedRecordsAreNeverRead(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, nil)
@@ -92,7 +93,7 @@ func TestAbortedRecordsAreNeverRead(t *testing.T) {
 	}
 }
 
-// TestRefusalsOfTransactions: each has the code that Kafka has for the client's version.
+// TestRefusalsOfTransactions checks that each error has the code that Kafka uses for the client's version.
 func TestRefusalsOfTransactions(t *testing.T) {
 	n := startNode(t, nil)
 	n.createTopic("there", 1)
@@ -174,7 +175,7 @@ func TestFiltersOfListTransactions(t *testing.T) {
 	}
 }
 
-// TestOffsetsCountWithTheirTransaction, also one without records (I45).
+// TestOffsetsCountWithTheirTransaction includes a transaction without records (I45).
 func TestOffsetsCountWithTheirTransaction(t *testing.T) {
 	n := startNode(t, map[string]string{"group.initial.rebalance.delay.ms": "0"})
 	n.createTopic("there", 1)
@@ -237,7 +238,8 @@ func TestTransactionsTimeOutAndIDsExpire(t *testing.T) {
 	busy.want(nil, busy.end(5, true))
 }
 
-// TestTransactionEndsByItself although a topic is deleted, a partition has no leader, and the coordinator goes before the markers are written.
+// TestTransactionEndsByItself completes a transaction although a topic is deleted, a partition has no leader, and the
+// coordinator stops before the markers are written.
 func TestTransactionEndsByItself(t *testing.T) {
 	t.Parallel()
 	nodes := startCluster(t, 3, nil)
@@ -246,7 +248,7 @@ func TestTransactionEndsByItself(t *testing.T) {
 		leader.propose(&raftmeta.CreateTopic{ID: [16]byte{7, byte(i)}, Name: name, Assignments: [][]int32{{leader.b.nodeID}}})
 	}
 	p := &transactor{name: "x", pid: -1, epoch: -1, timeout: 60_000}
-	// ask goes round until the coordinator answers.
+	// ask tries all nodes until the coordinator responds.
 	ask := func(do func() int16, among ...*testNode) (coordinator *testNode) {
 		t.Helper()
 		until(t, "no node does it", func() bool {

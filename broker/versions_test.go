@@ -9,8 +9,8 @@ import (
 	"github.com/chronik-stream/chronik/wire/record"
 )
 
-// TestEveryVersionOfEveryAPI sends each served version of each API a request that names real things, and
-// checks that the answer is that request's, decodes in exactly its length, and carries no error.
+// TestEveryVersionOfEveryAPI sends each served version of each API a request that names real things, and checks that the
+// response matches the request, decodes in exactly its length, and carries no error.
 func TestEveryVersionOfEveryAPI(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, map[string]string{"group.initial.rebalance.delay.ms": "0"})
@@ -191,9 +191,9 @@ func plausible(n *testNode, key, version int16) kmsg.Request {
 	return req
 }
 
-// expected are the codes that a plausible request gets by protocol: groups that were never joined have
-// no such member, a dynamic member of v4 is told its id first, a token of SASL needs a handshake on the same connection, and delegation tokens
-// a login and a token that is there.
+// expected lists the error codes that the protocol requires for a plausible request. A group that was never joined has
+// no such member, and a dynamic member of v4 first gets its id. A SASL token needs a handshake on the same connection,
+// and delegation tokens need a login and an existing token.
 var expected = map[int16]bool{25: true, 24: true, 79: true, 34: true, 64: true, 62: true}
 
 // errorsIn lists the unexpected error codes in a response, at any depth.

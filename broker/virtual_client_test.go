@@ -21,8 +21,7 @@ import (
 	"github.com/chronik-stream/chronik/wire/record"
 )
 
-// ask sends one request on a connection of its own and waits for the answer, as a client that gives up
-// rather than failing the test.
+// ask sends one request on a new connection and waits for the response. It returns errors instead of failing the test.
 func (c *virtualCluster) ask(to int32, req kmsg.Request, version int16, patience time.Duration) (kmsg.Response, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
@@ -104,7 +103,7 @@ func (c *virtualCluster) create(topic string, leader int32, configs ...string) {
 	})
 }
 
-// hosted is what a node has of partition 0.
+// hosted returns a node's replica of partition 0.
 func (n *virtualNode) hosted(topic string) *hosting.Partition {
 	found, ok := n.b.meta.Image().Topic(defaultTenant, topic)
 	if !ok {
@@ -113,7 +112,7 @@ func (n *virtualNode) hosted(topic string) *hosting.Partition {
 	return n.b.host.Get(hosting.Key{Topic: found.ID, Number: 0})
 }
 
-// errKafka is the code of an answer.
+// errKafka is the error code of a response.
 type errKafka int16
 
 func (e errKafka) Error() string { return kerr.ErrorForCode(int16(e)).Error() }
@@ -133,7 +132,7 @@ func (c *virtualCluster) produce(to int32, topic string, p *producer, patience t
 	return answer.BaseOffset, nil
 }
 
-// mustProduce goes on until a node has acknowledged the batch; the nodes are asked for the leader.
+// mustProduce retries until the current leader has acknowledged the batch.
 func (c *virtualCluster) mustProduce(topic string, p *producer, within time.Duration, values ...string) (offset int64) {
 	c.t.Helper()
 	c.eventually(within, "a batch is not acknowledged", func() bool {
@@ -153,7 +152,7 @@ func (c *virtualCluster) mustProduce(topic string, p *producer, within time.Dura
 	return offset
 }
 
-// leader is who leads as most of the running nodes see it: that of the highest epoch, -1 for none.
+// leader returns the leader with the highest epoch among the running nodes' views, or -1.
 func (c *virtualCluster) leader(topic string) int32 {
 	leader, epoch := int32(-1), int32(-1)
 	for _, b := range c.running() {
@@ -164,7 +163,7 @@ func (c *virtualCluster) leader(topic string) int32 {
 	return leader
 }
 
-// fetch reads from a node what it shows to consumers from an offset on, and how far it shows anything.
+// fetch returns the records that a node serves to consumers from an offset on, and its high watermark.
 func (c *virtualCluster) fetch(from int32, topic string, offset int64) (values []string, highWatermark int64, err error) {
 	resp, err := c.ask(from, fetchRequest(topic, [16]byte{}, 0, offset), 12, 2*time.Second)
 	if err != nil {

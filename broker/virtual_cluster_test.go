@@ -66,8 +66,8 @@ type virtualNode struct {
 	up    atomic.Pointer[Broker] // the running broker, for the goroutines of clients
 }
 
-// virtualRun is one life of a broker. A crashed one cannot be killed: it lives on, cut off from the network
-// and with what its machine had when it crashed no longer its own, until the end of the test.
+// virtualRun is one run of a broker. Its goroutines cannot be killed, so after a crash they keep running until the test
+// ends, without the network and the machine's disk.
 type virtualRun struct {
 	b       *Broker // once it is ready
 	machine *virtualMachine
@@ -98,7 +98,7 @@ func startVirtualOf(t *testing.T, nodes int32, seed uint64, config map[string]st
 
 // newVirtual returns a cluster whose nodes have not started.
 func newVirtual(t *testing.T, nodes int32, seed uint64, config map[string]string, tune ...func(*Options)) *virtualCluster {
-	own := map[string]string{"log.journal.bytes": "131072"} // so little that it is filled and freed all the time
+	own := map[string]string{"log.journal.bytes": "131072"} // so small that it is constantly filled and freed
 	maps.Copy(own, config)
 	c := &virtualCluster{t: t, net: newVirtualNet(), rng: rand.New(rand.NewPCG(seed, 0)), config: own, tune: tune}
 	c.client = c.net.boot(clientIP)
@@ -152,7 +152,7 @@ type runWriter struct {
 	run *virtualRun
 }
 
-// Write implements io.Writer. What a crashed run says would only confuse.
+// Write implements io.Writer. It drops the output of crashed runs, which would be confusing.
 func (w runWriter) Write(p []byte) (int, error) {
 	if w.run.machine.alive() {
 		w.t.Logf("node: %s", p)
@@ -179,7 +179,7 @@ func (n *virtualNode) await() {
 	}
 }
 
-// shutDown stops a broker in order.
+// shutDown stops a broker gracefully.
 func (n *virtualNode) shutDown() {
 	n.c.t.Helper()
 	n.up.Store(nil)
@@ -204,13 +204,13 @@ func (r *virtualRun) stopped(t *testing.T) error {
 	}
 }
 
-// crash kills the process: what it wrote is there, synced or not.
+// crash kills the process. Everything that it wrote survives, synced or not.
 func (n *virtualNode) crash() { n.endRun(killed, (*vfs.Mem).CrashKeepAll) }
 
-// losePower takes the machine down, and by chance any of what was not synced.
+// losePower cuts the machine's power, which loses a random part of the unsynced data.
 func (n *virtualNode) losePower() { n.c.cutPower(n) }
 
-// endRun takes what survives while all goroutines rest, so that it is of one instant.
+// endRun captures the surviving state while all goroutines are blocked, so that it is from one instant.
 func (n *virtualNode) endRun(how lifeState, survives func(*vfs.Mem) *vfs.Mem) {
 	n.c.t.Helper()
 	synctest.Wait()
@@ -263,10 +263,10 @@ func (c *virtualCluster) end() {
 	time.Sleep(leftovers)
 }
 
-// leftovers is how long memberlist, and Raft's transport, keep on after they were shut down.
+// leftovers is how long memberlist and Raft's transport keep running after their shutdown.
 const leftovers = 30 * time.Second
 
-// cutOff cuts ways between a node and the other nodes: from it, to it or both.
+// cutOff cuts the links between a node and the other nodes: outgoing, incoming or both.
 func (c *virtualCluster) cutOff(n *virtualNode, from, to bool) {
 	for _, other := range c.nodes {
 		if other != n {
@@ -275,7 +275,7 @@ func (c *virtualCluster) cutOff(n *virtualNode, from, to bool) {
 	}
 }
 
-// between sets the ways from one node to another and back.
+// between sets the state of the links from one node to another and back.
 func (c *virtualCluster) between(a, b *virtualNode, there, back bool) {
 	c.net.setWay(virtualIP(a.id), virtualIP(b.id), there)
 	c.net.setWay(virtualIP(b.id), virtualIP(a.id), back)
@@ -301,7 +301,7 @@ func (b *Broker) partitionSeen(topic string, number int) *raftmeta.Partition {
 	return &found.Partitions[number]
 }
 
-// eventually asks until cond holds, and returns how long that took.
+// eventually polls until cond holds, and returns how long that took.
 func (c *virtualCluster) eventually(within time.Duration, what string, cond func() bool) time.Duration {
 	c.t.Helper()
 	began := time.Now()

@@ -14,8 +14,8 @@ import (
 	"github.com/hashicorp/memberlist"
 )
 
-// half is one direction of a connection. What is written is read a moment later, once the way is open.
-// It has no bound but maxHalf: a writer that waits inside some lock would hold the bubble's clock.
+// half is one direction of a connection. Written bytes become readable a moment later, if the link is up. Writes never
+// block below maxHalf, because a writer that waits while it holds a lock would stop the bubble's clock.
 type half struct {
 	net   *virtualNet
 	way   way
@@ -83,7 +83,8 @@ func (c *virtualConn) Read(p []byte) (int, error) {
 	}
 }
 
-// tryRead reads what has arrived. Otherwise there is nothing to do before news, or at if that is not zero.
+// tryRead reads the bytes that have arrived. If there are none, the caller waits for news, or until at if that is not
+// zero.
 func (c *virtualConn) tryRead(p []byte) (n int, news <-chan struct{}, at time.Time, err error) {
 	c.machine.net.mu.Lock()
 	defer c.machine.net.mu.Unlock()
@@ -150,7 +151,7 @@ func (c *virtualConn) Close() error {
 	}
 	c.failed = net.ErrClosed
 	c.in.wakeLocked()
-	if c.machine.life != powerLost { // else the machine says that it forgot the connection when it is back
+	if c.machine.life != powerLost { // otherwise the machine resets the connection when it is back
 		delete(c.machine.net.conns, c)
 	}
 	return nil

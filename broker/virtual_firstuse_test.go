@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// firstUse asks a node for a topic that is created by that, and returns its leader, or the topic's error.
+// firstUse requests a topic's metadata, which creates the topic, and returns its leader or its error.
 func (c *virtualCluster) firstUse(of int32, topic string) (leader int32, err error) {
 	req := kmsg.NewPtrMetadataRequest()
 	req.Topics, req.AllowAutoTopicCreation = []kmsg.MetadataRequestTopic{{Topic: &topic}}, true
@@ -43,7 +43,7 @@ func TestVirtualFirstUse(t *testing.T) {
 				}
 				resp, err := c.ask(leader, produceRequest(acks, topic, 0, testBatch(t, nil, "first")), 9, 5*time.Second)
 				if acks == 0 {
-					return // there is no answer; what counts is the record
+					return // there is no response, so only the record matters
 				}
 				if err != nil {
 					t.Errorf("%s, acks=%d: %v", topic, acks, err)
@@ -59,8 +59,8 @@ func TestVirtualFirstUse(t *testing.T) {
 	})
 }
 
-// TestVirtualFirstUseWithoutController: while there is no controller, a topic that is asked for is on its way. Clients take
-// any other error for its last word.
+// TestVirtualFirstUseWithoutController checks that a requested topic is reported as being created while there is no
+// controller. Clients treat any other error as final.
 func TestVirtualFirstUseWithoutController(t *testing.T) {
 	virtually(t, func(t *testing.T, c *virtualCluster) {
 		controller := c.controller()

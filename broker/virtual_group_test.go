@@ -34,7 +34,7 @@ type groupMember struct {
 	ended  chan struct{}
 
 	mu       sync.Mutex // guards the fields below
-	assigned int        // how many times it was given partitions
+	assigned int        // how many times it was assigned partitions
 	lost     int        // or was told that it has none
 	seen     map[string]int
 }
@@ -68,7 +68,7 @@ func (c *virtualCluster) join(group, topic string) *groupMember {
 			m.mu.Lock()
 			fetches.EachRecord(func(r *kgo.Record) { m.seen[string(r.Value)]++ })
 			m.mu.Unlock()
-			// What cannot be committed now is with the next.
+			// If this commit fails, the next one covers its offsets.
 			ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 			_ = m.client.CommitUncommittedOffsets(ctx)
 			cancel()
@@ -102,8 +102,8 @@ func (n *virtualNode) committed(group, topic string) int64 {
 	return offset.Offset
 }
 
-// TestVirtualGroup: when a group's coordinator crashes, its members go on at another broker without joining
-// again, and with the offsets that they committed (replication.md 18.2).
+// TestVirtualGroup: when a group's coordinator crashes, its members continue at another broker without joining again,
+// and with the offsets that they committed (replication.md 18.2).
 func TestVirtualGroup(t *testing.T) {
 	virtually(t, func(t *testing.T, c *virtualCluster) {
 		coordinator := func() int32 {
@@ -132,7 +132,7 @@ func TestVirtualGroup(t *testing.T) {
 		}
 		c.eventually(20*time.Second, "the group has not read everything", seen(20))
 		c.eventually(5*time.Second, "the offsets are not committed", func() bool { return c.node(first%3+1).committed("g", "u") == 20 })
-		time.Sleep(15 * time.Second) // the rebalances of the beginning are over
+		time.Sleep(15 * time.Second) // the initial rebalances are over
 		before := [][2]int{}
 		for _, m := range members {
 			assigned, lost, _ := m.state()

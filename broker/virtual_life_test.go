@@ -11,8 +11,8 @@ import (
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
-// TestVirtualControllerCrash: without a controller, reading and writing go on wherever the leader lives, and
-// there is soon another one.
+// TestVirtualControllerCrash checks that partitions with a live leader keep serving without a controller, and that a new
+// controller is soon elected.
 func TestVirtualControllerCrash(t *testing.T) {
 	virtually(t, func(t *testing.T, c *virtualCluster) {
 		p := &producer{id: 1000}
@@ -37,7 +37,7 @@ func TestVirtualControllerCrash(t *testing.T) {
 	})
 }
 
-// TestVirtualReady: a node that says it is ready is active, and stays so, at its first start and at others.
+// TestVirtualReady checks that a node which reports ready is active and stays active, at every start.
 func TestVirtualReady(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		c := startVirtual(t, 1, nil)
@@ -59,7 +59,7 @@ func TestVirtualReady(t *testing.T) {
 	})
 }
 
-// TestVirtualRetention: old segments go on every replica, and nothing that is younger.
+// TestVirtualRetention checks that every replica deletes old segments, and no newer ones.
 func TestVirtualRetention(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		c := startVirtual(t, 1, map[string]string{"log.retention.check.interval.ms": "10000"})

@@ -119,9 +119,10 @@ var partsLost = []partLost{
 	{"an older copy of all but the metadata log", func(n *virtualNode, earlier *vfs.Mem) { n.disk = earlier.CrashKeepAll() }},
 }
 
-// TestVirtualPartLost: a node that leads dies, and loses a part of its data directory. It is not taken for complete, however soon it is
-// back, and gets from the others what it lacks (I16): where all nodes died at once and it still counts as in sync, and where the others
-// went on and it does not. A node that is killed in its first seconds has written no checkpoint yet.
+// TestVirtualPartLost kills a leader and deletes part of its data directory. However soon it is back, it must not be
+// treated as complete, and must get the missing records from the others (I16). That holds if all nodes died at once and
+// it is still in the ISR, and if the others continued without it. A node that is killed in its first seconds has no
+// checkpoint yet.
 func TestVirtualPartLost(t *testing.T) {
 	for _, lost := range partsLost {
 		for _, all := range []bool{true, false} {

@@ -15,23 +15,23 @@ import (
 	"github.com/chronik-stream/chronik/internal/deadline"
 )
 
-// virtualLatency is how long a byte is on its way. It is also what lets virtual time pass: without it two
-// nodes that answer each other at once would do so for ever within one instant.
+// virtualLatency is the network delay. It also lets virtual time pass: without it, two nodes that respond to each other
+// at once would loop forever within one instant.
 const virtualLatency = 200 * time.Microsecond
 
-// virtualNet is the network of a bubble: machines with addresses, connections and packets between them, and
-// the faults of both. A cut way holds the bytes of a connection back, as TCP does, and loses packets.
-// Waiting is done on channels and timers only, which do not hold the bubble's clock.
+// virtualNet is the network of a bubble: machines, connections, packets and their faults. A cut link delays the bytes of
+// a connection, as TCP does, and drops packets. It waits only on channels and timers, which do not stop the bubble's
+// clock.
 type virtualNet struct {
 	mu       sync.Mutex // guards the fields below and those of every machine, conn and half; held for moments
 	machines map[string]*virtualMachine
 	cut      map[way]bool
-	conns    map[*virtualConn]struct{} // both ends of each that is not closed
+	conns    map[*virtualConn]struct{} // both ends of each open connection
 	nextPort int
-	changed  chan struct{} // closed when a way opens or a machine boots
+	changed  chan struct{} // closed when a link comes up or a machine boots
 }
 
-// way is a direction between two machines.
+// way is one direction of the link between two machines.
 type way struct{ from, to string }
 
 func newVirtualNet() *virtualNet {
@@ -55,10 +55,10 @@ type lifeState int
 const (
 	machineUp lifeState = iota
 	killed              // the process is gone: its machine refuses and resets
-	powerLost           // the machine is gone: nothing answers
+	powerLost           // the machine is gone, and nothing responds
 )
 
-// boot begins a life at an address. Connections of an earlier one are reset when they are heard of.
+// boot starts a machine at an address. Connections to its previous incarnation are reset when they are next used.
 func (n *virtualNet) boot(ip string) *virtualMachine {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -129,7 +129,7 @@ func (m *virtualMachine) listen(port int) *virtualListener {
 
 func tcpAddr(ip string, port int) *net.TCPAddr { return &net.TCPAddr{IP: net.ParseIP(ip), Port: port} }
 
-// dial implements cluster.Options.Dial, and franz-go's dialer. Where nothing answers it waits for ctx.
+// dial implements cluster.Options.Dial, and franz-go's dialer. If nothing responds, it waits for ctx.
 func (m *virtualMachine) dial(ctx context.Context, _, address string) (net.Conn, error) {
 	host, text, err := net.SplitHostPort(address)
 	if err != nil {
@@ -215,7 +215,7 @@ func (l *virtualListener) Accept() (net.Conn, error) {
 	}
 }
 
-// Close also resets who was not accepted.
+// Close also resets the connections that were not accepted yet.
 func (l *virtualListener) Close() error {
 	l.once.Do(func() {
 		l.machine.net.mu.Lock()
@@ -235,7 +235,7 @@ func (l *virtualListener) Close() error {
 
 func (l *virtualListener) Addr() net.Addr { return l.addr }
 
-// TestVirtualNet holds the network to what the tests that stand on it take for granted.
+// TestVirtualNet checks the network behavior that the other tests rely on.
 func TestVirtualNet(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		n := newVirtualNet()

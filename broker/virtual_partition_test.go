@@ -47,7 +47,7 @@ func TestVirtualPartition(t *testing.T) {
 					c.settled("u", 30*time.Second)
 					c.mustProduce("u", nil, time.Second, "2")
 					want := numbers(3)
-					if !test.from { // it has passed on what it never acknowledged
+					if !test.from { // it has sent records that it never acknowledged
 						want = slices.Insert(want, 1, "alone")
 					}
 					c.expect("u", want)
@@ -57,8 +57,8 @@ func TestVirtualPartition(t *testing.T) {
 	}
 }
 
-// TestVirtualReturn: a leader that was cut off hears from the controller before Raft has told it that it leads no
-// more. It sends no consumer back that has read on at its successor (I18), and shows nothing as new that is not.
+// TestVirtualReturn has a partitioned leader reach the controller before it learns that it was replaced. It must not
+// make a consumer of its successor truncate (I18), and must not serve stale data as current.
 func TestVirtualReturn(t *testing.T) {
 	for _, away := range []time.Duration{3 * time.Second, 30 * time.Second} {
 		t.Run(fmt.Sprint(away), func(t *testing.T) {
@@ -90,9 +90,8 @@ func TestVirtualReturn(t *testing.T) {
 	}
 }
 
-// TestVirtualLag: a follower that its leader does not hear from is out of the ISR after
-// replica.lag.time.max.ms; until then acknowledgements wait for it, and after it they do not. It comes back
-// by itself.
+// TestVirtualLag checks that a silent follower leaves the ISR after replica.lag.time.max.ms. Acknowledgments wait for it
+// until then, and not afterward. It rejoins by itself.
 func TestVirtualLag(t *testing.T) {
 	virtually(t, func(t *testing.T, c *virtualCluster) {
 		controller := c.controller()
@@ -119,8 +118,8 @@ func TestVirtualLag(t *testing.T) {
 	})
 }
 
-// TestVirtualAck: a batch that comes just after another was committed goes to the followers at once. Their fetches are still there,
-// though there was the high watermark to tell.
+// TestVirtualAck checks that a batch which arrives just after a commit goes to the followers at once. Their fetches are
+// still waiting, although the high watermark has moved.
 func TestVirtualAck(t *testing.T) {
 	virtually(t, func(t *testing.T, c *virtualCluster) {
 		leader := c.controller()
@@ -129,10 +128,10 @@ func TestVirtualAck(t *testing.T) {
 		time.Sleep(time.Second)
 		var first sync.WaitGroup
 		first.Go(func() { c.mustProduce("u", nil, time.Second, "1") })
-		time.Sleep(5 * virtualLatency / 2) // half the way to the leader later than the followers' fetches that commit the first
+		time.Sleep(5 * virtualLatency / 2) // half a network delay after the followers' fetches that commit the first batch
 		began := time.Now()
 		c.mustProduce("u", nil, time.Second, "2")
-		// To connect, there and back; to the leader, to the followers, and back.
+		// One round trip to connect, one to the leader, and one to the followers.
 		if took := time.Since(began); took > 6*virtualLatency {
 			t.Errorf("the ack took %v, %d times a way", took, took/virtualLatency)
 		}
@@ -140,8 +139,8 @@ func TestVirtualAck(t *testing.T) {
 	})
 }
 
-// TestVirtualNames: a node is asked about topics that were deleted and created again while it was cut off. What it
-// means by the names is long gone, but they are there, and were all the time (I21).
+// TestVirtualNames asks a node about topics that were deleted and recreated while it was partitioned. Its metadata has
+// the old topics, but the names existed the whole time (I21).
 func TestVirtualNames(t *testing.T) {
 	virtually(t, func(t *testing.T, c *virtualCluster) {
 		controller := c.controller()
@@ -222,7 +221,7 @@ func (c *virtualCluster) must(to int32, req kmsg.Request, version int16) {
 	}
 }
 
-// TestVirtualStall: who was paused for longer than a session finds another leader when it wakes, and follows.
+// TestVirtualStall checks that a leader which was paused for longer than a session becomes a follower when it resumes.
 func TestVirtualStall(t *testing.T) {
 	virtually(t, func(t *testing.T, c *virtualCluster) {
 		c.mustProduce("t", nil, time.Second, "0")

@@ -63,8 +63,8 @@ func (c *virtualCluster) write(topic string, writers int, book *ledger, stop <-c
 	return running.Wait
 }
 
-// TestVirtualBlackout: all three machines lose power at once, amid writes, and in mode sync every acknowledged
-// record is there again (I29).
+// TestVirtualBlackout cuts the power of all three machines during writes. In mode sync, every acknowledged record
+// survives (I29).
 func TestVirtualBlackout(t *testing.T) {
 	seeds := uint64(4)
 	if testing.Short() || raceEnabled {
@@ -94,8 +94,7 @@ func TestVirtualBlackout(t *testing.T) {
 	}
 }
 
-// blackout takes the power of all machines in one instant, in the midst of a sync if there is one soon, and
-// brings them back.
+// blackout cuts the power of all machines at once, during a sync if one starts soon, and restarts them.
 func (c *virtualCluster) blackout() {
 	c.t.Helper()
 	c.cutPower(c.nodes...)
@@ -107,8 +106,8 @@ func (c *virtualCluster) blackout() {
 	}
 }
 
-// cutPower takes the power of some machines in one instant: when the first is about to sync what it wrote, or
-// if that does not happen soon, while all goroutines rest.
+// cutPower cuts the power of some machines at once: just before the first one syncs, or else while all goroutines are
+// blocked.
 func (c *virtualCluster) cutPower(victims ...*virtualNode) {
 	c.t.Helper()
 	rng := rand.New(rand.NewPCG(c.rng.Uint64(), 0))
@@ -231,8 +230,8 @@ func TestVirtualRecoveryByHand(t *testing.T) {
 	})
 }
 
-// TestVirtualRestarts: each node is stopped and started in order under load, several times round. Nothing that was
-// acknowledged is lost, no write waits long, and every stop is clean.
+// TestVirtualRestarts restarts each node gracefully under load, several times. No acknowledged record is lost, no write
+// waits long, and every shutdown is clean.
 func TestVirtualRestarts(t *testing.T) {
 	virtually(t, func(t *testing.T, c *virtualCluster) {
 		book := newLedger()

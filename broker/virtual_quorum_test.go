@@ -7,7 +7,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// TestVirtualQuorum: every node tells who is in the metadata log's Raft group, who leads it, and how far each is.
+// TestVirtualQuorum checks that every node reports the members of the Raft group, its leader, and each member's
+// progress.
 func TestVirtualQuorum(t *testing.T) {
 	virtually(t, func(t *testing.T, c *virtualCluster) {
 		req := kmsg.NewPtrDescribeQuorumRequest()

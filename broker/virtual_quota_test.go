@@ -26,7 +26,7 @@ func TestVirtualSharedQuota(t *testing.T) {
 		c.alterBrokers("quota.scope", "cluster")
 		c.limitProducers(limit)
 		measure := func(when string, load *virtualLoad, least, most float64) {
-			time.Sleep(2 * time.Second) // what was saved up is gone
+			time.Sleep(2 * time.Second) // the burst is used up
 			before, began := load.bytes.Load(), time.Now()
 			time.Sleep(10 * time.Second)
 			part := float64(load.bytes.Load()-before) / limit / time.Since(began).Seconds()

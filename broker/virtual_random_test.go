@@ -19,10 +19,9 @@ import (
 // randomMinutes is how much virtual time faults are injected in one run.
 const randomMinutes = 5
 
-// TestVirtualRandom lets random faults happen to a cluster under load, and checks what its clients were told
-// against what is there when all faults are over. It runs for some seconds, or CHRONIK_VIRTUAL_SEEDS runs;
-// CHRONIK_SEED gives the first seed. A seed fixes the faults and what power losses take, though not
-// the order in which goroutines of one instant run.
+// TestVirtualRandom injects random faults into a cluster under load, and compares what clients were told with the final
+// logs. It runs for a few seconds, or for CHRONIK_VIRTUAL_SEEDS runs. CHRONIK_SEED gives the first seed. A seed fixes
+// the faults and the data that power losses destroy, but not the order of goroutines within one instant.
 func TestVirtualRandom(t *testing.T) {
 	budget := 20 * time.Second
 	if testing.Short() || raceEnabled { // the race detector's own stack grows with all bubbles, until its process dies
@@ -93,7 +92,7 @@ func (d *drill) run() {
 
 func (d *drill) pause(most time.Duration) { time.Sleep(time.Duration(d.rng.Int64N(int64(most)))) }
 
-// write sends one record after the other as an idempotent producer that never gives one up.
+// write sends one record at a time, as an idempotent producer that retries forever.
 func (d *drill) write(w int) {
 	p := &producer{id: int64(1000 + w)}
 	for ; ; p.sequence++ {
@@ -129,7 +128,7 @@ func (d *drill) deliver(p *producer, value string) (done bool) {
 	return false
 }
 
-// read asks any node, the deposed too, for what is behind the last record that it saw.
+// read asks any node, including deposed leaders, for the records after the last one that it saw.
 func (d *drill) read(rng *rand.Rand) {
 	for next := int64(0); ; {
 		select {
@@ -137,7 +136,7 @@ func (d *drill) read(rng *rand.Rand) {
 			return
 		case <-time.After(300 * time.Millisecond):
 		}
-		from := next - min(next, rng.Int64N(3)) // now and then again what was seen before
+		from := next - min(next, rng.Int64N(3)) // sometimes it rereads earlier records
 		values, highWatermark, err := d.fetch(1+rng.Int32N(3), "t", from)
 		if isErr(err, errKafka(kerr.OffsetOutOfRange.Code)) {
 			d.t.Errorf("a consumer at %d, which it had been shown everything up to, was sent elsewhere", from) // I18
@@ -180,7 +179,7 @@ func (d *drill) trouble() {
 	}
 }
 
-// fault begins one, and returns what ends it besides healing the network.
+// fault starts a fault, and returns a function that ends it, apart from healing the network.
 func (d *drill) fault() (name string, end func()) {
 	n := d.nodes[d.rng.IntN(len(d.nodes))]
 	other := d.nodes[(int(n.id)+d.rng.IntN(2))%len(d.nodes)]
@@ -218,7 +217,7 @@ func (d *drill) fault() (name string, end func()) {
 	}
 }
 
-// blackoutOfTheRest takes the power of all who are up.
+// blackoutOfTheRest cuts the power of all running nodes.
 func (d *drill) blackoutOfTheRest() (end func()) {
 	down := slices.DeleteFunc(slices.Clone(d.nodes), func(n *virtualNode) bool { return n.up.Load() == nil })
 	if len(down) > 0 {
@@ -231,8 +230,8 @@ func (d *drill) blackoutOfTheRest() (end func()) {
 	}
 }
 
-// judge compares what clients were told with what is there: each acknowledged record once, at its offset and
-// in its producer's order (I1, I35), and nothing that a consumer ever saw changed (I2).
+// judge compares what clients were told with the final log. Each acknowledged record is there once, at its offset and in
+// its producer's order (I1, I35), and no consumed record has changed (I2).
 func (d *drill) judge() {
 	values := d.everything()
 	d.acked.check(d.t, values)

@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// TestVirtualCutOffNodeRefusesSearches where rights count: it would not hear that one has ended.
+// TestVirtualCutOffNodeRefusesSearches enforces ACLs, because a partitioned node would miss a revoked permission.
 func TestVirtualCutOffNodeRefusesSearches(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		c := startVirtual(t, 1, nil)

@@ -19,7 +19,7 @@ import (
 )
 
 // loseSyncedWrites acknowledges eight records of a topic and kills all nodes. The disk of one has only the first five,
-// and nothing on it says so.
+// with no sign of the loss.
 func (c *virtualCluster) loseSyncedWrites(topic string, short *virtualNode) {
 	c.t.Helper()
 	var earlier *vfs.Mem
@@ -46,8 +46,8 @@ func startAll(nodes ...*virtualNode) {
 	}
 }
 
-// TestVirtualShortDisk: whichever disk loses synced writes in a crash of all nodes, and whichever node is late or stays
-// down, the acknowledged records are there (I50).
+// TestVirtualShortDisk checks that acknowledged records survive a crash of all nodes, whichever disk loses synced writes
+// and whichever node is late or stays down (I50).
 func TestVirtualShortDisk(t *testing.T) {
 	for _, minISR := range []string{"1", "2"} {
 		for short := int32(1); short <= 3; short++ {

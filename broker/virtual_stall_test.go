@@ -48,8 +48,8 @@ func longestGap(period time.Duration, try func(context.Context) bool) (longest t
 }
 
 // TestVirtualClientsLeaveAPartitionedBroker uses franz-go's defaults, with which a fetch waits for 5 s. Clients can
-// still reach the broker. It judges the median of three runs, because Raft's timeouts and the client's backoff are random:
-// about one run in a hundred takes a little longer.
+// still reach the broker. It checks the median of three runs, because Raft's timeouts and the client's backoff are
+// random: about one run in a hundred takes a little longer.
 func TestVirtualClientsLeaveAPartitionedBroker(t *testing.T) {
 	for _, victim := range []struct{ controller, coordinator bool }{{false, true}, {true, true}, {true, false}} {
 		t.Run(fmt.Sprintf("%+v", victim), func(t *testing.T) {
@@ -181,7 +181,8 @@ func TestVirtualLookupsAroundAPartition(t *testing.T) {
 	})
 }
 
-// TestVirtualJavaCannotReconnectToAPartitionedBroker checks who gets a response to ApiVersions as a partition goes on.
+// TestVirtualJavaCannotReconnectToAPartitionedBroker checks which clients get a response to ApiVersions during a network
+// partition.
 func TestVirtualJavaCannotReconnectToAPartitionedBroker(t *testing.T) {
 	virtually(t, func(t *testing.T, c *virtualCluster) {
 		cut := c.controller()%3 + 1

@@ -21,7 +21,7 @@ func virtually(t *testing.T, test func(t *testing.T, c *virtualCluster), configs
 	t.Logf("took %v of real time", time.Since(began))
 }
 
-// TestVirtualCluster: three brokers form a cluster, and replicate what they acknowledge.
+// TestVirtualCluster checks that three brokers form a cluster and replicate the records that they acknowledge.
 func TestVirtualCluster(t *testing.T) {
 	virtually(t, func(t *testing.T, c *virtualCluster) {
 		for i := range 100 {
@@ -52,9 +52,9 @@ func (c *virtualCluster) expect(topic string, values []string) {
 	}
 }
 
-// TestVirtualLeaderCrash: another leader is there within the bound, with all that was acknowledged, and the
-// one that crashed comes back as its follower. A killed process is noticed by its connections. A machine
-// without power falls silent: that takes a session, and if it was the controller an election before it.
+// TestVirtualLeaderCrash checks that a new leader with all acknowledged records takes over in time, and that the crashed
+// one returns as its follower. A killed process is detected by its closed connections. A machine without power is
+// detected after a session timeout, plus an election if it was the controller.
 func TestVirtualLeaderCrash(t *testing.T) {
 	for _, test := range []struct {
 		name       string

@@ -10,13 +10,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// TestVirtualThrottle: what kafka-reassign-partitions --throttle sets holds back the replicas that it lists while they are not in sync,
-// on either side, and no others.
+// TestVirtualThrottle checks that the configs of kafka-reassign-partitions --throttle slow only the listed replicas, on
+// either side, and only while they are out of sync.
 func TestVirtualThrottle(t *testing.T) {
 	const (
 		batches, batchBytes = 16, 256 << 10
 		rate                = 400_000
-		atLeast             = 6 * time.Second // 10 s less a second's worth that may come at once, and less the last fetch
+		atLeast             = 6 * time.Second // 10 s, minus one second's burst and the last fetch
 	)
 	for side, listed := range map[string]string{"leader": "0:1", "follower": "0:2,0:3"} {
 		t.Run(side, func(t *testing.T) {
@@ -46,7 +46,8 @@ func TestVirtualThrottle(t *testing.T) {
 	}
 }
 
-// reassign moves a topic's partition to the given brokers. Replicas that go are gone when it returns; new ones are on their way.
+// reassign moves a topic's partition to the given brokers. When it returns, removed replicas are gone, and new ones may
+// still be catching up.
 func (c *virtualCluster) reassign(topic string, replicas ...int32) {
 	c.t.Helper()
 	req := kmsg.NewPtrAlterPartitionAssignmentsRequest()

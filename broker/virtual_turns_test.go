@@ -10,7 +10,8 @@ import (
 
 const turnWait = 20 * time.Second
 
-// takingTurns runs a test on three brokers in virtual time that ask before they stop, with a topic "t" that node 1 leads.
+// takingTurns runs a test in virtual time on three brokers that wait for a shutdown permit, with a topic "t" that node 1
+// leads.
 func takingTurns(t *testing.T, test func(t *testing.T, c *virtualCluster, hurry func()), configs ...string) {
 	inBubble(t, func(t *testing.T) {
 		hurry := make(chan struct{})
@@ -22,7 +23,8 @@ func takingTurns(t *testing.T, test func(t *testing.T, c *virtualCluster, hurry 
 
 func (n *virtualNode) hasEnded() bool { return len(n.done) > 0 }
 
-// TestVirtualTurns: all nodes are told to stop at once. The next one goes when the one before is back and has copied what it missed.
+// TestVirtualTurns signals all nodes to stop at once. Each one stops only when the previous one is back and has caught
+// up.
 func TestVirtualTurns(t *testing.T) {
 	takingTurns(t, func(t *testing.T, c *virtualCluster, hurry func()) {
 		defer hurry()

@@ -15,10 +15,12 @@ import (
 
 const day = 24 * time.Hour
 
-// TestVirtualWeek lets the calendar pass over a broker with its default timers. What a job has left in the first minute goes when its time has come, and
-// no sooner. Clients that stay are served within a second each time, no leader is elected, and nothing piles up.
+// TestVirtualWeek runs a broker with its default timers through a week of virtual time. The state that a job leaves in
+// the first minute expires on time, and no sooner. Long-lived clients are always served within a second, no leader is
+// elected, and nothing accumulates.
 //
-// Every heartbeat is played, so `make test` sees only the beginning, and `make week` all of it. Three brokers would take hours.
+// Every heartbeat is simulated, so `make test` runs only the beginning, and `make week` all of it. Three brokers would
+// take hours.
 func TestVirtualWeek(t *testing.T) {
 	length, err := time.ParseDuration(cmp.Or(os.Getenv("CHRONIK_VIRTUAL_TIME"), "10m"))
 	if err != nil {
@@ -73,7 +75,7 @@ type remnant struct {
 	there func() bool
 }
 
-// runJob writes a record in a transaction, commits an offset, and never comes again.
+// runJob writes a record in a transaction, commits an offset, and never returns.
 func (c *virtualCluster) runJob(admin *kadm.Client) []remnant {
 	ctx := c.t.Context()
 	must := func(err error) {
@@ -109,7 +111,7 @@ func (c *virtualCluster) runJob(admin *kadm.Client) []remnant {
 	}
 }
 
-// holdings are those of the whole process, with the disk of its node.
+// holdings measures the resources of the whole process and its node's disk.
 type holdings struct{ goroutines, heapMiB int }
 
 func held() holdings {

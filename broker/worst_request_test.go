@@ -32,7 +32,7 @@ func startSmallNode(t *testing.T, config map[string]string) *testNode {
 	return n
 }
 
-// fillState gives the names that plausible uses much to answer with.
+// fillState creates a lot of state under the names that plausible uses, so that responses are large.
 func (n *testNode) fillState() {
 	n.createTopic("there", 100, "leader.replication.throttled.replicas", strings.Repeat("0:1,", 5000)+"0:1")
 	c, text := n.raw(), strings.Repeat("x", 4000)
@@ -61,7 +61,7 @@ func (n *testNode) fillState() {
 	}
 }
 
-// costly is plausible, changed to ask for as much of the state as a request of its size can.
+// costly is like plausible, but requests as much state as a request of its size can.
 func costly(n *testNode, key, version int16) kmsg.Request {
 	req := plausible(n, key, version)
 	req.SetVersion(version)
@@ -123,10 +123,10 @@ func rename(v reflect.Value, change func(string) string, partition int) {
 	}
 }
 
-// longName is quoted at four bytes for each of its own.
+// longName takes four bytes for each of its own when it is quoted.
 var longName = strings.Repeat("\x01", 32_000)
 
-// worstShapes say what the i-th element of a list is made of its first, and with how many elements to begin.
+// worstShapes define how the i-th element of a list is derived from its first, and the initial number of elements.
 var worstShapes = []struct {
 	name   string
 	most   int
@@ -208,8 +208,8 @@ func (n *testNode) rejections(resource string) float64 {
 }
 
 // TestWorstRequestsStayWithinTheBudget stretches every list of every API, and halves it until the node serves the
-// request. No request, served or not, may take more than the tenant's share of memory and its buffer. The share
-// counts twice, because a collection takes what was allocated while it ran for alive.
+// request. No request, served or not, may take more than the tenant's share of memory and its buffer. The share counts
+// twice, because a collection treats memory that was allocated while it ran as live.
 func TestWorstRequestsStayWithinTheBudget(t *testing.T) {
 	n := startSmallNode(t, map[string]string{
 		"group.initial.rebalance.delay.ms": "0", "auto.create.topics.enable": "false", "log.flush.mode": "os",

@@ -10,7 +10,7 @@ import (
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
-// topic creates one with the assignments of its partitions.
+// topic creates a topic with the given assignments.
 func (x *table) topic(name string, assignments ...[]int32) uuid.ID {
 	x.t.Helper()
 	id := newID(x.t)

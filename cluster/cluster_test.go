@@ -85,7 +85,7 @@ func TestNodeOfAnotherClusterIsRefused(t *testing.T) {
 	if _, err := p.open(1, first.GossipAddress()); !errors.Is(err, ErrOtherCluster) {
 		t.Errorf("open: %v", err)
 	}
-	// And on the peer port, whatever gossip says.
+	// The same applies on the peer port, regardless of gossip.
 	stranger, err := p.open(1)
 	if err != nil {
 		t.Fatal(err)
@@ -189,7 +189,7 @@ func TestPeersProveThemselves(t *testing.T) {
 func TestDeadBrokerIsFencedAtOnce(t *testing.T) {
 	places := []*place{newPlace(t, 1), newPlace(t, 2), newPlace(t, 3)}
 	for _, p := range places {
-		p.options = func(o *Options) { o.SessionTimeout = time.Hour } // only the closed connection can tell
+		p.options = func(o *Options) { o.SessionTimeout = time.Hour } // only the closed connection reveals it
 	}
 	hosts := startAll(t, 3, places...)
 	activate(t, hosts...)
@@ -284,13 +284,14 @@ func TestNodeWithoutAMajorityIsIsolated(t *testing.T) {
 	eventually(t, "the last node notices", hosts[0].Isolated)
 }
 
-// TestRaftIsContact: a heartbeat may still wait for a controller that has died when its successor has long been heard.
+// TestRaftIsContact covers a heartbeat that still waits for a dead controller after Raft has long heard from its
+// successor.
 func TestRaftIsContact(t *testing.T) {
 	hosts := startAll(t, 3, newPlace(t, 1), newPlace(t, 2), newPlace(t, 3))
 	activate(t, hosts...)
 	for _, h := range hosts {
 		long := h.o.Now().Add(-time.Hour)
-		h.broker.contact.Store(&long) // as if no heartbeat had been answered, nor looked for contact, since
+		h.broker.contact.Store(&long) // as if no heartbeat had succeeded and no contact had been checked since then
 		if h.OutOfTouch() || h.Isolated() {
 			t.Errorf("node %d takes itself for cut off, though Raft has a leader", h.o.NodeID)
 		}
@@ -317,8 +318,8 @@ func TestLeaveIsOrderly(t *testing.T) {
 	awaitState(t, next, leader.place.node, raftmeta.Fenced)
 }
 
-// TestWipedNodeIsANewServer: a voter comes back on an empty directory at its old address. Its old self
-// never answers again, and it gets a vote of its own.
+// TestWipedNodeIsANewServer restarts a voter on an empty directory at its old address. Its old server id never responds
+// again, and its new one becomes a voter.
 func TestWipedNodeIsANewServer(t *testing.T) {
 	places := []*place{newPlace(t, 1), newPlace(t, 2), newPlace(t, 3)}
 	hosts := startAll(t, 3, places...)
@@ -393,8 +394,8 @@ func TestCallsKeepTheirErrors(t *testing.T) {
 	}
 }
 
-// TestRecoveryTakesTheFurthestLog: both replicas of two partitions came back under suspicion. One of these is left
-// to an operator, and its logs are not even asked for.
+// TestRecoveryTakesTheFurthestLog has two partitions whose replicas are all suspect. One of them waits for an operator,
+// and its logs are not requested.
 func TestRecoveryTakesTheFurthestLog(t *testing.T) {
 	places := []*place{newPlace(t, 1), newPlace(t, 2), newPlace(t, 3)}
 	for _, p := range places {

@@ -7,8 +7,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// TestAnAnswerWithoutAnIndexProvesNothing (I18): a node is up to date once it has applied what the controller had, and cannot
-// be where the controller did not say.
+// TestAnAnswerWithoutAnIndexProvesNothing (I18) checks that a node is current only once it has applied the controller's
+// index, which a response without an index cannot show.
 func TestAnAnswerWithoutAnIndexProvesNothing(t *testing.T) {
 	n := &Node{o: Options{SessionTimeout: time.Second, Now: time.Now}}
 	if err := n.heartbeatAnswer(kmsg.NewPtrBrokerHeartbeatResponse(), time.Now()); err != nil {
@@ -19,8 +19,8 @@ func TestAnAnswerWithoutAnIndexProvesNothing(t *testing.T) {
 	}
 }
 
-// TestAFormerControllerProvesNothingToItself (I18): until Raft ends its term it answers its own heartbeats, though others may
-// have elected another long ago.
+// TestAFormerControllerProvesNothingToItself (I18) covers a deposed controller, which responds to its own heartbeats
+// until Raft ends its term.
 func TestAFormerControllerProvesNothingToItself(t *testing.T) {
 	hosts := startAll(t, 3, newPlace(t, 1), newPlace(t, 2), newPlace(t, 3))
 	activate(t, hosts...)

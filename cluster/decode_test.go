@@ -127,8 +127,8 @@ func TestPledgeIsForOneList(t *testing.T) {
 	}
 }
 
-// TestPledgeSurvivesPowerLoss cuts the power at every operation of giving a pledge and of taking it back:
-// afterwards the disk holds all of it or nothing, and what was reported done is done.
+// TestPledgeSurvivesPowerLoss cuts the power at every operation of writing and removing a pledge. Afterward the disk
+// holds all of it or nothing, and a reported success is durable.
 func TestPledgeSurvivesPowerLoss(t *testing.T) {
 	ctx := testContext(t)
 	f := testFoundation()

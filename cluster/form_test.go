@@ -46,11 +46,11 @@ func TestThreeNodesFormOneCluster(t *testing.T) {
 	activate(t, hosts...)
 }
 
-// errCrash is the death of a process at a line of the protocol.
+// errCrash simulates the death of a process at a step of the protocol.
 var errCrash = errors.New("crashed here")
 
-// TestCrashWhileForming kills one node at each line of the pledge, and brings it back on its directory at
-// another address: there is one cluster of three all the same.
+// TestCrashWhileForming kills one node at each step of the pledge protocol, and restarts it on its directory at another
+// address. One cluster of three must still form.
 func TestCrashWhileForming(t *testing.T) {
 	lines := map[string]int32{ // the node that dies
 		"proposed": 1, "all pledged": 1, "before the pledge of 1": 1, "after the pledge of 1": 1,
@@ -126,8 +126,9 @@ func crashWhileForming(t *testing.T, line string, victim int32) {
 	}
 }
 
-// comeBack listens for a node that was killed: elsewhere, but with the race detector at its former address. Raft 1.7.3 reads a
-// peer's id in updateLastAppended without the lock under which it changes the address, which is harmless and is reported.
+// comeBack returns a listener for a killed node, at a new address, or at its former one under the race detector. Raft
+// 1.7.3 reads a peer's id in updateLastAppended without the lock under which it changes the address, which is harmless
+// and is reported.
 func comeBack(t *testing.T, h *host) net.Listener {
 	t.Helper()
 	address := "127.0.0.1:0"
@@ -180,8 +181,8 @@ func TestMoreNodesThanFounders(t *testing.T) {
 	}
 }
 
-// TestPledgesThatOverlap plays the messages of two proposers that share a founder, in every order of the
-// requests: never are both lists founded, and a founder that is not needed is released.
+// TestPledgesThatOverlap runs the messages of two proposers that share an initial voter, in every order. At most one
+// list forms a cluster, and an unneeded voter is released.
 func TestPledgesThatOverlap(t *testing.T) {
 	ctx := testContext(t)
 	for order := range 2 {

@@ -11,8 +11,8 @@ import (
 	"github.com/chronik-stream/chronik/internal/uuid"
 )
 
-// TestANodeThatCameBackElsewhereIsNotLookedForAnyMore: a lost node is called at its old address until it is back, wherever
-// that is, and not for ever.
+// TestANodeThatCameBackElsewhereIsNotLookedForAnyMore checks that a lost node is contacted at its old address only until
+// it is back, at any address.
 func TestANodeThatCameBackElsewhereIsNotLookedForAnyMore(t *testing.T) {
 	g := &gossip{
 		logger: slog.New(slog.DiscardHandler), metrics: newMetrics(prometheus.NewRegistry()), self: member{identity: identity{node: 1}},
@@ -31,7 +31,7 @@ func TestANodeThatCameBackElsewhereIsNotLookedForAnyMore(t *testing.T) {
 	if len(g.lost) != 0 {
 		t.Errorf("a node that is back is looked for at %q", g.lost)
 	}
-	g.NotifyLeave(run(1, 7001)) // news of the run before, late
+	g.NotifyLeave(run(1, 7001)) // late news of the previous run
 	if len(g.lost) != 0 {
 		t.Errorf("a node that is here is looked for at %q", g.lost)
 	}

@@ -28,7 +28,7 @@ func TestMain(m *testing.M) {
 		goleak.IgnoreAnyFunction("github.com/hashicorp/memberlist.(*Memberlist).pushPullNode"))
 }
 
-// patience bounds the waits of these tests; it passes only when something is broken.
+// patience bounds the waits of these tests. It expires only if something is broken.
 const patience = 60 * time.Second
 
 func testContext(t testing.TB) context.Context {
@@ -38,7 +38,7 @@ func testContext(t testing.TB) context.Context {
 	return ctx
 }
 
-// testLog writes what nodes log to the test, for as long as it runs: memberlist has a last word after that.
+// testLog writes the nodes' logs to the test while it runs, because memberlist can still log afterward.
 func testLog(t testing.TB, node int32) *slog.Logger {
 	w := &testWriter{t: t}
 	t.Cleanup(func() {
@@ -235,7 +235,7 @@ func (h *host) propose(ctx context.Context, command raftmeta.Command) (raftmeta.
 
 func (h *host) answerLogEnd(answer func(body []byte) ([]byte, error)) { h.logEnd.Store(&answer) }
 
-// kill ends a run without a goodbye. What is on disk stays.
+// kill ends a run abruptly, and keeps its data on disk.
 func (h *host) kill() {
 	if h.dead {
 		return
@@ -257,7 +257,7 @@ func (h *host) kill() {
 	}
 	gone, cancel := context.WithCancel(context.Background())
 	cancel()
-	_ = h.server.Shutdown(gone) // connections are cut, as by a death
+	_ = h.server.Shutdown(gone) // connections are cut, as in a crash
 	if err := h.Node.Close(); err != nil {
 		h.place.t.Errorf("node %d: close: %v", h.place.node, err)
 	}

@@ -49,7 +49,7 @@ func TestLeaseIsCountedFromSending(t *testing.T) {
 	}
 }
 
-// TestLeaseEndsBeforeTheFence: a broker whose heartbeats stop has no lease any more when others take over.
+// TestLeaseEndsBeforeTheFence checks that a broker whose heartbeats stop loses its lease before others take over.
 func TestLeaseEndsBeforeTheFence(t *testing.T) {
 	hosts := startAll(t, 3, newPlace(t, 1), newPlace(t, 2), newPlace(t, 3))
 	activate(t, hosts...)
@@ -120,7 +120,7 @@ func TestLeaseAcrossAnElection(t *testing.T) {
 	gap("killed", old)
 }
 
-// TestLoneNodeIsAlwaysLeased, also while its heartbeats are not answered.
+// TestLoneNodeIsAlwaysLeased includes the time when its heartbeats get no response.
 func TestLoneNodeIsAlwaysLeased(t *testing.T) {
 	hosts := startAll(t, 1, newPlace(t, 1))
 	activate(t, hosts...)

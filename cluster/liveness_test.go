@@ -10,7 +10,7 @@ import (
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
-// table is a metadata table in memory, changed by commands like the real one.
+// table is an in-memory metadata image, changed by the real commands.
 type table struct {
 	t    *testing.T
 	meta *raftmeta.Node
@@ -92,7 +92,7 @@ func newScript(t *testing.T) *script {
 
 func (s *script) after(d time.Duration) { s.now = s.now.Add(d) }
 
-// listen lets time pass with the controller at work.
+// listen advances time while the controller runs.
 func (s *script) listen(d time.Duration) {
 	for d > 0 {
 		tick := min(d, 50*time.Millisecond)
@@ -114,7 +114,7 @@ func (s *script) beat(id int32, change ...func(*sound)) judgement {
 func wantFence(in *sound)    { in.wantFence = true }
 func wantShutdown(in *sound) { in.wantShutdown = true }
 
-// due lists what follows now, as "1 FenceBroker silent".
+// due lists the commands that are due now, as "1 FenceBroker silent".
 func (s *script) due() string {
 	var list []string
 	for _, a := range s.live.step(s.image(), s.now) {
@@ -124,7 +124,7 @@ func (s *script) due() string {
 	return strings.Join(list, ", ")
 }
 
-// expect fails if something else is due, and does what is.
+// expect checks that exactly these commands are due, and applies them.
 func (s *script) expect(want string) {
 	s.t.Helper()
 	if got := s.due(); got != want {

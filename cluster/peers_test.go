@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// TestAHungLookUpHoldsUpNoOther: the name server does not answer while a node is down, and does when it is back.
+// TestAHungLookUpHoldsUpNoOther has a name server that hangs while a node is down, and responds when it is back.
 func TestAHungLookUpHoldsUpNoOther(t *testing.T) {
 	type whileDown struct{}
 	hung := make(chan struct{})

@@ -2,5 +2,5 @@
 
 package cluster
 
-// raceEnabled tells that the race detector looks on.
+// raceEnabled is true if the race detector is on.
 const raceEnabled = false

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// TestSlowBrokerCallsDoNotBlockOthers keeps more of them waiting than links can carry.
+// TestSlowBrokerCallsDoNotBlockOthers keeps more calls waiting than the links can carry.
 func TestSlowBrokerCallsDoNotBlockOthers(t *testing.T) {
 	hosts := startAll(t, 1, newPlace(t, 1))
 	h, address := hosts[0], hosts[0].Peers().Address()

@@ -12,8 +12,9 @@ import (
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
-// TestTurnsInAnyOrder signals simulated nodes at random, while commands take their time, followers lag, and controllers change or die. No turn
-// may leave a partition short of replicas or the metadata log without a majority, and in the end each node has had its own.
+// TestTurnsInAnyOrder signals simulated nodes at random, while commands take their time, followers lag, and controllers
+// change or die. No shutdown permit may leave a partition short of replicas or the metadata log without a majority, and
+// in the end each node has had one.
 func TestTurnsInAnyOrder(t *testing.T) {
 	seeds, turns := 1000, 0
 	if testing.Short() || raceEnabled { // the simulation has one goroutine
@@ -38,7 +39,8 @@ func TestTurnsInAnyOrder(t *testing.T) {
 	}
 }
 
-// turnWorld has the controller's own rules and the real table. The nodes, all of them voters, only beat, stop, start and catch up.
+// turnWorld uses the controller's real rules and metadata. Its nodes are all voters, and only send heartbeats, stop,
+// start and catch up.
 type turnWorld struct {
 	t       *testing.T
 	seed    int
@@ -113,7 +115,7 @@ func (w *turnWorld) partitions() []raftmeta.Partition {
 	return topic.Partitions
 }
 
-// serves is what is true of a node, whatever the controller believes.
+// serves is a node's true state, whatever the controller believes.
 func (w *turnWorld) serves(id int32) bool {
 	b, _ := w.im.Broker(id)
 	return w.nodes[id-1].runs && b.State == raftmeta.Active
@@ -136,7 +138,8 @@ func (w *turnWorld) changeController() {
 	w.tell("a new controller")
 }
 
-// disturb does nothing that no controller could know of in time: a node dies only as the controller, and a follower falls behind only between proposals.
+// disturb injects only faults that a controller could learn of in time. A node dies only while it is the controller, and
+// a follower falls behind only between proposals.
 func (w *turnWorld) disturb() {
 	n, all := w.nodes[w.chance.IntN(len(w.nodes))], w.oneIn(100)
 	for _, other := range w.nodes {
@@ -157,7 +160,7 @@ func (w *turnWorld) disturb() {
 	}
 }
 
-// setInSync is a leader that takes a follower in or out.
+// setInSync adds a follower to the ISR or removes it, as its leader would.
 func (w *turnWorld) setInSync(number int, id int32, in bool) {
 	p := w.partitions()[number]
 	if p.Leader == raftmeta.NoLeader || p.Leader == id || !w.serves(p.Leader) || !w.serves(id) || !slices.Contains(p.Replicas, id) || slices.Contains(p.ISR, id) == in {
@@ -199,7 +202,7 @@ func (w *turnWorld) tick() {
 	}
 }
 
-// commit applies the oldest proposal, and judges it if it is a turn.
+// commit applies the oldest proposal, and checks it if it is a shutdown permit.
 func (w *turnWorld) commit() {
 	a := w.pending[0]
 	w.pending = w.pending[1:]
@@ -215,7 +218,7 @@ func (w *turnWorld) commit() {
 	if left := serving([]int32{1, 2, 3, 4, 5}[:len(w.nodes)]); len(left) <= len(w.nodes)/2 {
 		w.fail("only %v of %d voters are left", left, len(w.nodes))
 	}
-	for i, p := range w.partitions() { // one that the node has joined in the meantime is no worse off than it was
+	for i, p := range w.partitions() { // a partition that the node has joined in the meantime is no worse off than before
 		if left := serving(p.ISR); slices.Contains(a.seen[i].ISR, a.broker) && len(left) < min(w.minISR, len(p.Replicas)-1) {
 			w.fail("of the replicas %v of partition %d only %v are left in sync", p.Replicas, i, left)
 		}

@@ -12,8 +12,8 @@ import (
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
-// electorate is a Raft group in words: "1v+ 2v- 3n+ 3b+" are server 1 with a vote and well, 2 with a vote and
-// not well, 3 without a vote, and node 3 again on another directory; "4vr-" is a server whose broker was removed.
+// electorate parses a Raft group. "1v+ 2v- 3n+ 3b+" means server 1 as a healthy voter, 2 as an unhealthy voter, 3 as a
+// nonvoter, and node 3 again on another directory. "4vr-" is a server whose broker was removed.
 type electorate struct {
 	members []raftmeta.Member
 	well    map[string]bool
@@ -43,7 +43,7 @@ func TestSeats(t *testing.T) {
 		want  string
 	}{
 		{"1v+", long, ""},
-		{"1v+ 2n+", long, ""},              // two votes survive no more than one
+		{"1v+ 2n+", long, ""},              // two voters tolerate no more failures than one
 		{"1v+ 2n+ 3n+", short, ""},         // not yet
 		{"1v+ 2n+ 3n+", long, "promote 2"}, // one at a time
 		{"1v+ 2v+ 3n+", long, "promote 3"},
@@ -61,7 +61,7 @@ func TestSeats(t *testing.T) {
 		{"1v+ 2v+ 3vr-", time.Minute, "remove 3"},
 		{"1v+ 2v- 3vr-", time.Minute, ""},     // one of the two remaining voters does not answer
 		{"1v+ 2v+ 3v+ 4nr+", time.Minute, ""}, // joins, and is about to register
-		// A node that is back on an empty directory takes its seat as soon as it has caught up.
+		// A node that is back on an empty directory becomes a voter as soon as it has caught up.
 		{"1v+ 2v+ 3v- 3bn+", 0, "remove 3"},
 		{"1v+ 2v+ 3v- 3bn-", long, ""},
 		{"1v+ 2v+ 3bn+", 0, "promote 3b"},
@@ -103,8 +103,8 @@ func TestSeats(t *testing.T) {
 	}
 }
 
-// TestARemovedBrokerGivesUpItsSeatAtOnce: the next server gets its vote with the two rounds after `cluster remove`, and not half a
-// minute later, in which one more failure would stop the cluster.
+// TestARemovedBrokerGivesUpItsSeatAtOnce checks that the next server becomes a voter within two rounds of `cluster
+// remove`. A delay of half a minute would leave a window in which one more failure stops the cluster.
 func TestARemovedBrokerGivesUpItsSeatAtOnce(t *testing.T) {
 	now := time.Unix(0, 0)
 	s := newVoterPolicy("", 5, 10*time.Second)

@@ -85,7 +85,7 @@ func (g *rackedGroup) check() {
 	}
 }
 
-// TestVotersFollowRacks through joins, removals, replacements, changes of rack and new leaders, at any pace.
+// TestVotersFollowRacks covers joins, removals, replacements, rack changes and new leaders, at any pace.
 func TestVotersFollowRacks(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		anyRack := rapid.SampledFrom([]string{"a", "a", "b", "c", "d"})

@@ -93,13 +93,12 @@ func TestSeatDue(t *testing.T) {
 	}
 }
 
-// TestDisksLostOneAfterTheOther replaces the directory of one node after the other, again and again, each time as soon as
-// the votes are safe, with a new controller in between as chance will have it. There is a majority all the time, and it
-// takes few rounds until the next one may go.
+// TestDisksLostOneAfterTheOther repeatedly replaces each node's directory as soon as the votes are safe, with random
+// controller changes in between. There is always a majority, and each replacement takes only a few rounds.
 func TestDisksLostOneAfterTheOther(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		n := int32(rapid.SampledFrom([]int{3, 4, 5, 6}).Draw(t, "nodes"))
-		keepsAddress := rapid.Bool().Draw(t, "a replacement has the old address") // then the old server goes as the new one joins
+		keepsAddress := rapid.Bool().Draw(t, "a replacement has the old address") // the old server is then removed as the new one joins
 		group := electorate{well: map[string]bool{}}
 		directories := byte(1)
 		for node := int32(1); node <= n; node++ {
@@ -158,7 +157,7 @@ func TestDisksLostOneAfterTheOther(t *testing.T) {
 	})
 }
 
-// votesUp is votesOf for a table in which every node is registered on its newest directory.
+// votesUp is like votesOf, for metadata in which every node is registered on its newest directory.
 func votesUp(e electorate, nodes int) Votes {
 	v := Votes{Wanted: odd(min(5, nodes))}
 	for _, m := range e.members {

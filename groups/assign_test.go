@@ -9,7 +9,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/uuid"
 )
 
-// drawAssignment makes topics, and former targets that have partitions which are gone or no longer subscribed.
+// drawAssignment generates topics, and previous targets with partitions that are deleted or no longer subscribed.
 func drawAssignment(t *rapid.T, equal bool) (topics []wantedTopic, former [][]partition) {
 	former = make([][]partition, rapid.IntRange(1, 9).Draw(t, "members"))
 	for i := range rapid.IntRange(1, 5).Draw(t, "topics") {
@@ -114,7 +114,7 @@ func TestRangesFollowEachOther(t *testing.T) {
 	})
 }
 
-// BenchmarkUniform is one more member for a group of 1,000 with 100 topics of 100 partitions.
+// BenchmarkUniform adds one member to a group of 1,000, with 100 topics of 100 partitions.
 func BenchmarkUniform(b *testing.B) {
 	topicsFor := func(members int) (topics []wantedTopic) {
 		all := make([]int, members)

@@ -25,7 +25,7 @@ func TestCommitsOfAnOldGenerationAreFenced(t *testing.T) {
 			t.Fatalf("commit: %v", got)
 		}
 
-		// The commit is on its way to the store while the member leaves and another one takes over.
+		// The commit is in flight to the store while the member leaves and another one takes over.
 		r.store.delay = time.Second
 		late := make(chan []error, 1)
 		r.store.fail = func(cmd raftmeta.Command) error {
@@ -53,8 +53,8 @@ func TestCommitsOfAnOldGenerationAreFenced(t *testing.T) {
 	})
 }
 
-// TestLateCommitOfAReplacedMember: between its admission and the store a static member is replaced. The
-// store only knows that the member is unknown; the group knows that it is fenced.
+// TestLateCommitOfAReplacedMember replaces a static member while its commit is in flight. The store reports an unknown
+// member, but the group knows that the member is fenced.
 func TestLateCommitOfAReplacedMember(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, newMemStore())
@@ -105,7 +105,7 @@ func TestCommitLimitsAndRetention(t *testing.T) {
 	})
 }
 
-// TestAbandonedCommit gives up on a commit while its group is being deleted.
+// TestAbandonedCommit cancels a commit while its group is being deleted.
 func TestAbandonedCommit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, newMemStore())
@@ -136,8 +136,8 @@ func TestAbandonedCommit(t *testing.T) {
 	})
 }
 
-// TestAbandonedTooLate gives up on commits when the answer is on its way already: a grant is returned,
-// and the entry of a group that was deleted does no harm to its successor.
+// TestAbandonedTooLate cancels commits whose result is already being delivered. A grant is returned, and the entry of a
+// deleted group does not affect its successor.
 func TestAbandonedTooLate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, newMemStore())

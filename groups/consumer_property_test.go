@@ -17,10 +17,10 @@ import (
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
-// TestMixedGroups plays members of both protocols against the state machine and the real table. They come, go, crash and
-// change their minds, answers get lost, writes fail and the coordinator moves. At every step no partition has two readers,
-// no member of the consumer protocol is turned away, and the Store has all that the group has. Left alone, the group settles and
-// writes nothing more.
+// TestMixedGroups runs members of both protocols against the state machine and the real metadata. Members join, leave,
+// crash and change subscriptions, responses get lost, writes fail, and the coordinator moves. At every step no partition
+// has two owners, no member of the consumer protocol is rejected, and the Store has the group's state. Without further
+// faults, the group settles and stops writing.
 func TestMixedGroups(t *testing.T) {
 	fewerChecks(t, 100)
 	rapid.Check(t, func(t *rapid.T) {
@@ -65,7 +65,7 @@ type app struct {
 	reads          []partition
 	waits          bool // for an answer
 
-	told     []partition // the consumer protocol: what it is to read
+	told     []partition // consumer protocol: its assignment
 	reported []partition // nil if the next heartbeat must be a full one
 	joined   *JoinReply  // the classic protocol: it has to sync
 	member   bool        // it need not join
@@ -213,7 +213,7 @@ func (w *mixedWorld) act(a *app) {
 	}
 }
 
-// beat is a client that takes partitions at once, and gives them up and reports changes when it pleases.
+// beat simulates a client that takes new partitions at once, but revokes them and reports changes at random times.
 func (w *mixedWorld) beat(a *app) {
 	if w.rng.IntN(2) == 0 {
 		a.reads = a.told
@@ -235,7 +235,7 @@ func (w *mixedWorld) beat(a *app) {
 		switch {
 		case errors.Is(r.Err, kerr.CoordinatorNotAvailable), errors.Is(r.Err, kerr.UnreleasedInstanceID), w.faults && w.rng.IntN(8) == 0:
 			a.reported = nil
-		case r.Err == nil && a.epoch > 0 && w.faults && w.rng.IntN(8) == 0: // lost, and it goes on as if nothing had been in it
+		case r.Err == nil && a.epoch > 0 && w.faults && w.rng.IntN(8) == 0: // the response is lost, and the client continues without it
 		case r.Err != nil || r.Epoch < max(a.epoch, 1):
 			w.t.Fatalf("%s in epoch %d heard %+v", a.id, a.epoch, r)
 		default:
@@ -302,7 +302,7 @@ func (w *mixedWorld) sync(a *app) {
 	}})
 }
 
-// lead assigns as a cooperative leader does: what another member still owns has to wait for the next round.
+// lead assigns as a cooperative leader does: partitions that another member still owns must wait for the next round.
 func (w *mixedWorld) lead(joined []JoinMember) (list []MemberAssignment) {
 	c, owner := w.codec(), map[partition]int{}
 	var members []*reader

@@ -53,7 +53,7 @@ func (b *beater) commit(version int16, p partition) error {
 	return b.r.coordinator().Commit(b.r.t.Context(), CommitRequest{Group: "g", Version: version, MemberID: b.MemberID, Generation: b.Epoch, Retention: -1, Offsets: offsets}).Errs[0]
 }
 
-// follow lets members do as they are told for four seconds, and wants them to end up with so many partitions each.
+// follow lets members obey their assignments for four seconds, and checks how many partitions each ends up with.
 func follow(t *testing.T, each int, members ...*beater) {
 	t.Helper()
 	for range 4 {
@@ -110,7 +110,8 @@ func TestHeartbeatsThatAreRefused(t *testing.T) {
 	}, func(c *Config) { c.Consumer.MaxSize = 1 })
 }
 
-// TestARevocationOutlivesItsReason: partitions are being taken from a, go back to its target, then to c, which must wait for a.
+// TestARevocationOutlivesItsReason revokes partitions from a, returns them to its target, and then moves them to c,
+// which must wait for a.
 func TestARevocationOutlivesItsReason(t *testing.T) {
 	inRig(t, func(t *testing.T, r *rig) {
 		a, b, c := r.beater("a"), r.beater("b"), r.beater("c")
@@ -299,7 +300,7 @@ func TestOnlyChangesAreWritten(t *testing.T) {
 	})
 }
 
-// FuzzClassicMember: whatever a classic member and its leader have said, an upgrade reads it or refuses it.
+// FuzzClassicMember checks that an upgrade either parses or rejects whatever a classic member and its leader have sent.
 func FuzzClassicMember(f *testing.F) {
 	f.Add(subscriptionOf("logs"), encodeAssignment([]TopicPartitions{{Topic: "logs", Partitions: []int32{1, 1, 0}}}))
 	around := surroundings{newTable().latest().Catalog(""), DefaultConfig().Consumer}

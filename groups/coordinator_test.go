@@ -63,7 +63,8 @@ func TestStaticMemberRestartsQuietly(t *testing.T) {
 	})
 }
 
-// TestTheLogSaysWhyAGroupRebalances: at info level, on one line whatever the client sends.
+// TestTheLogSaysWhyAGroupRebalances checks that the reason is logged at info level, on one line whatever the client
+// sends.
 func TestTheLogSaysWhyAGroupRebalances(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var out bytes.Buffer
@@ -89,7 +90,7 @@ func TestTheLogSaysWhyAGroupRebalances(t *testing.T) {
 		want := line
 		want.Level, want.Msg, want.Group, want.Cause = "INFO", "group begins to rebalance", "g", "a new member joined"
 		want.Client, want.Host, want.State = "app?[31m", "/192.0.2.1", "Empty"
-		want.Reason = "first?level=ERROR " + strings.Repeat("é", 118) // 254 bytes: half a character is none
+		want.Reason = "first?level=ERROR " + strings.Repeat("é", 118) // 254 bytes, because a character is not split
 		if diff := cmp.Diff(want, line); diff != "" {
 			t.Errorf("logged (-want +got):\n%s", diff)
 		}
@@ -115,7 +116,7 @@ func TestManyMembersNeedFewRounds(t *testing.T) {
 			t.Errorf("100 members that start together took %d rounds, want 1", g.Generation)
 		}
 		owners(t, all...)
-		// A second wave finds a Stable group: every member joins again, in few rounds all the same.
+		// A second wave of joins finds a Stable group. Every member rejoins, and it still takes only a few rounds.
 		for i := range 100 {
 			all = append(all, r.consume(fmt.Sprintf("d%03d", i), ""))
 		}
@@ -154,7 +155,7 @@ func TestRestartKeepsStable(t *testing.T) {
 	})
 }
 
-// loner joins a group by version 3, alone, and syncs.
+// loner joins a group as its only member, with version 3, and syncs.
 func (r *rig) loner(t *testing.T, group string) JoinReply {
 	t.Helper()
 	j := r.join(JoinRequest{
@@ -176,8 +177,7 @@ func (r *rig) commit(group, member string, generation int32, offsets ...raftmeta
 	}).Errs
 }
 
-// TestQueueIsBounded: what would change a group waits for its save, but not without limit, and not
-// longer than its caller.
+// TestQueueIsBounded checks that requests wait for a group's save only up to a limit, and no longer than their context.
 func TestQueueIsBounded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, newMemStore())
@@ -299,7 +299,7 @@ func TestShutdownCompletesAllRequests(t *testing.T) {
 		answers <- r.commit("busy", "", -1, raftmeta.CommittedOffset{})[0]
 		answers <- r.coordinator().Delete(t.Context(), "", "busy")
 		answers <- r.coordinator().Fetch(FetchRequest{Group: "busy"}).Err
-		// "busy" reached its round's end when the other member left, so that join was answered with 0.
+		// "busy" finished its round when the other member left, so that join succeeded.
 		got := map[error]int{}
 		r.store.delay = 0
 		time.Sleep(2 * time.Hour)
@@ -403,7 +403,7 @@ func TestListAndDescribe(t *testing.T) {
 	})
 }
 
-// TestRequestBuffersMayBeReused: what came with a request is copied.
+// TestRequestBuffersMayBeReused checks that request data is copied.
 func TestRequestBuffersMayBeReused(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, newMemStore())

@@ -37,7 +37,7 @@ func expiryRig(t *testing.T) *rig {
 	return newRig(t, newMemStore(), func(c *Config) { c.OffsetsRetention = keepRetention })
 }
 
-// TestOffsetsOfAnEmptyGroupExpire: the clock starts when the last member goes, not at the commit.
+// TestOffsetsOfAnEmptyGroupExpire checks that the retention time starts when the last member leaves, not at the commit.
 func TestOffsetsOfAnEmptyGroupExpire(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := expiryRig(t)
@@ -51,7 +51,7 @@ func TestOffsetsOfAnEmptyGroupExpire(t *testing.T) {
 		a.kill()
 		time.Sleep(keepRetention - 20*time.Minute)
 		expectLeft(t, r, "before the end", "g", "logs", "news")
-		// A commit from outside prolongs its own partition only.
+		// A commit from a non-member extends only its own partition.
 		r.commit("g", "", -1, bothTopics[:1]...)
 		time.Sleep(40 * time.Minute)
 		expectLeft(t, r, "after the end", "g", "logs")
@@ -63,7 +63,7 @@ func TestOffsetsOfAnEmptyGroupExpire(t *testing.T) {
 	})
 }
 
-// TestUnsubscribedTopicsExpire in a Stable group, counted from the commit.
+// TestUnsubscribedTopicsExpire checks that in a Stable group they expire counting from the commit.
 func TestUnsubscribedTopicsExpire(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := expiryRig(t)
@@ -78,7 +78,7 @@ func TestUnsubscribedTopicsExpire(t *testing.T) {
 	})
 }
 
-// TestSimpleGroupExpires by its commits, and by a retention that came with one.
+// TestSimpleGroupExpires checks expiry by commit time, and by a retention time in the commit request.
 func TestSimpleGroupExpires(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := expiryRig(t)
@@ -100,7 +100,7 @@ func TestSimpleGroupExpires(t *testing.T) {
 	})
 }
 
-// TestNothingExpiresInARebalance, however long it takes.
+// TestNothingExpiresInARebalance holds however long the rebalance takes.
 func TestNothingExpiresInARebalance(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, newMemStore(), func(c *Config) { c.OffsetsRetention = time.Minute; c.OffsetsRetentionCheckInterval = time.Second })
@@ -145,7 +145,7 @@ func TestSweepMissesNoCommit(t *testing.T) {
 	})
 }
 
-// TestUnreadableSubscription: what a group reads is unknown, so nothing of it is removed.
+// TestUnreadableSubscription checks that no offsets expire if a group's topics are unknown.
 func TestUnreadableSubscription(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, newMemStore(), func(c *Config) { c.OffsetsRetention = time.Millisecond; c.OffsetsRetentionCheckInterval = time.Second })

@@ -55,7 +55,7 @@ func fewerChecks(t *testing.T, by int) {
 	t.Cleanup(func() { _ = f.Value.Set(before) })
 }
 
-// planStep is one thing that happens from outside.
+// planStep is one external event.
 type planStep struct {
 	What string
 	Who  int // a broker or a consumer
@@ -115,7 +115,7 @@ func newMovingWorld(t *testing.T) *movingWorld {
 	return w
 }
 
-// route asks the brokers in turn who coordinates the group, each for some time. They may be behind.
+// route asks the brokers in turn for the group's coordinator, each for a while. Their metadata may lag.
 func (w *movingWorld) route() *Coordinator {
 	opinion := w.brokers[time.Now().Unix()/5%testBrokers].store.view()
 	return w.brokers[opinion.Shard(raftmeta.ShardOf("", "g")).Owner-1].c
@@ -144,7 +144,7 @@ func (w *movingWorld) step(s planStep) {
 	case "notice":
 		b.store.catchUp()
 		b.catchUp()
-	case "put down": // as a broker does that has lost contact, and then finds that nothing has changed
+	case "put down": // like a broker that lost contact and then finds that nothing has changed
 		b.c.SetShards(nil)
 		b.catchUp()
 	case "kill":
@@ -190,12 +190,12 @@ func (w *movingWorld) consume(i int) {
 	})
 }
 
-// write decides what becomes of a write of broker i.
+// write decides the outcome of a write by broker i.
 func (w *movingWorld) write(i int, cmd raftmeta.Command) error {
 	w.mu.Lock()
 	mode, slow := w.modes[i], w.slow[i]
 	w.mu.Unlock()
-	time.Sleep(slow) // it does not heed the context, as a proposal in a Raft entry does not
+	time.Sleep(slow) // it ignores the context, like a proposal that is already a Raft entry
 	switch mode {
 	case "writes fail":
 		return errors.New("no leader")
@@ -231,7 +231,7 @@ func (w *movingWorld) entry(cmd raftmeta.Command, img *raftmeta.Image, err error
 	}
 }
 
-// checkSave holds a save against the one before: of the same generation only a static member may be new.
+// checkSave compares a save with the previous one. Within a generation, only a static member may be new.
 func (w *movingWorld) checkSave(g *raftmeta.Group) {
 	last := w.last
 	w.last = g
@@ -246,7 +246,7 @@ func (w *movingWorld) checkSave(g *raftmeta.Group) {
 	}
 }
 
-// assigned holds what a consumer was told against what others were (I44).
+// assigned compares a consumer's assignment with those of the others (I44).
 func (w *movingWorld) assigned(c *consumer) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -264,7 +264,7 @@ func (w *movingWorld) assigned(c *consumer) {
 	}
 }
 
-// fetch returns where a consumer goes on; nil if that cannot be said now.
+// fetch returns a consumer's committed offsets, or nil if they are unavailable now.
 func (w *movingWorld) fetch(c *consumer) map[int32]int64 {
 	at := w.front.coordinator()
 	var req FetchRequest
@@ -288,9 +288,8 @@ func (w *movingWorld) fetch(c *consumer) map[int32]int64 {
 	return positions
 }
 
-// outdated reports whether a coordinator has not yet applied that the group is another's. What it then
-// says of offsets may be old: not it but the broker bounds that, by refusing clients once it has lost
-// contact with the controller (replication.md 5.5).
+// outdated reports whether a coordinator has not yet applied the group's move to another broker. Its offsets may then be
+// stale. The broker bounds that, by rejecting clients once it has lost contact with the controller (replication.md 5.5).
 func (w *movingWorld) outdated(c *Coordinator) bool {
 	shard := raftmeta.ShardOf("", "g")
 	for _, r := range w.brokers {
@@ -301,7 +300,7 @@ func (w *movingWorld) outdated(c *Coordinator) bool {
 	return true
 }
 
-// commit moves a consumer on by one in each of its partitions. It reports false if the consumer must join.
+// commit advances a consumer by one in each of its partitions. It returns false if the consumer must rejoin.
 func (w *movingWorld) commit(c *consumer, positions map[int32]int64) bool {
 	req := CommitRequest{Group: "g", Version: 8, MemberID: c.id, InstanceID: c.instance, Generation: c.generation, Retention: -1}
 	for _, p := range c.partitions {
@@ -327,12 +326,12 @@ func (w *movingWorld) commit(c *consumer, positions map[int32]int64) bool {
 	return true
 }
 
-// heal ends all trouble. Soon every partition must have one owner, and commits must get on, in few rounds.
+// heal ends all faults. Within a few rounds, every partition must have one owner and commits must succeed.
 func (w *movingWorld) heal() {
 	w.mu.Lock()
 	w.modes, w.slow = [testBrokers]string{}, [testBrokers]time.Duration{}
 	w.mu.Unlock()
-	time.Sleep(time.Minute) // what is still slow or late
+	time.Sleep(time.Minute) // for messages that are still delayed
 	for i := range w.brokers {
 		w.step(planStep{What: "notice", Who: i})
 	}

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// TestMain gives the properties more room than rapid's defaults, unless the command line says how much.
+// TestMain runs more checks than rapid's default, unless the command line sets a number.
 func TestMain(m *testing.M) {
 	flag.Parse()
 	room := map[string]string{"rapid.checks": "3000", "rapid.steps": "80"}

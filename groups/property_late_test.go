@@ -9,14 +9,14 @@ import (
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
-// doubts is what the world knows of saves whose outcome the group does not learn.
+// doubts tracks the saves whose outcome the group does not learn.
 type doubts struct {
 	history []*raftmeta.Group // everything that ever was saved
 	late    []sentSave        // may yet arrive
 	sent    int               // how many saves were sent
-	kept    int               // which of them is what is saved, counted from 1
+	kept    int               // the index of the current saved state, from 1
 	floor   int32             // what the shell remembers for a group out of memory
-	behind  bool              // one has arrived of which the group in memory knows nothing
+	behind  bool              // a save has arrived that the group in memory does not know of
 }
 
 type sentSave struct {
@@ -33,14 +33,14 @@ func (d *doubts) durable(generation int32, id, assignment string) bool {
 	})
 }
 
-// send gives the save in flight its turn. A group has one in flight at a time, so that counting them when
-// they end counts them in the order in which they were sent.
+// send numbers the save in flight. A group has one save in flight at a time, so numbering them when they end gives the
+// order in which they were sent.
 func (w *world) send(op *operation) sentSave {
 	w.doubts.sent++
 	return sentSave{op.group, w.doubts.sent}
 }
 
-// keep is the store taking a save.
+// keep applies a save to the store.
 func (w *world) keep(s sentSave) {
 	g := s.group
 	if w.saved != nil && g.Generation < w.saved.Generation {
@@ -50,7 +50,7 @@ func (w *world) keep(s sentSave) {
 	w.doubts.history = append(w.doubts.history, g)
 }
 
-// lose ends the save in flight with an unknown outcome: it has arrived, or will, or never does.
+// lose ends the save in flight with an unknown outcome. It has arrived, will arrive later, or never does.
 func (w *world) lose(t *rapid.T) {
 	op := w.g.op
 	if op == nil || op.kind != opSave {
@@ -74,14 +74,14 @@ func (w *world) part(t *rapid.T, op *operation) {
 	}
 }
 
-// putDown takes the group out of memory within its epoch, and back.
+// putDown evicts the group from memory and reloads it, within its epoch.
 func (w *world) putDown() {
 	w.doubts.floor = max(w.doubts.floor, w.g.inDoubt())
 	w.closeGroup()
 	w.reload()
 }
 
-// regain puts the shard down and takes it up again.
+// regain drops the shard and acquires it again.
 func (w *world) regain(t *rapid.T) {
 	if rapid.IntRange(0, 4).Draw(t, "really") > 0 {
 		return
@@ -92,7 +92,7 @@ func (w *world) regain(t *rapid.T) {
 	w.putDown()
 }
 
-// reload makes the group of what is saved.
+// reload loads the group from its saved state.
 func (w *world) reload() {
 	w.commits, w.top, w.doubts.behind = 0, 0, false
 	w.g = newGroup("", "g")
@@ -102,8 +102,8 @@ func (w *world) reload() {
 	w.g.floor = w.doubts.floor
 }
 
-// arrive lets a late save reach the store, which takes it unless it has a higher generation. It must not
-// undo one that was sent after it.
+// arrive delivers a late save to the store, which accepts it unless it already has a higher generation. The save must
+// not undo a later one.
 func (w *world) arrive(*rapid.T) {
 	if len(w.doubts.late) == 0 {
 		return

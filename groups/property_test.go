@@ -56,7 +56,7 @@ type client struct {
 	members    []string // to assign to, for a leader
 	skip       bool
 	synced     bool
-	joining    int // joins that are not answered
+	joining    int // joins without a response
 	syncing    int
 	protocols  []string
 	offered    []string // protocols of the join that let it in
@@ -89,7 +89,7 @@ func (w *world) addClient() {
 
 func (w *world) any(t *rapid.T) *client { return rapid.SampledFrom(w.clients).Draw(t, "client") }
 
-// step runs f on the group and delivers what comes of it.
+// step runs f on the group and delivers its results.
 func (w *world) step(f func(fx *effects)) {
 	var fx effects
 	had := w.g.op
@@ -170,7 +170,7 @@ func (w *world) joined(c *client, r JoinReply) {
 	}
 }
 
-// failed does what clients do with an error.
+// failed handles an error as clients do.
 func (w *world) failed(c *client, err error) {
 	c.synced = false
 	switch err {
@@ -219,7 +219,7 @@ func (w *world) sync(c *client) {
 	w.handle(e)
 }
 
-// told checks that a generation has one assignment (I44), and that it was durable before it was told.
+// told checks that a generation has one assignment (I44), and that it was durable before a member received it.
 func (w *world) told(id string, generation int32, assignment string) {
 	if !w.doubts.durable(generation, id, assignment) {
 		w.t.Fatalf("%s was told %q in generation %d, which was never saved; saved is %+v", id, assignment, generation, w.saved)
@@ -266,14 +266,14 @@ func (w *world) commitAny(t *rapid.T) {
 	if rapid.IntRange(0, 3).Draw(t, "outside") == 0 {
 		*ev = commitEvent{generation: -1}
 	}
-	// A commit that waited for its turn may find the group changed when it hears that it may go: then
-	// the store refuses it. One that did not wait is right at once.
+	// A commit that had to wait may find the group changed when it proceeds, and the store then rejects it. A commit
+	// that did not wait is correct at once.
 	waits := g.commitWaits()
 	ev.reply = func(err error) {
 		switch {
 		case err != nil || g != w.g:
 			return
-		case w.doubts.behind: // the store refuses what the group does not know better
+		case w.doubts.behind: // the store rejects commits that the group could not rule out
 		case ev.generation >= 0 && !waits && !w.saves(ev):
 			w.t.Fatalf("commit of generation %d let through as of %s in %d, saved is %+v", ev.generation, ev.asMember, ev.asGeneration, w.saved)
 		case ev.generation < 0 && !waits && len(g.members) > 0:
@@ -309,7 +309,7 @@ func (w *world) delete(t *rapid.T) {
 	w.reborn()
 }
 
-// reborn forgets what was told in the life of a group that was deleted.
+// reborn forgets the assignments of a group that was deleted.
 func (w *world) reborn() {
 	if w.g.state == Dead {
 		if len(w.g.queued) > 0 {
@@ -472,7 +472,7 @@ func (w *world) becomeStable() {
 		calm := w.g.state == Stable && len(w.g.members) == len(w.clients)
 		for _, c := range w.clients {
 			if c.generation >= 0 && !slices.Equal(c.offered, c.protocols) {
-				c.id, c.generation = "", -1 // restarted with another configuration; its former self falls silent
+				c.id, c.generation = "", -1 // restarted with another configuration; its previous instance falls silent
 			}
 			w.heartbeat(c)
 			switch {

@@ -132,7 +132,7 @@ func (r *rig) consumeAnd(name, instance string, work func(*consumer) bool) *cons
 	return c
 }
 
-// kill ends the consumer without a word to its group.
+// kill ends the consumer without leaving its group.
 func (c *consumer) kill() {
 	c.cancel()
 	<-c.done
@@ -206,7 +206,7 @@ func (c *consumer) become(id string, generation int32) {
 	c.id, c.generation = id, generation
 }
 
-// member is what the consumer would commit as.
+// member returns the identity that the consumer commits with.
 func (c *consumer) member() (id string, generation int32) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -222,7 +222,7 @@ func (c *consumer) failed(err error) {
 	}
 }
 
-// share deals the partitions out to the members.
+// share distributes the partitions among the members.
 func share(members []JoinMember) []MemberAssignment {
 	parts := make([][]int32, len(members))
 	for p := range int32(testPartitions) {

@@ -43,14 +43,14 @@ func (cl *cluster) handOver(group string, to int32) {
 	synctest.Wait()
 }
 
-// answers collects codes by what was asked.
+// answers collects error codes by request name.
 type answers struct{ heard chan string }
 
 func newAnswers() answers { return answers{make(chan string, 100)} }
 
 func (a answers) add(what string, err error) { a.heard <- what + ": " + errorName(err) }
 
-// take returns what came, in order of the names.
+// take returns the collected codes, sorted by name.
 func (a answers) take() []string {
 	synctest.Wait()
 	var got []string
@@ -145,7 +145,7 @@ func sibling(group string) string {
 	}
 }
 
-// TestNotCoordinator is the answer to everything about a group of another broker, and leaves no trace.
+// TestNotCoordinator checks that every request for another broker's group gets NOT_COORDINATOR, and has no effect.
 func TestNotCoordinator(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cl := newCluster(t)
@@ -219,8 +219,8 @@ func TestStableGroupMoves(t *testing.T) {
 	})
 }
 
-// TestStaleCoordinator is overtaken by its successor before it hears of it: the first refused write tells
-// it that the whole shard has gone, whatever an older image says.
+// TestStaleCoordinator has a coordinator that is replaced without knowing it. Its first rejected write shows that it has
+// lost the whole shard, even if its image is older.
 func TestStaleCoordinator(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cl := newCluster(t)
@@ -244,7 +244,7 @@ func TestStaleCoordinator(t *testing.T) {
 		if err := r.c.Heartbeat(beat); err != nil {
 			t.Errorf("heartbeat in the regained shard: %v", errorName(err))
 		}
-		// A commit finds out as well.
+		// A commit detects it as well.
 		cl.move("g", 3)
 		if got := r.commit(sibling("g"), other.MemberID, 1, bothTopics...); !slices.Equal(got, []error{kerr.NotCoordinator, kerr.NotCoordinator}) {
 			t.Errorf("commit of a stale owner: %v", got)
@@ -274,8 +274,8 @@ func TestUnknownOutcome(t *testing.T) {
 	})
 }
 
-// TestLateSave: a save arrives when the group has long gone on without it. It comes to nothing, or is
-// found out by the next commit.
+// TestLateSave delivers a save long after the group has continued without it. The save has no effect, or the next commit
+// detects it.
 func TestLateSave(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, newMemStore())
@@ -290,7 +290,7 @@ func TestLateSave(t *testing.T) {
 			ID: "g", Generation: j.Generation, ProtocolType: "consumer", Protocol: "range", Leader: j.MemberID,
 			Members: []raftmeta.GroupMember{{ID: j.MemberID, SessionTimeout: 10_000, Assignment: []byte("late"), Protocols: consumerJoin("g", "", "").Protocols}},
 		}}
-		// What the store has is the generation before; the next one must not be confused with the lost one.
+		// The store has the previous generation. The next one must not be confused with the lost one.
 		if err := r.c.Heartbeat(HeartbeatRequest{Group: "g", MemberID: first.MemberID, Generation: first.Generation}); err != nil {
 			t.Errorf("heartbeat in the saved generation: %v", errorName(err))
 		}
@@ -337,7 +337,7 @@ func TestRegainWithinEpoch(t *testing.T) {
 	})
 }
 
-// TestExpiryKeepsToOwnedShards, and takes over with them.
+// TestExpiryKeepsToOwnedShards checks that expiry moves with the shards.
 func TestExpiryKeepsToOwnedShards(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cl := newCluster(t)
@@ -392,8 +392,8 @@ func TestLateExpirySparesWhatCameAfter(t *testing.T) {
 	})
 }
 
-// TestFetchNeedsALease (18.1, I42): a coordinator that cannot know whether others have taken over does not
-// tell what was committed, while all else goes on.
+// TestFetchNeedsALease (18.1, I42) checks that a coordinator without a lease does not serve committed offsets, while its
+// other requests still work.
 func TestFetchNeedsALease(t *testing.T) {
 	leased := false
 	store := newMemStore()

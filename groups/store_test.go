@@ -14,12 +14,12 @@ import (
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
-// table is the metadata log of a test: the image after each entry, made by the same function as on a
-// real node, so that it fences and refuses alike.
+// table is a test's metadata log: the image after each entry. It uses the same function as a real node, so it fences and
+// rejects in the same way.
 type table struct {
 	mu      sync.Mutex // guards the fields below
 	image   *raftmeta.Image
-	applied func(raftmeta.Command, *raftmeta.Image, error) // told of each entry if set
+	applied func(raftmeta.Command, *raftmeta.Image, error) // called for each entry, if set
 	saves   map[groupKey]int
 }
 
@@ -55,7 +55,7 @@ func (t *table) apply(cmd raftmeta.Command) (raftmeta.Result, error) {
 	return result, err
 }
 
-// must is apply for what a test sets up.
+// must is like apply, for a test's setup.
 func (t *table) must(cmd raftmeta.Command) raftmeta.Result {
 	result, err := t.apply(cmd)
 	if err != nil {
@@ -88,7 +88,7 @@ func (t *table) move(group string, to int32) {
 	t.must(&raftmeta.MoveShard{Shard: shard, Epoch: t.latest().Shard(shard).Epoch, To: to})
 }
 
-// ownedBy is what SetShards of a broker is told by an image.
+// ownedBy returns the argument of a broker's SetShards for an image.
 func ownedBy(img *raftmeta.Image, broker int32) map[int32]int32 {
 	owned := map[int32]int32{}
 	for i := range int32(raftmeta.GroupShards) {
@@ -99,13 +99,13 @@ func ownedBy(img *raftmeta.Image, broker int32) map[int32]int32 {
 	return owned
 }
 
-// memStore is the Store of one broker over a table, as slow and as broken as a test wants.
+// memStore is one broker's Store over a table, with configurable delays and failures.
 type memStore struct {
 	*table
 	delay time.Duration                // of every write
-	fail  func(raftmeta.Command) error // asked before every write takes effect; nil for never
-	// behind is set if the broker applies entries later than they are committed: then it is what the broker
-	// has applied. Its own writes it has applied when they return.
+	fail  func(raftmeta.Command) error // called before every write takes effect; may be nil
+	// behind is set if the broker lags the committed entries, and then holds what the broker has applied. The broker has
+	// always applied its own writes when they return.
 	behind *atomic.Pointer[raftmeta.Image]
 }
 
@@ -159,7 +159,7 @@ func (s *memStore) DeleteOffsets(ctx context.Context, cmd raftmeta.DeleteOffsets
 	return err
 }
 
-// errLost makes a write take effect although its caller only hears that the outcome is unknown.
+// errLost makes a write take effect, while its caller gets an unknown outcome.
 var errLost = fmt.Errorf("%w: the answer was lost", raftmeta.ErrOutcomeUnknown)
 
 // write waits and then applies cmd, unless it is to fail.

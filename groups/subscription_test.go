@@ -9,7 +9,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/testkit/testutil"
 )
 
-// FuzzDecodeSubscription: no input does harm, and whatever a full decoder accepts is read alike.
+// FuzzDecodeSubscription checks that no input causes a panic, and that the result matches a full decoder's.
 func FuzzDecodeSubscription(f *testing.F) {
 	f.Add([]byte{})
 	f.Add(subscriptionOf("logs+news"))
@@ -26,7 +26,7 @@ func FuzzDecodeSubscription(f *testing.F) {
 		if want.ReadFrom(b) != nil || want.Version < 0 {
 			return
 		}
-		negative := len(b) >= 6 && b[2]&0x80 != 0 // which kmsg takes for an empty list
+		negative := len(b) >= 6 && b[2]&0x80 != 0 // kmsg reads this as an empty list
 		if negative {
 			return
 		}

@@ -34,7 +34,7 @@ func TestFlushing(t *testing.T) {
 	}
 }
 
-// TestSegmentAge: what closes segments by their age obeys the configs that say something else of it.
+// TestSegmentAge checks that rolling segments by age respects the configs that affect it.
 func TestSegmentAge(t *testing.T) {
 	for _, c := range []struct {
 		name        string

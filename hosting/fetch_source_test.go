@@ -15,8 +15,8 @@ import (
 	"github.com/chronik-stream/chronik/settings"
 )
 
-// TestAFailedPartitionIsForgottenAtTheLeader: one that is not wanted after an error leaves the session too. Kept there, it
-// would have every fetch answered at once, and the follower ask as fast as it can.
+// TestAFailedPartitionIsForgottenAtTheLeader checks that a partition which is dropped after an error also leaves the
+// fetch session. Otherwise every fetch would return at once, and the follower would spin.
 func TestAFailedPartitionIsForgottenAtTheLeader(t *testing.T) {
 	dir, err := log.OpenDir(log.DirOptions{Path: "/log", FS: vfs.NewMem()})
 	if err != nil {
@@ -53,7 +53,7 @@ func TestAFailedPartitionIsForgottenAtTheLeader(t *testing.T) {
 	}
 }
 
-// TestALateProducerIsToldAtOnce: to one that comes where the leader was a moment ago there is nothing to wait for.
+// TestALateProducerIsToldAtOnce checks that a producer which reaches a former leader gets its error without a wait.
 func TestALateProducerIsToldAtOnce(t *testing.T) {
 	now := time.Unix(1000, 0)
 	h := &Host{self: self{now: func() time.Time { return now }}, replicas: newReplicaSet()}
@@ -62,7 +62,7 @@ func TestALateProducerIsToldAtOnce(t *testing.T) {
 	h.replicas.put(p)
 	p.became(true, now)
 	p.became(false, now)
-	if h.awaitLead(t.Context(), p.Key, now.Add(time.Hour)) { // it would ask the metadata, which are not there
+	if h.awaitLead(t.Context(), p.Key, now.Add(time.Hour)) { // it would read the metadata, which this test lacks
 		t.Error("the old leader waits to lead again")
 	}
 }

@@ -27,7 +27,7 @@ type rig struct {
 	*Host
 	t       *testing.T
 	epochs  map[int32]int64
-	ownRun  int64 // the epoch that the Host takes for its own
+	ownRun  int64 // the epoch that the Host believes is its own
 	dropped []Key // indexes
 }
 
@@ -119,7 +119,7 @@ func (r *rig) state() string {
 }
 
 // TestReconciler creates a topic, reconciles, changes the metadata, and reconciles again: by the change stream, or by
-// comparing everything. Both must come to the same state, and a repetition must change nothing.
+// comparing everything. Both must reach the same state, and a repetition must change nothing.
 func TestReconciler(t *testing.T) {
 	const id = 7
 	reassign := func(to ...int32) func(*rig) {

@@ -92,7 +92,7 @@ func TestEndpoints(t *testing.T) {
 	}
 }
 
-// head asks as load balancers do.
+// head sends a HEAD request, as load balancers do.
 func head(h http.Handler) int {
 	w := httptest.NewRecorder()
 	h.ServeHTTP(w, httptest.NewRequest(http.MethodHead, "/healthz", nil))

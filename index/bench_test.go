@@ -16,7 +16,7 @@ import (
 	"github.com/chronik-stream/chronik/wire/record"
 )
 
-// BenchmarkSearch asks for some words of a description, as bench/search does by HTTP, in the packages of Debian.
+// BenchmarkSearch searches Debian's packages for some words of a description, as bench/search does over HTTP.
 func BenchmarkSearch(b *testing.B) {
 	set, err := corpus.Packages(b.Context())
 	if err != nil {

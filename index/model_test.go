@@ -14,7 +14,7 @@ import (
 	"github.com/chronik-stream/chronik/index/schema"
 )
 
-// modelled is a topic of which the test knows what should be found.
+// modelled is a topic with a model of its expected search results.
 type modelled struct {
 	*Topic
 	brute.Model
@@ -25,7 +25,7 @@ func (w *world) modelled(name string, nodes ...[]int32) *modelled {
 	return &modelled{Topic: w.topic(name, brute.Fields, nodes...), next: map[int32]int64{}}
 }
 
-// fill adds n drawn records to each partition.
+// fill adds n generated records to each partition.
 func (w *world) fill(m *modelled, n int) {
 	random := rapid.Custom(func(t *rapid.T) []*brute.Record {
 		var all []*brute.Record
@@ -47,8 +47,8 @@ func (w *world) fill(m *modelled, n int) {
 	}
 }
 
-// searches are about all that the way of a search through the nodes depends on: scores, early ends, pages, phrases that only
-// records decide, and aggregations.
+// searches cover everything that affects a distributed search: scores, early termination, pages, phrases that need the
+// records, and aggregations.
 var searches = []string{
 	`{"query":{"match":{"msg":"disk full"}},"size":20}`,
 	`{"query":{"bool":{"must":[{"match":{"said":"ab disk"}}],"must_not":[{"term":{"level":"warn"}}]}},"size":7,"from":2}`,
@@ -63,7 +63,7 @@ var searches = []string{
 	`{"query":{"wildcard":{"level":"*r*"}},"post_filter":{"exists":{"field":"d"}},"sort":["d"],"size":12,"track_total_hits":3}`,
 }
 
-// TestAnyNodeAnswersAsAScanDoes compares what each node says with what the records alone say.
+// TestAnyNodeAnswersAsAScanDoes compares each node's results with a scan of the records.
 func TestAnyNodeAnswersAsAScanDoes(t *testing.T) {
 	for name, replicas := range map[string][][]int32{
 		"one node": {{1}, {1}, {1}}, "three nodes": {{1}, {2}, {3}}, "two replicas each": {{1, 2}, {2, 3}, {3, 1}},
@@ -98,7 +98,7 @@ func (m *modelled) check(t *testing.T, n *node, body string) {
 	sorts := a.Search.Sort
 	if len(sorts) == 0 {
 		sorts = []dsl.Sort{{Field: "_score", Desc: true}}
-		for i := range hits { // in the last digits of ours, so that equal is equal
+		for i := range hits { // round to our precision, so that equal scores compare equal
 			hits[i].Score = float64(float32(hits[i].Score))
 		}
 	}

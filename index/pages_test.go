@@ -9,8 +9,8 @@ import (
 	"github.com/chronik-stream/chronik/index/schema"
 )
 
-// TestPagesShowEveryRecordOnce, whatever they are sorted by: equal values, equal scores and missing ones in several partitions, topics and
-// nodes, by search_after as by from.
+// TestPagesShowEveryRecordOnce covers every sort order, with equal values, equal scores and missing values across
+// partitions, topics and nodes, by search_after and by from.
 func TestPagesShowEveryRecordOnce(t *testing.T) {
 	w := newWorld(t, 2)
 	a := w.topic("a", "n:long,level:keyword", []int32{1, 2}, []int32{2}, []int32{1})
@@ -59,7 +59,8 @@ func TestPagesShowEveryRecordOnce(t *testing.T) {
 	}
 }
 
-// TestKindsOfAField may differ from topic to topic: a search has to fit one of them.
+// TestKindsOfAField checks that a field may have different kinds in different topics, and that a search has to fit only
+// one.
 func TestKindsOfAField(t *testing.T) {
 	w := newWorld(t, 1)
 	numbers, words := w.topic("numbers", "f:long", []int32{1}), w.topic("words", "f:keyword", []int32{1})
@@ -87,7 +88,7 @@ func TestKindsOfAField(t *testing.T) {
 	}
 }
 
-// TestFieldsOfJSONAreFound without any being named, whatever node is asked, as soon as there are records.
+// TestFieldsOfJSONAreFound checks that unmapped fields are searchable on every node as soon as there are records.
 func TestFieldsOfJSONAreFound(t *testing.T) {
 	w := newWorld(t, 2)
 	logs := w.topic("logs", "_value:text,*", []int32{1}, []int32{2})
@@ -119,7 +120,7 @@ func TestFieldsOfJSONAreFound(t *testing.T) {
 	}
 }
 
-// TestTopHitsHaveTheirRecords from all nodes, also where one record is in several buckets.
+// TestTopHitsHaveTheirRecords covers records from all nodes, and a record that is in several buckets.
 func TestTopHitsHaveTheirRecords(t *testing.T) {
 	w := newWorld(t, 2)
 	logs := w.topic("logs", "_value:text,*", []int32{1}, []int32{2})

@@ -42,7 +42,7 @@ func TestOneNodeAnswers(t *testing.T) {
 	}
 }
 
-// TestUnmappedFields are shown from the value.
+// TestUnmappedFields checks that unmapped fields are read from the record's value.
 func TestUnmappedFields(t *testing.T) {
 	w := newWorld(t, 1)
 	logs := w.topic("logs", "user.id:long,ts:date", []int32{1})
@@ -64,7 +64,8 @@ func TestUnmappedFields(t *testing.T) {
 	}
 }
 
-// TestRefusalsNameTheirLimit, which the metrics count; what a client writes is no limit.
+// TestRefusalsNameTheirLimit also checks that the metrics count each limit, and that client text is never taken for a
+// limit's name.
 func TestRefusalsNameTheirLimit(t *testing.T) {
 	w := newWorld(t, 1)
 	w.topic("logs", "n:long", []int32{1})
@@ -85,7 +86,7 @@ func TestRefusalsNameTheirLimit(t *testing.T) {
 	}
 }
 
-// TestPartOfATopic asks for some partitions only: those of the URL, or where a key belongs.
+// TestPartOfATopic searches only some partitions: those in the URL, or the one that a key belongs to.
 func TestPartOfATopic(t *testing.T) {
 	w := newWorld(t, 1)
 	logs := w.topic("logs", "n:long", []int32{1}, []int32{1}, []int32{1})
@@ -106,7 +107,7 @@ func TestPartOfATopic(t *testing.T) {
 	}
 }
 
-// TestDocument reads one record, from wherever it is.
+// TestDocument reads one record from whichever node has it.
 func TestDocument(t *testing.T) {
 	w := newWorld(t, 2)
 	logs := w.topic("logs", "n:long", []int32{1}, []int32{2})
@@ -128,7 +129,7 @@ func TestDocument(t *testing.T) {
 	}
 }
 
-// TestRecordsInManyMessages asks another node for a page that no single message holds.
+// TestRecordsInManyMessages asks another node for a page that does not fit into one message.
 func TestRecordsInManyMessages(t *testing.T) {
 	w := newWorld(t, 2)
 	logs := w.topic("logs", "n:long", []int32{2})

@@ -15,7 +15,7 @@ import (
 
 var errCut = errors.New("the link is cut")
 
-// only breaks calls to one node, of one kind; 0 is all kinds.
+// only breaks the calls of one kind to one node. Kind 0 means all.
 func only(node int32, kind byte, how func(ctx context.Context) error) func(context.Context, int32, int32, []byte) error {
 	return func(ctx context.Context, _, to int32, body []byte) error {
 		if to == node && (kind == 0 || body[1] == kind) {
@@ -27,13 +27,14 @@ func only(node int32, kind byte, how func(ctx context.Context) error) func(conte
 
 func cut(context.Context) error { return errCut }
 
-// hang is a node that neither answers nor closes the connection.
+// hang is a node that neither responds nor closes the connection.
 func hang(ctx context.Context) error {
 	<-ctx.Done()
 	return ctx.Err()
 }
 
-// TestLostNodes loses a node in each phase of a search: another replica answers for it, or its partitions are missing and said to be.
+// TestLostNodes loses a node in each phase of a search. Either another replica takes over, or its partitions are
+// reported as missing.
 func TestLostNodes(t *testing.T) {
 	w := newWorld(t, 3)
 	single := w.topic("single", "level:keyword,msg:text,n:long", []int32{1}, []int32{2}, []int32{3})
@@ -48,7 +49,7 @@ func TestLostNodes(t *testing.T) {
 		for node := range int32(2) {
 			node += 2
 			w.breakNetwork(nil)
-			w.nodes[1].search(`{}`, "_all") // from here on it knows who has what
+			w.nodes[1].search(`{}`, "_all") // from here on it knows every node's indexes
 			w.breakNetwork(only(node, kind, cut))
 			body := `{"query":{"match":{"msg":"took"}},"size":100,"track_total_hits":true}`
 			if a := w.nodes[1].search(body, "double"); a.Partial() || len(a.Hits) != 20 || a.Total != 20 {
@@ -68,7 +69,7 @@ func TestLostNodes(t *testing.T) {
 	}
 }
 
-// TestSlowNode has one node hang: the answer comes when the time is up, with what the others found.
+// TestSlowNode makes one node hang. At the deadline, the search returns what the other nodes found.
 func TestSlowNode(t *testing.T) {
 	w := newWorld(t, 2)
 	logs := w.topic("logs", "level:keyword,msg:text,n:long", []int32{1}, []int32{2})
@@ -84,8 +85,8 @@ func TestSlowNode(t *testing.T) {
 	}
 }
 
-// TestHangingNode has one of two replicas hang in each phase of a search: the other answers in its place, soon, and is asked first
-// from then on.
+// TestHangingNode makes one of two replicas hang in each phase of a search. The other one soon responds in its place,
+// and is asked first from then on.
 func TestHangingNode(t *testing.T) {
 	w := newWorld(t, 3)
 	logs := w.topic("logs", "level:keyword,msg:text,n:long", []int32{2, 3}, []int32{3, 2}, []int32{1})
@@ -125,7 +126,7 @@ func TestHangingNode(t *testing.T) {
 	}
 }
 
-// TestRefusalIsFinal: what one replica refuses no other is asked.
+// TestRefusalIsFinal checks that a search which one replica rejects is not sent to another.
 func TestRefusalIsFinal(t *testing.T) {
 	w := newWorld(t, 1)
 	asked := 0
@@ -138,7 +139,7 @@ func TestRefusalIsFinal(t *testing.T) {
 	}
 }
 
-// TestSpareQuestions are refused by a node whose cores are busy with searches, so that slow nodes do not slow down the others.
+// TestSpareQuestions checks that a busy node rejects hedged requests, so that slow nodes do not slow down the others.
 func TestSpareQuestions(t *testing.T) {
 	w := newWorld(t, 1)
 	s := w.nodes[1].searcher
@@ -186,8 +187,8 @@ func TestWipedIndex(t *testing.T) {
 	}
 }
 
-// TestChangedFields maps a new field and another in a new way: until the old part is built again,
-// searches that ask for them are incomplete, and no others.
+// TestChangedFields maps a new field and changes the mapping of another. Until the old chunks are rebuilt, only the
+// searches on these fields are incomplete.
 func TestChangedFields(t *testing.T) {
 	w := newWorld(t, 1)
 	logs := w.topic("logs", "level:keyword,n:long", []int32{1})
@@ -219,7 +220,7 @@ func TestChangedFields(t *testing.T) {
 	}
 }
 
-// TestReadYourWrites waits for what was just written, on a node that does not have it.
+// TestReadYourWrites waits for a new record on a node that does not have its partition.
 func TestReadYourWrites(t *testing.T) {
 	w := newWorld(t, 2)
 	logs := w.topic("logs", "level:keyword,msg:text,n:long", []int32{2})
@@ -237,7 +238,7 @@ func TestReadYourWrites(t *testing.T) {
 	}
 }
 
-// TestWaitForAnotherReplica has the replica that a search waits for stop, and another one go on.
+// TestWaitForAnotherReplica stops the replica that a search is waiting for, while another one continues.
 func TestWaitForAnotherReplica(t *testing.T) {
 	w := newWorld(t, 2)
 	logs := w.topic("logs", "level:keyword,msg:text,n:long", []int32{1, 2})
@@ -346,7 +347,8 @@ func TestTopics(t *testing.T) {
 	}
 }
 
-// moving is a Cluster whose metadata change all the time, as while a broker joins: no two lists have the same topics in memory.
+// moving is a Cluster whose metadata changes constantly, as while a broker joins, so no two lists share their Topic
+// values.
 type moving struct{ Cluster }
 
 func (m moving) Topics(tenant string) (topics []*Topic) {

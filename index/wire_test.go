@@ -17,7 +17,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/uuid"
 )
 
-// messages are one of each type, with something in every field.
+// messages has one message of each type, with every field set.
 func messages() []message {
 	id := follow.ID{Topic: uuid.ID{1, 2}, Partition: 3}
 	fields := []schema.Field{{Path: "a.b", Kind: schema.Text, Analyzer: "en", Mixed: true}}
@@ -60,7 +60,7 @@ func TestMessagesArriveAsTheyWereSent(t *testing.T) {
 	}
 }
 
-// TestQuestionsKeepTheirNumbers: nodes of different releases ask each other.
+// TestQuestionsKeepTheirNumbers matters because nodes of different releases send each other requests.
 func TestQuestionsKeepTheirNumbers(t *testing.T) {
 	for i, q := range []message{&asking{}, &waiting{}, &question{}, &reading{}, &rebuilding{}, &offering{}, &copying{}, &billedQuestion{}, &askingCommits{}} {
 		if want := byte(i + 1); kindOf(q) != want || reflect.TypeOf(questions[want].empty()) != reflect.TypeOf(q) {
@@ -82,7 +82,7 @@ func TestErrorsArriveAsTheyWereSent(t *testing.T) {
 	}
 }
 
-// FuzzMessages reads bytes as every message: what is understood is written as something that means the same.
+// FuzzMessages decodes bytes as every message type. Whatever decodes must encode to an equivalent message.
 func FuzzMessages(f *testing.F) {
 	for i, m := range messages() {
 		f.Add(uint8(i), encode(nil, m))
@@ -101,7 +101,7 @@ func FuzzMessages(f *testing.F) {
 	})
 }
 
-// FuzzServe gives a node without any indexes what a stranger might send.
+// FuzzServe sends arbitrary requests to a node that has no indexes.
 func FuzzServe(f *testing.F) {
 	w := newWorld(f, 1)
 	for _, m := range messages() {

@@ -34,7 +34,7 @@ var now = time.Date(2026, 1, 15, 12, 0, 0, 0, time.UTC)
 type world struct {
 	t     testing.TB
 	nodes map[int32]*node
-	pack  func(batch []byte) []byte // compresses what is appended; nil: nothing does
+	pack  func(batch []byte) []byte // compresses appended batches; may be nil
 
 	mu     sync.Mutex // guards the fields below
 	topics []*Topic
@@ -260,7 +260,7 @@ func (n *node) shard(ctx context.Context, id follow.ID) *follow.Shard {
 	return nil
 }
 
-// request is one with the given body for topics.
+// request returns a search of topics with the given body.
 func request(body string, topics ...string) Request {
 	return Request{Topics: topics, Raw: dsl.Raw{Values: url.Values{}, Body: []byte(body)}}
 }

@@ -19,14 +19,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// The error codes that the cases below insist on.
+// The error codes that the cases below require.
 const (
 	codeCorruptMessage  = 2
 	codeMessageTooLarge = 10
 	codeInvalidRecord   = 87
 )
 
-// batch is a magic 2 batch before it is bytes, in which any field can lie.
+// batch is a magic 2 batch before encoding. Any field can be given a wrong value.
 type batch struct {
 	attributes int16
 	count      int32 // of the header; lastOffsetDelta is count-1
@@ -37,7 +37,7 @@ type batch struct {
 // goodBatch holds one record with the value "fine".
 func goodBatch() batch { return batch{count: 1, payload: batchRecord(nil, 4, []byte("fine"))} }
 
-// batchRecord appends one record whose value is announced as size bytes and holds what is given.
+// batchRecord appends one record with the given value, whose length is declared as size.
 func batchRecord(dst []byte, size int, value []byte) []byte {
 	var body []byte
 	body = append(body, 0)                        // attributes
@@ -50,7 +50,7 @@ func batchRecord(dst []byte, size int, value []byte) []byte {
 	return append(append(append(dst, body...), value...), 0) // no headers
 }
 
-// bytes makes the batch whole, with a right CRC.
+// bytes encodes the batch with a correct CRC.
 func (b batch) bytes() []byte {
 	var tail wireBuf
 	tail.i16(b.attributes)
@@ -140,7 +140,7 @@ func createWith(t *testing.T, addr, topic string, config map[string]string) {
 	}
 }
 
-// testBadBatches sends batches with one fault each: each is refused with its code, and none is stored.
+// testBadBatches sends batches with one fault each. Each is rejected with its error code, and none is stored.
 func testBadBatches(t *testing.T, b *broker) {
 	createWith(t, b.kafka, "strict", nil)
 	createWith(t, b.kafka, "strict-compact", map[string]string{"cleanup.policy": "compact"})

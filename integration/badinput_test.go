@@ -17,8 +17,8 @@ import (
 	"github.com/chronik-stream/chronik/internal/testkit/testutil"
 )
 
-// TestBadInput sends what no client should: whatever comes, the process lives, others are served meanwhile, its memory
-// stays bounded, and nothing bad is stored. The cases share one broker, so that what one leaves behind the next one meets.
+// TestBadInput sends invalid requests. The process must survive, serve other clients meanwhile, keep its memory bounded,
+// and store nothing invalid. The cases share one broker, so each one meets what the previous ones left behind.
 func TestBadInput(t *testing.T) {
 	b := startBroker(t)
 	rng := rand.New(rand.NewPCG(testutil.Seed(t), 0))
@@ -39,13 +39,13 @@ func TestBadInput(t *testing.T) {
 	if limit := 10 * time.Second; slowest > limit {
 		t.Errorf("a neighbour waited %v, more than %v", slowest, limit)
 	}
-	// What the cases opened is closed again on the other side too.
+	// The broker must also close its side of the connections that the cases opened.
 	if !eventually(t.Context(), 15*time.Second, func() bool { return b.openFiles(t) <= files+20 }) {
 		t.Errorf("%d open files before, %d after", files, b.openFiles(t))
 	}
 }
 
-// startNeighbour produces one record after the other until it is asked how that went.
+// startNeighbour produces one record at a time until it is asked for its result.
 func startNeighbour(t *testing.T, b *broker) (served func() (count int, slowest time.Duration, err error)) {
 	t.Helper()
 	groupTopic(t.Context(), t, b.kafka, "neighbour", 1)
@@ -121,7 +121,7 @@ func react(t *testing.T, addr string, payload []byte) reaction {
 	return closed
 }
 
-// sized puts a length in front of bytes, which need not be theirs.
+// sized prefixes bytes with a length, which may be wrong.
 func sized(size int32, body []byte) []byte {
 	var b wireBuf
 	b.i32(size)
@@ -168,11 +168,11 @@ func testBadFrames(t *testing.T, b *broker, rng *rand.Rand) {
 			t.Errorf("%s: the broker %s, want closed", name, got)
 		}
 	}
-	// The one request that is answered whatever its version; the first byte is the header's empty tag section.
+	// The only request that gets a response in any version. The first byte is the header's empty tag section.
 	if got := react(t, b.kafka, frame(int16(kmsg.ApiVersions), 99, 1, append([]byte{0}, garbage(16)...))); got != answered {
 		t.Errorf("ApiVersions v99: the broker %s, want answered", got)
 	}
-	for range 200 { // the size is right, so that all of it is looked at
+	for range 200 { // the size is correct, so the whole request is parsed
 		n := 8 + rng.IntN(300)
 		body := garbage(n)
 		body[0], body[2], body[3] = 0, 0, byte(rng.IntN(12)) // mostly keys and versions that exist
@@ -183,12 +183,12 @@ func testBadFrames(t *testing.T, b *broker, rng *rand.Rand) {
 	}
 }
 
-// testHalfSent leaves requests unfinished: many connections at once, some that announce far more than they send.
+// testHalfSent leaves requests unfinished on many connections. Some declare a much larger size than they send.
 func testHalfSent(t *testing.T, b *broker) {
 	before := b.procStatus(t, "VmRSS")
 	announced := int32(64 << 20)
 	if isReference() {
-		announced = 1 << 20 // Kafka allocates what is announced, and would run out of its heap
+		announced = 1 << 20 // Kafka allocates the declared size, and would run out of heap
 	}
 	whole := frame(keyMetadata, 1, 1, []byte{0, 0, 0, 0})
 	for i := range 200 {

@@ -65,7 +65,7 @@ func offered(t *testing.T, addr string) *kmsg.ApiVersionsResponse {
 }
 
 // testTruncated cuts requests of every API that is offered, in its lowest and highest version, at many places. The
-// frame's size is that of the cut request. Each is answered or costs its sender the connection.
+// frame's size is that of the cut request. Each gets a response or a closed connection.
 func testTruncated(t *testing.T, b *broker) {
 	sent := 0
 	for _, api := range offered(t, b.kafka).ApiKeys {

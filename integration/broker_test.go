@@ -24,11 +24,11 @@ const (
 	logTailLines  = 60
 )
 
-// broker is one broker under test: a process, its data directory and its addresses, which outlive the process so that a
-// restart is the same broker at the same place. Its methods are called from one goroutine, the test's.
+// broker is one broker under test: a process, its data directory and its addresses, which stay the same across restarts.
+// Its methods are called from one goroutine, the test's.
 type broker struct {
 	dir  string   // holds data/ and a log file per start
-	args []string // what every start adds to the addresses
+	args []string // the flags for every start, besides the addresses
 
 	kafka, peer, gossip, http string // host:port; empty until the first start
 
@@ -50,7 +50,7 @@ func startBroker(t testing.TB, settings ...string) *broker {
 	return b
 }
 
-// start runs the binary and returns when it has said that it is ready.
+// start runs the binary and waits for its ready line.
 func (b *broker) start(t testing.TB) {
 	t.Helper()
 	began := time.Now()
@@ -76,7 +76,7 @@ func (b *broker) partitionDir(topic string, partition int) string {
 	return filepath.Join(b.dataDir(), "log", fmt.Sprintf("%s-%d", topic, partition))
 }
 
-// kill9 ends the process at once, as a power cut would end it for everything but the page cache.
+// kill9 sends SIGKILL. Unlike a power failure, this keeps the page cache.
 func (b *broker) kill9(t testing.TB) {
 	t.Helper()
 	if err := b.proc.Kill(); err != nil {
@@ -84,7 +84,7 @@ func (b *broker) kill9(t testing.TB) {
 	}
 }
 
-// stop asks for a controlled shutdown and insists that it is one: in time, and with exit code 0.
+// stop shuts the broker down, and checks that it exits in time with code 0.
 func (b *broker) stop(t testing.TB) {
 	t.Helper()
 	if err := b.terminate(); err != nil {
@@ -93,17 +93,17 @@ func (b *broker) stop(t testing.TB) {
 }
 
 func (b *broker) terminate() error {
-	ctx, cancel := context.WithTimeout(context.Background(), stopDeadline) // the test's has ended by its cleanups
+	ctx, cancel := context.WithTimeout(context.Background(), stopDeadline) // the test's context has ended by the time of its cleanups
 	defer cancel()
 	err := b.proc.Terminate(ctx)
 	var exit *exec.ExitError
 	if isReference() && errors.As(err, &exit) && exit.ExitCode() == 128+int(syscall.SIGTERM) {
-		return nil // what every JVM says after a SIGTERM
+		return nil // a JVM's exit code after SIGTERM
 	}
 	return err
 }
 
-// end runs after the test: nothing stays behind, and a broker that died by itself is a failure of its own.
+// end cleans up after the test. A broker that exited by itself fails the test.
 func (b *broker) end(t testing.TB) {
 	if b.proc == nil {
 		return
@@ -191,7 +191,7 @@ func (b *broker) openFiles(t testing.TB) int {
 	return len(entries)
 }
 
-// eventually asks again and again, until cond holds or the time is up. It reports whether it held.
+// eventually polls until cond holds or the time is up. It reports whether cond held.
 func eventually(ctx context.Context, within time.Duration, cond func() bool) bool {
 	ctx, cancel := context.WithTimeout(ctx, within)
 	defer cancel()

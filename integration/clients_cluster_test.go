@@ -50,7 +50,7 @@ func startClusterWith(t testing.TB, flags []string, settings ...string) *fleet.F
 	return f
 }
 
-// stopCluster asks every node for a controlled shutdown and insists that it is one.
+// stopCluster shuts every node down, and checks that each shutdown is graceful.
 func stopCluster(t testing.TB, f *fleet.Fleet) {
 	t.Helper()
 	for _, n := range f.Nodes() {
@@ -65,9 +65,9 @@ func stopCluster(t testing.TB, f *fleet.Fleet) {
 	}
 }
 
-// TestClientsOnThreeNodes is the matrix against a cluster that keeps three replicas of everything and enforces ACLs: clients log in,
-// over TLS. A client is told of one node, another one from row to row, and finds the leaders by what the nodes say. Afterwards every replica holds what the
-// clients wrote, byte for byte.
+// TestClientsOnThreeNodes runs the matrix against a cluster with three replicas and enforced ACLs, with clients that
+// authenticate over TLS. Each row gets one bootstrap node and discovers the leaders from metadata. Afterward every
+// replica must hold the clients' records, byte for byte.
 func TestClientsOnThreeNodes(t *testing.T) {
 	if isReference() {
 		t.Skip("the reference is one broker")
@@ -85,8 +85,7 @@ func TestClientsOnThreeNodes(t *testing.T) {
 	m.publish(t, "matrix-three-nodes", true)
 }
 
-// awaitInSync returns all topics when every node tells of the same ones, and of every partition that all nodes hold a
-// replica in sync.
+// awaitInSync returns all topics once every node reports the same ones, each with all replicas in sync.
 func awaitInSync(t *testing.T, f *fleet.Fleet) kadm.TopicDetails {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), syncDeadline)
@@ -130,7 +129,7 @@ func allInSync(topics kadm.TopicDetails, nodes int) error {
 	return errors.Join(errs...)
 }
 
-// checkSpread wants every node to lead its share of the partitions, or most of it.
+// checkSpread checks that every node leads roughly its share of the partitions.
 func checkSpread(t *testing.T, f *fleet.Fleet, topics kadm.TopicDetails) {
 	t.Helper()
 	led, total := map[int32]int{}, 0
@@ -146,8 +145,8 @@ func checkSpread(t *testing.T, f *fleet.Fleet, topics kadm.TopicDetails) {
 	}
 }
 
-// checkStoredEverywhere reads a row's partitions off the disks of nodes that no longer run. What the client produced is
-// there, and the same on all.
+// checkStoredEverywhere reads a row's partitions from the disks of the stopped nodes. The client's records must be
+// identical on all of them.
 func checkStoredEverywhere(t *testing.T, f *fleet.Fleet, topics kadm.TopicDetails, prefix string) {
 	t.Helper()
 	produced := 0

@@ -93,8 +93,8 @@ func TestClients(t *testing.T) {
 	m.publish(t, "matrix", b != nil && !isReference())
 }
 
-// runMatrix lets every client do everything it can, at once, with topics of so many replicas. Each is told of one address;
-// they take turns.
+// runMatrix runs every operation of every client concurrently, with the given replication factor. Each client gets one
+// bootstrap address, in turn.
 func runMatrix(t *testing.T, addrs []string, replicas int) *matrix {
 	run := strconv.FormatInt(time.Now().UnixMilli()%1e9, 36) // a broker that already ran may hold another run's topics
 	return runRows(t, rows(t), addrs, replicas, run, 10*time.Minute)

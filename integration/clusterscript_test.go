@@ -21,8 +21,8 @@ import (
 // ctrlCDeadline is how long a person at a terminal may wait for the prompt, on a machine that runs other tests.
 const ctrlCDeadline = 15 * time.Second
 
-// TestClusterScript runs deploy/cluster.sh as `make cluster` does: it says when all are ready, every node serves, Ctrl-C
-// ends everything, and the next start finds what was produced.
+// TestClusterScript runs deploy/cluster.sh as `make cluster` does. It must report when all nodes are ready, every node
+// must serve, Ctrl-C must end everything, and the next start must find the records.
 func TestClusterScript(t *testing.T) {
 	if isReference() {
 		t.Skip("the script starts chronik")
@@ -122,7 +122,7 @@ func (s *clusterScript) interrupt(t *testing.T) {
 	}
 }
 
-// end leaves nothing behind of a script that was not interrupted, and shows the nodes' logs if the test has failed.
+// end cleans up a script that was not interrupted, and prints the nodes' logs if the test has failed.
 func (s *clusterScript) end(t *testing.T) {
 	if err := syscall.Kill(-s.cmd.Process.Pid, syscall.SIGKILL); err != nil && !errors.Is(err, syscall.ESRCH) {
 		t.Error(err)

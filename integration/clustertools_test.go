@@ -11,7 +11,7 @@ import (
 	"github.com/chronik-stream/chronik/integration/fleet"
 )
 
-// The classes behind the shell scripts that only a cluster has use for.
+// The classes behind the shell scripts that need a cluster.
 const (
 	kafkaReassign = "org.apache.kafka.tools.reassign.ReassignPartitionsCommand"
 	kafkaElection = "org.apache.kafka.tools.LeaderElectionCommand"
@@ -30,11 +30,11 @@ type clusterTools struct {
 
 const moved = "moved"
 
-// featureLevel is how the cluster's feature level is called in Kafka's protocol.
+// featureLevel is the name of the cluster's feature level in the Kafka protocol.
 const featureLevel = "chronik.metadata.version"
 
 // TestClusterTools moves replicas and leaders of a topic with kafka-reassign-partitions and kafka-leader-election, and
-// lets the other tools tell what a node that is down leaves behind.
+// checks what the other tools report while a node is down.
 func TestClusterTools(t *testing.T) {
 	if isReference() {
 		t.Skip("the reference is one broker")
@@ -97,7 +97,8 @@ func (b *clusterTools) everybody(ctx context.Context) error {
 	)
 }
 
-// features lets kafka-features see the cluster's level, leave it as it is, and fail to raise it to what no release knows.
+// features checks that kafka-features can read the cluster's level, set it to the same value, and not raise it to an
+// unknown one.
 func (b *clusterTools) features(ctx context.Context) error {
 	err := errors.Join(
 		b.expect(ctx, []string{featureLevel, "SupportedMinVersion: 1", "FinalizedVersionLevel: 5", "transaction.version"}, kafkaFeatures, "describe"),
@@ -110,7 +111,7 @@ func (b *clusterTools) features(ctx context.Context) error {
 	return err
 }
 
-// quorum looks for the metadata log's voters, and for all of them in step.
+// quorum checks that the metadata log's voters are listed and all caught up.
 func (b *clusterTools) quorum(ctx context.Context) error {
 	return fleet.Eventually(ctx, func() error {
 		return errors.Join(
@@ -120,7 +121,7 @@ func (b *clusterTools) quorum(ctx context.Context) error {
 	})
 }
 
-// plan is the file by which kafka-reassign-partitions is told where the replicas of both partitions belong.
+// plan writes the reassignment file for both partitions.
 func (b *clusterTools) plan(first, second string) (string, error) {
 	return b.file("plan.json", fmt.Sprintf(`{"version":1,"partitions":[`+
 		`{"topic":"%s","partition":0,"replicas":[%s]},{"topic":"%s","partition":1,"replicas":[%s]}]}`, moved, first, moved, second))
@@ -172,7 +173,7 @@ func (b *clusterTools) cancelNothing(ctx context.Context) error {
 		kafkaReassign, "--cancel", "--reassignment-json-file", plan)
 }
 
-// elect turns the order of a partition's replicas around: another one is preferred, and leads only when it is told to.
+// elect reverses a partition's replicas. The new preferred replica leads only after an election.
 func (b *clusterTools) elect(ctx context.Context) error {
 	if err := b.move(ctx, "2,3", "2,1,3"); err != nil {
 		return err
@@ -182,7 +183,7 @@ func (b *clusterTools) elect(ctx context.Context) error {
 		b.expect(ctx, []string{"Leader: 3"}, kafkaTopics, "--describe", "--topic", moved),
 		b.expect(ctx, []string{"Successfully completed leader election (PREFERRED) for partitions " + moved + "-0"},
 			kafkaElection, append(one, "--election-type", "preferred")...),
-		b.expect(ctx, nil, kafkaElection, "--election-type", "preferred", "--all-topic-partitions"), // nothing to do, so nothing said
+		b.expect(ctx, nil, kafkaElection, "--election-type", "preferred", "--all-topic-partitions"), // no election is needed, so it prints nothing
 		b.expect(ctx, []string{"Valid replica already elected for partitions " + moved + "-0"},
 			kafkaElection, append(one, "--election-type", "unclean")...),
 	)

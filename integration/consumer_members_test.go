@@ -16,9 +16,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// groupMember starts a stock consumer that reads the topic of a watchedGroup, and commits as it does by itself. protocol is "consumer"
-// or a classic assignor. It says what happens to it: "assigned", "revoked" or "lost" with a partition, "read" with an offset too.
-// stop closes it in good order.
+// groupMember starts a stock consumer that reads the topic of a watchedGroup with automatic commits. protocol is
+// "consumer" or a classic assignor. It reports its events: "assigned", "revoked" or "lost" with a partition, and "read"
+// with a partition and an offset. stop closes it gracefully.
 type groupMember func(g *watchedGroup, protocol string, say func(what string, partition int32, offset int64)) (stop func())
 
 func javaMember(g *watchedGroup, protocol string, say func(string, int32, int64)) func() {
@@ -33,7 +33,7 @@ func librdkafkaMember(g *watchedGroup, protocol string, say func(string, int32, 
 	return memberProcess(g, protocol, say, filepath.Join(cacheDir, "venv", "bin", "python"), filepath.Join("clients", "python", "group_member.py"))
 }
 
-// memberProcess runs a member that prints what it says, until it is sent a line.
+// memberProcess runs a member that prints its events, until it is sent a line.
 func memberProcess(g *watchedGroup, protocol string, say func(string, int32, int64), program string, args ...string) func() {
 	cmd := exec.Command(program, append(args, strings.Join(g.seeds, ","), g.name, protocol)...)
 	var stderr bytes.Buffer
@@ -90,7 +90,7 @@ func franzGoMember(g *watchedGroup, protocol string, say func(string, int32, int
 	})
 }
 
-// repeatUntilStopped calls step again and again, and then end. The end of the test stops it too.
+// repeatUntilStopped calls step repeatedly, and then end. The end of the test also stops it.
 func repeatUntilStopped(t *testing.T, end func(), step func(context.Context)) (stop func()) {
 	ctx, cancel := context.WithCancel(t.Context())
 	var running sync.WaitGroup

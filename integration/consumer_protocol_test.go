@@ -21,8 +21,8 @@ import (
 
 var quickHeartbeats = []string{"group.consumer.heartbeat.interval.ms=200", "group.consumer.min.heartbeat.interval.ms=200", "group.consumer.assignment.interval.ms=200"}
 
-// TestConsumerProtocolRollsInAndOut: Java, librdkafka and franz-go share a group while records come. One after the other restarts with
-// group.protocol=consumer, the coordinator is killed, and one after the other goes back.
+// TestConsumerProtocolRollsInAndOut has Java, librdkafka and franz-go share a group under load. They restart one at a
+// time with group.protocol=consumer, the coordinator is killed, and they switch back one at a time.
 func TestConsumerProtocolRollsInAndOut(t *testing.T) {
 	if isReference() {
 		t.Skip("the reference is one broker")
@@ -54,7 +54,8 @@ func TestConsumerProtocolRollsInAndOut(t *testing.T) {
 	}
 }
 
-// TestConsumerProtocolWithAHundredMembers: they settle, outlive their coordinator, and Kafka's tools and ours show them.
+// TestConsumerProtocolWithAHundredMembers checks that the members settle, survive their coordinator, and appear in
+// Kafka's tools and ours.
 func TestConsumerProtocolWithAHundredMembers(t *testing.T) {
 	if isReference() {
 		t.Skip("the reference is one broker")
@@ -84,7 +85,8 @@ func TestConsumerProtocolWithAHundredMembers(t *testing.T) {
 	}
 }
 
-// TestConsumerProtocolWithAFickleMember: it comes and goes all the time, and heartbeats are so frequent that librdkafka gives up on answers.
+// TestConsumerProtocolWithAFickleMember has a member that keeps joining and leaving, with heartbeats so frequent that
+// librdkafka times out on responses.
 func TestConsumerProtocolWithAFickleMember(t *testing.T) {
 	if isReference() {
 		t.Skip("the reference takes no heartbeat interval below its bounds")
@@ -116,7 +118,7 @@ func TestConsumerProtocolWithAFickleMember(t *testing.T) {
 	}
 }
 
-// checkOwnTools wants the command line and every node's HTTP port to show 100 members with a partition each.
+// checkOwnTools checks that the CLI and every node's HTTP port show 100 members with one partition each.
 func checkOwnTools(t *testing.T, f *fleet.Fleet, name string) {
 	for want, args := range map[string][]string{
 		`orders +Stable +consumer +consumer`:                                       {"group", "list"},
@@ -138,7 +140,8 @@ func checkOwnTools(t *testing.T, f *fleet.Fleet, name string) {
 	}
 }
 
-// watchedGroup is a topic that records keep coming to, the group of the same name that reads it, and all that its members say.
+// watchedGroup is a topic under continuous load, the group of the same name that reads it, and the events of its
+// members.
 type watchedGroup struct {
 	t           *testing.T
 	name        string
@@ -151,7 +154,7 @@ type watchedGroup struct {
 	only        atomic.Pointer[int32] // if set, the one partition that gets records
 
 	mu    sync.Mutex             // guards the fields below
-	has   map[int]map[int32]bool // by seat: its partitions, and whether it has read from each lately
+	has   map[int]map[int32]bool // by slot: its partitions, and whether it has recently read from each
 	reads map[[2]int64]int       // by partition and offset
 	moves int                    // partitions assigned and revoked
 }
@@ -185,7 +188,7 @@ func watchGroup(t *testing.T, seeds []string, partitions int) *watchedGroup {
 	return g
 }
 
-// restart closes the member in a seat, if there is one, and starts another.
+// restart closes the member in a slot, if any, and starts another.
 func (g *watchedGroup) restart(seat int, client groupMember, protocol string) {
 	if stop := g.stop[seat]; stop != nil {
 		stop()
@@ -262,7 +265,8 @@ func (g *watchedGroup) settle(groupType string) (moves int) {
 	return moves
 }
 
-// killCoordinator wants every member to commit at the next coordinator, in the same epoch and without a partition having moved.
+// killCoordinator checks that every member commits at the next coordinator, in the same epoch and with the same
+// partitions.
 func (g *watchedGroup) killCoordinator(f *fleet.Fleet) {
 	describe := func() (d kadm.DescribedConsumerGroup) {
 		g.await(func(ctx context.Context) error {

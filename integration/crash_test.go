@@ -26,10 +26,10 @@ const (
 	crashPartitions = 3
 	// Small enough that fifty kills see many segments, large enough that a batch never fills one.
 	crashSegmentBytes = "1048576"
-	crashStep         = 30 * time.Second // within which acknowledgements come again, or a check ends
+	crashStep         = 30 * time.Second // for acknowledgments to resume, or a check to finish
 )
 
-// intEnv is a number from the environment, or what a short or a whole run takes.
+// intEnv returns a number from the environment, or the default for a short or a full run.
 func intEnv(t *testing.T, name string, short, whole int) int {
 	t.Helper()
 	if text := os.Getenv(name); text != "" {
@@ -45,8 +45,9 @@ func intEnv(t *testing.T, name string, short, whole int) int {
 	return whole
 }
 
-// TestCrash kills the broker again and again under load. After every restart and at the end, nothing that was promised is
-// missing, doubled, moved or out of order, and no committed offset has gone back. CHRONIK_KILLS sets how often.
+// TestCrash repeatedly kills the broker under load. After every restart and at the end, no acknowledged record is
+// missing, duplicated, moved or reordered, and no committed offset has gone back. CHRONIK_KILLS sets the number of
+// kills.
 func TestCrash(t *testing.T) {
 	kills := intEnv(t, "CHRONIK_KILLS", 5, 50)
 	rng := rand.New(rand.NewPCG(testutil.Seed(t), 0))
@@ -71,7 +72,7 @@ func TestCrash(t *testing.T) {
 	load := startCrashLoad(ctx, t, rng, l, o, b.kafka)
 
 	var ready []time.Duration
-	caught := 0 // kills that left records without an answer
+	caught := 0 // kills that left records without a response
 	for kill := range kills {
 		if err := crashMoment(ctx, rng, l); err != nil {
 			t.Fatalf("before kill %d: %v\n%s", kill+1, err, b.logTail())
@@ -139,8 +140,8 @@ func (c *crashLoad) end() error {
 	return c.all.Wait()
 }
 
-// crashMoment waits for a good moment to kill the broker: mostly the one in which an acknowledgement has just come, so that
-// the rest of its burst is under way; one time in four just any. Either way acknowledgements have come since the latest
+// crashMoment waits for a moment to kill the broker. Usually that is just after an acknowledgment, while the rest of its
+// burst is in flight, and one time in four it is random. Either way, records have been acknowledged since the last
 // start.
 func crashMoment(ctx context.Context, rng *rand.Rand, l *ledger) error {
 	ctx, cancel := context.WithTimeout(ctx, crashStep)
@@ -148,7 +149,7 @@ func crashMoment(ctx context.Context, rng *rand.Rand, l *ledger) error {
 	if err := l.awaitAcks(ctx, 1); err != nil {
 		return err
 	}
-	// The load is to run on for a while: nothing is waited for, so there is nothing to poll.
+	// Let the load run for a while. There is no condition to poll for.
 	_ = deadline.Sleep(ctx, time.Duration(rng.IntN(300))*time.Millisecond)
 	if rng.IntN(4) == 0 {
 		return nil
@@ -156,7 +157,7 @@ func crashMoment(ctx context.Context, rng *rand.Rand, l *ledger) error {
 	return l.awaitAcks(ctx, 1+rng.IntN(4))
 }
 
-// spread sums up times to ready.
+// spread summarizes the times until ready.
 func spread(times []time.Duration) string {
 	s := slices.Sorted(slices.Values(times))
 	if len(s) == 0 {

@@ -18,9 +18,9 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
-// TestDamagedFiles takes the directory of a broker that has topics, a search index and committed offsets, damages one of
-// its files at a time, each in every way, and starts a broker on it. It either serves, or ends with one line that names the
-// file and says what to do. It never panics and never hangs.
+// TestDamagedFiles takes the directory of a broker that has topics, a search index and committed offsets, corrupts each
+// of its files in every way, and starts a broker on it. It either serves, or ends with one line that names the file and
+// says what to do. It never panics and never hangs.
 func TestDamagedFiles(t *testing.T) {
 	if isReference() {
 		t.Skip("the files are Chronik's own")
@@ -41,7 +41,7 @@ func TestDamagedFiles(t *testing.T) {
 	_ = work.Wait() // the goroutines never return an error
 }
 
-// fillDirectory makes a broker write all that it can write, and stops it.
+// fillDirectory makes a broker write every kind of file, and stops it.
 func fillDirectory(t *testing.T) *broker {
 	b := startBroker(t, "log.journal.bytes=131072")
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
@@ -110,7 +110,7 @@ func oneOfEachKind(t *testing.T, dir string) []string {
 	return files
 }
 
-// damage is one way to damage a file.
+// damage is one way to corrupt a file.
 type damage struct {
 	name string
 	do   func(file string) error
@@ -184,7 +184,7 @@ func overwrite(file string, at int64, change func(old []byte) []byte) error {
 
 var crashed = regexp.MustCompile(`(?m)^panic|^fatal error|^goroutine \d|unexpected fault|SIG(SEGV|BUS)`)
 
-// startDamaged starts a broker on a copy of dir in which one file is damaged, and judges what becomes of it.
+// startDamaged starts a broker on a copy of dir in which one file is damaged, and checks the outcome.
 func startDamaged(t *testing.T, dir, file string, d damage) error {
 	b := &broker{dir: t.TempDir()}
 	if err := os.CopyFS(b.dataDir(), os.DirFS(dir)); err != nil {

@@ -55,7 +55,7 @@ func recordSet(t0 int64) []rec {
 	return set
 }
 
-// fidelity says what of a record a client can carry.
+// fidelity describes which parts of a record a client supports.
 type fidelity struct {
 	noHeaders, constHeader bool // constHeader: the same header for all, "all"
 	ownTime                bool // it cannot choose a record's time
@@ -85,7 +85,7 @@ func checkRecords(got []rec, first int, t0 int64, f fidelity) error {
 
 func equalNil(a, b []byte) bool { return (a == nil) == (b == nil) && bytes.Equal(a, b) }
 
-// stored is what lies in partition 0 of a topic, as franz-go reads it, with the codec of each record's batch.
+// stored returns the records of partition 0 as franz-go reads them, each with its batch's codec.
 func stored(ctx context.Context, addr, topic string, n int) (recs []rec, codecs map[string]int, err error) {
 	cl, err := kgo.NewClient(append(franzSeeds(addr), kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{
 		topic: {0: kgo.NewOffset().AtStart()},
@@ -118,8 +118,8 @@ func fromKgo(r *kgo.Record) rec {
 	return out
 }
 
-// verifyStored proves what a client's produce left behind: every record, whole, and compressed as it was asked to be.
-// A client that dislikes the broker's versions may fall back to writing uncompressed without a word.
+// verifyStored checks that every produced record is stored intact, with the requested codec. A client that dislikes the
+// broker's versions may silently fall back to no compression.
 func verifyStored(ctx context.Context, addr, topic, codec string, t0 int64, f fidelity) error {
 	recs, codecs, err := stored(ctx, addr, topic, recordCount)
 	if err != nil {
@@ -137,7 +137,8 @@ func verifyStored(ctx context.Context, addr, topic, codec string, t0 int64, f fi
 	return nil
 }
 
-// writeFixtures fills FIXTURE-CODEC with recordSet for every codec: what the clients read that they did not write.
+// writeFixtures fills FIXTURE-CODEC with recordSet for every codec, so that clients also read records that they did not
+// write.
 func writeFixtures(t *testing.T, e env) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
@@ -161,11 +162,11 @@ func writeFixtures(t *testing.T, e env) {
 	}
 }
 
-// cleansAtOnce is the broker config with which compacted fixtures are soon what they are to be.
+// cleansAtOnce is the broker config that compacts the fixtures quickly.
 const cleansAtOnce = "log.cleaner.backoff.ms=200"
 
-// compacted is what is left of FIXTURE-compacted. Before the first record, between others, and at the end of a closed
-// segment lie batches that compaction has emptied; those of idempotent producers stay as such.
+// compacted lists the records that remain in FIXTURE-compacted. Compaction has emptied batches before the first record,
+// between others, and at the end of a closed segment. Those of idempotent producers stay as empty batches.
 var compacted = []int64{2, 7, 11, 12}
 
 // writeCompacted writes the batches of these keys with a producer for each. The last two are of later times and begin

@@ -10,8 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// TestFewDescriptors gives a broker fewer file descriptors than it has partitions. It says so, and serves all of them, also
-// after a restart: nothing is taken for a failure of the disk.
+// TestFewDescriptors gives a broker fewer file descriptors than it has partitions. It must warn, and serve all
+// partitions, also after a restart, without reporting a disk failure.
 func TestFewDescriptors(t *testing.T) {
 	if isReference() {
 		t.Skip("Kafka keeps every segment open")

@@ -14,8 +14,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// TestDumpLog lets kafka-dump-log judge the files: every batch of every codec valid, every index entry pointing at what it
-// says, after a controlled shutdown and after a kill.
+// TestDumpLog validates the files with kafka-dump-log, after a graceful shutdown and after a kill. Every batch of every
+// codec must be valid, and every index entry correct.
 func TestDumpLog(t *testing.T) {
 	if testing.Short() {
 		t.Skip("needs a JVM")
@@ -70,7 +70,7 @@ func fillForDump(ctx context.Context, t *testing.T, addr string) (records int) {
 		var batch []*kgo.Record
 		for n := range 800 {
 			value := make([]byte, 600)
-			rng.Read(value[:450]) // so that it compresses, but not away
+			rng.Read(value[:450]) // so that it compresses, but not to nothing
 			batch = append(batch, &kgo.Record{Key: fmt.Append(nil, n), Value: value})
 		}
 		err = cl.ProduceSync(ctx, batch...).FirstErr()
@@ -83,19 +83,19 @@ func fillForDump(ctx context.Context, t *testing.T, addr string) (records int) {
 	return records
 }
 
-// dumpFaults are what kafka-dump-log says when it finds something wrong.
+// dumpFaults are the messages that kafka-dump-log prints for a fault.
 var dumpFaults = regexp.MustCompile(
 	`(?i)isvalid: false|mismatch|corrupt|non-monotonic|non-consecutive|out of order|not found|invalid bytes|exception`)
 
-// withoutFalseAlarms drops what kafka-dump-log 4.3 says of every segment that does not begin at offset 0: that its first
-// offset does not follow -1.
+// withoutFalseAlarms drops a false report of kafka-dump-log 4.3: that the first offset of a later segment does not
+// follow -1.
 func withoutFalseAlarms(out string) string {
 	var kept []string
 	header := ""
 	for line := range strings.Lines(out) {
 		switch {
 		case strings.HasPrefix(line, "Non-consecutive offsets in "):
-			header = line // kept only if an offset follows that is no false alarm
+			header = line // kept only if a real fault follows
 			continue
 		case strings.HasPrefix(strings.TrimSpace(line), "-1 is followed by "):
 			continue

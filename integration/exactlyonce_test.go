@@ -19,7 +19,8 @@ import (
 	"github.com/chronik-stream/chronik/integration/fleet"
 )
 
-// TestExactlyOnceStreams has Kafka Streams count the words of the licence. Every count of every word must be there once: 1, 2, 3, …
+// TestExactlyOnceStreams has Kafka Streams count the words of the license. Every count of every word must be there once:
+// 1, 2, 3, …
 func TestExactlyOnceStreams(t *testing.T) {
 	p, state := startPipeline(t), t.TempDir()
 	p.create(3, "lines", "counts")
@@ -51,7 +52,7 @@ func TestExactlyOnceStreams(t *testing.T) {
 	sameValues(t, "counts", slices.Sorted(slices.Values(p.outcome("counts", len(want)))), want)
 }
 
-// TestExactlyOnceConnect has a worker of Kafka Connect read the licence into a topic.
+// TestExactlyOnceConnect has a worker of Kafka Connect read the license into a topic.
 func TestExactlyOnceConnect(t *testing.T) {
 	p := startPipeline(t)
 	p.create(1, "lines")
@@ -152,8 +153,8 @@ func (p *pipeline) await(topic string, n int) {
 	takeValues(p.ctx, p.t, franzClient(p.t, p.addr, kgo.ConsumeTopics(topic), readCommitted), n)
 }
 
-// killInTransaction kills a process while it has uncommitted records in a topic. It stops it first, to see that no commit was on its way.
-// feed gives it work before each attempt.
+// killInTransaction kills a process while it has uncommitted records in a topic. It pauses the process first, to make
+// sure that no commit is in flight. feed gives it work before each attempt.
 func (p *pipeline) killInTransaction(process *fleet.Process, topic string, feed func()) {
 	open := func() bool {
 		_, unstable, err := p.ends(topic)
@@ -185,7 +186,8 @@ func (p *pipeline) restartCoordinator() {
 	must(p.t, n.Start(p.ctx))
 }
 
-// outcome is all that is committed in a topic once that is n records or more. The kills must have left aborted ones.
+// outcome returns all committed records of a topic, once there are at least n. The kills must have left aborted records
+// too.
 func (p *pipeline) outcome(topic string, n int) []string {
 	p.await(topic, n)
 	committed := p.values(topic, readCommitted)

@@ -31,14 +31,14 @@ func TestExamples(t *testing.T) {
 			if strings.Contains(commands, "mvn ") && os.Getenv("CHRONIK_ALL_EXAMPLES") == "" {
 				t.Skip("takes minutes: make examples")
 			}
-			if !strings.HasPrefix(commands, "go test") { // which needs the module around it, and leaves nothing
+			if !strings.HasPrefix(commands, "go test") { // it needs the surrounding module, and leaves no files
 				source := os.DirFS(dir)
 				dir = t.TempDir()
 				must(t, os.CopyFS(dir, source))
 			}
 			home := unpacked(t)
 			for _, download := range regexp.MustCompile(`(?m)^.*(venv work|pip install|mvn ).*\n`).FindAllString(commands, -1) {
-				home.typeIn(t, dir, []block{{text: download}}) // while there is a network; the second time all is there
+				home.typeIn(t, dir, []block{{text: download}}) // while the network is available; the second run finds everything cached
 			}
 			ownNetwork(t)
 			node := home.start(t, "bin/chronik serve", "chronik ready")
@@ -81,7 +81,7 @@ func (c checkout) typeIn(t *testing.T, dir string, steps []block) {
 	shell := exec.CommandContext(ctx, "bash")
 	shell.Dir, shell.Stdin = dir, strings.NewReader(keys.String()+"wait\n")
 	shell.Env = append(os.Environ(), "PATH="+filepath.Join(string(c), "bin")+":"+os.Getenv("PATH"), "PIP_DISABLE_PIP_VERSION_CHECK=1")
-	shell.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWPID} // all that it starts ends with it, a database too
+	shell.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWPID} // everything that it starts ends with it, including a database
 	out, err := shell.CombinedOutput()
 	printed := strings.Split(string(out), done)
 	for i, step := range steps {
@@ -92,7 +92,8 @@ func (c checkout) typeIn(t *testing.T, dir string, steps []block) {
 	must(t, err)
 }
 
-// TestDemo: ten seconds from the binary to the first hit, the commands that it suggests find something, and it leaves nothing.
+// TestDemo checks that the first hit comes within ten seconds, that the suggested commands find something, and that no
+// files are left.
 func TestDemo(t *testing.T) {
 	if isReference() {
 		t.Skip("the demo is chronik's")

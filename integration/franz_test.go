@@ -18,7 +18,7 @@ type franz struct {
 }
 
 func newFranz(addr string) (*franz, error) {
-	// kadm answers from metadata of this age, which would hide what the broker says now.
+	// kadm caches metadata for this long, which would hide the broker's current state.
 	cl, err := kgo.NewClient(append(franzSeeds(addr), kgo.MetadataMinAge(10*time.Millisecond))...)
 	if err != nil {
 		return nil, err
@@ -121,7 +121,7 @@ func (f *franz) read(ctx context.Context, topic string, from int64, n int) ([]re
 	return got, nil
 }
 
-// franzMember polls for as long as it is a member, so that rebalances go on.
+// franzMember polls for as long as it is a member, so that rebalances can complete.
 type franzMember struct {
 	cl   *kgo.Client
 	done chan struct{}

@@ -32,8 +32,8 @@ func TestGroups(t *testing.T) {
 	t.Run("HundredMembers", func(t *testing.T) { t.Parallel(); testHundredMembers(t, b) })
 }
 
-// testTakeOver kills one of two members, of different clients: the other has everything as soon as the session of the
-// dead one is over.
+// testTakeOver kills one of two members that use different clients. The other one gets all partitions as soon as the
+// dead member's session expires.
 func testTakeOver(t *testing.T, b *broker) {
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
@@ -66,8 +66,8 @@ func testTakeOver(t *testing.T, b *broker) {
 	t.Logf("taken over %v after the kill", time.Since(killed).Round(time.Millisecond))
 }
 
-// testStaticMember restarts the two static members of a group in turn (KIP-345). Neither restart makes a generation, for
-// the leader's no more than for the follower's, and the restarted member gets its old share.
+// testStaticMember restarts the two static members of a group in turn (KIP-345). Neither the leader's nor the follower's
+// restart starts a new generation, and the restarted member gets its old assignment.
 func testStaticMember(t *testing.T, b *broker) {
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
@@ -86,7 +86,7 @@ func testStaticMember(t *testing.T, b *broker) {
 	}
 	_, generation := members["one"].cl.GroupMetadata()
 	for restarted, other := range map[string]string{"one": "two", "two": "one"} {
-		if err := members[restarted].leave(ctx); err != nil { // a static member says no goodbye
+		if err := members[restarted].leave(ctx); err != nil { // a static member does not leave the group
 			t.Fatal(err)
 		}
 		members[restarted] = static(restarted)

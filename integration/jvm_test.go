@@ -25,7 +25,7 @@ type jvm struct {
 	mu      sync.Mutex // guards the fields below
 	in      io.WriteCloser
 	next    int
-	waiting map[int]chan answer // one per run, with room for its answer
+	waiting map[int]chan answer // one for each run, buffered for its result
 }
 
 // answer is the outcome of one run.

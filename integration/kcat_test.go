@@ -215,7 +215,7 @@ func (m *kcatMember) watch(stderr io.Reader) {
 		}
 		m.mu.Unlock()
 	}
-	_ = m.cmd.Wait() // its exit is judged by what the group saw
+	_ = m.cmd.Wait() // its exit is checked through the group's state
 }
 
 func (m *kcatMember) assigned() int {
@@ -236,7 +236,7 @@ func (m *kcatMember) leave(ctx context.Context) error {
 	}
 }
 
-// kill9 ends the member without a word to the group.
+// kill9 ends the member without leaving the group.
 func (m *kcatMember) kill9() error {
 	err := m.cmd.Process.Kill()
 	<-m.done

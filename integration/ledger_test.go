@@ -14,7 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// ledger remembers every attempt to write, and proves what the log must hold because of them:
+// ledger records every attempt to write, and checks the log against them:
 //
 //   - an acknowledged record is there once, at the offset that it was acknowledged with;
 //   - a record that was never acknowledged is there at most once (the producers are idempotent);
@@ -27,7 +27,7 @@ type ledger struct {
 	mu      sync.Mutex         // guards the fields below
 	parts   []partitionLedger  // by partition
 	refused []error            // errors that the producers were given
-	acked   chan struct{}      // a token when an acknowledgement has come since the last look
+	acked   chan struct{}      // signaled when an acknowledgment has arrived since the last check
 	next    map[writerSeat]int // the sequence number of each producer's next record, per partition
 }
 
@@ -72,8 +72,8 @@ func parseAttempt(value []byte) (a attempt, err error) {
 	return a, err
 }
 
-// The load of one writer: bursts, so that a kill finds many batches under way, and pauses between them, so that the log
-// stays small enough to be read again and again.
+// The load of one writer. Bursts ensure that a kill finds many batches in flight, and pauses keep the log small enough
+// to be reread often.
 const (
 	burstRecords  = 300
 	burstEvery    = 200 * time.Millisecond
@@ -81,18 +81,18 @@ const (
 	writerBacklog = 1000    // records unacknowledged, beyond which a writer waits
 )
 
-// impatient are the options of a client whose broker is gone for an instant: a client with its usual back-offs would sit
-// out most of a life of the broker.
+// impatient are the options for a broker that restarts often. With the default backoffs, a client would sleep through
+// most of the broker's uptime.
 func impatient() []kgo.Opt {
 	return []kgo.Opt{
 		kgo.RetryBackoffFn(func(int) time.Duration { return 10 * time.Millisecond }),
-		// A partition that failed rests until the metadata has been asked for again.
+		// A failed partition waits until the metadata has been refreshed.
 		kgo.MetadataMinAge(10 * time.Millisecond),
 	}
 }
 
 // write produces as writer, in bursts, to all partitions in turn, until the load is over, and then waits for the last
-// acknowledgements. The records live as long as ctx, so that none is given up before the test is.
+// acknowledgements. The records live as long as ctx, so that none times out before the test ends.
 func (l *ledger) write(ctx context.Context, over <-chan struct{}, addr string, writer int, padding string) error {
 	cl, err := kgo.NewClient(append(impatient(), kgo.SeedBrokers(addr), kgo.DefaultProduceTopic(l.topic),
 		kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.RequiredAcks(kgo.AllISRAcks()), kgo.StopProducerOnDataLossDetected(),
@@ -169,7 +169,7 @@ func (l *ledger) totals() (sent, acked int) {
 	return sent, acked
 }
 
-// audit follows one partition's log from where the last look ended.
+// audit reads one partition's log from where the last check ended.
 type audit struct {
 	next int64 // offset of the next record to read
 	seen map[attempt]bool
@@ -208,7 +208,7 @@ func (l *ledger) refusals() error {
 	return errors.Join(l.refused...)
 }
 
-// check reads on from where the last check ended until it has passed everything that was acknowledged before the call.
+// check continues from the last check until it has passed everything that was acknowledged before the call.
 func (a *auditor) check(ctx context.Context) error {
 	if err := a.l.refusals(); err != nil {
 		return fmt.Errorf("a producer was refused: %w", err)
@@ -228,7 +228,7 @@ func (a *auditor) check(ctx context.Context) error {
 	return a.missing(promised)
 }
 
-// missing looks for what was promised and has not been read.
+// missing finds acknowledged records that have not been read.
 func (a *auditor) missing(promised []partitionLedger) error {
 	for i := range a.audits {
 		for at, offset := range promised[i].acked {
@@ -265,7 +265,7 @@ func (a *auditor) read(ctx context.Context, froms map[int32]kgo.Offset, promised
 	return nil
 }
 
-// record judges one record of the log.
+// record checks one record of the log.
 func (a *auditor) record(r *kgo.Record) error {
 	p := &a.audits[r.Partition]
 	if r.Offset != p.next {

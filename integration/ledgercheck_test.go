@@ -7,8 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// TestLedgerSeesFaults hands the auditor logs with one fault each: a checker that finds nothing must not be one that looks
-// at nothing.
+// TestLedgerSeesFaults gives the auditor logs with one fault each, to prove that it can detect them.
 func TestLedgerSeesFaults(t *testing.T) {
 	// Writer 0 sent 0, 1, 2 and has acknowledgements for 0 at offset 0 and 1 at offset 1.
 	record := func(offset int64, value string) *kgo.Record { return &kgo.Record{Offset: offset, Value: []byte(value)} }

@@ -32,11 +32,11 @@ type login struct {
 	instead        []kgo.Opt // how franz-go logs in, if not with the password
 }
 
-// logins are those of the brokers that want one, by address. The clients of the matrix look theirs up, so that a row is the same with and
-// without.
+// logins holds the credentials for each broker address that needs them. The clients of the matrix look theirs up, so
+// that a row works with and without authentication.
 var logins sync.Map
 
-// loginAt is what a client needs at an address, nil if nothing.
+// loginAt returns the credentials for an address, or nil.
 func loginAt(addr string) *login {
 	l, ok := logins.Load(addr)
 	if !ok {
@@ -45,8 +45,8 @@ func loginAt(addr string) *login {
 	return l.(*login)
 }
 
-// startSecuredCluster starts three nodes that enforce ACLs, and gives the clients of this package a login over TLS. Those that are older
-// than logins come without one: there are ACLs for them, too.
+// startSecuredCluster starts three nodes that enforce ACLs, and gives the clients of this package a login over TLS.
+// Clients that predate SASL connect anonymously, and have their own ACLs.
 func startSecuredCluster(t *testing.T, settings ...string) *fleet.Fleet {
 	t.Helper()
 	l, flags := newLogin(t)
@@ -69,7 +69,7 @@ func startSecuredCluster(t *testing.T, settings ...string) *fleet.Fleet {
 	return f
 }
 
-// newLogin makes the files of a login, and of nodes that it trusts once they have these flags.
+// newLogin creates the files for a login, and the node flags that go with them.
 func newLogin(t *testing.T) (l *login, flags []string) {
 	t.Helper()
 	dir := t.TempDir()
@@ -148,7 +148,7 @@ func librdkafkaLogin(addr string) []string {
 	return []string{"security.protocol=SASL_SSL", "ssl.ca.location=" + l.CA, "sasl.mechanisms=SCRAM-SHA-512", "sasl.username=" + l.User, "sasl.password=" + l.Password}
 }
 
-// scriptLogin is what a client that is a process finds in its environment.
+// scriptLogin is the environment for a client that runs as a process.
 func scriptLogin(addr string) string {
 	text, err := json.Marshal(loginAt(addr))
 	if err != nil {

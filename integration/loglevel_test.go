@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// TestLogLevels changes them on three nodes, with Chronik's command and with kafka-configs.
+// TestLogLevels changes log levels on three nodes, with Chronik's command and with kafka-configs.
 func TestLogLevels(t *testing.T) {
 	if isReference() {
 		t.Skip("the reference is one broker")

@@ -66,5 +66,5 @@ func brokerBinary(t testing.TB) string {
 	return built.path
 }
 
-// isReference reports whether the broker under test is Apache Kafka, which differs in a few ways that are no fault.
+// isReference reports whether the broker under test is Apache Kafka, which differs in a few ways that are not bugs.
 func isReference() bool { return filepath.Base(os.Getenv("CHRONIK_BIN")) == "reference.sh" }

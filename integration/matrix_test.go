@@ -54,12 +54,12 @@ func (r *row) set(op string, c cell) {
 	}
 }
 
-// lacksError says that a client has no such operation, and why. It is no failure.
+// lacksError means that a client has no such operation, with the reason. It is not a failure.
 type lacksError string
 
 func (e lacksError) Error() string { return string(e) }
 
-// run does one operation and records how it went. It reports whether the row may go on.
+// run does one operation and records how it went. It reports whether the row may continue.
 func (r *row) run(op string, do func() (detail string, err error)) bool {
 	began := time.Now()
 	detail, err := do()
@@ -76,7 +76,7 @@ func (r *row) run(op string, do func() (detail string, err error)) bool {
 	return true
 }
 
-// close turns what was never reported into failures: a row that stops half-way has not passed.
+// close turns unreported operations into failures, because a row that stops halfway has not passed.
 func (r *row) close(began time.Time) {
 	r.Took = time.Since(began).Milliseconds()
 	for _, op := range operations {
@@ -149,8 +149,8 @@ func (m *matrix) table() string {
 	return b.String()
 }
 
-// publish keeps the matrix for CI as NAME.json. If it is Chronik's it holds docs/clients.md to it or, with -update, writes
-// that.
+// publish saves the matrix for CI as NAME.json. For Chronik's matrix, it also compares docs/clients.md with it, or
+// rewrites that file with -update.
 func (m *matrix) publish(t *testing.T, name string, chronik bool) {
 	t.Log("\n" + m.table())
 	text, err := json.MarshalIndent(m, "", "  ")

@@ -13,8 +13,7 @@ import (
 // offsetLedger remembers what a group's readers read and committed, and proves:
 //
 //   - a committed offset is never below one whose commit was acknowledged, nor above any that was tried;
-//   - a reader that is given a partition begins at such an offset, so it neither skips a record nor goes back behind
-//     what was committed;
+//   - a reader that is given a partition begins at such an offset, so it neither skips a record nor rereads committed ones;
 //   - it then reads without gaps.
 type offsetLedger struct {
 	topic string
@@ -43,8 +42,8 @@ func (o *offsetLedger) commits() int {
 // read is one member of the group, until ctx ends. What it reads it commits at once.
 func (o *offsetLedger) read(ctx context.Context, addr, group string) error {
 	var mu sync.Mutex           // guards next, which the callbacks share with the loop
-	next := map[int32]int64{}   // by partition that it was given: the offset that must come next
-	floors := map[int32]int64{} // what was committed for sure when the partition was given
+	next := map[int32]int64{}   // by assigned partition: the offset that must come next
+	floors := map[int32]int64{} // the offset that was certainly committed when the partition was assigned
 	given := func(_ context.Context, _ *kgo.Client, parts map[string][]int32) {
 		mu.Lock()
 		defer mu.Unlock()
@@ -75,7 +74,7 @@ func (o *offsetLedger) read(ctx context.Context, addr, group string) error {
 	return nil
 }
 
-// follow checks that records continue what the member has read, or begin where it had to begin.
+// follow checks that records continue from the member's position, or begin at its committed offset.
 func (o *offsetLedger) follow(fetches kgo.Fetches, next, floors map[int32]int64) error {
 	for it := fetches.RecordIter(); !it.Done(); {
 		r := it.Next()
@@ -145,7 +144,7 @@ func (o *offsetLedger) check(ctx context.Context, adm *franz, group string) erro
 	return o.judge(before, found)
 }
 
-// judge holds what the broker said against what was known before it was asked.
+// judge checks the broker's response against what was known before the request.
 func (o *offsetLedger) judge(before []partitionOffsets, found []int64) error {
 	o.mu.Lock()
 	defer o.mu.Unlock()

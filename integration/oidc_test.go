@@ -76,7 +76,7 @@ func TestOpenIDProvider(t *testing.T) {
 	expect("the old key", first, 200)
 }
 
-// provider runs clients/node/provider.js.
+// provider runs the OpenID provider in clients/node/provider.js.
 type provider struct {
 	t            *testing.T
 	dir, address string
@@ -96,7 +96,7 @@ func newProvider(t *testing.T) *provider {
 	return p
 }
 
-// start publishes keys, of which the first signs.
+// start publishes the keys. The first one signs the tokens.
 func (p *provider) start(keys ...string) (stop func()) {
 	p.t.Helper()
 	script := filepath.Join(repoRoot, "integration", "clients", "node", "provider.js")

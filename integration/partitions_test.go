@@ -10,8 +10,8 @@ import (
 const (
 	manyTopics      = 4
 	manyPartitions  = 2500
-	manyOpenFiles   = 2500             // the broker's cache of segment files, and what else a process has open
-	manyReadyBudget = 15 * time.Second // what a start may take here; the measured times are reported
+	manyOpenFiles   = 2500             // the broker's cache of segment files, plus the other files of a process
+	manyReadyBudget = 15 * time.Second // the limit for a start; the test also reports the measured times
 	manyKiB         = int64(512 << 10) // resident memory
 )
 

@@ -38,7 +38,7 @@ func (b *wireBuf) bytes(p []byte) {
 
 var errShort = errors.New("the response ends too early")
 
-// wireReader takes a response apart; the first read past its end sticks.
+// wireReader decodes a response. After the first read past the end, all reads fail.
 type wireReader struct {
 	b   []byte
 	err error
@@ -159,7 +159,7 @@ func orCode(err error, code int16) error {
 	return rawCode(code)
 }
 
-// rawTopic is what the metadata say of a topic.
+// rawTopic is the metadata of a topic.
 type rawTopic struct {
 	partitions int
 	leader     string // of partition 0, host:port

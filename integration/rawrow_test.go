@@ -8,8 +8,8 @@ import (
 	"strings"
 )
 
-// rawClient does what a client of 0.8 had to do itself: it asks the node that it was told of where a partition is led, or
-// a group coordinated, and goes there.
+// rawClient does its own routing, as a 0.8 client had to: it asks the bootstrap node for a partition's leader or a
+// group's coordinator, and connects there.
 type rawClient struct {
 	seed  *rawConn
 	conns map[string]*rawConn // by host:port
@@ -41,13 +41,13 @@ func (c *rawClient) at(addr string) (*rawConn, error) {
 	return conn, err
 }
 
-// elsewhere are the codes that mean "not here" or "not yet".
+// elsewhere are the error codes that mean "retry later or at another node".
 var elsewhere = []rawCode{
 	3, 5, 6, // unknown topic, leader not available, not the leader
 	14, 15, 16, // coordinator is loading, not available, not the coordinator
 }
 
-// patiently tries until the answer is something else than to ask elsewhere or later.
+// patiently retries while the response has one of those codes.
 func patiently[T any](try func() (T, error)) (got T, err error) {
 	eventually(context.Background(), rawDeadline, func() bool {
 		got, err = try()
@@ -87,7 +87,7 @@ func (c *rawClient) offsets(topic string, time int64) ([]int64, error) {
 	return atLeader(c, topic, func(conn *rawConn) ([]int64, error) { return conn.offsetsV0(topic, time) })
 }
 
-// commitAndAsk commits an offset for a group without members and returns what its coordinator then says.
+// commitAndAsk commits an offset for a group without members, and fetches it back from the coordinator.
 func (c *rawClient) commitAndAsk(version int16, group, topic string, offset int64) (int64, error) {
 	return patiently(func() (int64, error) {
 		addr, err := c.seed.coordinatorV0(group)
@@ -105,7 +105,7 @@ func (c *rawClient) commitAndAsk(version int16, group, topic string, offset int6
 	})
 }
 
-// rawRow is the row of 0.8: what its clients could do, with their bytes.
+// rawRow is the matrix row for Kafka 0.8 clients, with hand-encoded requests.
 func rawRow(_ context.Context, r *row, e env, prefix string) {
 	c, err := newRawClient(e.addr)
 	if err != nil {
@@ -165,7 +165,7 @@ func rawRow(_ context.Context, r *row, e env, prefix string) {
 	})
 }
 
-// rawCompacted goes on behind the last record that it was given, which is all that clients of 0.8 know to do.
+// rawCompacted always fetches from the offset after the last record that it received, as 0.8 clients do.
 func rawCompacted(c *rawClient, topic string) (all []rec, err error) {
 	for next := int64(0); len(all) < len(compacted); next = all[len(all)-1].offset + 1 {
 		got, err := atLeader(c, topic, func(conn *rawConn) ([]rec, error) { return conn.fetchV0(topic, next) })

@@ -63,7 +63,7 @@ func xerial(plain []byte) []byte {
 	return out
 }
 
-// openRaw undoes a wrapper's compression.
+// openRaw decompresses a wrapper message.
 func openRaw(codec byte, packed []byte) ([]byte, error) {
 	switch codec {
 	case 1:
@@ -89,7 +89,7 @@ func openRaw(codec byte, packed []byte) ([]byte, error) {
 	return nil, fmt.Errorf("codec %d in a magic 0 set", codec)
 }
 
-// parseRawSet reads a magic 0 set. A cut entry at the end is what 0.8 allowed, and is left out.
+// parseRawSet reads a magic 0 set. It ignores a partial entry at the end, which 0.8 allowed.
 func parseRawSet(set []byte) (recs []rec, err error) {
 	for len(set) >= 12 {
 		offset := int64(binary.BigEndian.Uint64(set))

@@ -63,7 +63,7 @@ func TestImageOfCompose(t *testing.T) {
 	}
 }
 
-// block is one of the README's, and what must be printed when it is run.
+// block is a code block of the README, and the output that it must print.
 type block struct{ language, text, prints string }
 
 func shellBlocks(t *testing.T) (blocks []block) {
@@ -91,7 +91,8 @@ func shellBlocks(t *testing.T) (blocks []block) {
 	return blocks
 }
 
-// ownNetwork gives the test's thread, and what it starts, a network with nothing but loopback. The thread ends with the test.
+// ownNetwork moves the test's thread, and its child processes, to a network namespace with only loopback. The thread
+// ends with the test.
 func ownNetwork(t *testing.T) {
 	t.Helper()
 	runtime.LockOSThread()
@@ -138,7 +139,8 @@ func unpacked(t *testing.T) checkout {
 	return home
 }
 
-// enter runs a block in the second terminal. What it leaves in the background is ended with it, as the README says how.
+// enter runs a block in the second terminal. It then stops the block's background processes, the way the README
+// describes.
 func (c checkout) enter(t *testing.T, b block) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
@@ -174,7 +176,7 @@ func (c checkout) start(t *testing.T, command, ready string) *firstTerminal {
 	defer out.Close() // the command has its own descriptor
 	f := &firstTerminal{Cmd: exec.Command("bash", "-c", command), out: out.Name(), done: make(chan struct{})}
 	f.Dir, f.Stdout, f.Stderr = string(c), out, out
-	f.Env = append(os.Environ(), "CHRONIK_SET=group.initial.rebalance.delay.ms=0") // a consumer alone need not wait for others
+	f.Env = append(os.Environ(), "CHRONIK_SET=group.initial.rebalance.delay.ms=0") // a single consumer does not need to wait for others to join
 	f.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	began := time.Now()
 	if err := f.Start(); err != nil {

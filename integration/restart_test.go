@@ -8,8 +8,8 @@ import (
 	"github.com/IBM/sarama"
 )
 
-// TestRestart stops the broker in order and starts it again: topics, configs, records and offsets are there, and the
-// clients that were connected go on by themselves.
+// TestRestart shuts the broker down gracefully and starts it again. Topics, configs, records and offsets must survive,
+// and connected clients must continue by themselves.
 func TestRestart(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
@@ -48,7 +48,6 @@ func TestRestart(t *testing.T) {
 	if at != resumeAt {
 		t.Errorf("resumed at %d, committed %d", at, resumeAt)
 	}
-	// The same connectionless face of a client that has lost its connection.
 	got, err := old.read(ctx, "kept", 0, recordCount)
 	must(err)
 	must(checkRecords(got, 0, t0, fidelity{}))

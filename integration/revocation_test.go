@@ -22,8 +22,8 @@ const (
 	askedAgainAfter = 2 * time.Millisecond
 )
 
-// TestRevocationIsQuick takes a right away, and then the user, and measures how long each node goes on to serve the user on a connection that
-// is there: from the moment when the change is asked for.
+// TestRevocationIsQuick revokes a permission and then deletes the user. It measures how long after each request every
+// node still serves the user's existing connection.
 func TestRevocationIsQuick(t *testing.T) {
 	if isReference() {
 		t.Skip("the reference is one broker")

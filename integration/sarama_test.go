@@ -10,7 +10,7 @@ import (
 	"github.com/IBM/sarama"
 )
 
-// saramaClient is sarama held to one protocol version, as its users do. kafkactl is sarama at V2_5_0_0.
+// saramaClient is sarama pinned to one protocol version, as its users configure it. kafkactl is sarama at V2_5_0_0.
 type saramaClient struct {
 	addr    string
 	version sarama.KafkaVersion
@@ -51,7 +51,7 @@ func (s *saramaClient) config() *sarama.Config {
 
 func (s *saramaClient) close() { s.adm.Close() } // closes the client too
 
-// lacksBefore says that the protocol of the pinned version has no such request.
+// lacksBefore reports that the pinned protocol version does not have a request.
 func (s *saramaClient) lacksBefore(v sarama.KafkaVersion) error {
 	if s.version.IsAtLeast(v) {
 		return nil

@@ -15,8 +15,8 @@ const (
 	stepDeadline    = 30 * time.Second
 )
 
-// client is what the scenario asks of a client that is driven from Go. A method that the client has no means for
-// returns a lacksError. Reading and writing mean partition 0.
+// client is the interface that the scenario needs from a client driven from Go. A method that the client does not
+// support returns a lacksError. Reads and writes use partition 0.
 type client interface {
 	create(ctx context.Context, topic string, partitions, replicas int, config map[string]string) error
 	list(ctx context.Context) ([]string, error)
@@ -27,11 +27,12 @@ type client interface {
 	join(ctx context.Context, group, topic string) (member, error)
 	// consumeAndCommit joins the group alone, reads, commits offset n for partition 0 and leaves.
 	consumeAndCommit(ctx context.Context, group, topic string, n int64) error
-	// resume joins the group alone and returns the offset of the first record that it is given.
+	// resume joins the group alone and returns the offset of the first record that it receives.
 	resume(ctx context.Context, group, topic string) (int64, error)
 	// offsetAt is the offset of the first record at or after a time in ms.
 	offsetAt(ctx context.Context, topic string, ts int64) (int64, error)
-	// committed is what an administrator sees of a group without members, and that it is listed.
+	// committed returns the offset that an admin client sees for a group without members, and checks that the group is
+	// listed.
 	committed(ctx context.Context, group, topic string) (int64, error)
 	remove(ctx context.Context, topic string) error
 	close()
@@ -43,16 +44,16 @@ type member interface {
 	leave(ctx context.Context) error
 }
 
-// traits are what the matrix must know of a client to judge it fairly.
+// traits describe what a client supports, so that the matrix does not expect more.
 type traits struct {
 	writes, reads []string // codecs
 	fidelity      fidelity
-	readFidelity  fidelity // what it reads of fixtures that were written with everything
+	readFidelity  fidelity // the record fields that it can read from the fixtures
 }
 
 // env is where a row runs.
 type env struct {
-	addr     string // of one node; the client is to find the others
+	addr     string // of one node; the client must discover the others
 	replicas int    // of each topic
 	t0       int64  // time of record 0, ms
 	fixture  string // prefix of the fixture topics
@@ -65,7 +66,7 @@ func namesFor(prefix string) topicNames {
 	return topicNames{prefix, prefix + "-group", prefix + "-gone"}
 }
 
-// runScenario takes a client through every column. admin stands in for what the client cannot create.
+// runScenario runs a client through every column. admin creates the topics if the client cannot.
 func runScenario(ctx context.Context, r *row, e env, prefix string, cl, admin client, tr traits) {
 	names := namesFor(prefix)
 	step := func(op string, do func(ctx context.Context) (string, error)) bool {
@@ -78,7 +79,7 @@ func runScenario(ctx context.Context, r *row, e env, prefix string, cl, admin cl
 	if !step("create", func(ctx context.Context) (string, error) {
 		return "", createAll(ctx, cl, admin, e.replicas, prefix, tr.writes)
 	}) {
-		return // the rest would only wait for topics that never come
+		return // the remaining steps would only wait for missing topics
 	}
 	step("list", func(ctx context.Context) (string, error) {
 		var got []string
@@ -165,7 +166,7 @@ func createAll(ctx context.Context, cl, admin client, replicas int, prefix strin
 			return err
 		}
 	}
-	return first // a lack, which is recorded as such, or nil
+	return first // a lacksError, which is recorded as unsupported, or nil
 }
 
 func describeStep(ctx context.Context, cl client, names topicNames) error {
@@ -198,7 +199,7 @@ func configStep(ctx context.Context, cl, admin client, names topicNames) error {
 	return nil
 }
 
-// rebalanceStep lets a second member come and go: 4, then 2 and 2, then 4 again.
+// rebalanceStep has a second member join and leave. The first holds 4 partitions, then 2, then 4 again.
 func rebalanceStep(ctx context.Context, cl client, group, topic string) (err error) {
 	a, err := cl.join(ctx, group, topic)
 	if err != nil {

@@ -15,7 +15,7 @@ import (
 	"testing"
 )
 
-// report is one line that a scripted client prints for each operation. Detail of produce and consume is its codecs.
+// report is the line that a scripted client prints for each operation. For produce and consume, Detail lists the codecs.
 type report struct {
 	Op     string
 	OK     bool
@@ -47,7 +47,7 @@ func applyReports(ctx context.Context, r *row, e env, prefix string, out []byte,
 	}
 }
 
-// verifyProduced reads back PREFIX-CODEC for each codec that the client says it wrote.
+// verifyProduced reads back PREFIX-CODEC for each codec that the client reported.
 func verifyProduced(ctx context.Context, e env, prefix, codecs string, f fidelity) error {
 	ctx, cancel := context.WithTimeout(ctx, stepDeadline)
 	defer cancel()
@@ -62,7 +62,7 @@ func verifyProduced(ctx context.Context, e env, prefix, codecs string, f fidelit
 	return nil
 }
 
-// arguments are what a client that is a process is told.
+// arguments returns the command-line arguments for a scripted client.
 func (e env) arguments(prefix string) []string {
 	return []string{e.addr, prefix, strconv.FormatInt(e.t0, 10), e.fixture, strconv.Itoa(e.replicas)}
 }

@@ -29,7 +29,7 @@ const (
 	searchedRecords = 120
 )
 
-// searchOperations are what a client must report as done. One that has no helpers leaves those out.
+// searchOperations are the operations that a client must report. A client without helpers omits the helper operations.
 var searchOperations = []string{
 	"info", "exists", "mapping", "search", "count", "aggregate", "msearch", "pages", "document", "health", "refusals",
 }
@@ -67,8 +67,8 @@ func TestSearchClients(t *testing.T) {
 	}
 }
 
-// TestSearchClientsLogIn: the official clients do all that on a cluster that enforces ACLs, as a user, who then makes an API key with them and
-// searches with that.
+// TestSearchClientsLogIn runs the official clients as a user on a cluster that enforces ACLs. Each client also creates
+// an API key and searches with it.
 func TestSearchClientsLogIn(t *testing.T) {
 	if isReference() || testing.Short() {
 		t.Skip("Kafka does not search; in short, TestTheHTTPPortHasTheSameRights stands for it")
@@ -127,7 +127,7 @@ func writeSearched(t *testing.T, b *broker) {
 	}
 }
 
-// ask sends a body, or none, and reads the answer.
+// ask sends a request with an optional body, and decodes the response.
 func ask(t *testing.T, url, body string, into any) {
 	t.Helper()
 	method := http.MethodGet
@@ -205,7 +205,8 @@ func searchFromGo(t *testing.T, url string) {
 	}
 }
 
-// searchLikeGrafana asks as its Elasticsearch data source does for a panel; httpapi/search/testdata/grafana.txt has the rest.
+// searchLikeGrafana sends the request that Grafana's Elasticsearch data source sends for a panel.
+// httpapi/search/testdata/grafana.txt has its other requests.
 func searchLikeGrafana(t *testing.T, url string) {
 	var health struct{ Status string }
 	ask(t, url+"/_cluster/health?wait_for_status=yellow", "", &health)

@@ -15,10 +15,10 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// shellStep is a command of a page, and what the page says that it prints.
+// shellStep is a command on a page, and the output that the page shows for it.
 type shellStep struct{ command, output string }
 
-// shellSteps reads the console blocks of a page: "$ " begins a command, "> " goes on with it.
+// shellSteps reads the console blocks of a page. "$ " starts a command, and "> " continues it.
 func shellSteps(t *testing.T, page string) (steps []shellStep) {
 	t.Helper()
 	text, err := os.ReadFile(filepath.Join(repoRoot, page))
@@ -67,7 +67,7 @@ func TestSearchPage(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		cmd := exec.CommandContext(ctx, "bash", "-c", strings.ReplaceAll(step.command, "127.0.0.1:6092", b.http))
 		cmd.Env = append(os.Environ(), "PATH="+bin+":"+os.Getenv("PATH"), "CHRONIK_BOOTSTRAP_SERVER="+b.kafka, "CHRONIK_HTTP=http://"+b.http)
-		out, _ := cmd.CombinedOutput() // a command that fails says so, as on the page
+		out, _ := cmd.CombinedOutput() // a failed command prints its error, as on the page
 		cancel()
 		want, got := anyTime.ReplaceAllString(step.output, "TIME"), anyTime.ReplaceAllString(string(out), "TIME")
 		if diff := cmp.Diff(strings.TrimSpace(want), strings.TrimSpace(got)); diff != "" {
@@ -76,7 +76,8 @@ func TestSearchPage(t *testing.T) {
 	}
 }
 
-// TestSearchFollow tails a topic while its node is killed, and again while it stops: each match comes once, none is missing.
+// TestSearchFollow tails a topic while its node is killed, and again while it shuts down. Each match must arrive exactly
+// once.
 func TestSearchFollow(t *testing.T) {
 	if isReference() {
 		t.Skip("Kafka does not search")
@@ -116,7 +117,7 @@ func TestSearchFollow(t *testing.T) {
 		}
 	}
 	await(10)
-	produce(10, 2000) // more than the tail asks for at once
+	produce(10, 2000) // more than the tail fetches at once
 	await(2000)
 	b.kill9(t)
 	b.start(t)

@@ -11,7 +11,8 @@ import (
 	"github.com/chronik-stream/chronik/integration/fleet"
 )
 
-// securedRows are the clients for the tests of this file: franz-go alone, and all with `make security-matrix`, which takes minutes.
+// securedRows are the clients that this file tests: only franz-go by default, and all clients with `make
+// security-matrix`, which takes minutes.
 func securedRows(t *testing.T) []clientRow {
 	if isReference() {
 		t.Skip("the reference neither observes nor has tenants")
@@ -22,7 +23,7 @@ func securedRows(t *testing.T) []clientRow {
 	return rows(t)
 }
 
-// TestMatrixWhileObserving: nothing changes for clients that have no login and no rights.
+// TestMatrixWhileObserving checks that observe mode changes nothing for clients without credentials or permissions.
 func TestMatrixWhileObserving(t *testing.T) {
 	clients, b := securedRows(t), startBroker(t, cleansAtOnce)
 	chronikCLI(t, "", "security", "observe", "-b", filepath.Join(b.dataDir(), "admin.sock"))
@@ -30,8 +31,9 @@ func TestMatrixWhileObserving(t *testing.T) {
 	b.alive(t)
 }
 
-// TestMatrixInTwoTenants runs the clients that can log in twice at the same time, with the same names of users, topics and groups, each tenant by a
-// listener of its own. Their records differ in their times, so a client that met one of the other's would fail.
+// TestMatrixInTwoTenants runs each client that can authenticate in two tenants at once, with the same user, topic and
+// group names. Each tenant has its own listener. Their records have different timestamps, so a client that saw the other
+// tenant's record would fail.
 func TestMatrixInTwoTenants(t *testing.T) {
 	clients := slices.DeleteFunc(securedRows(t), func(c clientRow) bool {
 		return c.name == "kcat pinned to 0.9.0" || c.name == "raw requests of the 0.8 era" // older than logins
@@ -49,7 +51,7 @@ func TestMatrixInTwoTenants(t *testing.T) {
 	b.alive(t)
 }
 
-// startTenants starts a broker with a listener for each tenant, where the clients of this package log in.
+// startTenants starts a broker with a listener for each tenant, on which this package's clients can authenticate.
 func startTenants(t *testing.T, tenants ...string) (b *broker, addrs []string) {
 	l, flags := newLogin(t)
 	b = startBroker(t, cleansAtOnce)

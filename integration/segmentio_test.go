@@ -10,8 +10,8 @@ import (
 	kafka "github.com/segmentio/kafka-go"
 )
 
-// segmentio is segmentio/kafka-go: its Client and Writer choose the highest common version, its Reader and Conn look at
-// the broker's maximums only.
+// segmentio is segmentio/kafka-go. Its Client and Writer choose the highest common version. Its Reader and Conn look
+// only at the broker's maximum versions.
 type segmentio struct {
 	addr      string
 	transport *kafka.Transport
@@ -121,7 +121,7 @@ func (s *segmentio) read(ctx context.Context, topic string, from int64, n int) (
 	return got, nil
 }
 
-// segmentioMember waits for one generation after the other.
+// segmentioMember takes part in one group generation after another.
 type segmentioMember struct {
 	group *kafka.ConsumerGroup
 	done  chan struct{}

@@ -16,14 +16,15 @@ import (
 )
 
 const (
-	strangers   = 10_000 // connections that never log in, of which
+	strangers   = 10_000 // connections that never authenticate, of which
 	slowOnes    = 1000   // send a request byte by byte, and
 	noisyOnes   = 1000   // send what is none
 	watchedFor  = 4 * time.Second
-	noiseOfTime = 20 * time.Millisecond // that a busy machine adds to anything
+	noiseOfTime = 20 * time.Millisecond // the delay that a busy machine adds to anything
 )
 
-// TestUnauthenticatedClientsDoNotDisturbOthers: on a port that demands logins those who never do cost others neither time nor the node its memory.
+// TestUnauthenticatedClientsDoNotDisturbOthers checks that, on a port that requires authentication, clients that never
+// authenticate neither slow down other clients nor exhaust the node's memory.
 func TestUnauthenticatedClientsDoNotDisturbOthers(t *testing.T) {
 	if isReference() {
 		t.Skip("the reference knows neither --kafka-auth nor admin.sock")
@@ -55,7 +56,7 @@ func TestUnauthenticatedClientsDoNotDisturbOthers(t *testing.T) {
 		slices.Sort(took)
 		return took[len(took)*99/100]
 	}
-	produce() // the first ones make the topic
+	produce() // the first requests create the topic
 	calm, before := produce(), b.procStatus(t, "VmRSS")
 
 	var all sync.WaitGroup
@@ -83,14 +84,15 @@ func TestUnauthenticatedClientsDoNotDisturbOthers(t *testing.T) {
 	}
 }
 
-// disturb connects, from one of some addresses, and behaves as number i does until over is closed. It returns once it has connected.
+// disturb connects from one of several addresses, and misbehaves in the way that i selects until over is closed. It
+// returns once it has connected.
 func disturb(addr string, i int, over <-chan struct{}) error {
 	d := net.Dialer{Timeout: time.Minute, LocalAddr: &net.TCPAddr{IP: net.IPv4(127, 0, 1, byte(1+i%20))}}
 	conn, err := d.Dial("tcp", addr)
 	if err != nil {
 		return fmt.Errorf("stranger %d: %w", i, err)
 	}
-	go func() { // ends with over, or when the node has hung up
+	go func() { // ends with over, or when the node closes the connection
 		defer conn.Close()
 		tick := time.NewTicker(100 * time.Millisecond)
 		defer tick.Stop()

@@ -73,8 +73,8 @@ func (b *toolbox) feed(ctx context.Context, main, stdin string, args ...string) 
 	return a.Out, err
 }
 
-// alone runs a tool in a JVM of its own: kafka-verifiable-producer waits for its acknowledgements in a hook of the JVM's
-// shutdown.
+// alone runs a tool in its own JVM, because kafka-verifiable-producer waits for its acknowledgements in a JVM shutdown
+// hook.
 func (b *toolbox) alone(ctx context.Context, main string, args ...string) (string, error) {
 	cp, err := classpath()
 	if err != nil {
@@ -107,7 +107,7 @@ func (b *toolbox) file(name, content string) (string, error) {
 	return path, os.WriteFile(path, []byte(content), 0o666)
 }
 
-// toolsRow is what an operator types.
+// toolsRow is the matrix row for Kafka's command-line tools.
 func toolsRow(ctx context.Context, r *row, e env, prefix string) {
 	b := &toolbox{j: startJVM(r.t), addr: e.addr, replicas: e.replicas, dir: r.t.TempDir()}
 	names := namesFor(prefix)
@@ -193,7 +193,7 @@ func (b *toolbox) config(ctx context.Context, names topicNames) error {
 	return err
 }
 
-// consoleLine is a record as the console producer is told it here, and the console consumer prints it.
+// consoleLine formats a record as input for the console producer. The console consumer prints it the same way.
 func consoleLine(i int) string {
 	r := record(i, 0)
 	text := func(b []byte) string {
@@ -227,7 +227,7 @@ func (b *toolbox) produce(ctx context.Context, e env, prefix string, names topic
 	return err
 }
 
-// consume checks what the console consumer prints of a fixture, field by field.
+// consume checks the console consumer's output for a fixture, field by field.
 func (b *toolbox) consume(ctx context.Context, e env, topic string) error {
 	out, err := b.call(ctx, kafkaConsoleConsumer, "--topic", topic, "--from-beginning", "--max-messages", strconv.Itoa(recordCount),
 		"--timeout-ms", "15000", "--formatter-property", "print.timestamp=true", "--formatter-property", "print.partition=true",
@@ -327,7 +327,7 @@ func (b *toolbox) verifiableConsumer(group, topic, config string) (*verifiableMe
 				m.held.Store(0)
 			}
 		}
-		_ = m.cmd.Wait() // ended by a signal, so never with 0
+		_ = m.cmd.Wait() // ended by a signal, so the exit code is never 0
 	}()
 	return m, nil
 }
@@ -389,7 +389,7 @@ func (b *toolbox) groups(ctx context.Context, group, topic string) error {
 	); err != nil {
 		return err
 	}
-	// A second group, because one without members and offsets is gone by itself.
+	// Use a second group, because a group without members and offsets is deleted automatically.
 	other := group + "-2"
 	return errors.Join(
 		b.expect(ctx, []string{topic}, kafkaConsumerGroups, "--reset-offsets", "--group", other, "--topic", topic, "--to-earliest", "--execute"),

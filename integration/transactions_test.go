@@ -10,12 +10,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// transactingClient is a stock client that has transactions.
+// transactingClient is a stock client that supports transactions.
 type transactingClient struct {
 	name     string
 	start    startTransactor
-	inGo     bool // needs nothing from setup.sh, and little time
-	oneTopic bool // a transaction has no more than that, and no offsets
+	inGo     bool // needs nothing from setup.sh, and is fast
+	oneTopic bool // a transaction can have only one topic, and no offsets
 }
 
 func transactingClients(t *testing.T) []transactingClient {
@@ -34,7 +34,7 @@ func transactingClients(t *testing.T) []transactingClient {
 	}
 }
 
-// exactlyOnceInFull says that `make exactly-once` runs, which has time for more than `make test-clients`.
+// exactlyOnceInFull reports whether `make exactly-once` is running, which allows more cases than `make test-clients`.
 func exactlyOnceInFull() bool { return os.Getenv("CHRONIK_EXACTLY_ONCE") != "" }
 
 func TestTransactionsOnOneNode(t *testing.T) {
@@ -42,7 +42,7 @@ func TestTransactionsOnOneNode(t *testing.T) {
 	eachTransactingClient(t, exactlyOnceInFull(), func(t *testing.T, i int, c transactingClient) { playTransactions(t, i, c, b.kafka) })
 }
 
-// TestTransactionsOnThreeNodes has three replicas of everything, and ACLs. Each client is told of one node.
+// TestTransactionsOnThreeNodes uses replication factor 3 and ACLs. Each client bootstraps from one node.
 func TestTransactionsOnThreeNodes(t *testing.T) {
 	if isReference() {
 		t.Skip("the reference is one broker")
@@ -51,8 +51,8 @@ func TestTransactionsOnThreeNodes(t *testing.T) {
 	eachTransactingClient(t, !testing.Short(), func(t *testing.T, i int, c transactingClient) { playTransactions(t, i, c, addrs[i%len(addrs)]) })
 }
 
-// TestTransactionsInTwoTenants has the same transactional ids, groups and topics in both. They take turns step by step: if they met, one
-// would fence the other, or end its transaction.
+// TestTransactionsInTwoTenants uses the same transactional ids, groups and topics in both tenants, and alternates their
+// steps. If the tenants were not isolated, one would fence the other or end its transaction.
 func TestTransactionsInTwoTenants(t *testing.T) {
 	if isReference() {
 		t.Skip("tenants are chronik's")
@@ -83,7 +83,7 @@ type play struct {
 	arrived *kgo.Client // reads the first of topics, committed or not
 }
 
-// playTransactions takes client number i through all steps, each of them at every address in turn.
+// playTransactions runs client i through all steps, each step at every address in turn.
 func playTransactions(t *testing.T, i int, c transactingClient, addrs ...string) {
 	steps := []func(*play){
 		func(p *play) { p.do("init", "old"); p.write("old", "one") },
@@ -149,9 +149,9 @@ func (p *play) expectOpen() {
 	}
 }
 
-var saysFenced = regexp.MustCompile(`(?i)fenced|INVALID_PRODUCER_EPOCH|newer producer|Error code = 90$`) // sarama has no words for 90
+var saysFenced = regexp.MustCompile(`(?i)fenced|INVALID_PRODUCER_EPOCH|newer producer|Error code = 90$`) // sarama has no message for error code 90
 
-// commitAsZombie must fail, and leave the transaction of its successor alone.
+// commitAsZombie commits with a fenced producer. That must fail and leave the new producer's transaction unchanged.
 func (p *play) commitAsZombie() {
 	if _, err := p.client("commit", "old"); err == nil || !saysFenced.MatchString(err.Error()) {
 		p.t.Fatalf("the commit of a fenced producer: %v", err)
@@ -159,7 +159,7 @@ func (p *play) commitAsZombie() {
 	p.expectOpen()
 }
 
-// copy leaves a transaction open, so the group is still at the offset that it had.
+// copy leaves a transaction open, so the group's committed offset does not change.
 func (p *play) copy(count string, had int64) {
 	p.t.Helper()
 	p.do("copy", "new", p.topics[0], p.copies, count)
@@ -171,7 +171,7 @@ func (p *play) at(offset int64) {
 	p.awaitOffset(p.id, p.topics[0], offset)
 }
 
-// expect has the witness read all of the topics, and the client the first.
+// expect checks the records: the witness reads all topics, and the client reads the first.
 func (p *play) expect(committed, written string, topics ...string) {
 	p.t.Helper()
 	want := strings.Fields(committed)

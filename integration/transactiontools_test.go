@@ -100,8 +100,8 @@ func (x transactionTools) copyWithAborts() {
 	x.shows(kafkaConsumerGroups, "--describe --group copiers", `copiers numbers 0 300 300 0`)
 }
 
-// dump has kafka-dump-log read three commits, three aborts and an open transaction in several segments: as a shutdown leaves them, and as
-// the recovery from a kill does.
+// dump has kafka-dump-log read three commits, three aborts and an open transaction in several segments. It does so after
+// a graceful shutdown, and after recovery from a kill.
 func (x transactionTools) dump(b *broker) {
 	cl := franzClient(x.t, x.addr, kgo.TransactionalID(x.id), kgo.TransactionTimeout(rowDeadline), kgo.DefaultProduceTopic("mails"),
 		kgo.ProducerBatchCompression(kgo.NoCompression()))
@@ -137,7 +137,7 @@ func (x transactionTools) dump(b *broker) {
 	}
 }
 
-// dumped is what matches in the dump of some files.
+// dumped returns the matches of a pattern in the dump of some files.
 func (x transactionTools) dumped(dir, glob, pattern string) []string {
 	files, err := filepath.Glob(filepath.Join(dir, glob))
 	must(x.t, err)
@@ -146,7 +146,7 @@ func (x transactionTools) dumped(dir, glob, pattern string) []string {
 	return regexp.MustCompile(pattern).FindAllString(a.Out, -1)
 }
 
-// hang gives a partition a batch that no coordinator knows of, as if it had lost the marker.
+// hang writes a transactional batch that no coordinator knows of, as if the partition had lost the marker.
 func (x transactionTools) hang(b *broker) {
 	orphan := wirerecord.NewBuilder(wirerecord.Spec{Producer: &wirerecord.Producer{ID: 4711}, Transactional: true})
 	must(x.t, orphan.Add(&wirerecord.Record{Timestamp: time.Now().UnixMilli(), Value: []byte("hangs")}))

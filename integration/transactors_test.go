@@ -32,7 +32,7 @@ import (
 // One that is a process reads these as lines, and answers each with "ok VALUE…" or "error TEXT".
 type transactor func(words ...string) (string, error)
 
-// startTransactor makes one that lasts until ctx or the test ends.
+// startTransactor starts a transactor that runs until ctx or the test ends.
 type startTransactor func(ctx context.Context, t *testing.T, addr, id string) transactor
 
 // processTransactor runs COMMAND… BOOTSTRAP ID.
@@ -109,7 +109,8 @@ func jar(t *testing.T, pattern string) string {
 	return found[0]
 }
 
-// kcatTransactor runs a process for each transaction. That writes to one topic, commits at the end of its input, and aborts on a signal.
+// kcatTransactor runs a process for each transaction. The process writes to one topic, commits at the end of its input,
+// and aborts on a signal.
 func kcatTransactor(ctx context.Context, t *testing.T, addr, id string) transactor {
 	k, err := newKcat(addr)
 	must(t, err)
@@ -228,7 +229,7 @@ func saramaTransactor(ctx context.Context, t *testing.T, addr, id string) transa
 	}
 }
 
-// saramaTaker is a member of a group for n records.
+// saramaTaker joins a group and reads n records.
 type saramaTaker struct {
 	n   int
 	use func(*sarama.ConsumerMessage)

@@ -16,8 +16,8 @@ import (
 	"github.com/chronik-stream/chronik/integration/fleet"
 )
 
-// TestNodesTakeTurnsToStop sends SIGTERM to three nodes at once, and starts each again that has ended, as three service managers do that know
-// nothing of each other.
+// TestNodesTakeTurnsToStop sends SIGTERM to three nodes at once and restarts each when it exits, as three independent
+// service managers would.
 func TestNodesTakeTurnsToStop(t *testing.T) {
 	if isReference() {
 		t.Skip("the reference is one broker")
@@ -65,7 +65,7 @@ func TestNodesTakeTurnsToStop(t *testing.T) {
 	signal(f.Nodes())
 	for range f.Nodes() {
 		n := nextToEnd()
-		for partition := range int32(3) { // which takes both of the others
+		for partition := range int32(3) { // which needs both other nodes
 			must(producer.ProduceSync(ctx, &kgo.Record{Topic: "t", Partition: partition}).FirstErr())
 		}
 		other := f.Others(n.ID)[0]

@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-// TestTutorial types the commands of docs/tutorial.md into one shell, and checks what the page says they print.
+// TestTutorial runs the commands of docs/tutorial.md in one shell, and checks their output against the page.
 func TestTutorial(t *testing.T) {
 	if isReference() {
 		t.Skip("the tutorial is about chronik")

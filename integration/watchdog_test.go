@@ -17,8 +17,8 @@ import (
 	"time"
 )
 
-// TestWatchdog stops a broker by SIGSTOP, as a stuck kernel would: its clients' connections are to end soon, and the broker
-// is to start again like any that was killed.
+// TestWatchdog freezes a broker with SIGSTOP, as a stuck kernel would. Its client connections must close soon, and the
+// broker must restart as after any kill.
 func TestWatchdog(t *testing.T) {
 	const limit = 500 * time.Millisecond
 	b := startBroker(t)
@@ -52,7 +52,7 @@ func TestWatchdog(t *testing.T) {
 	t.Logf("the connection ended %v after the broker was stopped", time.Since(stopped).Round(time.Millisecond))
 	<-b.proc.Done()
 	b.start(t)
-	b.stop(t) // in order, with exit code 0, and its watcher goes with it
+	b.stop(t) // gracefully, with exit code 0, and the watchdog exits too
 }
 
 // TestWatchdogOfProcessOne runs a node as the first process of a namespace, as a container does.

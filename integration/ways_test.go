@@ -23,8 +23,8 @@ import (
 	"github.com/chronik-stream/chronik/internal/testkit/testca"
 )
 
-// TestWaysWithoutAPassword runs a row of the matrix for each, on a node that enforces ACLs. PLAIN and both kinds of SCRAM have theirs in
-// TestClientsOnThreeNodes.
+// TestWaysWithoutAPassword runs a matrix row for each authentication method without a password, on a node that enforces
+// ACLs. TestClientsOnThreeNodes covers PLAIN and SCRAM.
 func TestWaysWithoutAPassword(t *testing.T) {
 	if isReference() {
 		t.Skip("the reference is set up in another way")
@@ -69,7 +69,7 @@ func TestWaysWithoutAPassword(t *testing.T) {
 	}
 }
 
-// signedToken is one for a user, with the configs of a node that trusts its issuer by a file of keys.
+// signedToken returns a token for a user, and the configs that make a node trust its issuer through a key file.
 func signedToken(t *testing.T, user string) (token string, settings []string) {
 	public, private, err := ed25519.GenerateKey(nil)
 	if err != nil {

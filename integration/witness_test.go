@@ -27,7 +27,7 @@ func franzClient(t *testing.T, addr string, opts ...kgo.Opt) *kgo.Client {
 	return cl
 }
 
-// witness sees with franz-go what the transactions of other clients have done. When its time is up, the test fails.
+// witness uses franz-go to observe the results of other clients' transactions. The test fails if it times out.
 type witness struct {
 	ctx  context.Context
 	t    *testing.T
@@ -41,7 +41,7 @@ func newWitness(t *testing.T, addr string, within time.Duration) *witness {
 	return &witness{ctx: ctx, t: t, addr: addr, adm: kadm.NewClient(franzClient(t, addr))}
 }
 
-// create makes topics with the broker's number of replicas, and waits for their leaders.
+// create creates topics with the default replication factor, and waits for their leaders.
 func (w *witness) create(partitions int32, topics ...string) {
 	w.t.Helper()
 	created, err := w.adm.CreateTopics(w.ctx, partitions, -1, nil, topics...)
@@ -49,7 +49,7 @@ func (w *witness) create(partitions int32, topics ...string) {
 	w.awaitStable(topics...)
 }
 
-// ends returns the high watermarks, and how far all last stable offsets together are behind them.
+// ends returns the high watermarks, and the total lag of the last stable offsets behind them.
 func (w *witness) ends(topics ...string) (ends kadm.ListedOffsets, unstable int64, err error) {
 	ends, err = w.adm.ListEndOffsets(w.ctx, topics...)
 	stable, stableErr := w.adm.ListCommittedOffsets(w.ctx, topics...)
@@ -71,7 +71,7 @@ func (w *witness) awaitStable(topics ...string) (ends kadm.ListedOffsets) {
 	return ends
 }
 
-// values returns all that a reader gets of a topic once that is stable, each partition in its order.
+// values waits until a topic has no open transaction, and returns the values of each partition in order.
 func (w *witness) values(topic string, isolation kgo.Opt) (values []string) {
 	w.t.Helper()
 	left := map[int32]int64{}

@@ -14,7 +14,7 @@ import (
 	"github.com/chronik-stream/chronik/wire/record"
 )
 
-// TestProduceCodec holds what is written by hand against kmsg, in every version.
+// TestProduceCodec compares the hand-written codec with kmsg, in every version.
 func TestProduceCodec(t *testing.T) {
 	leader := &raftmeta.Broker{ID: 7, KafkaHost: "seven", KafkaPort: 9092, Rack: "r"}
 	for version := range kmsg.NewPtrProduceRequest().MaxVersion() + 1 {

@@ -12,7 +12,7 @@ import (
 func TestEveryAPIIsAuditedOrExempt(t *testing.T) {
 	exempt := []kmsg.Key{
 		kmsg.Fetch, kmsg.Metadata, kmsg.OffsetFetch, kmsg.FindCoordinator, kmsg.ApiVersions, kmsg.OffsetForLeaderEpoch,
-		kmsg.ConsumerGroupDescribe, kmsg.AlterReplicaLogDirs, // they change nothing, or write their own line
+		kmsg.ConsumerGroupDescribe, kmsg.AlterReplicaLogDirs, // they change nothing, or write their own audit event
 		kmsg.SASLHandshake, kmsg.SASLAuthenticate, kmsg.OffsetCommit,
 		kmsg.Produce, kmsg.InitProducerID, kmsg.AddPartitionsToTxn, kmsg.AddOffsetsToTxn, kmsg.EndTxn, // traffic
 		kmsg.TxnOffsetCommit, kmsg.JoinGroup, kmsg.SyncGroup, kmsg.Heartbeat, kmsg.LeaveGroup,

@@ -8,8 +8,7 @@ import (
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
-// TestRefusalsOfGroupsHaveCodes: package groups answers with what the metadata log has against a request, and leaves
-// the codes to the table here.
+// TestRefusalsOfGroupsHaveCodes checks that the table has a code for each metadata error that package groups passes on.
 func TestRefusalsOfGroupsHaveCodes(t *testing.T) {
 	for err, want := range map[error]*kerr.Error{
 		raftmeta.ErrUnknownMember:     kerr.UnknownMemberID,

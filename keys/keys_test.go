@@ -15,7 +15,7 @@ import (
 	"github.com/chronik-stream/chronik/settings"
 )
 
-// world is a cluster of one that enforces ACLs, with the users alice and bob and the super user root.
+// world is a one-node cluster that enforces ACLs, with the users alice and bob and the super user root.
 type world struct {
 	t    *testing.T
 	meta *raftmeta.Node

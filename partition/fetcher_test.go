@@ -13,7 +13,7 @@ import (
 	"github.com/chronik-stream/chronik/partition/log"
 )
 
-// scriptedSource answers the first fetch with an error of the first partition, and tells how long each may wait.
+// scriptedSource fails the first partition in the first fetch, and reports the maximum wait of each fetch.
 type scriptedSource struct {
 	waits  chan time.Duration
 	failed bool
@@ -32,8 +32,8 @@ func (s *scriptedSource) Fetch(ctx context.Context, wants []Want, wait time.Dura
 	return []Got{{Index: 0, Err: ErrNotLeader}}, nil
 }
 
-// TestARetryIsNotHeldUp: a partition whose leader was not ready is asked for again soon, also while the others have no
-// news: the fetch without it may wait no longer than until then.
+// TestARetryIsNotHeldUp checks that a partition whose leader was not ready is retried soon, even if the other partitions
+// have no new data. The fetch without it must not wait past the retry time.
 func TestARetryIsNotHeldUp(t *testing.T) {
 	source := &scriptedSource{waits: make(chan time.Duration)}
 	f := NewFetcher(source, slog.New(slog.DiscardHandler))
@@ -69,8 +69,8 @@ func (s quietSource) Fetch(ctx context.Context, wants []Want, _ time.Duration) (
 	return nil, ctx.Err()
 }
 
-// TestALongPollEndsForMore: what can be fetched only after the fetch has been sent must not wait until that returns, or
-// the acknowledgements of a new leader wait for as long.
+// TestALongPollEndsForMore checks that a partition that becomes fetchable during a long poll does not wait for the poll
+// to return. Otherwise a new leader's acknowledgements would be delayed as long.
 func TestALongPollEndsForMore(t *testing.T) {
 	source := make(quietSource)
 	f := NewFetcher(source, slog.New(slog.DiscardHandler))

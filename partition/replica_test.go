@@ -19,7 +19,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// world is one replica on a file system in memory, with the committer of its directory running.
+// world is one replica on an in-memory file system, with its directory's committer running.
 type world struct {
 	t   *testing.T
 	fs  *vfs.Mem
@@ -45,7 +45,7 @@ func newWorld(t *testing.T, mode log.FlushMode) *world {
 	t.Cleanup(func() {
 		cancel()
 		<-done
-		_ = dir.Close() // it fails where the test has broken the disk
+		_ = dir.Close() // it fails if the test has broken the disk
 	})
 	return w
 }
@@ -58,7 +58,7 @@ func alone(epoch core.LeaderEpoch) core.View {
 	return core.View{Replicas: []int32{self}, ISR: []int32{self}, LeaderEpoch: epoch, MinISR: 1}
 }
 
-// waiter receives what became of one append.
+// waiter receives the outcome of one append.
 type waiter chan ack
 
 type ack struct {
@@ -141,7 +141,7 @@ func TestAnAckMeansDurable(t *testing.T) {
 	}
 }
 
-// TestAFailedSyncAcknowledgesNothing (I32): those who wait are told, and so are those who come later.
+// TestAFailedSyncAcknowledgesNothing checks that waiting appends and later appends get an error (I32).
 func TestAFailedSyncAcknowledgesNothing(t *testing.T) {
 	w := newWorld(t, log.Sync)
 	if err := w.r.Lead(self, alone(0), time.Now()); err != nil {
@@ -159,7 +159,7 @@ func TestAFailedSyncAcknowledgesNothing(t *testing.T) {
 	if a := w.append(AcksAll).wait(t); !errors.Is(a.err, ErrStorage) {
 		t.Errorf("a failed sync: %+v", a)
 	}
-	w.fs.OnOp(nil) // the disk pretends that all is well again
+	w.fs.OnOp(nil) // the disk reports success again
 	if _, err := w.r.Append(batch(t, "later"), AcksAll, make(waiter, 1)); !errors.Is(err, log.ErrDirFailed) {
 		t.Errorf("an append after the failure: %v", err)
 	}
@@ -215,7 +215,7 @@ func TestResignTellsWhoWaits(t *testing.T) {
 	}
 }
 
-// TestGiveUpKeepsTheRole: who waits is told, and the replica goes on leading.
+// TestGiveUpKeepsTheRole checks that waiting appends get an error and that the replica stays leader.
 func TestGiveUpKeepsTheRole(t *testing.T) {
 	w := newWorld(t, log.Sync)
 	if err := w.r.Lead(self, alone(3), time.Now()); err != nil {
@@ -276,8 +276,8 @@ func TestWakers(t *testing.T) {
 	<-woken
 }
 
-// TestAnAppendWakesInModeOS: there the append itself raises the high watermark, and no sync follows that
-// would wake anyone.
+// TestAnAppendWakesInModeOS matters because in that mode the append itself raises the high watermark, and no later sync
+// wakes the readers.
 func TestAnAppendWakesInModeOS(t *testing.T) {
 	w := newWorld(t, log.OS)
 	if err := w.r.Lead(self, alone(0), time.Now()); err != nil {
@@ -325,8 +325,8 @@ func TestReadSeesNothingAboveTheHighWatermark(t *testing.T) {
 	}
 }
 
-// TestEpochEndIsTheLeadersAlone (I18): a client that names a later leader epoch than this replica knows has read from that
-// leader, and would take any answer for a loss.
+// TestEpochEndIsTheLeadersAlone covers a client that names a later leader epoch than this replica knows. It has read
+// from the newer leader, and would treat any end offset as data loss (I18).
 func TestEpochEndIsTheLeadersAlone(t *testing.T) {
 	w := newWorld(t, log.Sync)
 	if _, _, err := w.r.EpochEnd(EpochQuery{Current: AnyEpoch, Asked: 0}); !errors.Is(err, ErrNotLeader) {
@@ -347,8 +347,8 @@ func TestEpochEndIsTheLeadersAlone(t *testing.T) {
 	}
 }
 
-// TestDeletedRecordsDoNotComeBack: a follower that was away while records were deleted does not join the ISR, from which
-// it could be elected, before it has deleted them, too; and the leader knows who has.
+// TestDeletedRecordsDoNotComeBack checks that a follower that was down during DeleteRecords joins the ISR only after it
+// has deleted the records too, because it could then be elected. The leader tracks which followers have.
 func TestDeletedRecordsDoNotComeBack(t *testing.T) {
 	w := newWorld(t, log.Sync)
 	const member, returning int32 = 2, 3
@@ -392,7 +392,7 @@ func TestDeletedRecordsDoNotComeBack(t *testing.T) {
 	if err := w.r.Log().DeleteBefore(1); err != nil {
 		t.Fatal(err)
 	}
-	waiting.wait(t) // followers hear of it at once
+	waiting.wait(t) // followers are notified immediately
 	fetch(returning, 1, 0)
 	if joins() || deleted(member) || deleted(returning) {
 		t.Fatal("a replica counts that still has the records")

@@ -34,7 +34,7 @@ func TestFair(t *testing.T) {
 	})
 }
 
-// cluster is three brokers that hold alice to a limit together.
+// cluster is three brokers that enforce one shared limit for alice.
 type cluster struct {
 	t     *testing.T
 	image *raftmeta.Image
@@ -74,7 +74,7 @@ func startThree(ctx context.Context, t *testing.T) *cluster {
 	return c
 }
 
-// load has alice write as much as she may at a node, until the returned function is called.
+// load has alice write at a node as fast as her quota allows, until the returned function is called.
 func (c *cluster) load(node int32) (end func()) {
 	k := c.nodes[node]
 	ctx, cancel := context.WithCancel(c.t.Context())
@@ -90,14 +90,15 @@ func (c *cluster) load(node int32) (end func()) {
 	return cancel
 }
 
-// during is how much of the limit is taken in so many seconds.
+// during returns the fraction of the limit that is used over the given seconds.
 func (c *cluster) during(seconds int) float64 {
 	before := c.taken.Load()
 	time.Sleep(time.Duration(seconds) * time.Second)
 	return float64(c.taken.Load()-before) / wholeLimit / float64(seconds)
 }
 
-// TestBrokersShareALimit, wherever the load is, and while it moves. One that is cut off never leads to more.
+// TestBrokersShareALimit moves the load between brokers. The total must stay within the limit, even if one broker is
+// partitioned.
 func TestBrokersShareALimit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
@@ -136,7 +137,7 @@ func TestBrokersShareALimit(t *testing.T) {
 	})
 }
 
-// TestBrokersShareWork: a tenant that wants a core on each broker that it asks gets its limit on all together.
+// TestBrokersShareWork checks that a tenant that wants a core on each broker is held to its limit in total.
 func TestBrokersShareWork(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())

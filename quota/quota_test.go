@@ -30,7 +30,7 @@ func newWorld(t *testing.T) *world {
 	return w
 }
 
-// set gives user and client a limit; "-" is no part of the entity, "" the default.
+// set sets a limit for a user and client. "-" omits that part of the entity, and "" means the default.
 func (w *world) set(user, client string, key raftmeta.QuotaKey, value float64) {
 	w.t.Helper()
 	name := func(s string) raftmeta.QuotaName { return raftmeta.QuotaName{Given: s != "-", Name: trimDash(s)} }
@@ -49,7 +49,7 @@ func (w *world) alter(e raftmeta.QuotaEntity, key raftmeta.QuotaKey, value float
 	w.apply(&raftmeta.AlterQuotas{Changes: []raftmeta.Quota{{Entity: e, Limits: []raftmeta.QuotaLimit{{Key: key, Value: value}}}}})
 }
 
-// TestOrderOfPrecedence sets the quotas from the last that counts to the first. Each is 1 more than the one before.
+// TestOrderOfPrecedence sets the quotas from lowest to highest precedence. Each is 1 more than the previous one.
 func TestOrderOfPrecedence(t *testing.T) {
 	w := newWorld(t)
 	alice := Client{User: "alice", ID: "app"}
@@ -85,7 +85,8 @@ func rate(l *Limits, key raftmeta.QuotaKey) float64 {
 	return l.of[key][0].rate
 }
 
-// TestWhoSharesALimit: a user's is for all clients together, one by default for each user by itself.
+// TestWhoSharesALimit checks that all clients of a user share the user's quota, and that a default quota applies to each
+// user separately.
 func TestWhoSharesALimit(t *testing.T) {
 	w := newWorld(t)
 	w.set("alice", "-", raftmeta.ProducerByteRate, 1000)
@@ -106,7 +107,7 @@ func TestWhoSharesALimit(t *testing.T) {
 	}
 }
 
-// TestRate takes as fast as the limit lets it, in pieces of all sizes.
+// TestRate sends as fast as the limit allows, in pieces of all sizes.
 func TestRate(t *testing.T) {
 	w := newWorld(t)
 	w.set("alice", "-", raftmeta.ConsumerByteRate, 1e6)
@@ -162,7 +163,7 @@ func TestAddresses(t *testing.T) {
 	}
 	w.alter(raftmeta.QuotaEntity{IP: raftmeta.QuotaName{Given: true}}, raftmeta.ConnectionCreationRate, 2)
 	w.alter(raftmeta.QuotaEntity{IP: raftmeta.QuotaName{Given: true, Name: "192.0.2.7"}}, raftmeta.ConnectionCreationRate, 5)
-	if a, b := admitted(some), admitted(other); a != 51 || b != 21 { // ten seconds' worth, and the one that begins to owe
+	if a, b := admitted(some), admitted(other); a != 51 || b != 21 { // ten seconds' worth, plus the first piece that is throttled
 		t.Errorf("%d and %d are admitted", a, b)
 	}
 	w.now = w.now.Add(time.Second)
@@ -180,7 +181,7 @@ func (w *world) apply(cmd raftmeta.Command) {
 	w.image = next
 }
 
-// TestTenantsHaveLimits: all clients of a tenant share them, beside their own.
+// TestTenantsHaveLimits checks that all clients of a tenant share its limits, in addition to their own quotas.
 func TestTenantsHaveLimits(t *testing.T) {
 	w := newWorld(t)
 	w.apply(&raftmeta.PutTenant{Tenant: raftmeta.Tenant{Name: "acme", Limits: map[string]int64{raftmeta.LimitProduceBytes: 1000}}})
@@ -234,7 +235,8 @@ func BenchmarkTake(b *testing.B) {
 	}
 }
 
-// TestSmallRequestsPayInAdvance: they get the rate, and new connections get no more by it.
+// TestSmallRequestsPayInAdvance checks that small requests get the configured rate, and that opening new connections
+// does not raise it.
 func TestSmallRequestsPayInAdvance(t *testing.T) {
 	const key, limit, size = raftmeta.ProducerByteRate, 1e7, 100
 	for perConnection, least := range map[int]float64{1 << 30: 0.99, 3: 0.1} {

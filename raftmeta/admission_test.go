@@ -67,7 +67,7 @@ func TestGrowthBoundsWhatACommandAdds(t *testing.T) {
 	})
 }
 
-// filler makes the i-th of any number of objects of a tenant, whose topic is given.
+// filler creates the ith of any number of objects for a tenant with the given topic.
 type filler struct {
 	resource resource
 	command  func(tenant string, topic uuid.ID, i int) Command

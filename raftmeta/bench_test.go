@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// BenchmarkPropose is what concurrent callers pay for an offset commit, on a synced store.
+// BenchmarkPropose measures the cost of an offset commit for concurrent callers, on a synced store.
 func BenchmarkPropose(b *testing.B) {
 	for _, inFlight := range []int{1, 2, 4} {
 		for _, callers := range []int{1, 16, 256} {
@@ -103,7 +103,7 @@ func BenchmarkImage(b *testing.B) {
 	})
 }
 
-// BenchmarkFence takes the leader of 10,000 partitions away and brings it back.
+// BenchmarkFence fences and unfences the leader of 10,000 partitions.
 func BenchmarkFence(b *testing.B) {
 	im := manyTopics(b)
 	for b.Loop() {
@@ -143,7 +143,7 @@ func largeTopics(b *testing.B) *Image {
 	return im
 }
 
-// BenchmarkFenceOneOfThree is how long 3000 partitions wait for each other when one of three brokers dies.
+// BenchmarkFenceOneOfThree measures the elections of 3000 partitions when one of three brokers dies.
 func BenchmarkFenceOneOfThree(b *testing.B) {
 	im := largeTopics(b)
 	for b.Loop() {
@@ -153,7 +153,7 @@ func BenchmarkFenceOneOfThree(b *testing.B) {
 	}
 }
 
-// BenchmarkShrinkAll is an entry in which the leaders of all partitions of a topic drop a member at once.
+// BenchmarkShrinkAll applies an entry that shrinks the ISR of every partition of a topic.
 func BenchmarkShrinkAll(b *testing.B) {
 	im := largeTopics(b)
 	topic, _ := im.TopicByID(testID(10))
@@ -201,7 +201,7 @@ func BenchmarkSnapshot(b *testing.B) {
 	}
 }
 
-// BenchmarkOpen is from nothing to the first answered proposal.
+// BenchmarkOpen measures the time from an empty directory to the first committed proposal.
 func BenchmarkOpen(b *testing.B) {
 	for b.Loop() {
 		n, err := Open(aloneOptions(b, b.TempDir()))

@@ -32,7 +32,7 @@ func newClusterWith(t *testing.T, change func(*Options)) *cluster {
 		o := aloneOptions(t, t.TempDir())
 		o.ServerID, o.Bootstrap = s.ID, servers
 		o.TrailingLogs = 1
-		o.Timeouts = Timeouts{Heartbeat: time.Second, Election: time.Second, Lease: time.Second} // a leader leads on while the machine is busy
+		o.Timeouts = Timeouts{Heartbeat: time.Second, Election: time.Second, Lease: time.Second} // the leader must keep its lease while the machine is busy
 		change(&o)
 		c.options[s.ID] = o
 	}
@@ -117,7 +117,7 @@ func (c *cluster) catchUp(t *testing.T) {
 	}
 }
 
-// waitBriefly waits for a change, or a moment: entries that change nothing are not reported.
+// waitBriefly waits for a change or a short timeout, because entries that change nothing are not reported.
 func waitBriefly(ctx context.Context, s *Subscription) error {
 	moment, cancel := context.WithTimeout(ctx, 10*time.Millisecond)
 	defer cancel()
@@ -144,7 +144,7 @@ func TestCatchUpBringsWhatWasCommittedBefore(t *testing.T) {
 	}
 }
 
-// forwarding is a cluster whose followers have the leader commit for them.
+// forwarding returns a cluster whose followers forward proposals to the leader.
 func forwarding(t *testing.T, change func(*Options)) (c *cluster, followers map[string]*Node) {
 	t.Helper()
 	c = newClusterWith(t, func(o *Options) {
@@ -174,8 +174,8 @@ func commits(t *testing.T, on *Node, n int) time.Duration {
 	return time.Since(began)
 }
 
-// TestProposerHearsOfTheCommitAtOnce: the leader says half a second late what is committed, but who asked knows. Only where the
-// entry itself comes long after the answer does it wait for the leader.
+// TestProposerHearsOfTheCommitAtOnce delays the leader's commit index by half a second. The proposer must learn of the
+// commit from the response instead. It waits for the leader only if the entry arrives long after the response.
 func TestProposerHearsOfTheCommitAtOnce(t *testing.T) {
 	const late = 500 * time.Millisecond
 	_, followers := forwarding(t, func(o *Options) { o.commitTimeout = late })
@@ -186,7 +186,7 @@ func TestProposerHearsOfTheCommitAtOnce(t *testing.T) {
 	}
 }
 
-// TestProposerNeedNotReachItself: what a server sends to its own address gets no answer, as behind some NATs.
+// TestProposerNeedNotReachItself drops what a server sends to its own address, as some NATs do.
 func TestProposerNeedNotReachItself(t *testing.T) {
 	const unanswered = 500 * time.Millisecond // the transport's patience
 	c, followers := forwarding(t, func(*Options) {})
@@ -213,7 +213,7 @@ func TestThreeNodesHoldTheSameTable(t *testing.T) {
 	}
 	c.catchUp(t)
 
-	for id, n := range c.nodes { // a follower says that it is none
+	for id, n := range c.nodes { // a follower responds that it is not the leader
 		if !n.IsLeader() {
 			if _, err := n.Propose(testContext(t), &InitCluster{testID(200)}); !errors.Is(err, ErrNotLeader) {
 				t.Errorf("propose on follower %s: %v", id, err)
@@ -221,7 +221,7 @@ func TestThreeNodesHoldTheSameTable(t *testing.T) {
 		}
 	}
 
-	// A node that was away while the others cut their logs gets a snapshot, and looks at everything.
+	// A node that was down while the others compacted their logs gets a snapshot, and its subscribers reread everything.
 	away := "1-test"
 	if err := c.nodes[away].Close(); err != nil {
 		t.Fatal(err)

@@ -233,7 +233,7 @@ func FuzzCommand(f *testing.F) {
 			}
 			return
 		}
-		// What was read is written the same, apart from length prefixes, and can be applied.
+		// A decoded command must encode to the same bytes, except for length prefixes, and must be safe to apply.
 		im := worldForFuzzing()
 		if !bytes.HasPrefix(entry, beginEntry(s)) {
 			t.Fatalf("stamp %v is not canonical in %x", s, entry)

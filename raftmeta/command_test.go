@@ -22,14 +22,14 @@ func applyAll(t *testing.T, im *Image, commands ...Command) *Image {
 	return im
 }
 
-// rejection is what a command comes to on an image, nil if it is accepted.
+// rejection applies a command to an image and returns its error, or nil if it is accepted.
 func rejection(t *testing.T, im *Image, cmd Command) error {
 	t.Helper()
 	_, _, err := Apply(im, im.Index()+1, 1, cmd)
 	return err
 }
 
-// TestRejections has for each rule one command that breaks only that.
+// TestRejections has, for each rule, one command that breaks only that rule.
 func TestRejections(t *testing.T) {
 	im := applyAll(t, worldForFuzzing(),
 		&InitCluster{testID(200)},
@@ -151,7 +151,7 @@ func TestExpiryKeepsNewerCommits(t *testing.T) {
 	}
 }
 
-// A broker goes once nothing lies on it, and what waited for it to confirm a deletion waits no more.
+// A broker can be removed once it has no replicas. Deletions then stop waiting for its confirmation.
 func TestRemovedBroker(t *testing.T) {
 	im := applyAll(t, worldForFuzzing(), &DeleteTopic{testID(2)}, &FenceBroker{3, 5}, &ConfirmDeletion{testID(2), 1})
 	remove := &RemoveBroker{3, 5}
@@ -173,7 +173,7 @@ func TestRemovedBroker(t *testing.T) {
 	}
 }
 
-// The last ids are handed out once, and then none (KAFKA-15552).
+// The last producer ids are assigned once, and then no more (KAFKA-15552).
 func TestProducerIDsEnd(t *testing.T) {
 	e := newEdit(worldForFuzzing())
 	e.base.nextProducerID = math.MaxInt64 - 5

@@ -11,7 +11,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/uuid"
 )
 
-// script applies commands and tells what became of one partition, line by line.
+// script applies commands and logs the state of one partition after each.
 type script struct {
 	t        *testing.T
 	im       *Image
@@ -113,7 +113,7 @@ func TestRestartOfTheOnlyReplica(t *testing.T) {
 	active again           leader=1@2 isr=[1] elr=[] lke=[] pe=2`)
 }
 
-// The last member to go is the first that may lead again; who left before it had to stay out.
+// The last member to leave the ISR is the first that may lead again. Replicas that left earlier are not eligible.
 func TestLastReplicaStanding(t *testing.T) {
 	s := newScript(t, []int32{1, 2, 3}, map[string]string{minInSyncKey: "2"})
 	s.do("1 dies", s.fence(1))
@@ -121,7 +121,7 @@ func TestLastReplicaStanding(t *testing.T) {
 	s.do("3 dies", s.fence(3))
 	s.do("1 is back", s.activate(1))
 	s.do("2 is back", s.activate(2))
-	s.do("2 withdraws", s.alter(2)) // the ISR as it is: copies of earlier proposals are void
+	s.do("2 withdraws", s.alter(2)) // proposes the unchanged ISR, which invalidates duplicates of earlier proposals
 	s.do("1 is caught up", s.alter(1, 2))
 	s.do("preferred", &ElectLeader{TopicID: testID(1)})
 	s.want(`
@@ -136,7 +136,7 @@ func TestLastReplicaStanding(t *testing.T) {
 	preferred              leader=1@5 isr=[1 2] elr=[] lke=[] pe=7`)
 }
 
-// A replica that is active and comes first is passed over if it is not in sync.
+// The first active replica is skipped if it is not in sync.
 func TestOnlyWhoIsInSyncLeads(t *testing.T) {
 	s := newScript(t, []int32{1, 2, 3}, nil)
 	s.do("shrink", s.alter(1, 3))
@@ -147,7 +147,7 @@ func TestOnlyWhoIsInSyncLeads(t *testing.T) {
 	1 dies                 leader=3@1 isr=[3] elr=[] lke=[] pe=2`)
 }
 
-// A broker that may have lost data is no candidate, however it came back; only an operator can choose it.
+// A broker that may have lost data is not a candidate, however it returns. Only an operator can elect it.
 func TestSuspectIsNoCandidate(t *testing.T) {
 	s := newScript(t, []int32{1}, nil)
 	s.do("suspect", s.register(1, 1, true))
@@ -176,7 +176,8 @@ func TestSuspectIsNoCandidate(t *testing.T) {
 	active                 leader=-1@5 isr=[] elr=[] lke=[1] pe=6 unclean@2`)
 }
 
-// A broker that stops hands over what another can lead, and keeps the rest until it is gone (replication.md 5.6).
+// A broker that shuts down hands over the partitions that another broker can lead, and leads the rest until it exits
+// (replication.md 5.6).
 func TestShutdownHandsOver(t *testing.T) {
 	s := newScript(t, []int32{1, 2, 3}, map[string]string{minInSyncKey: "2"})
 	s.do("1 stops", s.stop(1))
@@ -211,7 +212,7 @@ func TestShutdownHandsOver(t *testing.T) {
 	3 is active            leader=-1@3 isr=[] elr=[1 2] lke=[] pe=4`)
 }
 
-// Recovery lists the partitions of which it had to cut off what may have been acknowledged (14.4).
+// Recovery lists the partitions in which it truncated records that may have been acknowledged (14.4).
 func TestSuspectPartition(t *testing.T) {
 	s := newScript(t, []int32{1, 2}, map[string]string{minInSyncKey: "2"})
 	s.do("2 dies", s.fence(2))
@@ -323,7 +324,8 @@ func TestOperatorElectsASuspect(t *testing.T) {
 	1 is active            leader=2@3 isr=[2] elr=[] lke=[] pe=3 unclean@3 recovering`)
 }
 
-// A damaged replica counts nowhere any more, and its leader forgets what it had; one that is alone goes on.
+// A corrupt replica is neither in sync nor eligible, and its leader forgets its progress. A partition's only replica
+// keeps serving.
 func TestDamagedReplicaLeaves(t *testing.T) {
 	s := newScript(t, []int32{1, 2, 3}, map[string]string{minInSyncKey: "2"})
 	report := func(id, stale int32) Command {
@@ -428,7 +430,7 @@ func TestBrokerRegistration(t *testing.T) {
 	if err := s.try(&ActivateBroker{9, 1}); err != ErrUnknownBroker {
 		t.Errorf("activate nobody: %v", err)
 	}
-	// Two runs within one entry would share an epoch, so the second has to come again.
+	// Two registrations in one entry would share an epoch, so the second must be retried.
 	e := newEdit(s.im)
 	e.at(s.im.Index()+1, 1)
 	if _, err := e.applyCommand(s.register(1, 1, false)); err != nil {

@@ -11,7 +11,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/uuid"
 )
 
-// A small world, so that commands meet: few names, among them colliding ones and prefixes of each other.
+// Few names, so that commands conflict. Some names collide, and some are prefixes of others.
 var (
 	worldTenants = []string{"", "acme"}
 	worldTopics  = []string{"a", "a.b", "a_b", "ab", "long-name", "bad name", ".."}
@@ -30,13 +30,13 @@ func testID(n int) uuid.ID {
 	return id
 }
 
-// drawCommand draws a command which often, but not always, fits the image.
+// drawCommand generates a command that is often, but not always, valid for the image.
 func drawCommand(t *rapid.T, im *Image) Command {
 	draw := commandGenerators[rapid.SampledFrom(commandOrder).Draw(t, "kind")]
 	return draw(t, im)
 }
 
-// commandOrder says how often each kind is drawn, by repetition; rapid favours the front.
+// commandOrder weights each kind by repeating it. rapid prefers the front of the list.
 var commandOrder = []kind{
 	kindCommitOffsets, kindAlterPartition, kindFenceBroker, kindDeleteTopic, kindElectLeader, kindConfirmDeletion,
 	kindPutGroup, kindDeleteOffsets, kindSetTopicConfig, kindActivateBroker, kindRegisterBroker, kindCreateTopic,
@@ -57,7 +57,7 @@ var commandOrder = []kind{
 	kindSetEndpoints,
 }
 
-// firstCommands make a world in which most commands make sense.
+// firstCommands set up a state in which most commands are valid.
 func firstCommands() []Command {
 	var commands []Command
 	for i, id := range worldBrokers {
@@ -72,7 +72,7 @@ func firstCommands() []Command {
 		&PutGroup{firstOwner, Group{ID: "g", Generation: 1, Leader: "m1", Members: []GroupMember{{ID: "m1"}}}})
 }
 
-// drawLog draws a log of commands with gaps, as it is applied to im, and calls see after each.
+// drawLog generates a log of commands with index gaps, applies each to im, and then calls see.
 func drawLog(t *rapid.T, im *Image, see func(index uint64, cmd Command, im *Image) *Image) *Image {
 	index := uint64(0)
 	for _, cmd := range firstCommands() {
@@ -206,7 +206,7 @@ var commandGenerators = map[kind]func(t *rapid.T, im *Image) Command{
 		if rapid.Bool().Draw(t, "keeps the old") {
 			x.KeepOldUntil = 1000
 			for i := range x.Put {
-				x.Put[i].Salt = []byte{1} // once there is such a credential, the next is derived like it
+				x.Put[i].Salt = []byte{1} // later credentials use the same parameters as the first
 			}
 		}
 		return x
@@ -300,7 +300,7 @@ func drawBroker(t *rapid.T, im *Image) (id int32, epoch int64) {
 	return id, epoch - int64(rapid.IntRange(0, 9).Draw(t, "stale")/9)
 }
 
-// drawStamp draws one that often is the next of its broker.
+// drawStamp generates a stamp that is often the next one for its broker.
 func drawStamp(t *rapid.T, im *Image) stamp {
 	id, epoch := drawBroker(t, im)
 	if epoch <= 0 || rapid.Bool().Draw(t, "plain") {
@@ -400,7 +400,7 @@ func nilIfEmpty[T any](s []T) []T {
 	return slices.Clone(s)
 }
 
-// describe writes an image as text, by its reads alone: the yardstick of equality in tests.
+// describe formats an image as text, using only its read methods. Tests compare images by this text.
 func describe(im *Image) string {
 	var b []byte
 	line := func(format string, args ...any) { b = fmt.Appendf(b, format+"\n", args...) }

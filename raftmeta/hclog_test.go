@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-// TestEarlyNewsOfACommitIsNoWarning goes through the library, so it also fails when that changes its words.
+// TestEarlyNewsOfACommitIsNoWarning goes through the Raft library, so it also fails if the library changes its message.
 func TestEarlyNewsOfACommitIsNoWarning(t *testing.T) {
 	file, err := os.Create(filepath.Join(t.TempDir(), "log"))
 	if err != nil {

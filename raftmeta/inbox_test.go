@@ -29,7 +29,7 @@ func listenOnLoopback(t *testing.T) loopbackStream {
 	return loopbackStream{l}
 }
 
-// follower is a node without a vote, whose leaders the test plays over TCP.
+// follower is a nonvoting node. The test acts as its leaders over TCP.
 type follower struct {
 	*Node
 	t      *testing.T

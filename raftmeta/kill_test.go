@@ -29,13 +29,13 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// runVictim commits offsets from several groups as fast as it can, and prints each commit once it
-// has been answered, until it is killed.
+// runVictim commits offsets from several groups as fast as it can until it is killed, and prints each acknowledged
+// commit.
 func runVictim(dir string) error {
 	ctx := context.Background() // this process is ended by a kill
 	n, err := Open(Options{
 		Dir: dir, ServerID: "1-test", Bootstrap: []Server{{ID: "1-test"}}, SnapshotThreshold: 20, TrailingLogs: 5,
-		SnapshotInterval: 10_000_000, // 10 ms: be killed in the middle of snapshots too
+		SnapshotInterval: 10_000_000, // 10 ms, so that some kills interrupt a snapshot
 	})
 	if err != nil {
 		return err
@@ -43,7 +43,7 @@ func runVictim(dir string) error {
 	if err := n.Ready(ctx); err != nil {
 		return err
 	}
-	if n.Image().TopicCount() == 0 { // a victim killed in makeTopicWithin leaves a part, which may be repeated
+	if n.Image().TopicCount() == 0 { // a victim killed in makeTopicWithin leaves partial state, and the steps can be repeated
 		if _, err := makeTopicWithin(ctx, n); err != nil {
 			return err
 		}
@@ -92,7 +92,7 @@ func TestKilledNodeKeepsWhatItAnswered(t *testing.T) {
 	}
 }
 
-// killAfter runs a victim until it has printed some lines, kills it, and notes what it had answered.
+// killAfter runs a victim until it has printed some lines, kills it, and records the commits that it acknowledged.
 func killAfter(t *testing.T, dir string, lines int, answered map[string]int64) {
 	t.Helper()
 	victim := exec.CommandContext(testContext(t), os.Args[0])

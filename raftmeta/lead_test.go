@@ -37,7 +37,7 @@ func TestOnlyTheLeaderProposesAsLeader(t *testing.T) {
 	}
 }
 
-// dialled is a stream layer that notes whom it was asked for.
+// dialled is a stream layer that records the addresses that it dials.
 type dialled struct {
 	net.Listener
 	to chan raft.ServerAddress

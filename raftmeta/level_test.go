@@ -48,7 +48,7 @@ func epochIn(im *Image, id int32) int64 {
 	return 0
 }
 
-// Releases that know the first level alone must agree on the state sum with those that never heard of levels.
+// Releases that know only the first feature level must compute the same state hash as releases without feature levels.
 func TestFirstLevelIsNotWritten(t *testing.T) {
 	encoded := func(levels Levels) []byte {
 		c := coder{}
@@ -69,14 +69,14 @@ func TestFirstLevelIsNotWritten(t *testing.T) {
 	}
 }
 
-// ofLevelTwo is a command of a release to come. It is written like an old one, so that the nodes of this release can
-// stand for those of that.
+// ofLevelTwo stands for a command of a future release. It is encoded like an existing command, so that this release's
+// nodes can act as the future ones.
 type ofLevelTwo struct{ *SetDraining }
 
 func (ofLevelTwo) level() uint16 { return 2 }
 
-// TestRollingUpgrade: three nodes change to a release with a second level, one after the other. Until all have, and
-// the level is raised, what came with it is not proposed, neither by a broker nor by the controller.
+// TestRollingUpgrade upgrades three nodes in turn to a release with a second feature level. Neither a broker nor the
+// controller may propose the new commands until all nodes are upgraded and the level is raised.
 func TestRollingUpgrade(t *testing.T) {
 	road := &badRoad{}
 	c := newClusterWith(t, func(o *Options) { o.Forward = road.forward })

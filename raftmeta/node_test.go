@@ -160,7 +160,7 @@ func TestReopenFromSnapshotAndCutLog(t *testing.T) {
 	if diff := cmp.Diff(want, describe(again.Image())); diff != "" {
 		t.Error(diff)
 	}
-	// What was taken before the snapshot is not handed out again after it (I37).
+	// Ids that were assigned before the snapshot are not assigned again after it (I37).
 	epoch := int64(0)
 	if b, ok := again.Image().Broker(1); ok {
 		epoch = b.Epoch
@@ -243,7 +243,7 @@ func TestManyProposersShareEntries(t *testing.T) {
 	}
 }
 
-// failingStore fails appends while told to.
+// failingStore fails appends on demand.
 type failingStore struct {
 	store
 	fail atomic.Bool
@@ -262,7 +262,7 @@ func TestStoreFailureIsFatal(t *testing.T) {
 	var broken *failingStore
 	fatal, release := make(chan error, 1), make(chan struct{})
 	o := aloneOptions(t, t.TempDir())
-	// Fatal does not return while the test looks; the next election, which would end the process, is far off.
+	// Fatal blocks while the test checks the state. The next election, which would end the process, is far off.
 	o.Fatal = func(err error) { fatal <- err; <-release }
 	o.Timeouts = Timeouts{Heartbeat: 500 * time.Millisecond, Election: 500 * time.Millisecond, Lease: 500 * time.Millisecond}
 	o.wrapStore = func(s store) store {
@@ -295,7 +295,7 @@ func TestStoreFailureIsFatal(t *testing.T) {
 	}
 }
 
-// After a failed write no later one may reach the store: it could seem to succeed.
+// After a failed write, no later write may reach the store, because it could appear to succeed.
 func TestGuardedStoreStaysShut(t *testing.T) {
 	inner, err := openStore(t.TempDir())
 	if err != nil {

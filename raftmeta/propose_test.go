@@ -11,7 +11,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// fakeLog stands for the Raft library: entries arrive on a channel, and the test says what they come to.
+// fakeLog replaces the Raft library. Entries arrive on a channel, and the test decides their outcome.
 type fakeLog struct {
 	entries chan fakeEntry
 }
@@ -96,7 +96,8 @@ func TestIdlePipelineSendsAtOnceAndBusyOneCollects(t *testing.T) {
 	})
 }
 
-// TestTenantsTakeTurnsAtTheLog: one has filled the queue, and waits for room in it. The commits of another go with the next entry.
+// TestTenantsTakeTurnsAtTheLog has one tenant fill the queue and wait for room. Another tenant's commits must go into
+// the next entry.
 func TestTenantsTakeTurnsAtTheLog(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p, log := newFakeProposals(1)

@@ -4,7 +4,7 @@ import "testing"
 
 func reassign(replicas ...int32) Command { return &Reassign{TopicID: testID(1), Replicas: replicas} }
 
-// Nothing is dropped before all that come are in sync, and enough of those that stay (I28).
+// No replica is removed until all new replicas, and enough of the remaining ones, are in sync (I28).
 func TestReassignment(t *testing.T) {
 	s := newScript(t, []int32{1, 2, 3}, map[string]string{minInSyncKey: "2"})
 	s.do("to 3 4 5", reassign(3, 4, 5))
@@ -41,7 +41,7 @@ func TestReassignmentWaitsForMin(t *testing.T) {
 	3 joins                leader=2@1 isr=[2 3] elr=[] lke=[] pe=3 replicas=[2 3]+[]-[]`)
 }
 
-// A fence can be what makes it complete, and the leader that goes can be the one that is dropped.
+// Fencing a broker can complete a reassignment, and the removed replica can be the leader.
 func TestReassignmentThroughFailures(t *testing.T) {
 	s := newScript(t, []int32{1}, map[string]string{minInSyncKey: "2"})
 	s.do("to 2 3", reassign(2, 3))
@@ -92,8 +92,8 @@ func TestReassignmentIsReplacedAndCancelled(t *testing.T) {
 	cancel                 leader=1@3 isr=[1 2] elr=[] lke=[] pe=6`)
 }
 
-// What a replaced reassignment had brought in stays where the next one, with the replicas that it adds, would be left with too
-// few in sync (I28; found by the simulator).
+// When a reassignment replaces another, the replicas that the first one added stay if too few replicas would be in sync
+// without them (I28).
 func TestReassignmentIsReplacedByALargerOne(t *testing.T) {
 	s := newScript(t, []int32{1, 2}, map[string]string{minInSyncKey: "3"})
 	s.do("to 3 4 5", reassign(3, 4, 5))

@@ -75,7 +75,7 @@ func TestRecoverAfterLosingTheMajority(t *testing.T) {
 	}
 	commitOffset(43)
 
-	// A wiped server comes back as another one.
+	// A wiped server returns with a new identity.
 	o := aloneOptions(t, t.TempDir())
 	o.ServerID, o.Bootstrap, o.Timeouts = "1-anew", nil, c.options[survivor].Timeouts
 	c.options[o.ServerID] = o
@@ -95,7 +95,7 @@ func TestRecoverAfterLosingTheMajority(t *testing.T) {
 	}
 }
 
-// TestRecoverNothing: an empty directory stays one.
+// TestRecoverNothing checks that an empty directory stays empty.
 func TestRecoverNothing(t *testing.T) {
 	dir := t.TempDir()
 	if _, err := Recover(dir, "1-test", nil); !errors.Is(err, ErrNoState) {

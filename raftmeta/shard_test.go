@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-// The shard of a group is part of what is on disk: every committed epoch belongs to it.
+// A group's shard is part of the on-disk format, because every committed epoch belongs to a shard.
 func TestShardOfNeverChanges(t *testing.T) {
 	for key, want := range map[GroupKey]int32{{"", "g"}: 40, {"", "payments"}: 24, {"acme", "payments"}: 46, {"", ""}: 31} {
 		if got := ShardOf(key.Tenant, key.ID); got != want {

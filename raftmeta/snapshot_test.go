@@ -42,7 +42,7 @@ func snapshotAndBack(t fatalfer, im *Image) *Image {
 	return back
 }
 
-// exampleImage holds something of everything.
+// exampleImage holds an object of every type.
 func exampleImage(t fatalfer) *Image {
 	im := worldForFuzzing()
 	for _, cmd := range []Command{
@@ -83,8 +83,8 @@ func TestSnapshotBytes(t *testing.T) {
 	golden(t, "image.golden", describe(snapshotAndBack(t, im)))
 }
 
-// TestSameLogSameHash applies one log on two nodes. One of them takes the entries one by one; the other
-// in batches, through a snapshot somewhere (I20).
+// TestSameLogSameHash applies one log on two nodes. One applies the entries singly. The other applies them in batches,
+// and goes through a snapshot at some point (I20).
 func TestSameLogSameHash(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		var logs []*raft.Log

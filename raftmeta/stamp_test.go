@@ -32,7 +32,7 @@ func TestEntryBytes(t *testing.T) {
 	}
 }
 
-// TestAdmission has for each rule one entry that breaks only that.
+// TestAdmission has, for each rule, one entry that breaks only that rule.
 func TestAdmission(t *testing.T) {
 	im := exampleImage(t) // broker 1, of epoch 1, is at 7
 	for _, test := range []struct {
@@ -71,10 +71,10 @@ func TestAdmission(t *testing.T) {
 	}
 }
 
-// TestLateRegistration: a registration that an earlier run proposed changes nothing once a later one is there.
+// TestLateRegistration checks that a registration from an earlier run has no effect after a later run has registered.
 func TestLateRegistration(t *testing.T) {
 	im := worldForFuzzing()
-	disk := []uuid.ID{testID(152)} // that of broker 1: its lock proves that the earlier run is dead
+	disk := []uuid.ID{testID(152)} // the directory of broker 1, whose lock proves that the earlier run is dead
 	run := func(n int, previous int64) *RegisterBroker {
 		return &RegisterBroker{ID: 1, Incarnation: testID(50 + n), StorageIDs: disk, Previous: previous}
 	}
@@ -176,8 +176,7 @@ func TestEntriesAreNumberedInTheOrderOfSending(t *testing.T) {
 	})
 }
 
-// badRoad forwards entries to the leader, and holds back those that it is told to: their sender hears that
-// the connection broke.
+// badRoad forwards entries to the leader. It holds back selected entries and returns a connection error to their sender.
 type badRoad struct {
 	c *cluster
 
@@ -206,8 +205,8 @@ func (r *badRoad) set(hold bool) {
 	r.hold = hold
 }
 
-// TestLateCommitsDoNotTakeOffsetsBack (I42): two commits are lost on the way to the leader, a third one is
-// acknowledged, and then they arrive, the newer one first.
+// TestLateCommitsDoNotTakeOffsetsBack delays two commits on their way to the leader until a third is acknowledged. They
+// then arrive in reverse order (I42).
 func TestLateCommitsDoNotTakeOffsetsBack(t *testing.T) {
 	for _, numbered := range []bool{true, false} {
 		t.Run(fmt.Sprintf("numbered=%v", numbered), func(t *testing.T) {

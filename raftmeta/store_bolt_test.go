@@ -75,8 +75,8 @@ func TestStoreSurvivesRollbacks(t *testing.T) {
 	}
 }
 
-// TestStoreNoticesEveryFlip flips a bit in each byte that is not zero, and in those beside them: the store is rejected, or
-// has what it had.
+// TestStoreNoticesEveryFlip flips a bit in each nonzero byte and its neighbors. The store must be rejected or have its
+// original content.
 func TestStoreNoticesEveryFlip(t *testing.T) {
 	dir := t.TempDir()
 	s, err := openStore(dir)

@@ -10,13 +10,14 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// damageCase is one way to damage a raft.db.
+// damageCase is one way to corrupt a raft.db.
 type damageCase struct {
 	name string
 	do   func(data []byte) []byte
 }
 
-// damagesOf lists, for each page of a file, zeros and flipped bits in its header, its elements and its data; and cuts.
+// damagesOf lists the corruptions for each page of a file: zeros and flipped bits in its header, elements and data, and
+// truncations.
 func damagesOf(data []byte, page int) (list []damageCase) {
 	for at := 0; at < len(data); at += page {
 		list = append(list, damageCase{fmt.Sprintf("zeros at page %d", at/page), func(b []byte) []byte { clear(b[at : at+page]); return b }},
@@ -28,7 +29,7 @@ func damagesOf(data []byte, page int) (list []damageCase) {
 	return list
 }
 
-// writtenStore is the directory of a node that has committed some hundred entries, and its table.
+// writtenStore returns the directory and table of a node that has committed a few hundred entries.
 func writtenStore(t *testing.T) (dir string, im *Image, last uint64) {
 	t.Helper()
 	dir = t.TempDir()
@@ -53,8 +54,8 @@ func writeStore(t *testing.T, data []byte) (dir string) {
 	return dir
 }
 
-// TestDamagedStoreIsNotTrusted: whatever page of raft.db is damaged and how, the store is refused with an error that names
-// the file, or every entry can be read without a panic.
+// TestDamagedStoreIsNotTrusted corrupts each page of raft.db in each way. The store must be rejected with an error that
+// names the file, or every entry must be readable without a panic.
 func TestDamagedStoreIsNotTrusted(t *testing.T) {
 	dir, _, _ := writtenStore(t)
 	data, err := os.ReadFile(filepath.Join(dir, storeFile))
@@ -95,8 +96,8 @@ func readAll(t *testing.T, name string, s store) {
 	}
 }
 
-// TestSalvage: a server that is alone goes on with what can be read of its damaged log. With both roots gone that is all
-// of it, and it always starts.
+// TestSalvage checks that a single server always starts, with the readable part of its corrupt log. If only the two root
+// pages are lost, that is the whole log.
 func TestSalvage(t *testing.T) {
 	dir, want, _ := writtenStore(t)
 	data, err := os.ReadFile(filepath.Join(dir, storeFile))

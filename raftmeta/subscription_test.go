@@ -69,7 +69,7 @@ func TestSubscriptionAddsUpChanges(t *testing.T) {
 	f.apply(&CreateTopic{ID: testID(9), Name: "new", Assignments: [][]int32{{1}}}, &DeleteTopic{testID(2)})
 	f.apply(&PutGroup{CoordEpoch: firstOwner, Group: Group{ID: "g", Generation: 2}}, &PutGroup{CoordEpoch: firstOwner, Group: Group{Tenant: "acme", ID: "a"}})
 	f.apply(&SetConfig{Type: GroupResource, Name: "g", Change: ConfigChange{Ops: []ConfigOp{{Key: "x"}}}}, &FenceBroker{3, 5})
-	f.apply(&CommitOffsets{CoordEpoch: firstOwner, Group: "g", Generation: -1}) // rejected or not, offsets are no news
+	f.apply(&CommitOffsets{CoordEpoch: firstOwner, Group: "g", Generation: -1}) // offset commits cause no notification, rejected or not
 	want := Changes{
 		Brokers: true,
 		Topics:  []uuid.ID{testID(1), testID(2), testID(9)},
@@ -103,7 +103,7 @@ func TestSubscriptionWaits(t *testing.T) {
 			_, _, err := s.Wait(ctx)
 			woken <- err
 		}()
-		f.apply(&DeleteTopic{testID(77)}, commitOf("h", testID(1), 4)) // nothing that anyone reconciles by
+		f.apply(&DeleteTopic{testID(77)}, commitOf("h", testID(1), 4)) // no subscriber depends on it
 		synctest.Wait()
 		select {
 		case err := <-woken:

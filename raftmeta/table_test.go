@@ -14,7 +14,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/uuid"
 )
 
-// twin is the table as a beginner would write it: plain maps, and only what does not take an election.
+// twin is a simple model of the table. It uses plain maps and omits everything that involves an election.
 type twin struct {
 	cluster uuid.ID
 	level   uint16
@@ -45,7 +45,7 @@ func newTwin() *twin {
 	}
 }
 
-// follow repeats a command that the table accepted.
+// follow applies a command that the table accepted to the model.
 func (w *twin) follow(cmd Command, result Result, im *Image) {
 	switch x := cmd.(type) {
 	case *InitCluster:
@@ -124,7 +124,7 @@ func (w *twin) deleteTopic(id uuid.ID) {
 	w.buried[id] = true
 }
 
-// removeSomeOf follows a tenant that goes: it never has so much here that a kind of object takes two commands.
+// removeSomeOf models the removal of a tenant. Tenants here are small, so each kind of object takes one command.
 func (w *twin) removeSomeOf(tenant string) {
 	ofTenant := func(k GroupKey) bool { return k.Tenant == tenant }
 	had := len(w.topics) + len(w.groups)
@@ -310,7 +310,7 @@ func (w *twin) followGroup(cmd Command, result Result) {
 	}
 }
 
-// changeNaively repeats a config change, with lists as sets of words in order.
+// changeNaively applies a config change to the model, treating lists as ordered sets.
 func changeNaively(old map[string]string, change ConfigChange) map[string]string {
 	next := mapsOrEmpty(old)
 	if change.Replace {
@@ -434,9 +434,9 @@ func (w *twin) compareGroups(t *rapid.T, im *Image) {
 	}
 }
 
-// checkImage states what holds in every image, whatever led to it.
+// checkImage checks the invariants of every image.
 func checkImage(t *rapid.T, im *Image) {
-	// The state sum and all indexes are those of an image built from the objects alone.
+	// The state hash and all indexes must equal those of an image that is rebuilt from the objects.
 	e := newEdit(newImage())
 	for b := range im.Brokers() {
 		e.putBroker(b)
@@ -636,7 +636,7 @@ func checkElection(t *rapid.T, im *Image, topic *Topic, p, q *Partition, cmd Com
 	}
 }
 
-// checkDropped: a replica that may be needed goes only when enough others are in sync (I28).
+// checkDropped checks that a replica that may be needed is removed only when enough others are in sync (I28).
 func checkDropped(t *rapid.T, im *Image, topic *Topic, p, q *Partition, cmd Command) {
 	needed := slices.Concat(p.ISR, p.ELR, p.LastKnownELR)
 	if len(common(needed, minus(p.Replicas, q.Replicas))) > 0 && len(q.ISR) < im.MinInSync(topic, len(q.Replicas)) {

@@ -22,7 +22,7 @@ func (w *twin) followToken(cmd Command) {
 	}
 }
 
-// endTokensOf repeats what the end of a user means.
+// endTokensOf models what deleting a user does to the user's tokens.
 func (w *twin) endTokensOf(user GroupKey) {
 	maps.DeleteFunc(w.tokens, func(key GroupKey, x Token) bool { return key.Tenant == user.Tenant && x.Owner == "User:"+user.ID })
 }

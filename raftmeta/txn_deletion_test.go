@@ -73,7 +73,7 @@ func TestDeletionDropsStagedOffsets(t *testing.T) {
 	}
 }
 
-// replaceTenant deletes a tenant, with another command in the midst of that, and creates one of the same name.
+// replaceTenant deletes a tenant, applies another command during the deletion, and creates a tenant with the same name.
 func replaceTenant(t *testing.T, im *Image, name string, meanwhile Command) *Image {
 	t.Helper()
 	old, _ := im.Tenant(name)

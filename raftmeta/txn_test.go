@@ -20,7 +20,8 @@ func exampleTxnCommands() []Command {
 	}
 }
 
-// txnStep makes the command of a word, from the producer that has an id; with a word that begins with "old-", from the one before.
+// txnStep builds the command that a word names, from the id's current producer. A word that starts with "old-" uses the
+// previous producer.
 func txnStep(im *Image, id, word string) Command {
 	t := im.Transaction("", id)
 	if t == nil {
@@ -54,8 +55,8 @@ func txnSteps(t *testing.T, im *Image, id string, words ...string) *Image {
 	return im
 }
 
-// TestTransactionTable is each request in each state: Kafka's code, or the next state with a + for a new epoch. The same holds where
-// the epochs of a producer id run out.
+// TestTransactionTable sends each request in each state. The table has Kafka's error code, or the next state with a +
+// for a new epoch. The same results apply when a producer id runs out of epochs.
 func TestTransactionTable(t *testing.T) {
 	states := [][]string{{"new"}, {"new", "enrol"}, {"enrol", "commit2"}, {"enrol", "commit2", "marked"}, {"enrol", "timeout", "marked"}}
 	codes := map[error]string{ErrTxnState: "48", ErrUnknownProducer: "90", ErrTxnEnding: "51", ErrProducerFenced: "90", ErrNotEnrolled: "120"}
@@ -104,8 +105,9 @@ func TestTransactionTable(t *testing.T) {
 	}
 }
 
-// TestTheOffsetSentLastCounts, of those that are committed, in whatever order that happens. Each offset is the index at which it is sent. Every
-// table on the way comes back whole from a snapshot, and a refusal changes none.
+// TestTheOffsetSentLastCounts checks that, among committed offsets, the one sent last wins, in any commit order. Each
+// offset equals the index at which it is sent. Every intermediate table must survive a snapshot, and a rejected command
+// must not change it.
 func TestTheOffsetSentLastCounts(t *testing.T) {
 	words := []string{"stage", "enrol", "commit2", "marked", "stage", "enrol", "plain", "abort1", "timeout", "new", "forget", "old-stage"}
 	origin := txnSteps(t, txnSteps(t, worldForFuzzing(), "x", "new", "enrol"), "xx", "new", "enrol")

@@ -5,7 +5,8 @@ import (
 	"testing"
 )
 
-// TestWithoutUsersThereIsNoTrace: releases that know no users read the same snapshots, and come to the same hash.
+// TestWithoutUsersThereIsNoTrace checks that releases without user support read the same snapshots and compute the same
+// hash.
 func TestWithoutUsersThereIsNoTrace(t *testing.T) {
 	encoded := func(key DecoyKey) []byte {
 		c := coder{}
@@ -56,7 +57,8 @@ func TestAlterUserRules(t *testing.T) {
 	}
 }
 
-// TestNewPasswordBesideTheOld: the old one counts for a while if a login can be for either, and ends with the next change.
+// TestNewPasswordBesideTheOld checks that the old password stays valid for a while if one login can be checked against
+// both, and that the next change revokes it.
 func TestNewPasswordBesideTheOld(t *testing.T) {
 	derived := func(key byte, salt string) Credential {
 		c := exampleCredential(ScramSHA256, key)

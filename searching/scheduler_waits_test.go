@@ -14,7 +14,7 @@ func TestP99OfSchedulerWaits(t *testing.T) {
 		{[]uint64{0, 0, 0, 0}, 0},
 		{[]uint64{100, 0, 0, 0}, 0},
 		{[]uint64{98, 0, 2, 0}, 5 * time.Millisecond},
-		{[]uint64{99, 0, 1, 0}, 0}, // one of a hundred is not more than one of a hundred
+		{[]uint64{99, 0, 1, 0}, 0}, // one in a hundred does not exceed 1 %
 		{[]uint64{0, 0, 0, 1}, 20 * time.Millisecond},
 	} {
 		before, now := []uint64{7, 7, 7, 7}, make([]uint64, 4)

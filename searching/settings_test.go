@@ -15,7 +15,8 @@ import (
 	"github.com/chronik-stream/chronik/internal/config"
 )
 
-// TestSearchSettingsHaveTheirDefaults: the table of configs and the packages that act on them say the same.
+// TestSearchSettingsHaveTheirDefaults checks that the config table and the packages that use the settings have the same
+// defaults.
 func TestSearchSettingsHaveTheirDefaults(t *testing.T) {
 	got := newLimits(config.ResolveBroker(config.Layers{}))
 	want := index.Settings{Queue: 128, AnswerBytes: 32 << 20, Request: dsl.DefaultLimits(), Chunk: exec.DefaultLimits()}
@@ -27,8 +28,8 @@ func TestSearchSettingsHaveTheirDefaults(t *testing.T) {
 	}
 }
 
-// TestSearchConfigsAct: a topic's search configs have in the table the defaults that the index has, and each that is
-// changed changes what is indexed.
+// TestSearchConfigsAct checks that the search configs of a topic have the index's defaults, and that changing each one
+// changes what is indexed.
 func TestSearchConfigsAct(t *testing.T) {
 	defaults := map[string]string{}
 	for _, k := range config.Topic.Keys() {

@@ -8,7 +8,7 @@ import (
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
-// FuzzMessages: what can be read of any bytes is read the same after it was written.
+// FuzzMessages checks that any message that decodes is unchanged after encoding and decoding it again.
 func FuzzMessages(f *testing.F) {
 	key, partitions := Key{"tenant", "id"}, []raftmeta.TopicPartition{{TopicID: [16]byte{1}, Partition: 2}}
 	f.Add(enrolment{key, raftmeta.Producer{ID: 3, Epoch: 4}, partitions, []string{"group"}}.appendTo(nil))

@@ -20,8 +20,8 @@ func roundTrip(nc net.Conn, requests, replies []byte) error {
 
 const heartbeatReplySize = 16
 
-// TestAllocationsPerRequest: a small request costs its Request, what kmsg decodes into, and what the
-// handler makes.
+// TestAllocationsPerRequest checks that a small request allocates only its Request, the struct that kmsg decodes into,
+// and the handler's response.
 func TestAllocationsPerRequest(t *testing.T) {
 	s := startServer(t, Options{}, heartbeatAPI(echo))
 	c := s.dial()
@@ -31,8 +31,8 @@ func TestAllocationsPerRequest(t *testing.T) {
 			t.Fatal(err)
 		}
 	})
-	// Request, kmsg's request and its two strings, the handler's response; and one to spare for pools
-	// that lose things, as they do on purpose under the race detector.
+	// The Request, kmsg's request and its two strings, and the handler's response. One more is allowed because pools
+	// drop items on purpose under the race detector.
 	if got > 6 {
 		t.Errorf("%v allocations per request, want 5", got)
 	}

@@ -21,8 +21,8 @@ func forEachRequest(fn func(key, version int16)) {
 	}
 }
 
-// fillRandom sets every field that kmsg encodes to something drawn, so that arrays have elements and
-// pointers are sometimes nil.
+// fillRandom sets every field that kmsg encodes to a random value, so that arrays have elements and pointers are
+// sometimes nil.
 func fillRandom(t *rapid.T, v reflect.Value, depth int) {
 	switch v.Kind() {
 	case reflect.Struct:
@@ -70,8 +70,8 @@ func randomRequest(t *rapid.T, key, version int16) kmsg.Request {
 	return req
 }
 
-// TestBodySpecs holds the table against kmsg: whatever kmsg encodes, the walk consumes to the last
-// byte, and it misses every truncation.
+// TestBodySpecs checks the table against kmsg. The walk must consume every body that kmsg encodes to the last byte, and
+// must reject every truncated body.
 func TestBodySpecs(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		forEachRequest(func(key, version int16) {
@@ -98,7 +98,7 @@ func TestBodySpecs(t *testing.T) {
 	})
 }
 
-// TestHostileLengths sends the counts that kmsg alone would follow.
+// TestHostileLengths sends huge array lengths, for which kmsg alone would allocate memory.
 func TestHostileLengths(t *testing.T) {
 	huge := binary.AppendUvarint(nil, 1<<32-1)
 	join := func(parts ...[]byte) (b []byte) {

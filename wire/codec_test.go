@@ -51,7 +51,7 @@ func TestEncMatchesKmsg(t *testing.T) {
 	})
 }
 
-// TestDecReadsWhatEncWrites, and fails on every truncation of it.
+// TestDecReadsWhatEncWrites also checks that every truncated input fails.
 func TestDecReadsWhatEncWrites(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		flexible := rapid.Bool().Draw(t, "flexible")

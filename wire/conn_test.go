@@ -38,10 +38,9 @@ func TestPipelinedRepliesKeepTheirOrder(t *testing.T) {
 	}
 }
 
-// TestMixedAnswers draws how each of many pipelined requests is answered: at once, later by another
-// goroutine, or not at all.
+// TestMixedAnswers pipelines many requests. Each is randomly answered immediately, later by another goroutine, or never.
 func TestMixedAnswers(t *testing.T) {
-	const now, later, never, byParts = 0, 1, 2, 3 // the request says which, in its generation
+	const now, later, never, byParts = 0, 1, 2, 3 // the request's generation field selects which
 	var wg sync.WaitGroup
 	s := startServer(t, Options{Strict: true, MaxInFlight: 7}, heartbeatAPI(func(r *Request) {
 		switch r.Body.(*kmsg.HeartbeatRequest).Generation {
@@ -141,7 +140,7 @@ func TestCloseAfterEarlierReplies(t *testing.T) {
 	}
 }
 
-// TestResetIsNoOrderlyEnd: the client sees what it sees when the process dies.
+// TestResetIsNoOrderlyEnd checks that the client sees the same as when the process dies.
 func TestResetIsNoOrderlyEnd(t *testing.T) {
 	s := startServer(t, Options{Strict: true}, heartbeatAPI(func(r *Request) { r.Reset(errors.New("elsewhere")) }))
 	c := s.dial()
@@ -151,7 +150,7 @@ func TestResetIsNoOrderlyEnd(t *testing.T) {
 	}
 }
 
-// TestCloseInsideHandle: what was pipelined behind it is not even handled.
+// TestCloseInsideHandle checks that the requests pipelined after the close are not handled.
 func TestCloseInsideHandle(t *testing.T) {
 	handled := make(chan int32, 10)
 	s := startServer(t, Options{}, heartbeatAPI(func(r *Request) {
@@ -217,7 +216,7 @@ func TestSecondAnswerPanicsWhenStrict(t *testing.T) {
 	r.NoReply()
 }
 
-// TestReleaseIsCalledOnce with and without a connection to write to.
+// TestReleaseIsCalledOnce covers open and closed connections.
 func TestReleaseIsCalledOnce(t *testing.T) {
 	col := newCollector()
 	s := startServer(t, Options{}, heartbeatAPI(col.handle))
@@ -231,7 +230,7 @@ func TestReleaseIsCalledOnce(t *testing.T) {
 	c.receive(heartbeat(), 0)
 	<-released
 
-	c.send(heartbeats(1, 4)) // answered out of turn, and the connection goes before its turn comes
+	c.send(heartbeats(1, 4)) // answered out of order, and the connection closes before the response can be sent
 	first, second, third := col.next(t), col.next(t), col.next(t)
 	second.ReplyParts([]Part{{Bytes: body}}, release)
 	c.nc.Close()

@@ -58,10 +58,10 @@ func reencoded(t interface{ Fatalf(string, ...any) }, resp kmsg.Response) kmsg.R
 	return read
 }
 
-// TestErrorResponseSpeaks: for every key and version a client can read the error, unless the schema
-// has no place for it.
+// TestErrorResponseSpeaks checks that a client can read the error in every key and version, unless the schema has no
+// error field.
 func TestErrorResponseSpeaks(t *testing.T) {
-	silent := map[int16]int16{ // key: last version without a place that a request names
+	silent := map[int16]int16{ // by key: the last version without an error field that a request can select
 		35: 2,
 	}
 	forEachRequest(func(key, version int16) {

@@ -48,8 +48,8 @@ func (noClock) memoryWait() (context.Context, context.CancelFunc) {
 	return context.WithCancel(context.Background())
 }
 
-// TestFramesOfAnyShape: however frames are cut into reads, whichever are held, the reader gives back
-// each frame's bytes and all memory.
+// TestFramesOfAnyShape splits frames into random reads and holds random frames. The reader must return each frame's
+// bytes and release all memory.
 func TestFramesOfAnyShape(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		sizes := rapid.SliceOfN(rapid.OneOf(rapid.IntRange(8, 100), rapid.IntRange(8, 20_000), rapid.IntRange(8, 300_000)), 0, 12).Draw(t, "sizes")
@@ -100,7 +100,7 @@ func TestFramesOfAnyShape(t *testing.T) {
 	})
 }
 
-// TestMemoryFollowsBytesThatCame: a frame that was only announced costs one read buffer.
+// TestMemoryFollowsBytesThatCame checks that a frame of which only the length has arrived costs one read buffer.
 func TestMemoryFollowsBytesThatCame(t *testing.T) {
 	mem := budget.NewPool("buffers", 1<<30)
 	announce := binary.BigEndian.AppendUint32(nil, 100<<20)
@@ -196,7 +196,7 @@ func TestHalfAFrameThenGone(t *testing.T) {
 	}
 }
 
-// TestClientIDMayBeNull in the classic form that it has in every header version.
+// TestClientIDMayBeNull uses the non-compact encoding, which the client id has in every header version.
 func TestClientIDMayBeNull(t *testing.T) {
 	col := newCollector()
 	s := startServer(t, Options{}, heartbeatAPI(col.handle))
@@ -237,7 +237,7 @@ func TestFirstRequestMayBeLarge(t *testing.T) {
 	c.expectEcho(0, 1)
 }
 
-// TestGarbage sends noise on many connections; a good one goes on being served.
+// TestGarbage sends random bytes on many connections. A valid connection must still be served.
 func TestGarbage(t *testing.T) {
 	s := startServer(t, Options{FirstRequestBytes: 1 << 10}, heartbeatAPI(echo))
 	good := s.dial()
@@ -249,7 +249,7 @@ func TestGarbage(t *testing.T) {
 			noise[i] = byte(rng.Uint32())
 		}
 		bad := s.dial()
-		if id%2 == 0 { // a believable frame around the noise
+		if id%2 == 0 { // a plausible frame around the random bytes
 			noise = append(binary.BigEndian.AppendUint32(nil, uint32(len(noise))), noise...)
 		}
 		bad.trySend(noise)
@@ -270,7 +270,8 @@ func TestBadLengthHints(t *testing.T) {
 	}
 }
 
-// TestAFirstProduceMayBeLarge: clients that know no ApiVersions begin with one. Nothing else may be.
+// TestAFirstProduceMayBeLarge covers clients without ApiVersions, which start with a Produce. No other first request may
+// be large.
 func TestAFirstProduceMayBeLarge(t *testing.T) {
 	const size = 4 << 20
 	for _, c := range []struct {

@@ -18,7 +18,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// patience bounds the waits of tests on real sockets; it passes only when something is broken.
+// patience bounds the waits of tests on real sockets. It expires only when something is broken.
 const patience = 20 * time.Second
 
 // testServer is a server on a TCP port of loopback.
@@ -94,7 +94,7 @@ func (s *testServer) dial() *client {
 	return c
 }
 
-// client speaks frames, and knows nothing of the code under test.
+// client sends and reads raw frames, without using the code under test.
 type client struct {
 	t  testing.TB
 	nc net.Conn
@@ -185,7 +185,7 @@ func parseResponse(req kmsg.Request, correlationID int32, frame []byte) (kmsg.Re
 	return resp, nil
 }
 
-// closed waits for the end of the connection, which must come with no more bytes.
+// closed waits for the connection to close, and fails if more bytes arrive.
 func (c *client) closed() {
 	c.t.Helper()
 	if n, err := c.nc.Read(make([]byte, 1)); n != 0 || errors.Is(err, context.DeadlineExceeded) {
@@ -196,7 +196,7 @@ func (c *client) closed() {
 	c.nc.Close()
 }
 
-// gone waits for an end that may be a reset, because the server leaves bytes unread.
+// gone waits for the connection to close. A reset is allowed, because the server leaves bytes unread.
 func (c *client) gone() {
 	c.t.Helper()
 	_, err := io.Copy(io.Discard, c.nc)

@@ -14,7 +14,8 @@ import (
 	"github.com/chronik-stream/chronik/internal/testkit/testca"
 )
 
-// plainAndTLS runs a test for both, with a client that has little room for what it does not read, and a server that has much.
+// plainAndTLS runs a test with and without TLS. The client has a small receive buffer, and the server a large send
+// buffer.
 func plainAndTLS(t *testing.T, handle func(*Request), test func(*testing.T, *testServer, *client)) {
 	authority := testca.Authority(t, "test")
 	config := &tls.Config{Certificates: []tls.Certificate{authority.Node(t).TLS()}, RootCAs: authority.Pool(), ServerName: "127.0.0.1"}
@@ -58,7 +59,8 @@ func TestWriteToAServerThatHasStoppedFailsAtOnce(t *testing.T) {
 	})
 }
 
-// TestNewcomersAreReset: franz-go fails the records it holds if a connection ends in order before its first answer. ApiVersions does not count.
+// TestNewcomersAreReset matters because franz-go fails its buffered records if a connection is closed gracefully before
+// its first response. ApiVersions does not count as one.
 func TestNewcomersAreReset(t *testing.T) {
 	expectReset := func(t *testing.T, c *client) {
 		t.Helper()

@@ -28,7 +28,8 @@ func (l *lockedBuffer) String() string {
 	return l.b.String()
 }
 
-// TestBadRequestsAreNamedOnce: the log says what was wrong and with whom, and a flood of it is one line.
+// TestBadRequestsAreNamedOnce checks that the log names the problem and the client, and that a flood of bad requests
+// logs one line.
 func TestBadRequestsAreNamedOnce(t *testing.T) {
 	var out lockedBuffer
 	s := startServer(t, Options{Logger: slog.New(slog.NewTextHandler(&out, nil))}, heartbeatAPI(echo))
@@ -36,7 +37,7 @@ func TestBadRequestsAreNamedOnce(t *testing.T) {
 	binary.BigEndian.PutUint16(unknown[lengthSize:], 4321)
 	tooNew := frame(heartbeat(), 1)
 	binary.BigEndian.PutUint16(tooNew[lengthSize+2:], 99)
-	unserved := produce(13, nil) // known to kmsg, without a place for an error on top
+	unserved := produce(13, nil) // known to kmsg, and without a top-level error field
 	for _, f := range [][]byte{unknown, tooNew, frame(unserved, 2), unknown, unknown} {
 		c := s.dial()
 		c.send(f)

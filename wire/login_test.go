@@ -38,7 +38,7 @@ func TestNothingIsServedBeforeALogin(t *testing.T) {
 	c.send(heartbeats(0, 1))
 	c.closed()
 
-	c = s.dial() // an end in order: the answer to what was allowed comes first
+	c = s.dial() // a graceful close: the response to the allowed request comes first
 	c.send(append(frame(handshakeRequest("wrong"), 0), heartbeats(1, 2)...))
 	c.receive(handshakeRequest(""), 0)
 	c.closed()
@@ -57,7 +57,7 @@ func TestNothingIsServedBeforeALogin(t *testing.T) {
 	}
 }
 
-// TestGuestsMakeRoom: the oldest of too many connections that have not logged in ends, and no other.
+// TestGuestsMakeRoom checks that, with too many unauthenticated connections, only the oldest is closed.
 func TestGuestsMakeRoom(t *testing.T) {
 	s := newTestServer(t, Options{LoginFirst: true}, heartbeatAPI(echo))
 	guest := func(ip string, id uint64) *conn { return &conn{ip: ip, id: id} }
@@ -98,7 +98,7 @@ func TestBareTokens(t *testing.T) {
 	c.expectEcho(7, 8)
 }
 
-// TestLastAnswer: it may come late, and nothing behind it is served.
+// TestLastAnswer checks that the last response may be late, and that no later request is served.
 func TestLastAnswer(t *testing.T) {
 	col := newCollector()
 	s := startServer(t, Options{Strict: true}, heartbeatAPI(func(r *Request) {
@@ -126,7 +126,7 @@ func TestSecureMeetsAConnectionFirst(t *testing.T) {
 		case 'a':
 			return nc, Peer{Principal: "User:alice"}, nil
 		case 'w':
-			return struct{ net.Conn }{nc}, Peer{Principal: "User:alice"}, nil // as TLS has it: no descriptor to read from
+			return struct{ net.Conn }{nc}, Peer{Principal: "User:alice"}, nil // as with TLS, there is no descriptor to read from
 		case 's':
 			<-ctx.Done()
 			return nil, Peer{}, ctx.Err()

@@ -98,7 +98,7 @@ func playPipelined(c *client, requests []kmsg.Request) error {
 	return nil
 }
 
-// step is one request of a script and what must come of it.
+// step is one request of a script and its expected outcome.
 type step struct {
 	name   string
 	bytes  []byte
@@ -107,7 +107,7 @@ type step struct {
 	closes bool         // the connection ends after earlier replies
 }
 
-// drawStep draws one request against a server that serves the ranges.
+// drawStep generates one request for a server that serves the version ranges.
 func drawStep(t *rapid.T, serve map[int16]Range, id int32) step {
 	kind := rapid.SampledFrom([]string{"good", "good", "good", "version", "unserved", "unknown", "cut"}).Draw(t, "kind")
 	key := rapid.Int16Range(0, kmsg.MaxKey).Draw(t, "key")

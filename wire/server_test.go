@@ -14,7 +14,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// brokenListener fails to accept as often as told, then works.
+// brokenListener fails a given number of accepts, and then works.
 type brokenListener struct {
 	*pipeListener
 	failures int
@@ -29,7 +29,7 @@ func (l *brokenListener) Accept() (net.Conn, error) {
 	return l.pipeListener.Accept()
 }
 
-// TestAcceptBacksOff: out of descriptors, the server neither spins nor gives up.
+// TestAcceptBacksOff checks that the server neither spins nor gives up when it runs out of descriptors.
 func TestAcceptBacksOff(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newTestServer(t, Options{}, heartbeatAPI(echo))
@@ -163,8 +163,8 @@ func TestRegistry(t *testing.T) {
 	}
 }
 
-// TestIdleConnectionsAreSmall: what waits for a client's next request is a goroutine and a few structs,
-// also after the connection was busy.
+// TestIdleConnectionsAreSmall checks that an idle connection costs only a goroutine and a few structs, even after it was
+// busy.
 func TestIdleConnectionsAreSmall(t *testing.T) {
 	n := 1000
 	if testing.Short() {

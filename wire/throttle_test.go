@@ -9,7 +9,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/testkit/testutil"
 )
 
-// holding answers a heartbeat at once, and has the next one wait for its correlation id in seconds.
+// holding answers a heartbeat immediately, and throttles the connection for as many seconds as the correlation id.
 func holding(r *Request) {
 	r.Throttle(time.Duration(r.CorrelationID) * time.Second)
 	r.Throttle(time.Nanosecond) // the longest counts
@@ -47,7 +47,8 @@ func TestThrottleHasABound(t *testing.T) {
 	})
 }
 
-// TestThrottledConnectionLives: what is owed goes out, its end is noticed, and it delays no shutdown.
+// TestThrottledConnectionLives checks that a throttled connection still sends pending responses, detects a close, and
+// does not delay a shutdown.
 func TestThrottledConnectionLives(t *testing.T) {
 	col := newCollector()
 	s := startServer(t, Options{Strict: true}, heartbeatAPI(func(r *Request) {

@@ -8,8 +8,7 @@ import (
 	"time"
 )
 
-// bubble runs a test with a server on pipes, where time passes only when all wait.
-// Without a handler, requests are collected.
+// bubble runs a test with a server on pipes, in virtual time. Without a handler, requests are collected.
 func bubble(t *testing.T, o Options, handle func(*Request), test func(t *testing.T, b *bubbled)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
@@ -31,7 +30,7 @@ type bubbled struct {
 	dial func() *client
 }
 
-// endsAfter waits for the end of the connection and checks when it came.
+// endsAfter waits for the connection to close, and checks when it did.
 func (c *client) endsAfter(want time.Duration) {
 	c.t.Helper()
 	start := time.Now()
@@ -173,7 +172,7 @@ func TestMemoryRunsOut(t *testing.T) {
 	})
 }
 
-// TestTenantsShareRequestBuffers: one holds all that it may and waits for more, and another does not wait.
+// TestTenantsShareRequestBuffers has one tenant use its whole share and wait for more. Another tenant must not wait.
 func TestTenantsShareRequestBuffers(t *testing.T) {
 	releases := make(chan func(), 20)
 	bubble(t, Options{MaxRequestBytes: 1000, RequestMemory: 8 * readSize}, func(r *Request) {
@@ -200,7 +199,7 @@ func TestTenantsShareRequestBuffers(t *testing.T) {
 	})
 }
 
-// TestUnansweredRequestDoesNotKeepABadConnection: earlier replies are waited for, but not for ever.
+// TestUnansweredRequestDoesNotKeepABadConnection checks that the wait for earlier responses has a deadline.
 func TestUnansweredRequestDoesNotKeepABadConnection(t *testing.T) {
 	bubble(t, Options{}, nil, func(t *testing.T, b *bubbled) {
 		c := b.dial()
@@ -240,7 +239,7 @@ func TestTimeoutsOnTCP(t *testing.T) {
 	}
 }
 
-// TestMemoryRunsOutOnTCP: there the read itself finds that there is no memory.
+// TestMemoryRunsOutOnTCP covers real sockets, where the read itself finds that no memory is left.
 func TestMemoryRunsOutOnTCP(t *testing.T) {
 	held := make(chan func(), 10)
 	s := startServer(t, Options{MaxRequestBytes: 1000, RequestMemory: 1, FrameTimeout: 50 * time.Millisecond},

@@ -43,8 +43,8 @@ func partsAPI(next func() ([]Part, func())) API {
 
 func handshake(id int32) []byte { return frame(kmsg.NewPtrSASLHandshakeRequest(), id) }
 
-// TestPartsArriveWhole draws replies of byte and file parts of all sizes, several in a row, over TCP and
-// over a connection without a descriptor.
+// TestPartsArriveWhole sends several random replies with byte and file parts of all sizes, over TCP and over a
+// connection without a descriptor.
 func TestPartsArriveWhole(t *testing.T) {
 	const fileSize = 3 << 20
 	file, content := openTestFile(t, fileSize)
@@ -149,7 +149,7 @@ func TestSharedDescriptor(t *testing.T) {
 	wg.Wait()
 }
 
-// TestFileThatIsTooShort: the frame's length was promised, so the connection must end.
+// TestFileThatIsTooShort checks that the connection closes, because the frame's length has already been sent.
 func TestFileThatIsTooShort(t *testing.T) {
 	file, _ := openTestFile(t, 100_000)
 	for _, f := range []vfs.File{file, plainFile{file}} {
@@ -166,7 +166,7 @@ func TestFileThatIsTooShort(t *testing.T) {
 	}
 }
 
-// TestReplyPartsOfFlexibleVersions have the tag byte in their header.
+// TestReplyPartsOfFlexibleVersions checks that their header has the tag byte.
 func TestReplyPartsOfFlexibleVersions(t *testing.T) {
 	s := startServer(t, Options{}, heartbeatAPI(func(r *Request) {
 		resp := echoResponse(r)
@@ -193,8 +193,8 @@ func (c *countingConn) Write(p []byte) (int, error) {
 	return c.Conn.Write(p)
 }
 
-// TestRepliesAreCoalesced: requests that arrive together are answered with one write, and a header goes
-// with the file range behind it.
+// TestRepliesAreCoalesced checks that requests that arrive together are answered with one write, and that a header is
+// sent together with the file range after it.
 func TestRepliesAreCoalesced(t *testing.T) {
 	s := newTestServer(t, Options{}, heartbeatAPI(echo))
 	ours, theirs := net.Pipe()

@@ -23,7 +23,7 @@ func newTestBatch(t testing.TB, spec BatchSpec) *Batch {
 	return b
 }
 
-// What the encoder writes is what kmsg, which knows nothing of it, reads.
+// kmsg, an independent decoder, must read what the encoder writes.
 func TestBatchDecodes(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		spec := BatchSpec{

@@ -8,8 +8,8 @@ import (
 	"pgregory.net/rapid"
 )
 
-// A histogram and a sorted list of the same durations agree: on the maximum exactly, on every quantile
-// within the width of a bucket, however the durations were spread over histograms that were merged.
+// A histogram agrees with a sorted list of the same durations: exactly on the maximum, and within a bucket's width on
+// every quantile. That holds however the durations were divided among merged histograms.
 func TestHistAgreesWithSortedList(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		shift := rapid.IntRange(0, 62)

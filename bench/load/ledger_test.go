@@ -35,7 +35,7 @@ func TestLedgerOfACorrectBroker(t *testing.T) {
 	})
 }
 
-// One acknowledgement lost, moved or given twice is found out, at the latest when all are merged.
+// A lost, moved or duplicated acknowledgment is detected, at the latest when all ledgers are merged.
 func TestLedgerFindsTheFault(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		records := rapid.IntRange(2, 200).Draw(rt, "records per batch")
@@ -50,7 +50,7 @@ func TestLedgerFindsTheFault(t *testing.T) {
 			switch {
 			case i != victim:
 				ack(conn, base)
-			case kind == "lost" && victim < n-1: // the last one lost is a shorter log, which end offsets tell
+			case kind == "lost" && victim < n-1: // losing the last one looks like a shorter log, which the end offsets reveal
 			case kind == "twice":
 				ack(conn, base)
 				ack(rapid.IntRange(0, 1).Draw(rt, "again on"), base)

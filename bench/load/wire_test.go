@@ -134,7 +134,7 @@ func fetchResponse(corr int32, shares ...[]byte) []byte {
 	return frameOf(corr, resp)
 }
 
-// offline is a connection whose broker has said everything it will ever say.
+// offline is a connection whose broker has already sent all its responses.
 func offline(t testing.TB, sent *Batch, partitions int, said []byte) *consumeConn {
 	t.Helper()
 	o := ConsumeOptions{Topic: "topic", Partitions: partitions, Consumers: 1, Sent: sent, Stamped: true, CheckEvery: 1, Limit: 1}
@@ -189,7 +189,7 @@ func TestFetchResponseFaultsAreFound(t *testing.T) {
 	}
 }
 
-// No response, however wrong, does worse than fail.
+// A wrong response must cause an error, never a panic or a hang.
 func FuzzFetchResponse(f *testing.F) {
 	sent := newTestBatch(f, BatchSpec{ValueBytes: 20, BatchBytes: 200})
 	good := fetchResponse(1, fetchedBatches(sent, 0, 2), nil, fetchedBatches(sent, 0, 1))

@@ -16,8 +16,8 @@ import (
 	"github.com/chronik-stream/chronik/integration/fleet"
 )
 
-// TestSmoke runs the parts against the real broker, with windows too short and corpora too small for figures. The one that it leaves
-// out, produce, does on two clusters what fresh does on one, and takes as long as all others.
+// TestSmoke runs the parts against the real broker, with very short windows and small corpora. It omits the part
+// produce, which repeats the work of fresh on two clusters and takes as long as all others.
 func TestSmoke(t *testing.T) {
 	bin, err := fleet.Build(t.Context(), filepath.Join("..", ".."), t.TempDir())
 	if err != nil {

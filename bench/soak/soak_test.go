@@ -128,8 +128,8 @@ func TestStallsExplainTheirOwnTimeOnly(t *testing.T) {
 	}
 }
 
-// TestLab: the probes see the death of all nodes, the next slice goes on with the data, the nodes have all that ageing is judged by, and
-// a slice is kept before its end.
+// TestLab checks that the probes notice the death of all nodes, that the next slice reuses the data, that the nodes
+// export the metrics for aging, and that a slice is saved before it ends.
 func TestLab(t *testing.T) {
 	dir := t.TempDir()
 	binary, err := fleet.Build(t.Context(), "../..", dir)

@@ -13,7 +13,8 @@ import (
 	"github.com/chronik-stream/chronik/internal/testkit/testutil"
 )
 
-// TestEveryStoredACLCanBeDeletedAsItIsListed stores what only a Kafka client can, and deletes one line at a time.
+// TestEveryStoredACLCanBeDeletedAsItIsListed stores ACLs that only a Kafka client can create, and deletes one line at a
+// time.
 func TestEveryStoredACLCanBeDeletedAsItIsListed(t *testing.T) {
 	_, flags := node(t)
 	client, err := kgo.NewClient(kgo.SeedBrokers(flags[1]))

@@ -8,7 +8,7 @@ import (
 	"github.com/chronik-stream/chronik/auth"
 )
 
-// line is an ACL in few words.
+// line returns an ACL from its short form.
 func line(principal, host string, deny bool, o auth.Operation, kind auth.Kind, name string, prefixed bool) aclLine {
 	return aclLine{Principal: principal, Host: host, rule: auth.Rule{Kind: kind, Name: name, Prefixed: prefixed, Operation: o, Deny: deny}}
 }
@@ -32,7 +32,7 @@ func TestWhatDecides(t *testing.T) {
 		{"User:alice", auth.Read, auth.Topic, "orders-eu", "", false, "true acl 1"},
 		{"User:alice", auth.Describe, auth.Topic, "orders-eu", "", false, "true acl 1"},
 		{"User:alice", auth.Read, auth.Topic, "orders-secret", "", false, "false acl 1"},
-		{"User:alice", auth.Describe, auth.Topic, "orders-secret", "", false, "true acl 1"}, // to deny reading denies no more
+		{"User:alice", auth.Describe, auth.Topic, "orders-secret", "", false, "true acl 1"}, // denying Read denies nothing else
 		{"User:alice", auth.Read, auth.Topic, "orders-eu", "10.0.0.1", false, "true acl 2"},
 		{"User:alice", auth.Write, auth.Topic, "orders-eu", "", false, "false no_acl 0"},
 		{"User:carol", auth.Write, auth.Topic, "x", "10.0.0.1", false, "true acl 1"},

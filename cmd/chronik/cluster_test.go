@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-// TestTheToolOperatesACluster does on one node what one node can do.
+// TestTheToolOperatesACluster runs the cluster commands that work with one node.
 func TestTheToolOperatesACluster(t *testing.T) {
 	_, flags := node(t)
 	with := func(args ...string) []string { return append(args, flags...) }
@@ -103,8 +103,8 @@ func TestTheToolReassigns(t *testing.T) {
 	}
 }
 
-// TestRecoverCommand: it needs a stopped node, shows before it acts, and leaves a node that starts with what
-// it had.
+// TestRecoverCommand checks that the command needs a stopped node, shows the state before it acts, and leaves a node
+// that starts with its data.
 func TestRecoverCommand(t *testing.T) {
 	dataDir := t.TempDir()
 	flags, stop := nodeOn(t, dataDir)

@@ -50,7 +50,7 @@ func TestSilenceIsNotTheEnd(t *testing.T) {
 		code = run(t.Context(), []string{"consume", "t", "-b", address, "--timeout", timeout}, nil, stdout, &stderr)
 		return code, stdout.String() == records.String(), stderr.String()
 	}
-	signal := func(s syscall.Signal) { _ = p.Process.Signal(s) } // one that fails shows in what is read
+	signal := func(s syscall.Signal) { _ = p.Process.Signal(s) } // a failure shows in the output
 
 	if code, whole, said := consume("30s", func() {
 		signal(syscall.SIGSTOP)
@@ -140,7 +140,7 @@ func TestMemberEndsWithItsShare(t *testing.T) {
 	}
 }
 
-// TestABusyPartitionHidesNoEnd: records that came after the end are no sign that more will come before it.
+// TestABusyPartitionHidesNoEnd checks that records after the end offset do not keep the command waiting.
 func TestABusyPartitionHidesNoEnd(t *testing.T) {
 	_, flags := node(t)
 	ok(t, "", append([]string{"topic", "create", "t", "--partitions", "2"}, flags...)...)
@@ -165,7 +165,7 @@ func TestABusyPartitionHidesNoEnd(t *testing.T) {
 	}
 }
 
-// TestGroupOffsetBeyondTheEndIsReset, also if it takes longer than quiet to let a member in.
+// TestGroupOffsetBeyondTheEndIsReset includes a member whose join takes longer than quiet.
 func TestGroupOffsetBeyondTheEndIsReset(t *testing.T) {
 	flags, _ := nodeOn(t, t.TempDir(), func(o *broker.Options) { o.Config["group.initial.rebalance.delay.ms"] = "3000" })
 	with := func(args ...string) []string { return append(args, flags...) }

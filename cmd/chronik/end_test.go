@@ -106,7 +106,8 @@ func TestCtrlCEndsProduceOnATerminal(t *testing.T) {
 	}
 }
 
-// TestSignalsEndWhatWaits: each command ends although its node takes the connection and never answers.
+// TestSignalsEndWhatWaits checks that a signal ends each command, although its node accepts the connection and never
+// responds.
 func TestSignalsEndWhatWaits(t *testing.T) {
 	for i, args := range [][]string{
 		{"produce", "t"}, {"consume", "t"}, {"topic", "list"}, {"group", "reset", "g", "--topic", "t", "--to", "latest"}, {"cluster", "reassign", "--list"},
@@ -135,7 +136,8 @@ func TestSignalsEndWhatWaits(t *testing.T) {
 	}
 }
 
-// TestANodeThatFailsInItsStopSaysSo: a service manager takes 143 for success, so that is only for a start that a signal has cut short.
+// TestANodeThatFailsInItsStopSaysSo matters because a service manager treats exit code 143 as success. That code is only
+// for a start that a signal has interrupted.
 func TestANodeThatFailsInItsStopSaysSo(t *testing.T) {
 	dir := t.TempDir()
 	args := []string{"serve", "--data-dir", dir}

@@ -34,7 +34,7 @@ func restartedBySystemd(t *testing.T, status syscall.WaitStatus) bool {
 	return !slices.Contains(final, strconv.Itoa(status.ExitStatus()))
 }
 
-// TestSystemdRestartsWhatHasCrashed ends a real node in each way, and judges the end as its unit does.
+// TestSystemdRestartsWhatHasCrashed ends a real node in each way, and evaluates its exit as the unit does.
 func TestSystemdRestartsWhatHasCrashed(t *testing.T) {
 	if args := os.Getenv("TEST_NODE_ARGS"); args != "" {
 		os.Args = append(os.Args[:1], strings.Fields(args)...)

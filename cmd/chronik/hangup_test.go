@@ -11,7 +11,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/testkit/testca"
 )
 
-// TestHangups: SIGHUP brings new certificates, but that of a terminal that closes ends the node.
+// TestHangups checks that SIGHUP reloads certificates, but ends the node if its terminal has closed.
 func TestHangups(t *testing.T) {
 	ca, dir := testca.Authority(t, "ca"), t.TempDir()
 	cert, key := filepath.Join(dir, "node.pem"), filepath.Join(dir, "node.key")

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// TestKeysOnTheCommandLine: a user makes a key, sees it, and ends it.
+// TestKeysOnTheCommandLine has a user create, list and revoke a key.
 func TestKeysOnTheCommandLine(t *testing.T) {
 	flags, _ := nodeOn(t, t.TempDir())
 	var drawn struct{ Password string }

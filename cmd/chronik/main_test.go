@@ -17,7 +17,7 @@ import (
 	"github.com/chronik-stream/chronik/broker"
 )
 
-// result is what a command line came to.
+// result is the outcome of a command.
 type result struct {
 	code           int
 	stdout, stderr string
@@ -50,7 +50,7 @@ func node(t *testing.T) (dataDir string, flags []string) {
 	return dataDir, flags
 }
 
-// nodeOn is node on a data directory, until stop or the end of the test.
+// nodeOn is like node, on a given data directory, until stop or the end of the test.
 func nodeOn(t *testing.T, dataDir string, change ...func(*broker.Options)) (flags []string, stop func()) {
 	t.Helper()
 	kafka, err := net.Listen("tcp", "127.0.0.1:0")
@@ -206,8 +206,8 @@ func TestWrongCommandLines(t *testing.T) {
 	}
 }
 
-// TestConfigFile checks who wins: the command line over the environment over the file, and that a key
-// which is no flag is refused.
+// TestConfigFile checks that the command line overrides the environment, which overrides the file. It also checks that
+// an unknown key is rejected.
 func TestConfigFile(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "chronik.yaml")
 	write := func(text string) {

@@ -53,7 +53,7 @@ func TestNotify(t *testing.T) {
 		hear(stopping + "30000000")
 	}
 	dir = t.TempDir()
-	for _, flags := range [][]string{nil, founder} { // and a member is none, whatever its flags say
+	for _, flags := range [][]string{nil, founder} { // and a member is not one, whatever its flags
 		stop := serve(dir, flags...)
 		hear("STATUS=opening")
 		hear("READY=1\nSTATUS=serving as node 1")

@@ -72,7 +72,7 @@ func TestNumbersAreOffsets(t *testing.T) {
 	}
 }
 
-// TestOffsetsBeyondTheEnd: what looks like a time moves no group, and reads nothing in silence.
+// TestOffsetsBeyondTheEnd checks that a number which looks like a time neither moves a group nor silently reads nothing.
 func TestOffsetsBeyondTheEnd(t *testing.T) {
 	_, flags := node(t)
 	with := func(args ...string) []string { return append(args, flags...) }

@@ -12,7 +12,7 @@ import (
 	"github.com/chronik-stream/chronik/broker"
 )
 
-// forward does what Docker's proxy does: it takes every connection, and ends it in order, whatever has become of the node.
+// forward behaves like Docker's proxy: it accepts every connection and closes it normally, even if the node is down.
 func forward(port net.Listener, target func() string, running *sync.WaitGroup) {
 	for {
 		client, err := port.Accept()
@@ -69,7 +69,7 @@ func TestProduceOutlastsARestartBehindAProxy(t *testing.T) {
 	running.Go(func() { code <- run(t.Context(), []string{"produce", "t", "-b", address}, stdin, io.Discard, &stderr) })
 	fmt.Fprintln(keyboard, "before")
 	eventually(t, "before\n", "consume", "t", "-b", address)
-	target.Store("") // its port may become another's
+	target.Store("") // another process may take its port
 	stop()
 	fmt.Fprintln(keyboard, "meanwhile")
 	select {
@@ -85,7 +85,7 @@ func TestProduceOutlastsARestartBehindAProxy(t *testing.T) {
 	eventually(t, "before\nmeanwhile\n", "consume", "t", "-b", address)
 }
 
-// TestTimeoutBoundsASilentPort: an HTTP port, for one, accepts the connection and then waits for more.
+// TestTimeoutBoundsASilentPort covers a port that accepts the connection and then waits for more, as an HTTP port does.
 func TestTimeoutBoundsASilentPort(t *testing.T) {
 	port, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {

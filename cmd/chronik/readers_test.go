@@ -43,8 +43,8 @@ func TestURLsOfNodes(t *testing.T) {
 	}
 }
 
-// TestConfigFileValues: a value in the file means what the same letters mean on the command line. To YAML 010 is eight, no is false
-// and 2026-12-20 a time.
+// TestConfigFileValues checks that a value in the file means the same as on the command line. YAML itself reads 010 as
+// eight, no as false, and 2026-12-20 as a time.
 func TestConfigFileValues(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "chronik.yaml")
 	parse := func(text string) (serveCmd, error) {

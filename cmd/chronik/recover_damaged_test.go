@@ -7,8 +7,8 @@ import (
 	"testing"
 )
 
-// TestRecoverADamagedLog: the only node of a cluster goes on with what can be read of a damaged metadata log, when it is
-// told to.
+// TestRecoverADamagedLog checks that the only node of a cluster can continue, on request, with the readable part of a
+// corrupt metadata log.
 func TestRecoverADamagedLog(t *testing.T) {
 	dataDir := t.TempDir()
 	flags, stop := nodeOn(t, dataDir)

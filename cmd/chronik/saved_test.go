@@ -32,7 +32,7 @@ func TestSecretsAsTheyAreSaved(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			for _, who := range []string{"node", "peer", "client"} { // the authority that counts comes second in its file
+			for _, who := range []string{"node", "peer", "client"} { // the relevant CA comes second in its file
 				testca.Authority(t, "not "+who).Write(t, "other.ca", "")
 				authority := testca.Authority(t, who)
 				authority.Write(t, who+".ca", "")

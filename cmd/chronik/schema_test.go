@@ -46,7 +46,7 @@ func TestSchemasMoveWithTheirRecords(t *testing.T) {
 	on(second, "", "schema config", "READWRITE")
 	on(second, "", `consume t --decode --format %k\x20%v\n`, text)
 
-	// An import goes on after a rejected version, and leaves the version that is here in its place alone.
+	// An import continues after a rejected version, and does not change the existing version in its place.
 	const partial = `{"schemas":[{"subject":":.staging:a","version":1,"id":1,"schema":"\"long\""},
 		{"subject":"bad","version":1,"id":20,"schema":"nonsense"},
 		{"subject":"t-key","version":1,"id":21,"schema":"\"long\"","deleted":true},

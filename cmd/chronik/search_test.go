@@ -7,7 +7,8 @@ import (
 	"time"
 )
 
-// eventually runs a command until what it prints is what is wanted: records are found a moment after they are produced.
+// eventually repeats a command until it prints the wanted output, because records are searchable only a moment after
+// they are produced.
 func eventually(t *testing.T, want string, args ...string) {
 	t.Helper()
 	tick := time.NewTicker(20 * time.Millisecond)

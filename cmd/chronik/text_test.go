@@ -26,7 +26,7 @@ func inUTF16(order binary.AppendByteOrder, text string) string {
 	return string(bytes)
 }
 
-// TestTextAsItIsSaved: the same text gives the same records, however Windows or a spreadsheet has saved it.
+// TestTextAsItIsSaved checks that the same text gives the same records, however Windows or a spreadsheet has saved it.
 func TestTextAsItIsSaved(t *testing.T) {
 	const text = "{\"city\":\"Zürich\"}\n\n😀\tx\n"
 	want := []string{`{"city":"Zürich"}`, "", "😀\tx"}
@@ -49,7 +49,8 @@ func TestTextAsItIsSaved(t *testing.T) {
 	}
 }
 
-// TestBytesBelongToTheirOwner: what looks like a mark or the end of a line may be part of a record.
+// TestBytesBelongToTheirOwner checks that bytes which look like a byte-order mark or a line ending can be part of a
+// record.
 func TestBytesBelongToTheirOwner(t *testing.T) {
 	const bytes = "\ufeffa\r\n\xff\xfe\x00\r\nend"
 	for kind, want := range map[string][]string{"bytes": {"\ufeffa\r", "\xff\xfe\x00\r", "end"}, "whole": {bytes}} {
@@ -74,7 +75,7 @@ func allLines(r io.Reader, kind string) (all []string, err error) {
 }
 
 func TestLedgerSaysWhereToGoOn(t *testing.T) {
-	outcome := func(fates string) *ledger { // + stored, - failed, ? no answer
+	outcome := func(fates string) *ledger { // + stored, - failed, ? no response
 		l := newLedger()
 		for i, fate := range fates {
 			answer := l.add(i+1, []byte("x"))
@@ -130,7 +131,7 @@ func TestProduceThatFailsHalfWay(t *testing.T) {
 	}
 }
 
-// TestPlans: a plan that can be read in two ways, or in part, moves nothing.
+// TestPlans checks that an ambiguous or partly valid plan moves nothing.
 func TestPlans(t *testing.T) {
 	if got, err := parsePlan([]byte(`{"version":1,"partitions":[{"topic":"t","partition":0,"replicas":[2,1],"log_dirs":["any","any"]},{"topic":"t","partition":1,"replicas":[1]}]}`)); err != nil || len(got) != 2 || got[0].Replicas[0] != 2 {
 		t.Errorf("a plan as Kafka's tool writes it: %v, %v", got, err)

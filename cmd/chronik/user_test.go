@@ -10,7 +10,7 @@ import (
 	"github.com/chronik-stream/chronik/broker"
 )
 
-// TestUsersOnTheCommandLine: users are made on an open node, which then demands logins.
+// TestUsersOnTheCommandLine creates users on an open node, which then requires authentication.
 func TestUsersOnTheCommandLine(t *testing.T) {
 	dir := t.TempDir()
 	flags, stop := nodeOn(t, dir)

@@ -12,8 +12,8 @@ func TestWatcherDetectsAHang(t *testing.T) {
 	for _, c := range []struct {
 		name   string
 		live   time.Duration // how long it shows itself
-		pause  time.Duration // between two signs of life
-		ends   bool          // instead of standing still
+		pause  time.Duration // between two heartbeats
+		ends   bool          // instead of stalling
 		stands bool
 	}{
 		{"after a while", 10 * time.Second, limit / beats, false, true},

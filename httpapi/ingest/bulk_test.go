@@ -326,7 +326,7 @@ func accessLog(n int) string {
 	return body.String()
 }
 
-// discarded is a response that takes no memory.
+// discarded is a response writer that stores nothing.
 type discarded struct {
 	header http.Header
 	status int

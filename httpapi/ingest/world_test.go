@@ -25,7 +25,7 @@ import (
 	"github.com/chronik-stream/chronik/wire/record"
 )
 
-// world is a handler in front of real metadata, and of partitions in memory. It is its own Producer and Metadata.
+// world is a handler in front of real metadata, and of partitions in memory. It implements Producer and Metadata itself.
 type world struct {
 	*handler
 	t     testing.TB

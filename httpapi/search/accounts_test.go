@@ -10,13 +10,13 @@ import (
 	"time"
 )
 
-// testAccount is alice, who has shown a password, or the key that the request names.
+// testAccount is alice, authenticated by password or by the key that the request names.
 type testAccount struct {
 	keys  *[]Key
 	shown *Key
 }
 
-// testAccounts takes any password, and keys by their id.
+// testAccounts accepts any password, and API keys by their id.
 func testAccounts() func(r *http.Request) (Account, error) {
 	keys := &[]Key{{ID: "old", Name: "grafana", User: "alice", Created: now.Add(-time.Hour)}}
 	return func(r *http.Request) (Account, error) {

@@ -66,8 +66,8 @@ func do(h http.Handler, text string) *httptest.ResponseRecorder {
 	return w
 }
 
-// TestAnswers holds the answers to testdata. A file has requests, each line of one after "> ", and below each its status
-// and its answer.
+// TestAnswers compares responses with testdata. In each file, the lines of a request start with "> ", and its status and
+// response follow.
 func TestAnswers(t *testing.T) {
 	files, err := filepath.Glob("testdata/*.txt")
 	if err != nil || len(files) == 0 {

@@ -39,7 +39,7 @@ func TestBodiesAreBounded(t *testing.T) {
 	query := `{"size":0}`
 	for _, c := range []struct {
 		name   string
-		body   io.Reader // one that is no *bytes.Reader or *strings.Reader has no known length
+		body   io.Reader // a body that is not a *bytes.Reader or *strings.Reader has no known length
 		gzip   bool
 		all    int64
 		status int
@@ -78,7 +78,7 @@ func TestAnswersAreBounded(t *testing.T) {
 	if w := do(h, "GET /logs/_search?size=20"); w.Code != 429 || !strings.Contains(w.Body.String(), "search.max.response.bytes") {
 		t.Errorf("a large answer: %d %s", w.Code, w.Body)
 	}
-	// All searches of an _msearch share the room. Which of these finds too little, or whether both do, is chance.
+	// All searches of an _msearch share the size limit. Either or both of these may exceed it.
 	w := do(h, "POST /logs/_msearch?filter_path=responses.status\n"+strings.Repeat("{}\n{\"size\":5}\n", 2))
 	if got := w.Body.String(); !strings.Contains(got, "429") {
 		t.Errorf("two answers that only fit one by one: %s", got)
@@ -137,7 +137,7 @@ func TestFailuresHaveAStatus(t *testing.T) {
 	}
 }
 
-// healing is whole from a moment on.
+// healing becomes healthy at a given moment.
 type healing struct {
 	*memory
 	from time.Time
@@ -166,7 +166,7 @@ func TestHealthWaits(t *testing.T) {
 	})
 }
 
-// A snapshot as it stands in an answer is what max_offset takes.
+// The snapshot in a response can be passed as max_offset.
 func TestSnapshotsComeBack(t *testing.T) {
 	offsets := []dsl.PartitionOffset{{Topic: "a", Partition: 0, Offset: 5}, {Topic: "a", Partition: 11, Offset: 0}, {Topic: "b.c", Partition: 0, Offset: 1 << 40}}
 	w := &writer{}
@@ -180,7 +180,7 @@ func TestSnapshotsComeBack(t *testing.T) {
 	}
 }
 
-// What writer writes, encoding/json reads as what it was.
+// encoding/json must decode the output of writer to the original value.
 func TestWriterWritesJSON(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		text := rapid.OneOf(rapid.String(), rapid.Custom(func(t *rapid.T) string { return string(rapid.SliceOf(rapid.Byte()).Draw(t, "bytes")) })).Draw(t, "text")
@@ -195,7 +195,7 @@ func TestWriterWritesJSON(t *testing.T) {
 		if err := in.Decode(&got); err != nil {
 			t.Fatalf("%s: %v", w.buf, err)
 		}
-		valid := string([]rune(text)) // as encoding/json has it: U+FFFD for each bad byte
+		valid := string([]rune(text)) // as in encoding/json: U+FFFD for each invalid byte
 		values := got[valid]
 		if len(values) != 7 || values[0] != valid || values[3] != true || values[4] != nil || values[6] != nil {
 			t.Fatalf("%q: %s", text, w.buf)
@@ -209,7 +209,7 @@ func TestWriterWritesJSON(t *testing.T) {
 	})
 }
 
-// TestEveryEndpointReserves gives the handler no memory: an endpoint that still answers has bypassed the budget.
+// TestEveryEndpointReserves gives the handler no memory: an endpoint that still succeeds has bypassed the budget.
 func TestEveryEndpointReserves(t *testing.T) {
 	o := testOptions(testMemory(t))
 	o.Budget = budget.New(budget.Options{Process: budget.Process{MemoryBytes: 1000}})

@@ -49,7 +49,7 @@ type memoryTopic struct {
 	chunks  []*exec.Chunk
 }
 
-// add makes a topic that can be searched, with values that go to its partitions in turns, a minute apart.
+// add creates a searchable topic, and distributes values over its partitions in turn, a minute apart.
 func (m *memory) add(name, fields string, partitions int, values ...string) {
 	m.t.Helper()
 	config, err := schema.ParseConfig(map[string]string{schema.KeyFields: fields})

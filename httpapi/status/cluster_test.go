@@ -7,7 +7,7 @@ import (
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
-// TestClusterViewIsBounded: the counts go on where the lists end.
+// TestClusterViewIsBounded checks that the counts stay complete when the lists are truncated.
 func TestClusterViewIsBounded(t *testing.T) {
 	topic := &raftmeta.Topic{Name: "t", Partitions: make([]raftmeta.Partition, httpapi.MaxListed+1)}
 	v := clusterView{img: raftmeta.NewImage(), brokers: map[int32]*httpapi.Broker{}}

@@ -7,7 +7,7 @@ import (
 	"github.com/chronik-stream/chronik/index/schema"
 )
 
-// What a record costs until it can be searched, sealing left out.
+// This measures the cost of making a record searchable, without sealing.
 func BenchmarkIndex(b *testing.B) {
 	for _, size := range []int{100, 1000} {
 		b.Run(fmt.Sprintf("batch=%d", size), func(b *testing.B) {
@@ -28,7 +28,7 @@ func BenchmarkIndex(b *testing.B) {
 	}
 }
 
-// What a query pays for a chunk before it searches it.
+// This measures the cost of opening a chunk for a query.
 func BenchmarkAcquireAndOpen(b *testing.B) {
 	for _, maxOpen := range []int{256, 1} {
 		b.Run(fmt.Sprintf("maxopen=%d", maxOpen), func(b *testing.B) {

@@ -33,7 +33,7 @@ func TestMain(m *testing.M) {
 type modelLog struct {
 	start, end int64
 	gone       map[int64]bool // compacted
-	generation int            // changes what records say, as after an unclean election
+	generation int            // changes the content of records, as after an unclean election
 	border     int64          // a segment ends at every multiple
 	flipped    bool           // a file of its index was damaged
 	dense      bool           // offsets have no gaps
@@ -59,7 +59,7 @@ func (l *modelLog) batch(from, end int64) Batch {
 	return b
 }
 
-// catchUp indexes all that there is to index.
+// catchUp indexes everything that is pending.
 func (l *modelLog) catchUp(t testing.TB, s *Set) {
 	t.Helper()
 	for s.Next() < l.end {
@@ -135,7 +135,7 @@ func sealAll(t testing.TB, s *Set) {
 	}
 }
 
-// offsetsOf lists what a view finds within the ranges of its parts, and checks what the parts say of themselves.
+// offsetsOf lists what a view finds within the ranges of its parts, and checks each part's Info.
 func offsetsOf(t testing.TB, v *View) (offsets []int64) {
 	t.Helper()
 	for _, p := range v.Parts {
@@ -179,7 +179,7 @@ func offsetsOf(t testing.TB, v *View) (offsets []int64) {
 	return offsets
 }
 
-// checkDirect reads with Bleve and without it: the documents of a term, and their times where they are kept.
+// checkDirect reads a term's documents and their cached times, both with Bleve and without it.
 func checkDirect(t testing.TB, r *Reader) {
 	t.Helper()
 	theirs, err := r.TermFieldReader(t.Context(), []byte("warn"), "level", false, false, false)
@@ -278,8 +278,8 @@ func spans(offsets []int64) (text string) {
 	return text
 }
 
-// copyDir is what a crash at this moment leaves of a process that is killed: what was written, synced or not.
-// Goroutines of Bleve write and remove beside it, so it copies until nothing changed meanwhile.
+// copyDir copies a directory as a killed process would leave it, with everything written, synced or not. Bleve's
+// goroutines keep changing files, so it repeats until nothing changed during the copy.
 func copyDir(t testing.TB, from string) string {
 	t.Helper()
 	for range 100 {

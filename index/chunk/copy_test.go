@@ -10,7 +10,8 @@ import (
 	"github.com/chronik-stream/chronik/index/schema"
 )
 
-// sealedRow is the index of another replica: [0, 100), [100, 200) and [200, 300) are sealed, [300, 350) is being built.
+// sealedRow is the index of another replica. [0, 100), [100, 200) and [200, 300) are sealed, and [300, 350) is being
+// built.
 func sealedRow(t *testing.T, l *modelLog) *Set {
 	t.Helper()
 	s := open(t, testOptions(t, t.TempDir()))
@@ -38,7 +39,7 @@ func from(s *Set) func(context.Context, Piece) ([]byte, error) {
 	return func(_ context.Context, p Piece) ([]byte, error) { return s.Read(p) }
 }
 
-// copiesLeft lists what copies that did not come to their end have left.
+// copiesLeft lists the leftovers of unfinished copies.
 func copiesLeft(t *testing.T, s *Set) []string {
 	t.Helper()
 	left, err := filepath.Glob(filepath.Join(s.opt.Dir, copiedPrefix+"*"))
@@ -48,12 +49,12 @@ func copiesLeft(t *testing.T, s *Set) []string {
 	return left
 }
 
-// A copy takes the place of what it covers, and leaves the rest to be indexed.
+// A copy replaces the range that it covers, and leaves the rest to be indexed.
 func TestCopyFindsItsPlace(t *testing.T) {
 	l := denseLog()
 	peer := sealedRow(t, l)
 	for name, c := range map[string]struct {
-		border, start, indexed int64 // of the row that gets copies
+		border, start, indexed int64 // of the set that receives copies
 		copies                 []int64
 		refused                []int64
 		next                   int64
@@ -103,7 +104,7 @@ func TestCopyFindsItsPlace(t *testing.T) {
 	}
 }
 
-// At every step of a copy the process dies, and comes back.
+// The process crashes and restarts at every step of a copy.
 func TestCrashWhileCopying(t *testing.T) {
 	l := denseLog()
 	peer := sealedRow(t, l)
@@ -129,7 +130,7 @@ func TestCrashWhileCopying(t *testing.T) {
 	}
 }
 
-// What is not right leaves the index as it was, and nothing on the disk.
+// An invalid copy leaves the index unchanged, and nothing on the disk.
 func TestCopyIsRefused(t *testing.T) {
 	errLink := errors.New("the link is cut")
 	holes := denseLog()
@@ -224,7 +225,8 @@ func TestCloseEndsACopy(t *testing.T) {
 	}
 }
 
-// What a record costs that is copied with its chunk, to compare with BenchmarkIndex. Both ends are in it, without the network.
+// This measures the cost per record of copying a chunk, for comparison with BenchmarkIndex. It includes both ends, but
+// not the network.
 func BenchmarkCopy(b *testing.B) {
 	const records = 50_000
 	o := testOptions(b, b.TempDir())

@@ -24,7 +24,7 @@ func childOptions(dir string, pool *Pool) Options {
 	return Options{Dir: dir, TopicID: "topic-1", Config: config, Pool: pool, RollDocs: 150, MaxDocs: 300}
 }
 
-// indexUntilKilled says on stdout how far it is, so that its killer knows when it is worth it.
+// indexUntilKilled prints its progress, so that the parent knows when to kill it.
 func indexUntilKilled(dir string) {
 	ctx := context.Background()
 	s, err := Open(ctx, childOptions(dir, NewPool(0)))
@@ -82,7 +82,7 @@ func checkAfterKill(t *testing.T, dir string, round int) {
 	o := testOptions(t, dir)
 	s := open(t, o)
 	defer closeSet(t, s)
-	if st := s.Stats(); len(st.Quarantined) > 0 { // a document too many or too few is damage to contentOf
+	if st := s.Stats(); len(st.Quarantined) > 0 { // contentOf treats an extra or missing document as corruption
 		t.Fatalf("round %d: quarantined %v", round, st.Quarantined)
 	}
 	l := &modelLog{end: s.Next(), border: 50}
@@ -120,7 +120,7 @@ func (l *modelLog) reopensFrom(t *testing.T, dir string) *Set {
 	return s
 }
 
-// At every step of everything that has steps the process dies, and comes back.
+// The process crashes and restarts at every step of every multi-step operation.
 func TestCrashBetweenSteps(t *testing.T) {
 	dir, l := builtRow(t)
 	o := testOptions(t, dir)
@@ -175,7 +175,7 @@ func TestCrashBetweenSteps(t *testing.T) {
 	}
 }
 
-// comesBackFrom does what the owner does after a start, and compares.
+// comesBackFrom repeats the owner's steps after a start, and compares the result with the log.
 func (l *modelLog) comesBackFrom(t *testing.T, step, dir string) {
 	t.Helper()
 	s := open(t, testOptions(t, dir))
@@ -204,7 +204,7 @@ func (l *modelLog) comesBackFrom(t *testing.T, step, dir string) {
 	}
 }
 
-// A replacement that is damaged takes nothing away from what it was to replace.
+// A corrupt replacement does not affect the chunk that it was to replace.
 func TestDamagedReplacementLeavesTheOldOne(t *testing.T) {
 	dir, l := builtRow(t)
 	s := open(t, testOptions(t, dir))
@@ -229,7 +229,7 @@ func TestDamagedReplacementLeavesTheOldOne(t *testing.T) {
 	l.check(t, s)
 }
 
-// endingContext ends when it has been asked a number of times whether it has.
+// endingContext is canceled after a given number of checks.
 type endingContext struct {
 	context.Context
 	asks int
@@ -243,7 +243,7 @@ func (c *endingContext) Err() error {
 	return nil
 }
 
-// An index that is closed in the middle of a truncation can be opened again: bbolt's locks are let go.
+// An index that is closed during a truncation can be reopened, because bbolt's locks are released.
 func TestTruncationThatIsGivenUp(t *testing.T) {
 	for asks := 1; ; asks++ {
 		dir, l := builtRow(t)

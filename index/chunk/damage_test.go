@@ -31,7 +31,7 @@ var damages = map[string]func(path string) error{
 	},
 }
 
-// flip turns over a byte: at a fraction of the file below 1, counted from the start, or the last.
+// flip inverts one byte, at a fraction of the file's length, or the last byte.
 func flip(path string, at float64) error {
 	data, err := os.ReadFile(path)
 	if err != nil || len(data) == 0 {
@@ -64,7 +64,7 @@ func files(t *testing.T, dir string) (list []string) {
 	return list
 }
 
-// Three sealed chunks and one being built; every file is damaged in every way while the broker is down.
+// There are three sealed chunks and an unsealed one. Every file is corrupted in every way while the broker is down.
 func TestDamageOfEachFileIsRebuilt(t *testing.T) {
 	sound, l := builtRow(t)
 	for how, damage := range damages {
@@ -89,7 +89,7 @@ func TestDamageOfEachFileIsRebuilt(t *testing.T) {
 	}
 }
 
-// In what is being built not every flip can be told from data, but none may crash, hang or stay.
+// In an unsealed chunk, some flips look like valid data, but none may cause a crash or a hang, or persist.
 func TestFlipsInAnIndexBeingBuilt(t *testing.T) {
 	sound := t.TempDir()
 	s := open(t, testOptions(t, sound))
@@ -115,7 +115,7 @@ func TestFlipsInAnIndexBeingBuilt(t *testing.T) {
 	}
 }
 
-// A damaged root.bolt must be found before bbolt maps it: what it does then, no goroutine of ours survives.
+// A corrupt root.bolt must be detected before bbolt maps it, because the resulting fault cannot be recovered.
 func TestCheckBoltFindsEveryWrongPage(t *testing.T) {
 	dir := t.TempDir()
 	s := open(t, testOptions(t, dir))
@@ -133,7 +133,7 @@ func TestCheckBoltFindsEveryWrongPage(t *testing.T) {
 	found := 0
 	for at := 0; at < len(sound); at += 7 {
 		sound[at] ^= 0x41
-		if _, err := checkBoltBytes(sound); err != nil { // what matters is that it returns
+		if _, err := checkBoltBytes(sound); err != nil { // it only has to return
 			found++
 		}
 		sound[at] ^= 0x41
@@ -167,7 +167,7 @@ func TestCheckBoltFindsAPageThatIsUsedAndFree(t *testing.T) {
 	}
 }
 
-// What a query meets: the files go bad while the index is in use.
+// The files become corrupt while queries use the index.
 func TestDamageFoundByReaderOrScrubComesUpAsPending(t *testing.T) {
 	dir, l := builtRow(t)
 	s := open(t, testOptions(t, dir))
@@ -221,7 +221,7 @@ func (c *chunk) shut() error {
 	return c.closeHandle()
 }
 
-// An error of the persister, such as a full disk, costs what was not on disk and not the chunk.
+// A persister error, such as a full disk, loses only the unpersisted documents, not the chunk.
 func TestFailedPersisterGoesBackToDisk(t *testing.T) {
 	dir := t.TempDir()
 	s := open(t, testOptions(t, dir))
@@ -238,7 +238,7 @@ func TestFailedPersisterGoesBackToDisk(t *testing.T) {
 			last = max(last, id)
 		}
 	}
-	for id := last + 10; id < last+60; id++ { // where segments would go soon
+	for id := last + 10; id < last+60; id++ { // where the next segments would be written
 		obstacle := filepath.Join(t.TempDir(), "obstacle")
 		if err := os.MkdirAll(filepath.Join(obstacle, "full"), 0o700); err != nil {
 			t.Fatal(err)
@@ -254,7 +254,7 @@ func TestFailedPersisterGoesBackToDisk(t *testing.T) {
 	}
 	l.end = 2100
 	eventually(t, "all is indexed", func() bool {
-		for s.Next() < l.end || len(s.Pending()) > 0 { // what was rolled off before it failed is pending
+		for s.Next() < l.end || len(s.Pending()) > 0 { // the chunks that rolled before the failure are pending
 			b := l.batch(s.Next(), l.end)
 			if pending := s.Pending(); len(pending) > 0 {
 				b = l.batch(pending[0].From, pending[0].End)
@@ -271,7 +271,7 @@ func TestFailedPersisterGoesBackToDisk(t *testing.T) {
 	}
 }
 
-// A goroutine of Bleve that dies over sound files is started again twice, then the chunk is built again.
+// If a Bleve goroutine panics on intact files, the index is reopened twice, and then the chunk is rebuilt.
 func TestPanicsOfBleveEndInARebuild(t *testing.T) {
 	s := open(t, testOptions(t, t.TempDir()))
 	l := &modelLog{end: 60}

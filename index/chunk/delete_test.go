@@ -15,7 +15,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/testkit/testutil"
 )
 
-// truncate is an unclean election: the log goes on from offset with other records.
+// truncate simulates an unclean election: the log continues from offset with other records.
 func (l *modelLog) truncate(offset int64) {
 	l.end, l.generation = offset, l.generation+1
 }
@@ -39,7 +39,7 @@ func TestTruncateTo(t *testing.T) {
 	}
 }
 
-// After a truncation the offsets come again with other records: nothing of the old ones may be found.
+// After a truncation the offsets are reused for other records. None of the old records may be found.
 func TestTruncatedRecordsDoNotComeBack(t *testing.T) {
 	dir, l := builtRow(t)
 	s := open(t, testOptions(t, dir))
@@ -80,7 +80,7 @@ func (l *modelLog) checkTermsGone(t *testing.T, v *View) {
 			t.Fatal(err)
 		}
 		defer ids.Close()
-		// "0" stands in the text of generation 0 of every record; of the newer ones in none from 200 on.
+		// "0" occurs in the text of every record of generation 0, and in no newer record from 200 on.
 		if found, err := r.TermFieldReader(t.Context(), fmt.Append(nil, l.generation), "msg", false, false, false); err != nil || found.Count() > 0 {
 			t.Errorf("[%d, %d): %v documents of generation %d, err %v", p.Base, p.End, found.Count(), l.generation, err)
 		}
@@ -177,7 +177,7 @@ func TestRetainTakesCompactedRecordsOutAndSaysWhenItIsMuch(t *testing.T) {
 	if err := s.Rebuild(t.Context(), Range{100, 200}); err != nil {
 		t.Fatal(err)
 	}
-	remove(150, 160) // from the old one, which answers, too
+	remove(150, 160) // from the old chunk, which also serves searches
 	l.catchUp(t, s)
 	sealAll(t, s)
 	l.check(t, s)
@@ -218,7 +218,7 @@ func TestRemoveAll(t *testing.T) {
 	}
 }
 
-// Whatever is done in whatever order, with crashes between: the index has what the log has.
+// The index matches the log after any sequence of operations and crashes.
 func TestRandomWorkAgreesWithTheLog(t *testing.T) {
 	seed := testutil.Seed(t)
 	for i := range uint64(4) {
@@ -264,7 +264,7 @@ func randomWork(t *testing.T, random *rand.Rand) {
 			err = s.Retain(ctx, Range{at, at + 10}, l.offsets(at, at+10))
 		case 7:
 			err = s.Rebuild(ctx, Range{at, at + 30})
-		case 8: // a crash, and what the owner does then
+		case 8: // a crash, followed by the owner's recovery steps
 			crashed := copyDir(t, dir)
 			closeSet(t, s)
 			o.Dir, dir = crashed, crashed
@@ -279,7 +279,8 @@ func randomWork(t *testing.T, random *rand.Rand) {
 		}
 	}
 	l.catchUp(t, s)
-	// Deletions that had not reached the disk when it crashed are stale hits: the log drops them.
+	// Deletions that had not reached the disk before a crash give stale hits, which are dropped when their records are
+	// read.
 	if err := s.Retain(ctx, Range{0, openEnd}, l.offsets(l.start, l.end)); err != nil {
 		t.Fatal(err)
 	}
@@ -350,7 +351,7 @@ func TestReadersDuringRollSealDropAndRemoval(t *testing.T) {
 	}
 }
 
-// A view keeps what it has: a chunk that is dropped can still be opened, and read after Release and Close.
+// A view keeps its chunks. A dropped chunk can still be opened, and read after Release and Close.
 func TestViewOutlivesDropAndClose(t *testing.T) {
 	dir, _ := builtRow(t)
 	s := open(t, testOptions(t, dir))
@@ -424,7 +425,7 @@ func TestSealEndsWithItsContextAndGoesOnLater(t *testing.T) {
 	l.check(t, s)
 }
 
-// Indexing goes back while a view is held that was made when the chunk was closed.
+// The index rolls back while a view is held that was made when the chunk was closed.
 func TestPartOfAChunkThatWentBackFails(t *testing.T) {
 	s := open(t, testOptions(t, t.TempDir()))
 	l := &modelLog{end: 50}
@@ -483,7 +484,8 @@ func TestFailedTruncationIsFinished(t *testing.T) {
 	}
 }
 
-// TestEpochsAreTheHistoryOfWhatIsLeft: a log that was cut and went on in another epoch can be told from ours.
+// TestEpochsAreTheHistoryOfWhatIsLeft checks that the index detects a log that was truncated and continued in another
+// epoch.
 func TestEpochsAreTheHistoryOfWhatIsLeft(t *testing.T) {
 	dir, l := builtRow(t) // up to 350, in epoch 0
 	s := open(t, testOptions(t, dir))

@@ -10,7 +10,7 @@ import (
 	"github.com/chronik-stream/chronik/index/invert"
 )
 
-// An index with segments of Bleve's own format, as commit bf47705 made them, answers as it is, and is built again while it does.
+// An index with segments in Bleve's own format, as release 0.1 wrote them, serves searches while it is rebuilt.
 func TestOlderSegmentsAnswerUntilTheyAreBuiltAgain(t *testing.T) {
 	dir, l := t.TempDir(), &modelLog{end: 350, border: 100}
 	today := newest
@@ -57,7 +57,7 @@ func TestOlderSegmentsAnswerUntilTheyAreBuiltAgain(t *testing.T) {
 	l.check(t, s)
 }
 
-// A large batch is written in pieces, each of which is whole.
+// A large batch is written in pieces, each of them atomically.
 func TestLargeBatch(t *testing.T) {
 	s := open(t, testOptions(t, t.TempDir()))
 	defer closeSet(t, s)

@@ -27,7 +27,7 @@ func eventually(t *testing.T, what string, ok func() bool) {
 	}
 }
 
-// builtRow is a directory with sealed chunks [0,100) [100,200) [200,300) and one from 300 on.
+// builtRow is a directory with the sealed chunks [0,100), [100,200) and [200,300), and an unsealed one from 300 on.
 func builtRow(t *testing.T) (string, *modelLog) {
 	t.Helper()
 	l := &modelLog{end: 350, border: 100}
@@ -40,7 +40,7 @@ func builtRow(t *testing.T) (string, *modelLog) {
 	return copyDir(t, fixtureDir), l
 }
 
-// The row is built once, for whichever test is the first.
+// The first test that needs the set builds it.
 var (
 	fixture    sync.Once
 	fixtureDir = filepath.Join(os.TempDir(), fmt.Sprintf("chunk-test-%d", os.Getpid()))
@@ -190,7 +190,8 @@ func TestChangedMappingWithoutNewRecords(t *testing.T) {
 	l.check(t, s)
 }
 
-// An older binary of ours laid out documents in another way: they answer until they are built again, and none of ours come among them.
+// An older release used another document layout. Its chunks serve searches until they are rebuilt, and get no new
+// documents.
 func TestOlderLayoutIsBuiltAgain(t *testing.T) {
 	dir, l := builtRow(t)
 	const older = "layout=0"
@@ -275,7 +276,7 @@ func TestChangedMappingRollsAndRebuilds(t *testing.T) {
 	}
 }
 
-// What is still being built answers too, until it was built again.
+// An unsealed chunk also serves searches until it is rebuilt.
 func TestRebuildHidesNothing(t *testing.T) {
 	dir, l := builtRow(t)
 	s := open(t, testOptions(t, dir))

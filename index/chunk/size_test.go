@@ -7,8 +7,8 @@ import (
 	"github.com/chronik-stream/chronik/index/schema"
 )
 
-// A value that one record alone has costs its place in the dictionary and no list of documents: of ids, measures and times
-// that is most of them.
+// A value that only one record has needs a dictionary entry but no posting list. Most ids, measurements and times are
+// like that.
 func TestValuesOfOneRecordAreCheap(t *testing.T) {
 	const records, batch = 4000, 1000
 	bytesOf := func(values int64) int64 {

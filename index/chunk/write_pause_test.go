@@ -76,7 +76,7 @@ func TestMergedSegmentsAreRemovedUnderSteadyLoad(t *testing.T) {
 	})
 }
 
-// The node stops indexing for lack of disk space, and syncs every batch for lack of memory, by this figure.
+// The node uses this figure to stop indexing for lack of disk space, and to sync every batch for lack of memory.
 func TestWrittenSegmentsDoNotCountAsMemory(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		o := testOptions(t, t.TempDir())

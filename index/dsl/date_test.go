@@ -9,7 +9,7 @@ import (
 func TestDates(t *testing.T) {
 	for _, c := range []struct {
 		text, format, zone string
-		down, up           string // what it means as gte, and as lte
+		down, up           string // its meaning as gte, and as lte
 	}{
 		{"2026", "", "", "2026-01-01T00:00:00Z", "2026-12-31T23:59:59.999Z"},
 		{"2026-02", "", "", "2026-02-01T00:00:00Z", "2026-02-28T23:59:59.999Z"},
@@ -54,7 +54,7 @@ func TestDates(t *testing.T) {
 		{"2023-09-03T12:00||/d", "", "America/Santiago", "2023-09-03T04:00:00Z", "2023-09-04T02:59:59.999Z"},
 		{"2024-03-10T02:30", "", "America/New_York", "2024-03-10T07:30:00Z", "2024-03-10T07:30:59.999Z"},
 		{"2024-11-03T06:30Z||/h", "", "America/New_York", "2024-11-03T06:00:00Z", "2024-11-03T06:59:59.999Z"},
-		// A day of 23 hours: noon to noon is a day all the same, and the day ends where the next begins.
+		// On a day of 23 hours, noon to noon is still a day, and the day ends where the next one begins.
 		{"2026-03-28T12:00||+1d", "", "Europe/Berlin", "2026-03-29T10:00:00Z", "2026-03-29T10:00:00Z"},
 		{"2026-03-29T12:00||/d", "", "Europe/Berlin", "2026-03-28T23:00:00Z", "2026-03-29T21:59:59.999Z"},
 	} {

@@ -13,7 +13,7 @@ import (
 
 var update = flag.Bool("update", false, "write what the bodies under testdata read as")
 
-// Each body of testdata, as clients send them, beside the tree it reads as.
+// Each request body in testdata is compared with the tree that it parses to.
 func TestBodiesOfClients(t *testing.T) {
 	for _, path := range bodies(t, "testdata/search/*.json") {
 		t.Run(filepath.Base(path), func(t *testing.T) {

@@ -54,8 +54,8 @@ func dumpValue(b *strings.Builder, v reflect.Value, indent string) {
 	}
 }
 
-// queryText writes a tree that came from a query string as one that means the same. Every leaf names its
-// field, so that no two of them are read as one.
+// queryText converts a tree from a query string back to an equivalent query string. Every leaf names its field, so that
+// adjacent leaves are not merged.
 func queryText(q Query) string {
 	if b, is := q.(Bool); is {
 		return boolText(b)
@@ -161,7 +161,7 @@ func escapeWord(text string) string {
 	return b.String()
 }
 
-// escapePattern leaves alone what a pattern has escaped itself.
+// escapePattern keeps the escapes that a pattern already has.
 func escapePattern(pattern string) string {
 	var b strings.Builder
 	literal := false

@@ -7,7 +7,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-// genWord draws what escapes are for as often as plain letters.
+// genWord generates special characters as often as plain letters.
 var genWord = rapid.Custom(func(t *rapid.T) string {
 	word := rapid.StringOfN(rapid.SampledFrom([]rune(`ab9ü \"+-!():^[]{}~*?/<>&|_.`+"\u3000")), 1, 8, -1).Draw(t, "word")
 	return rapid.SampledFrom([]string{word, word, word, "AND", "OR", "NOT", "&&", "||", "TO", "now", "u0041"}).Draw(t, "text")
@@ -106,7 +106,7 @@ func TestDatesReadAsTheyAreShown(t *testing.T) {
 	})
 }
 
-// A dumb twin: the rounded date is the last, or the next before the first, that starts a unit.
+// A simple model: the rounded date is the last start of a unit, or the moment before the next one.
 func TestRoundingFindsTheUnitThatHoldsADate(t *testing.T) {
 	starts := map[byte]func(time.Time) bool{
 		'M': func(t time.Time) bool { return t.Day() == 1 && t.Hour() == 0 && t.Minute() == 0 },

@@ -92,7 +92,7 @@ func TestClauses(t *testing.T) {
 	}
 }
 
-// Each body is refused, with an error that says what the second word is about.
+// Each body is rejected with an error that contains the second string.
 var refusedQueries = []struct{ body, kind, says string }{
 	{`{}`, IllegalArgument, "empty clause"},
 	{`[]`, ParsingException, "must be an object"},
@@ -235,8 +235,7 @@ func TestLimitsOfQueries(t *testing.T) {
 	}
 }
 
-// Each text or body invites a parser to read its rest again at every character. A quadratic one would be at it
-// for minutes.
+// Each input tempts a parser to reread the rest at every character. A quadratic parser would take minutes.
 func TestNoInputTakesQuadraticTime(t *testing.T) {
 	limits := DefaultLimits()
 	limits.MaxStringBytes = 1 << 20

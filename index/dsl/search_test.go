@@ -14,7 +14,7 @@ var diffSearch = cmp.Comparer(func(a, b *time.Location) bool { return a.String()
 
 func pointer[T any](v T) *T { return &v }
 
-// standard is the search that an empty request is, with change made to it.
+// standard returns the search for an empty request, after applying change.
 func standard(change func(s *Search)) *Search {
 	s := &Search{Now: testNow, Query: MatchAll{}, Size: 10, Timeout: 5 * time.Second, WaitTimeout: time.Second}
 	change(s)

@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-// What Elasticsearch 8 has. This package rejects by name those that it has no parser for.
+// The clauses of Elasticsearch 8. This package rejects by name those that it has no parser for.
 var (
 	elasticsearchQueries = []string{
 		"bool", "boosting", "combined_fields", "constant_score", "dis_max", "distance_feature", "exists", "function_score",

@@ -16,7 +16,7 @@ import (
 	"github.com/chronik-stream/chronik/index/exec/brute"
 )
 
-// aggregate is what the aggregations of a body come to, as text.
+// aggregate returns the results of a body's aggregations, as text.
 func aggregate(t *testing.T, body string, chunks ...*Chunk) string {
 	t.Helper()
 	s := parse(t, body)
@@ -28,7 +28,7 @@ func aggregate(t *testing.T, body string, chunks ...*Chunk) string {
 	return showFull(results)
 }
 
-// showFull shows what a client sees of results.
+// showFull formats everything that a client sees of results.
 func showFull(results []AggResult) string {
 	var out strings.Builder
 	for _, r := range results {
@@ -71,7 +71,7 @@ func showFull(results []AggResult) string {
 
 func TestAggregationsAsShown(t *testing.T) {
 	m := testMapping(t, brute.Fields)
-	berlin := time.Date(2026, 3, 29, 0, 30, 0, 0, time.UTC).UnixMilli() // an hour before the clocks are set
+	berlin := time.Date(2026, 3, 29, 0, 30, 0, 0, time.UTC).UnixMilli() // an hour before the clocks change
 	records := []*brute.Record{
 		{Offset: 0, Timestamp: berlin, Doc: brute.Doc{Level: []string{"warn"}, N: []int64{5}, OK: []bool{true}, At: []int64{berlin}, IP: []string{"10.0.0.1"}}},
 		{Offset: 1, Timestamp: berlin + 3_600_000, Doc: brute.Doc{Level: []string{"warn"}, N: []int64{25}, OK: []bool{false}}},
@@ -104,7 +104,7 @@ func TestAggregationsAsShown(t *testing.T) {
 	}
 }
 
-// Terms that some chunks dropped are counted with a bound on what is missing, and the bound holds.
+// If some chunks dropped terms, the result has an error bound, and the bound holds.
 func TestTermsErrorBound(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		m := testMapping(t, brute.Fields)
@@ -179,8 +179,7 @@ func TestDigestEstimates(t *testing.T) {
 	}
 }
 
-// Every moment lies in the bucket that begins before it and ends behind it, and the buckets follow each other, also
-// where clocks are set.
+// Every moment lies within its bucket, and the buckets are contiguous, even across clock changes.
 func TestRoundingCutsTime(t *testing.T) {
 	zones := []string{"", "+05:45", "Europe/Berlin", "America/Sao_Paulo", "Australia/Lord_Howe", "America/New_York"}
 	units := []dsl.CalendarUnit{dsl.Minute, dsl.Hour, dsl.Day, dsl.Week, dsl.Month, dsl.Quarter, dsl.Year, ""}

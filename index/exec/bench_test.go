@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// BenchmarkRun is what a chunk of 64k log lines costs a search.
+// BenchmarkRun measures the cost of searching a chunk of 64k log lines.
 func BenchmarkRun(b *testing.B) {
 	m := testMapping(b, "level:keyword,msg:text,n:long")
 	const docs = 1 << 16

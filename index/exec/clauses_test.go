@@ -12,7 +12,8 @@ import (
 	"github.com/chronik-stream/chronik/index/exec/brute"
 )
 
-// clauses has one of each kind. All but MatchNone match some of logLines, and not all unless they have to.
+// clauses has one query of each kind. Each except MatchNone matches some of logLines, and not all of them unless it
+// must.
 var clauses = []dsl.Query{
 	dsl.MatchAll{},
 	dsl.MatchNone{},
@@ -70,7 +71,7 @@ func TestEveryClauseMatches(t *testing.T) {
 	}
 }
 
-// checkClause compares what the index and the records say of q with what the model says of same.
+// checkClause compares the results of q from the index and the records with the model's results for same.
 func checkClause(t *testing.T, model *brute.Model, c *Chunk, q, same dsl.Query) {
 	t.Helper()
 	s := parse(t, `{"size":100}`)
@@ -96,7 +97,7 @@ func checkClause(t *testing.T, model *brute.Model, c *Chunk, q, same dsl.Query) 
 	}
 }
 
-// clauseTypes are the types of package dsl that are queries, as its source has them.
+// clauseTypes lists the query types in the source of package dsl.
 func clauseTypes(t *testing.T) (names []string) {
 	t.Helper()
 	files, err := filepath.Glob("../dsl/*.go")

@@ -23,7 +23,7 @@ const wireSearch = `{"size":3,"aggs":{
 	"sides":{"filters":{"filters":{"a":{"match_all":{}}},"other_bucket":true}},
 	"low":{"range":{"field":"n","ranges":[{"to":10}]}}}}`
 
-// What a peer is sent comes out as it went in, whatever was found, and in one way only.
+// Every result survives encoding and decoding, and has only one encoding.
 func TestPartialsTravel(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		w, d := drawWorld(t, 5), brute.Drawer{T: t}
@@ -52,7 +52,7 @@ func TestPartialsTravel(t *testing.T) {
 	})
 }
 
-// In whatever order and groups parts are merged, the answer is the same.
+// The merged result is the same for any order and grouping of parts.
 func TestMergingIsAssociative(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		w, d := drawWorld(t, 5), brute.Drawer{T: t}
@@ -92,8 +92,7 @@ func TestMergingIsAssociative(t *testing.T) {
 	})
 }
 
-// FuzzDecodePartial feeds what a hostile peer may send: it is refused, or it is something that can be merged and
-// shown.
+// FuzzDecodePartial checks that any input from a peer is either rejected or can be merged and shown.
 func FuzzDecodePartial(f *testing.F) {
 	s, err := dsl.ParseSearch([]byte(wireSearch), dsl.DefaultLimits(), brute.Now)
 	if err != nil {

@@ -74,7 +74,7 @@ func TestDashboardQueries(t *testing.T) {
 	}
 }
 
-// A term that is frequent overall and rare in each chunk is the first one, and pages of many groups have no gaps.
+// A term that is frequent overall but rare in each chunk still comes first, and pages of many groups have no gaps.
 func TestManyTermsInSeveralChunks(t *testing.T) {
 	var values []string
 	for i := range 3600 {
@@ -97,7 +97,7 @@ func TestManyTermsInSeveralChunks(t *testing.T) {
 	}
 }
 
-// The dictionary of a sealed chunk has more terms than the chunk can pass on.
+// The dictionary of a sealed chunk has more terms than the chunk can return.
 func TestMostFrequentOfVeryManyTerms(t *testing.T) {
 	var records []schema.Record
 	add := func(key any, times int) {

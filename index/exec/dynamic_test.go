@@ -43,7 +43,7 @@ func (l layout) open(t cleanTB, values []string) (*schema.Mapping, []*Chunk) {
 	}
 	made, topic := schema.NewMapping(config), schema.NewMapping(schema.DefaultConfig())
 	if l.release != "" {
-		config.MaxFields = 0 // its learned fields were all taken
+		config.MaxFields = 0 // it has reached its limit of learned fields
 		made = schema.MadeMapping(config, l.release)
 	}
 	all := topic.NewBuilder()

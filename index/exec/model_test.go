@@ -20,7 +20,7 @@ type world struct {
 	chunks  []*Chunk
 }
 
-// drawWorld draws three chunks of up to size records, which is at most 10.
+// drawWorld generates three chunks of up to size records, which is at most 10.
 func drawWorld(t *rapid.T, size int64) *world {
 	d := brute.Drawer{T: t}
 	w := &world{mapping: testMapping(t, brute.Fields)}
@@ -60,8 +60,8 @@ func show(s *dsl.Search) string {
 
 func near(a, b float64) bool { return math.Abs(a-b) <= 1e-9*math.Max(1, math.Abs(b)) }
 
-// TestAgreesWithBruteForce draws records, chunks and searches, and compares with what the records alone say: ids,
-// totals, scores, order, sort values and aggregations.
+// TestAgreesWithBruteForce generates records, chunks and searches, and compares ids, totals, scores, order, sort values
+// and aggregations with a scan of the records.
 func TestAgreesWithBruteForce(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		w := drawWorld(t, 10)
@@ -101,12 +101,12 @@ func checkHits(t *rapid.T, s *dsl.Search, plan *Plan, found *Partial, got []Hit,
 	}
 	verify := plan.NeedsVerify()
 	if verify && size == 0 {
-		return // nothing is verified, and the total is known to be a guess
+		return // nothing is verified, and the total is marked as an estimate
 	}
 	if exact := !verify && !found.AtLeast; exact && found.Total != int64(len(want)) || found.Total > int64(len(want)) && !verify {
 		t.Fatalf("%d hits, not %d: %s", found.Total, len(want), show(s))
 	}
-	for i := range want { // in the last digits of ours, so that equal is equal
+	for i := range want { // round to our precision, so that equal scores compare equal
 		at := slices.IndexFunc(got, func(h Hit) bool { return h.Partition == want[i].Partition && h.Offset == want[i].Offset })
 		if at < 0 || math.IsNaN(got[at].Score) {
 			continue

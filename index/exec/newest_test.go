@@ -13,8 +13,8 @@ import (
 	"github.com/chronik-stream/chronik/index/schema"
 )
 
-// drawTimeline draws three chunks, each long enough to be looked at in stretches. Timestamps may all be equal, out of order or
-// missing.
+// drawTimeline generates three chunks, each long enough to be searched in stretches. Timestamps may be all equal, out of
+// order or missing.
 func drawTimeline(t *rapid.T) *world {
 	step := rapid.SampledFrom([]int64{0, 1, 700, 60_000, 3_600_000}).Draw(t, "step")
 	disorder := rapid.SampledFrom([]int64{1, 5, 300}).Draw(t, "disorder")
@@ -47,8 +47,8 @@ func drawTimeline(t *rapid.T) *world {
 	return w
 }
 
-// The first hits by time or offset are the same whether all of every chunk is looked at or only stretches, in whatever order the
-// chunks are visited, and on later pages too.
+// The first hits by time or offset are the same whether all of every chunk is searched or only stretches, in whatever
+// order the chunks are visited, and on later pages too.
 func TestFirstHitsOfLongChunks(t *testing.T) {
 	level := func(name string) dsl.Query { return dsl.Term{Field: "level", Value: brute.Str(name)} }
 	queries := []dsl.Query{nil, level("common"), level("rare"), dsl.Bool{MustNot: []dsl.Query{level("rare")}}, dsl.Bool{Should: []dsl.Query{level("rare"), level("common")}}}
@@ -80,7 +80,7 @@ func TestFirstHitsOfLongChunks(t *testing.T) {
 	})
 }
 
-// valuesOf is what search_after has to be for the page behind h.
+// valuesOf returns the search_after for the page after h.
 func (w *world) valuesOf(t *rapid.T, s *dsl.Search, h brute.Hit) (values []dsl.Value) {
 	one := *s
 	one.Query = dsl.IDs{Values: []dsl.ID{{Partition: h.Partition, Offset: h.Offset}}}
@@ -95,7 +95,7 @@ func (w *world) valuesOf(t *rapid.T, s *dsl.Search, h brute.Hit) (values []dsl.V
 	return values
 }
 
-// visitInTurn searches one chunk after the other, each for what those before leave to be found.
+// visitInTurn searches the chunks one at a time, passing each the results so far.
 func visitInTurn(t rapid.TB, s *dsl.Search, m *schema.Mapping, chunks []*Chunk) *Partial {
 	t.Helper()
 	plan, err := NewPlan(s, "t", m, DefaultLimits())
@@ -147,7 +147,8 @@ func checkFirst(t *rapid.T, s *dsl.Search, found *Partial, want []brute.Hit, tot
 	}
 }
 
-// A page of the newest records costs no look at all others of a chunk, and next to none where other chunks have one.
+// A page of the newest records does not read the rest of a chunk, and reads almost nothing of it if other chunks have
+// filled the page.
 func TestNewestFirstReadsLittleOfAChunk(t *testing.T) {
 	m := testMapping(t, brute.Fields)
 	chunks, _ := logChunks(t, m, 2, 3000)
@@ -179,8 +180,8 @@ func TestNewestFirstReadsLittleOfAChunk(t *testing.T) {
 	}
 }
 
-// Hits by score are counted one by one as far as the client wants it, or 10,000; beyond that those that cannot be among the first are
-// left out.
+// Hits by score are counted exactly up to track_total_hits, or 10,000. Beyond that, hits that cannot reach the top are
+// skipped.
 func TestTotalsOfSearchesByScore(t *testing.T) {
 	m := testMapping(t, brute.Fields)
 	chunks, _ := logChunks(t, m, 1, 3000)

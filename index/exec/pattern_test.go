@@ -55,7 +55,7 @@ func TestPatternsMatchTerms(t *testing.T) {
 	}
 }
 
-// A wildcard takes time as the length of the term times its own, whatever it is made of.
+// A wildcard takes time proportional to the term's length times its own, whatever it contains.
 func TestWildcardsAreNotSlow(t *testing.T) {
 	p, err := newWildcard(strings.Repeat("*a", 500)+"b", false)
 	if err != nil {

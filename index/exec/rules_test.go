@@ -12,7 +12,7 @@ import (
 	"github.com/chronik-stream/chronik/index/schema"
 )
 
-// textChunk has the records {"m": text}, and what else extra says of each.
+// textChunk has the records {"m": text}, each with the extra fields that extra returns.
 func textChunk(t *testing.T, fields string, docs ...any) (*schema.Mapping, *Chunk) {
 	t.Helper()
 	m := testMapping(t, fields)
@@ -43,7 +43,7 @@ func check(t *testing.T, m *schema.Mapping, c *Chunk, want map[string]string) {
 
 type obj = map[string]any
 
-// What is typed without blanks is one thing, and its parts can be found by themselves.
+// Text that is typed without spaces is one unit, and its parts can also be found separately.
 func TestThingsWithoutBlanks(t *testing.T) {
 	things := []string{
 		"10.0.0.1", "fe80::1", "10.0.0.1:8080", "12.50", "v1.2.3", "java.lang.NullPointerException", "ann.smith+x@mail.example.com", "/var/log/syslog",
@@ -81,7 +81,7 @@ func reversed(words []string) []string {
 	return out
 }
 
-// What analysis leaves nothing of is as if it were not there.
+// A clause that has no terms after analysis is ignored.
 func TestWordsOfNothing(t *testing.T) {
 	m, c := textChunk(t, "t:text,e:text(analyzer=en)", obj{"t": "payment & timeout", "e": "the payment of the bill"}, obj{"t": "timeout", "e": "a bill"})
 	check(t, m, c, map[string]string{
@@ -103,7 +103,7 @@ func TestWordsOfNothing(t *testing.T) {
 	})
 }
 
-// A date is all that it names.
+// A date matches the whole period that it names.
 func TestDatesAreSpans(t *testing.T) {
 	m, c := textChunk(t, "d:date", obj{"d": "2015-10-12T14:10:55.500Z"}, obj{"d": "2015-10-12"}, obj{"d": "2015-10-13"}, obj{"d": "2016-01-01"}, obj{"d": "2015-10-12T23:59:59.999Z"})
 	check(t, m, c, map[string]string{
@@ -115,7 +115,7 @@ func TestDatesAreSpans(t *testing.T) {
 	})
 }
 
-// What cannot be a value of its field is refused, unless the search is lenient.
+// A value that does not fit its field is rejected, unless the search is lenient.
 func TestValuesThatDoNotFit(t *testing.T) {
 	m, c := textChunk(t, "ms:long,d:date,_value:text,level:keyword", obj{"ms": 5, "level": "warn"})
 	for _, text := range []string{"ms:5s", "d:yesterday", "ms:5*", "ms:/5/", "d:[soon TO *]", "warn AND ms:x"} {
@@ -132,7 +132,7 @@ func TestValuesThatDoNotFit(t *testing.T) {
 	})
 }
 
-// Every value counts, also those that a record has several times, and long ones.
+// Every value counts, including long ones and those that a record has several times.
 func TestEveryValueCounts(t *testing.T) {
 	long, many := "https://example.com/callback?token="+strings.Repeat("a", 1500), []int{}
 	for i := range 5000 {
@@ -155,7 +155,7 @@ func TestEveryValueCounts(t *testing.T) {
 	})
 }
 
-// What every record has beside its fields can be asked for like them.
+// The built-in fields of a record can be queried like its other fields.
 func TestOwnFields(t *testing.T) {
 	m, c := textChunk(t, "n:long", obj{"n": 3}, obj{"n": 2}, obj{"n": 1})
 	check(t, m, c, map[string]string{
@@ -174,7 +174,7 @@ func TestOwnFields(t *testing.T) {
 	}
 }
 
-// Chunks of the release before answer as they are, until they are built again.
+// Chunks of the previous release serve searches until they are rebuilt.
 func TestEarlierChunks(t *testing.T) {
 	m := testMapping(t, "m:text,n:long")
 	records := []*brute.Record{{Offset: 0, Doc: obj{"m": "refused by 10.0.0.1:80"}, Kinds: brute.Kinds{}}, {Offset: 1, Doc: obj{"m": "took 10 ms, 0.1 s"}, Kinds: brute.Kinds{}}}

@@ -132,7 +132,7 @@ func TestNewestFirstStopsEarly(t *testing.T) {
 	}
 }
 
-// Chunks that cannot have a hit are told by what is known of them.
+// Chunks that cannot have a hit are pruned by their metadata.
 func TestChunksArePruned(t *testing.T) {
 	m := testMapping(t, brute.Fields)
 	info := Info{Topic: "t", Partition: 3, Base: 100, End: 200, MinTimestamp: 1000_000, MaxTimestamp: 2000_000}
@@ -168,7 +168,7 @@ func TestChunksArePruned(t *testing.T) {
 	}
 }
 
-// A chunk whose records all lie in a time range is not asked for it.
+// A time range is not evaluated on a chunk whose records all lie within it.
 func TestTimesOfChunks(t *testing.T) {
 	timed := Info{MinTimestamp: 1000, MaxTimestamp: 2000}
 	untimed := timed
@@ -188,7 +188,7 @@ func TestTimesOfChunks(t *testing.T) {
 	}
 }
 
-// Pages by search_after, over the wire of JSON, bring what one large page does.
+// Pages by search_after, passed through JSON, return the same hits as one large page.
 func TestSearchAfterPages(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		w, d := drawWorld(t, 5), brute.Drawer{T: t}
@@ -258,7 +258,7 @@ func TestScoresDoNotDependOnChunks(t *testing.T) {
 	}
 }
 
-// What passes a limit, or makes no sense for its field, is refused by name.
+// A search that exceeds a limit or does not fit its field is rejected, with the name of the cause.
 func TestRefusals(t *testing.T) {
 	m := testMapping(t, brute.Fields+",plain:text")
 	c := openChunk(t, m, Info{Topic: "t", Base: 0, End: 60}, logLines(0, 0, 60), nil)
@@ -306,7 +306,7 @@ func TestRefusals(t *testing.T) {
 	}
 }
 
-// Where a range stands for too many terms, values are looked at instead.
+// If a range expands to too many terms, the values are scanned instead.
 func TestRangesOverManyTerms(t *testing.T) {
 	m := testMapping(t, brute.Fields)
 	c := openChunk(t, m, Info{Topic: "t", Base: 0, End: 60}, logLines(0, 0, 60), nil)
@@ -352,7 +352,7 @@ func TestPanicIsThatChunksError(t *testing.T) {
 	}
 }
 
-// endsAfter is a context that ends when it was looked at n times.
+// endsAfter is a context that is canceled after n checks.
 type endsAfter struct {
 	context.Context
 	left *int

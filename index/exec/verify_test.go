@@ -8,7 +8,7 @@ import (
 	"github.com/chronik-stream/chronik/index/schema"
 )
 
-// A phrase over a text without positions is only known once the record is read, wherever in a tree it stands.
+// A phrase on a text without positions is decided only by reading the record, wherever it is in the tree.
 func TestPhrasesWithoutPositions(t *testing.T) {
 	m := testMapping(t, "msg:text,said:text(positions=true),level:keyword")
 	records := []*brute.Record{
@@ -57,7 +57,7 @@ func TestPhrasesWithoutPositions(t *testing.T) {
 	}
 }
 
-// What the index finds for any query, the record confirms: both read the tree alike.
+// The record confirms every hit from the index, because both interpret the tree in the same way.
 func TestRecordsConfirmTheIndex(t *testing.T) {
 	m := testMapping(t, brute.Fields)
 	c, records := logChunks(t, m, 1, 30)
@@ -80,11 +80,11 @@ func TestRecordsConfirmTheIndex(t *testing.T) {
 	}
 }
 
-// The records are asked about the first hits alone, as long as these are right, and about as many as it takes where they are not.
+// Only the records of the top hits are read if they match, and otherwise as many as it takes.
 func TestFewRecordsDecideAPage(t *testing.T) {
 	m := testMapping(t, "msg:text")
 	const docs, size = 1000, 10
-	for step, mostAsked := range map[int]int{1: size, 70: 3 * docs / 2} { // between hits that are right
+	for step, mostAsked := range map[int]int{1: size, 70: 3 * docs / 2} { // between real hits
 		var records []*brute.Record
 		for i := range docs {
 			msg := "control at hand, nothing remote"

@@ -31,29 +31,29 @@ func testMapping(t rapid.TB, fields string) *schema.Mapping {
 	return schema.NewMapping(config)
 }
 
-// cleanTB is a test that cleans up behind itself, of rapid's or Go's.
+// cleanTB is a test, of rapid or of Go, that supports cleanup functions.
 type cleanTB interface {
 	rapid.TB
 	Cleanup(func())
 }
 
-// storage is how a chunk lies in an index: each form is read in another way.
+// storage is the form in which a chunk is stored. Each form is read differently.
 type storage int
 
 const (
 	inMemory storage = iota
 	onDisk           // in several segments
-	sealed           // in one, its numbers being kept
-	crowded          // in one, without room for its numbers
+	sealed           // in one segment, with its numbers cached
+	crowded          // in one segment, without a cache for its numbers
 	foreign          // in Bleve's own format, which only Bleve reads
 	sparse           // in tiered storage: each search gets only the bytes that it asks for
 )
 
-// storages are drawn from. Writing files takes time, so most chunks are in memory.
+// storages is the list to choose from. Writing files is slow, so most chunks are in memory.
 var storages = []storage{inMemory, sealed, foreign, inMemory, onDisk, foreign, inMemory, crowded, sparse}
 
-// openChunk indexes records in a few batches so that there are several segments, and deletes some. Where the chunk lies depends on
-// what is in it.
+// openChunk indexes records in a few batches so that there are several segments, and deletes some. The chunk's storage
+// depends on its content.
 func openChunk(t cleanTB, m *schema.Mapping, info Info, records []*brute.Record, deleted []int64) *Chunk {
 	t.Helper()
 	return openStored(t, m, info, records, deleted, storages[(len(records)+len(deleted))%len(storages)])

@@ -49,8 +49,8 @@ func textLine(i int) []byte {
 	return fmt.Appendf(nil, "%ssystemd[1]: Started Session %d of user %s.", head, h%100000, []string{"root", "deploy", "www"}[h>>4%3])
 }
 
-// BenchmarkCatchUp is what an index costs that is built from a log: reading, indexing, writing, merging and sealing. The
-// design's figures are those of GOGC=400.
+// BenchmarkCatchUp measures building an index from a log: reading, indexing, writing, merging and sealing. Run it with
+// GOGC=400, as the broker does.
 func BenchmarkCatchUp(b *testing.B) {
 	for _, c := range []struct {
 		name, fields string
@@ -77,7 +77,7 @@ func benchmarkCatchUp(b *testing.B, fields string, line func(int) []byte) {
 		}
 		w.append(record.Spec{Codec: record.LZ4}, batch...)
 	}
-	if err := w.log.Roll(); err != nil { // so that what is there is sealed
+	if err := w.log.Roll(); err != nil { // so that the existing records are sealed
 		b.Fatal(err)
 	}
 	end := w.append(record.Spec{}, text("the next segment")...)

@@ -14,8 +14,8 @@ import (
 	"github.com/chronik-stream/chronik/wire/record"
 )
 
-// twins are two replicas with the same 300 records. The first has them in three sealed chunks, the index of the second is yet
-// to begin. change may make one unlike the other before that.
+// twins are two replicas with the same 300 records. The first has them in three sealed chunks, and the second has not
+// started indexing. change may make them differ beforehand.
 func twins(t *testing.T, change func(first, second *world)) (first, second *world) {
 	t.Helper()
 	first, second = newWorld(t, log.Config{}), newWorld(t, log.Config{})
@@ -43,7 +43,7 @@ func twins(t *testing.T, change func(first, second *world)) (first, second *worl
 	return first, second
 }
 
-// What another replica has sealed is there without having been indexed.
+// Chunks that another replica has sealed are copied instead of indexed.
 func TestAnIndexIsCopied(t *testing.T) {
 	_, w := twins(t, nil)
 	s := w.run(Settings{CPUPercent: 10_000})
@@ -64,7 +64,7 @@ func TestAnIndexIsCopied(t *testing.T) {
 	w.waitIndexed(s)
 }
 
-// badLink is a connection over which pieces do not come as they were sent.
+// badLink is a connection that corrupts or loses pieces.
 type badLink struct {
 	Peer
 	read func(ctx context.Context, data []byte) ([]byte, error)
@@ -105,7 +105,7 @@ func TestWhatCannotBeCopiedIsIndexed(t *testing.T) {
 	}
 }
 
-// A peer that hangs does not hold up the end of the node.
+// A hanging peer does not delay the node's shutdown.
 func TestAPeerThatHangs(t *testing.T) {
 	_, w := twins(t, nil)
 	reading := make(chan struct{}, 1)

@@ -40,7 +40,7 @@ func TestCollectingEndsWithinLinger(t *testing.T) {
 		cost, want time.Duration
 	}{
 		{100, 10 * time.Millisecond, 60 * time.Millisecond},   // two thirds
-		{1, time.Millisecond, 10 * time.Millisecond},          // so cheap that it can be had ten times as often
+		{1, time.Millisecond, 10 * time.Millisecond},          // so cheap that it can run ten times as often
 		{2000, 200 * time.Millisecond, 30 * time.Millisecond}, // a batch would be full by then
 	} {
 		if got := collecting(linger, c.docs, c.cost, cores); got != c.want {

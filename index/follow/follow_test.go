@@ -53,7 +53,7 @@ func TestAnIndexGoesOnAfterARestart(t *testing.T) {
 	}
 }
 
-// What a crash would take from an index is never more than one batch, however fast the next ones could be indexed.
+// A crash loses at most one batch of an index, however fast the next ones could be indexed.
 func TestABatchWaitsUntilTheLastIsOnDisk(t *testing.T) {
 	w := newWorld(t, log.Config{})
 	end, values := int64(0), make([]string, 300)
@@ -75,7 +75,8 @@ func TestABatchWaitsUntilTheLastIsOnDisk(t *testing.T) {
 	}
 }
 
-// What comes in now is new, even if its producer says that it is a year old. What was there before is as old as it says.
+// A record that arrives now counts as new, even if its timestamp is a year old. Existing records are as old as their
+// timestamps.
 func TestLagOfOldTimestamps(t *testing.T) {
 	w := newWorld(t, log.Config{})
 	s := w.run(Settings{})
@@ -95,7 +96,7 @@ func TestLagOfOldTimestamps(t *testing.T) {
 	}
 }
 
-// The time for which a transaction is open is no lag: else its commit would make answers count as incomplete.
+// The time for which a transaction is open is not lag. Otherwise its commit would make results count as incomplete.
 func TestAnOpenTransactionIsNoLag(t *testing.T) {
 	w := newWorld(t, log.Config{})
 	w.alone = true
@@ -112,12 +113,12 @@ func TestAnOpenTransactionIsNoLag(t *testing.T) {
 	})
 }
 
-// Records that come while a batch is indexed are found without others after them.
+// Records that arrive while a batch is indexed are found even if no others follow.
 func TestIndexingDoesNotWaitForTheNextRecord(t *testing.T) {
 	w := newWorld(t, log.Config{})
 	w.alone = true
 	s := w.run(Settings{CPUPercent: 10_000})
-	for range 20 { // some of these come before the turn, or after it
+	for range 20 { // some of these arrive before the time slice, and some after it
 		end := w.log.EndOffset() + 2
 		meanwhile := func() { w.append(record.Spec{}, text("b")...) }
 		w.meanwhile.Store(&meanwhile)
@@ -152,7 +153,7 @@ func TestSearchStartLatest(t *testing.T) {
 	w.wait(s, w.append(record.Spec{}, text("c")...))
 	w.halt()
 	end := w.append(record.Spec{}, text("d")...)
-	s = w.run(Settings{}) // goes on, and does not begin at the latest again
+	s = w.run(Settings{}) // it continues, and does not start at the latest offset again
 	w.wait(s, end)
 	if got, missing := indexed(t, s); !slices.Equal(got, []int64{2, 3}) || len(missing) > 0 || s.Status().From != 2 {
 		t.Errorf("found %v from %d on, missing %v", got, s.Status().From, missing)
@@ -177,7 +178,7 @@ func TestAnInactivePartitionAnswersAndDoesNotGoOn(t *testing.T) {
 	w.wait(s, end)
 }
 
-// A changed mapping comes to all records, the newest of a quiet topic too, and none is hidden meanwhile.
+// A changed mapping is applied to all records, including the newest of an idle topic, and none is hidden meanwhile.
 func TestAChangedMappingComesToAllRecords(t *testing.T) {
 	w := newWorld(t, log.Config{SegmentBytes: 4 << 10})
 	w.small = true
@@ -205,7 +206,7 @@ func TestAChangedMappingComesToAllRecords(t *testing.T) {
 	w.waitIndexed(s)
 }
 
-// Once the memory is used up, what is indexed reaches the disk before there is more.
+// Once the memory is used up, indexed records are flushed before more are indexed.
 func TestMemoryHasABound(t *testing.T) {
 	w := newWorld(t, log.Config{})
 	s := w.run(Settings{MemoryBytes: 1})
@@ -273,7 +274,7 @@ func TestSealingDoesNotBlockIndexing(t *testing.T) {
 	}
 }
 
-// What is in memory is never less than nothing, whatever Bleve's counters say.
+// The memory in use is never negative, whatever Bleve's counters report.
 func TestMemoryIsCounted(t *testing.T) {
 	w := newWorld(t, log.Config{})
 	w.small = true

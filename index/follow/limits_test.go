@@ -92,7 +92,7 @@ func TestIndexingPausesAtALimitAndResumes(t *testing.T) {
 			s := w.run(Settings{})
 			var held budget.Reservation
 			if resource == "disk" {
-				free.Store(6 << 20) // producers go on down to 5 MiB
+				free.Store(6 << 20) // producers continue down to 5 MiB
 			} else {
 				held, _ = w.budget.Memory.Reserve("", w.budget.Memory.Largest())
 			}

@@ -32,7 +32,7 @@ func (q *schedule) take() (_ *Shard, waited time.Duration) {
 	}
 }
 
-// backlog runs shards that never catch up, and returns the CPU time of each tenant and the turns of each shard.
+// backlog runs shards that never catch up, and returns the CPU time of each tenant and the time slices of each shard.
 func (q *schedule) backlog(d time.Duration, cost func(tenant string) time.Duration) (map[string]time.Duration, map[*Shard]int) {
 	used, turns := map[string]time.Duration{}, map[*Shard]int{}
 	for end := q.now.Add(d); q.now.Before(end); {
@@ -56,7 +56,7 @@ func TestWorkIsPaidForByRest(t *testing.T) {
 		{0, 40 * ms, 100 * ms},
 		{0, 20 * ms, 50 * ms},
 		{0, 0, 0},
-		{100 * ms, 40 * ms, 0},         // the share has paid while it worked
+		{100 * ms, 40 * ms, 0},         // the share has repaid part of it while it ran
 		{time.Hour, 120 * ms, 50 * ms}, // no more is saved than at first
 		{250 * ms, 120 * ms, 50 * ms},  // and that is the share
 	} {

@@ -18,8 +18,9 @@ import (
 	"github.com/chronik-stream/chronik/wire/record"
 )
 
-// TestIndexesHoldWhatTheirLogsHold does at random what happens to a partition and to its index, some of which is copied from
-// another one of the same log. In the end the index has exactly what a scan of the log finds, and at any time it says what it lacks.
+// TestIndexesHoldWhatTheirLogsHold applies random operations and faults to a partition and its index, which partly
+// copies from another index of the same log. In the end the index matches a scan of the log, and at any time it reports
+// what it lacks.
 func TestIndexesHoldWhatTheirLogsHold(t *testing.T) {
 	seeds := 4
 	if testing.Short() {
@@ -36,7 +37,7 @@ func TestIndexesHoldWhatTheirLogsHold(t *testing.T) {
 }
 
 func (w *world) randomWork(random *rand.Rand, steps int) {
-	if _, compacts := w.log.Cleaned(); !compacts { // of those nothing is copied
+	if _, compacts := w.log.Cleaned(); !compacts { // nothing is copied for those
 		peer, stop := w.start(w.t.TempDir(), Settings{CPUPercent: 10_000})
 		w.t.Cleanup(stop)
 		w.peer = peer
@@ -62,7 +63,7 @@ func (w *world) randomWork(random *rand.Rand, steps int) {
 			w.compact()
 		case 10: // in good order
 			s = w.run(Settings{CPUPercent: 10_000})
-		case 11: // killed: what had not reached the disk is gone
+		case 11: // killed, so unpersisted data is lost
 			w.path = copyDir(w.t, w.path)
 			s = w.run(Settings{CPUPercent: 10_000})
 		case 12:
@@ -102,7 +103,7 @@ func without(a, b []int64) (list []int64) {
 	})
 }
 
-// checkNothingIsHidden: what is committed and below IndexedTo is found, or said to be missing.
+// checkNothingIsHidden checks that every committed record below IndexedTo is found or reported as missing.
 func (w *world) checkNothingIsHidden(s *Shard) {
 	w.t.Helper()
 	to := s.Status().IndexedTo
@@ -137,7 +138,7 @@ func (w *world) appendRandom(random *rand.Rand) {
 		records[i] = r
 	}
 	batch := record.Batch(makeBatch(w.t, spec, records))
-	// What a hostile producer may send; to a compacted topic it cannot, since the broker looks for keys there.
+	// A malicious producer can send this, except to a compacted topic, where the broker checks for keys.
 	if _, compacts := w.log.Cleaned(); spec.Codec != record.None && !compacts && random.IntN(8) == 0 {
 		for i := range batch.Payload() {
 			batch.Payload()[i] = 0xa5
@@ -156,7 +157,7 @@ func (w *world) deleteRecords(offset int64) {
 	}
 }
 
-// elect lets a replica lead uncleanly that has less than this one, for one epoch. Then this one leads again.
+// elect makes a replica with a shorter log the unclean leader for one epoch. Then this replica leads again.
 func (w *world) elect(end int64) {
 	w.t.Helper()
 	epoch := w.epoch
@@ -219,7 +220,7 @@ func copyDir(t testing.TB, from string) string {
 		if err == nil {
 			return filepath.Join(to, fmt.Sprint(try))
 		}
-		if try == 100 { // files go while they are copied
+		if try == 100 { // files are deleted while they are copied
 			t.Fatal(err)
 		}
 	}

@@ -30,7 +30,7 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 const self int32 = 1
 
-// patience is for what takes milliseconds on an idle machine, or in a benchmark some seconds.
+// patience bounds waits that take milliseconds on an idle machine, or a few seconds in a benchmark.
 func patience(t testing.TB) time.Duration {
 	if _, measures := t.(*testing.B); measures {
 		return 10 * time.Minute
@@ -52,17 +52,17 @@ type world struct {
 	stop     func() // ends the Keeper
 	config   schema.Config
 	id       ID
-	peer     *Keeper // of another node; what it has is copied. nil: there is none
+	peer     *Keeper // another node's index to copy from; may be nil
 	small    bool    // chunks of some dozen documents, and upkeep without delay
 	inactive bool
 	alone    bool                   // no upkeep
 	atStep   func(dir, step string) // optional hook; see chunk.Options.AtStep
 
-	link   func(Peer) Peer // what lies between this node and its peer
+	link   func(Peer) Peer // the link between this node and its peer
 	budget *budget.Node
 	usage  func() (vfs.Usage, error)
 
-	meanwhile atomic.Pointer[func()] // called once when a turn asks for the settings, which is after it has asked for the offsets
+	meanwhile atomic.Pointer[func()] // called once when a time slice reads the settings, which is after it has read the offsets
 }
 
 func newWorld(t testing.TB, cfg log.Config) *world {
@@ -107,7 +107,7 @@ func (w *world) lead() {
 	w.epoch++
 }
 
-// run starts a Keeper over what earlier ones left on the disk.
+// run starts a Keeper on the files that earlier ones left.
 func (w *world) run(settings Settings) *Shard {
 	w.t.Helper()
 	w.halt()
@@ -119,7 +119,7 @@ func (w *world) run(settings Settings) *Shard {
 	return s
 }
 
-// copyTo has what the peer has copied, and the first time before a turn indexes anything: it would leave nothing to copy.
+// copyTo copies the peer's chunks. The first copy runs before any indexing, which would leave nothing to copy.
 func (w *world) copyTo(s *Shard) {
 	ctx, cancel := context.WithCancel(context.Background())
 	var copying sync.WaitGroup
@@ -213,7 +213,7 @@ func (w *world) halt() {
 	}
 }
 
-// eventually asks until there is no error. It is for what has no event to wait for.
+// eventually polls until there is no error. It is for conditions that have no event to wait for.
 func eventually[T any](t testing.TB, ask func() (T, error)) T {
 	t.Helper()
 	deadline := time.Now().Add(patience(t))
@@ -272,7 +272,7 @@ func text(values ...string) (list []record.Record) {
 	return list
 }
 
-// wait returns when the index has come to offset.
+// wait returns when the index has reached offset.
 func (w *world) wait(s *Shard, offset int64) {
 	w.t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), patience(w.t))
@@ -282,7 +282,7 @@ func (w *world) wait(s *Shard, offset int64) {
 	}
 }
 
-// indexed lists the offsets that a query over everything finds, and what the index says to be missing.
+// indexed lists the offsets that a match_all query finds, and the ranges that the index reports as missing.
 func indexed(t testing.TB, s *Shard) (offsets []int64, missing []chunk.Range) {
 	t.Helper()
 	view, err := s.Acquire(0, math.MaxInt64)
@@ -325,7 +325,7 @@ func indexed(t testing.TB, s *Shard) (offsets []int64, missing []chunk.Range) {
 	return slices.Sorted(maps.Keys(found)), view.Missing
 }
 
-// committed scans the log for what ought to be found.
+// committed scans the log for the records that must be found.
 func (w *world) committed() (offsets []int64) {
 	w.t.Helper()
 	l := w.log

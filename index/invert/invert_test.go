@@ -63,7 +63,7 @@ func both(t rapid.TB, docs []index.Document) (ours, theirs segment.Segment) {
 	return ours, theirs
 }
 
-// Bleve compares with this very error to tell a merge that was ended from one that failed.
+// Bleve compares with exactly this error to distinguish a canceled merge from a failed one.
 func TestMergeThatIsEnded(t *testing.T) {
 	var values []map[string]any
 	for i := range 2000 {
@@ -111,7 +111,7 @@ func content(t rapid.TB, s segment.Segment) string {
 			t.Fatal(err)
 		}
 		if dict.Cardinality() == 0 {
-			continue // Bleve lists the field all the same
+			continue // Bleve still lists the field
 		}
 		fmt.Fprintf(&out, "%s has %d terms\n", field, dict.Cardinality())
 		terms := dict.AutomatonIterator(nil, nil, nil)
@@ -119,7 +119,7 @@ func content(t rapid.TB, s segment.Segment) string {
 			if err != nil {
 				t.Fatal(err)
 			}
-			fmt.Fprintf(&out, "  %q", term.Term) // Bleve counts wrong here, behind a term of one document
+			fmt.Fprintf(&out, "  %q", term.Term) // Bleve miscounts here, after a term with one document
 			writePostings(t, &out, dict, term.Term, slices.Contains(texts, field))
 		}
 	}
@@ -149,7 +149,7 @@ func writePostings(t rapid.TB, out *strings.Builder, dict segment.TermDictionary
 	out.WriteByte('\n')
 }
 
-// merged is what can be read of two segments once they are one, without the dropped documents of the first.
+// merged returns the content of two segments after a merge, without the dropped documents of the first.
 func merged(t rapid.TB, plugin scorch.SegmentPlugin, path string, a, b segment.Segment, dropped []uint32) string {
 	t.Helper()
 	drops := []*roaring.Bitmap{roaring.BitmapOf(dropped...), nil}
@@ -161,7 +161,7 @@ func merged(t rapid.TB, plugin scorch.SegmentPlugin, path string, a, b segment.S
 		t.Fatal(err)
 	}
 	defer s.Close()
-	defer os.Remove(path) // Bleve would write over it, and leave the end of a longer one
+	defer os.Remove(path) // Bleve would overwrite it, and leave the tail of a longer file
 	return content(t, s)
 }
 
@@ -190,7 +190,7 @@ var value = rapid.Custom(func(t *rapid.T) map[string]any {
 	return v
 })
 
-// What segments become when they are merged is the segment of all their documents, however their ids lie.
+// Merging segments gives the same result as building one from all their documents, however their ids interleave.
 func TestMergedIsTheSegmentOfAll(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		docs := documents(t, rapid.SliceOfN(value, 2, 40).Draw(t, "values"))
@@ -242,7 +242,7 @@ func TestMergedIsTheSegmentOfAll(t *testing.T) {
 	})
 }
 
-// Bleve's builder is the reference: whatever is read from a segment, or from what Bleve merges of it, is the same.
+// Bleve's builder is the reference. Everything that is read from a segment, or from a merge of it, must be the same.
 func TestSegmentIsTheOneThatBleveBuilds(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "merged.zap")
 	rapid.Check(t, func(t *rapid.T) {
@@ -278,7 +278,7 @@ func TestLargeSegmentIsTheOneThatBleveBuilds(t *testing.T) {
 	}
 }
 
-// BenchmarkSegment is what a batch of 1,000 log lines as JSON costs, beside Bleve's builder.
+// BenchmarkSegment compares the cost of a batch of 1,000 JSON log lines with Bleve's builder.
 func BenchmarkSegment(b *testing.B) {
 	var values []map[string]any
 	for i := range 1000 {

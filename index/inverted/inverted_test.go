@@ -59,7 +59,7 @@ func written(t rapid.TB, first int, values []map[string]any) pair {
 // texts are the fields whose terms are counted.
 var texts = []string{"text", "said"}
 
-// theirs is all that Bleve reads of segments one after the other, without the deleted documents.
+// theirs returns everything that Bleve reads from the segments in turn, without the deleted documents.
 func theirs(t rapid.TB, segments []pair, deleted []*roaring.Bitmap) string {
 	t.Helper()
 	terms := map[string][]string{}
@@ -188,7 +188,7 @@ func snapshot(t rapid.TB, segments []pair, deleted []*roaring.Bitmap) (s *invert
 	return s, slices.DeleteFunc(slices.Compact(fields), func(name string) bool { return name == inverted.IDField })
 }
 
-// Bleve is the reference: what is read here is what it reads of the same documents.
+// Bleve is the reference. This package must read the same from the same documents.
 func TestReadsWhatBleveReads(t *testing.T) {
 	word := rapid.SampledFrom([]string{"disk", "full", "Café", "a b a", "disk disk full", "x", ""})
 	rapid.Check(t, func(t *rapid.T) {
@@ -267,7 +267,7 @@ func TestWalkFindsWhatTermsFinds(t *testing.T) {
 	})
 }
 
-// Skip leaves out nothing from its target on, wherever it comes, and gives each document its own frequency.
+// Skip never skips a document at or after its target, and each document keeps its own frequency.
 func TestSkip(t *testing.T) {
 	s, _ := snapshot(t, []pair{long(t, 0), long(t, 6000)}, []*roaring.Bitmap{nil, roaring.BitmapOf(5, 4000)})
 	type posting struct{ doc, freq, length uint32 }

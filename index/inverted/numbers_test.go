@@ -11,7 +11,7 @@ import (
 	"github.com/chronik-stream/chronik/index/schema"
 )
 
-// The numbers in memory are those of the column, whether they fit half the room or not.
+// The cached numbers match the column, in both the narrow and the wide form.
 func TestNumbersAreTheColumn(t *testing.T) {
 	for _, factor := range []int{1, 1 << 40} {
 		var values []map[string]any
@@ -65,7 +65,8 @@ func TestNumbersAreTheColumn(t *testing.T) {
 	}
 }
 
-// What is kept stays within the budget; what was used last stays longest; and what belongs to a segment goes with it.
+// The cache stays within its budget, evicts the least recently used numbers, and frees a segment's numbers with the
+// segment.
 func TestBudget(t *testing.T) {
 	const docs, room = 5000, 2 // fields
 	values := make([]map[string]any, docs)

@@ -28,8 +28,8 @@ func benchRecords(n int) []Record {
 	return records
 }
 
-// BenchmarkBuild is what the indexer pays for a record: build makes the document, analyze is Bleve's part of
-// our code, and index is all of it with scorch's own work, in batches of 1,000.
+// BenchmarkBuild measures the indexing cost of a record. build creates the document, analyze is the part of our code
+// that Bleve calls, and index includes scorch's own work, in batches of 1,000.
 func BenchmarkBuild(b *testing.B) {
 	records := benchRecords(1000)
 	for name, fields := range map[string]string{"fields": benchFields, "fields+value": benchFields + ",_value:text"} {

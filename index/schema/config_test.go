@@ -52,7 +52,7 @@ func TestConfigHasDefaults(t *testing.T) {
 	}
 }
 
-// Each mistake is named, with what would be right, and all of them at once.
+// All mistakes are reported at once, each with the valid values.
 func TestConfigNamesMistakes(t *testing.T) {
 	for raw, want := range map[string]string{
 		"level":                          `"level" is not of the form path:kind`,

@@ -34,7 +34,7 @@ func prefixes(t rapid.TB, f Field, term string) []string {
 	return nil
 }
 
-// found says whether a query over c finds a document with that term and those prefixes.
+// found reports whether a query over c finds a document with that term and those prefixes.
 func (c Cover) found(i Interval, term string, prefixes []string) bool {
 	for _, p := range prefixes {
 		for _, s := range c.Whole {
@@ -53,7 +53,7 @@ func (c Cover) found(i Interval, term string, prefixes []string) bool {
 
 var rangedKinds = []Field{{Kind: Long}, {Kind: Double}, {Kind: Date}, {Kind: Timestamp}}
 
-// nearTerm draws terms that often share digits, and often lie on the border of a bucket.
+// nearTerm generates terms that often share digits, and often lie on a bucket boundary.
 func nearTerm(digits int) *rapid.Generator[string] {
 	return rapid.Custom(func(t *rapid.T) string {
 		shared := rapid.IntRange(0, digits).Draw(t, "shared")
@@ -108,8 +108,8 @@ func neighbours(f Field, term string) []string {
 	return terms
 }
 
-// What a query costs depends on this: at most two edges, and at each level but the coarsest at most 255
-// prefixes at each end.
+// The cost of a query depends on these bounds: at most two edges, and at most 255 prefixes at each end of every level
+// except the coarsest.
 func TestCoverIsSmall(t *testing.T) {
 	for _, f := range rangedKinds {
 		rapid.Check(t, func(t *rapid.T) {
@@ -149,7 +149,7 @@ func TestCoverOfAnExample(t *testing.T) {
 	}
 }
 
-// Range agrees with arithmetic on who lies between two bounds.
+// Range agrees with arithmetic on which values lie between two bounds.
 func TestRangeOfLongsIsExact(t *testing.T) {
 	f := Field{Path: "n", Kind: Long}
 	quarters := rapid.OneOf(rapid.Int64Range(-20, 20), rapid.Int64Range(math.MinInt64, math.MaxInt64))

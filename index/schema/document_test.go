@@ -28,8 +28,8 @@ func newMapping(t rapid.TB, settings map[string]string) *Mapping {
 	return NewMapping(config)
 }
 
-// listing shows an analysed document: each field with its options, then its terms in order, a count where
-// there are frequencies, and places where there are positions.
+// listing shows an analysed document: each field with its options, then its terms in order, a count where there are
+// frequencies, and the positions if it has them.
 func listing(doc *document.Document) string {
 	var out strings.Builder
 	fmt.Fprintf(&out, "_id %x\n", doc.ID())
@@ -51,7 +51,7 @@ func listing(doc *document.Document) string {
 	return out.String()
 }
 
-// checkDocument holds a document to what this package promises of all.
+// checkDocument checks the package's invariants on a document.
 func checkDocument(t testing.TB, doc *document.Document) {
 	t.Helper()
 	seen := map[string]bool{}
@@ -165,7 +165,7 @@ func TestDynamicFieldsAreLearned(t *testing.T) {
 	}
 }
 
-// Text that only begins like JSON is text, as a whole: nothing of the attempt remains.
+// Text that only begins like JSON is indexed entirely as text. Nothing remains of the attempt to parse it.
 func TestBrokenJSONLeavesNoTrace(t *testing.T) {
 	broken := &Record{Timestamp: NoTimestamp, Value: []byte(`{"level":"warn","n":"x","new":1,"new2":[1,2`)}
 	build := func(format Format) (string, Skipped, []Field) {
@@ -204,8 +204,8 @@ func TestWhatDoesNotFitIsLeftOutAndCounted(t *testing.T) {
 	}
 }
 
-// Work is linear in the record also where someone means it not to be: under a key of half a megabyte each
-// of 100,000 leaves has a path of that length.
+// The work is linear in the record's size even for malicious input, such as 100,000 leaves under a key of half a
+// megabyte.
 func TestLongPathsCostNothing(t *testing.T) {
 	value := `{"` + strings.Repeat("k", 1<<19) + `":{"a":1` + strings.Repeat(`,"a":1`, 100_000) + "}}"
 	b := newMapping(t, map[string]string{KeyDynamic: "true"}).NewBuilder()

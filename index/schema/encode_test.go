@@ -37,7 +37,7 @@ func TestTermsLookAsDocumented(t *testing.T) {
 	}
 }
 
-// keepsOrder checks that terms compare as their values do, and come back as they were.
+// keepsOrder checks that terms compare as their values do, and decode to the same values.
 func keepsOrder[T cmp.Ordered](t *testing.T, gen *rapid.Generator[T], term func(T) string, back func([]byte) (T, bool)) {
 	rapid.Check(t, func(t *rapid.T) {
 		a, b := gen.Draw(t, "a"), gen.Draw(t, "b")

@@ -14,7 +14,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/testkit/testutil"
 )
 
-// leafList is a visitor that notes all it is shown.
+// leafList is a visitor that records all leaves.
 type leafList []string
 
 func (l *leafList) leaf(_ *node, path []byte, kind leafKind, text []byte) {
@@ -27,7 +27,7 @@ func scanAll(in []byte) (leaves leafList, ok bool) {
 	return leaves, ok
 }
 
-// oracle reads the same leaves by encoding/json; tooDeep says that ours may refuse them.
+// oracle reads the same leaves with encoding/json. tooDeep means that our scanner may reject the input.
 func oracle(in []byte) (leaves leafList, tooDeep, ok bool) {
 	if !json.Valid(in) {
 		return nil, false, false
@@ -76,7 +76,7 @@ func readValue(dec *json.Decoder, keys []string, depth int, deepest *int, leaves
 	}
 }
 
-// FuzzScan holds the scanner against encoding/json: the same inputs are JSON, and they have the same leaves.
+// FuzzScan compares the scanner with encoding/json. Both must accept the same inputs and find the same leaves.
 func FuzzScan(f *testing.F) {
 	for _, seed := range []string{
 		`{"level":"warn","user":{"id":"u-1","tags":["a","b",{"c":1.5e-3}]},"ok":true,"none":null}`,
@@ -106,19 +106,19 @@ func FuzzScan(f *testing.F) {
 	})
 }
 
-// buildAny builds a document of any value and holds it to what is promised of all documents.
+// buildAny builds a document from any value and checks the package's invariants on it.
 func buildAny(t *testing.T, in []byte) {
 	b := newMapping(t, map[string]string{
 		KeyFields:  "level:keyword,user.id:keyword,n:long,x:double,at:date,ok:boolean,src:ip,msg:text(positions=true),_value:text",
 		KeyDynamic: "true", KeyMaxFields: "10",
 	}).NewBuilder()
-	for range 2 { // a builder that has seen it must make the same of it
+	for range 2 { // a builder that has seen the record must build the same document again
 		doc, _ := b.Build(&Record{Timestamp: NoTimestamp, Value: in})
 		checkDocument(t, doc)
 	}
 }
 
-// A mapped path is found however its dots are written, through arrays too, and nothing else is shown.
+// A mapped path is found however its dots are written, through arrays too, and no other path is visited.
 func TestScannerVisitsOnlyMappedPaths(t *testing.T) {
 	var root node
 	for i, path := range []string{"user", "user.id", "a.b.c"} {

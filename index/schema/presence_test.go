@@ -22,8 +22,8 @@ func fieldSetsOf(b *Builder, value string) (terms []string) {
 	return terms
 }
 
-// Each field of a document is in one term, so that documents can be counted by it, and no other is in any. However many sets of
-// fields a topic has, the terms are few.
+// Each field of a document is in exactly one term, so documents can be counted by it, and the terms have no other
+// fields. The terms are few, however many sets of fields a topic has.
 func TestFieldSetsNameEachFieldOnce(t *testing.T) {
 	paths := strings.Fields("a b ab a.b abc level msg user.id c d e f")
 	rapid.Check(t, func(t *rapid.T) {

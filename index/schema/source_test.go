@@ -74,7 +74,7 @@ func list(s string) []string {
 	return strings.Split(s, ",")
 }
 
-// Whatever is filtered stays JSON, and a filter that takes all changes nothing but blanks.
+// Filtered output is always JSON, and a filter that keeps everything changes only white space.
 func TestFilteredSourceIsJSON(t *testing.T) {
 	var value func(depth int) *rapid.Generator[any]
 	value = func(depth int) *rapid.Generator[any] {

@@ -36,7 +36,7 @@ func TestDates(t *testing.T) {
 	}
 }
 
-// What Go prints we read, to the millisecond.
+// Every time that Go prints is parsed, to the millisecond.
 func TestDatesAgreeWithGo(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		ms := rapid.Int64Range(-62167219200000, 253402300799999).Draw(t, "ms") // the years 0 to 9999
@@ -44,7 +44,7 @@ func TestDatesAgreeWithGo(t *testing.T) {
 		layout := rapid.SampledFrom([]string{"2006-01-02T15:04:05.000Z07:00", "2006-01-02 15:04:05.000000-0700"}).Draw(t, "layout")
 		at := time.UnixMilli(ms).In(zone)
 		if at.Year() < 0 || at.Year() > 9999 {
-			return // the zone led out of these years
+			return // the zone moved it out of these years
 		}
 		text := at.Format(layout)
 		if got, ok := parseDate(text); !ok || got != ms {
@@ -189,7 +189,7 @@ func TestDateRanges(t *testing.T) {
 			ms := rapid.SampledFrom([]int64{least, -1, 0, 1, 4095, 4096, 1767225600000, maxTimestamp, greatest})
 			low, high, at := ms.Draw(t, "low"), ms.Draw(t, "high"), ms.Draw(t, "at")
 			want := low <= at && at <= high
-			if f.Kind == Timestamp { // which takes others for the nearest it has
+			if f.Kind == Timestamp { // it clamps other values to its range
 				at = min(max(at, 0), maxTimestamp)
 				want = low <= high && min(low, maxTimestamp) <= at && (at <= high || high >= maxTimestamp)
 			}

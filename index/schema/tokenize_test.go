@@ -49,7 +49,7 @@ var anyText = rapid.Custom(func(t *rapid.T) []byte {
 	return []byte(strings.Join(parts, ""))
 })
 
-// Tokens point at where their text stands, in order, and what separates two texts separates their tokens.
+// Tokens have the positions of their text, in order, and a separator between two texts also separates their tokens.
 func TestTokensOfAnyText(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		text := anyText.Draw(t, "text")
@@ -76,7 +76,7 @@ func TestTokensOfAnyText(t *testing.T) {
 	})
 }
 
-// Every analyzer that a config may name is linked in, and leaves its input alone.
+// Every analyzer that a config may name is linked in, and does not modify its input.
 func TestAnalyzers(t *testing.T) {
 	for _, name := range Analyzers() {
 		text := []byte("The Running Dogs, La Maison, Häuser, бегущие, 東京 \xff\xfe")
@@ -97,7 +97,7 @@ func TestAnalyzers(t *testing.T) {
 	}
 }
 
-// Blobs can be found, too, though no term is longer than the index takes.
+// Blobs are searchable too, although no term exceeds the index's limit.
 func TestBlobsAreCut(t *testing.T) {
 	for _, name := range Analyzers() {
 		blob := strings.Repeat("x", 3*MaxKeyword)
@@ -113,7 +113,7 @@ func TestBlobsAreCut(t *testing.T) {
 	}
 }
 
-// Every script has words, whatever the analyzer. Where no blanks part them a character is one.
+// Every script has words, with any analyzer. In scripts without spaces, each character is a word.
 func TestEveryScript(t *testing.T) {
 	for text, want := range map[string]string{
 		"สวัสดี":          "ส วั ส ดี",
@@ -132,7 +132,7 @@ func TestEveryScript(t *testing.T) {
 	}
 }
 
-// Words that differ in case alone are one, by the rules of the analyzer's language.
+// Words that differ only in case are equal, by the rules of the analyzer's language.
 func TestCaseOfLanguages(t *testing.T) {
 	for _, c := range []struct {
 		analyzer string

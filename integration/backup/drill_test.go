@@ -24,7 +24,7 @@ func (l *load) now() acknowledged {
 	return acknowledged{l.input.Load(), l.ledger.Load(), l.state.Load()}
 }
 
-// advance waits until each client has gone on.
+// advance waits until each client has made progress.
 func (l *load) advance(t *testing.T, by int64) acknowledged {
 	t.Helper()
 	from := l.now()
@@ -87,7 +87,7 @@ func recoverFromDisaster(t *testing.T, store, configs string) {
 	restored.run(manual(t, "Restore")...)
 	restored.check(late)
 
-	// The flag does no harm at a restart, but a store with two clusters needs a choice.
+	// The flag is harmless at a restart, but a store with two clusters requires choosing one.
 	testutil.Must(t, restored.Node(2).Kill())
 	testutil.Must(t, restored.Node(2).Start(restored.bounded()))
 	newSite(t, store, 1, "--restore", store).failsToStart("several clusters")
@@ -120,7 +120,8 @@ func (s *site) failsToStart(because string) {
 	}
 }
 
-// check holds a restored cluster to what was acknowledged before its point began, and then goes on using it.
+// check verifies that a restored cluster has everything that was acknowledged before its point began, and then keeps
+// using it.
 func (s *site) check(want acknowledged) {
 	t := s.t
 	input, end := s.read("input", 0)

@@ -12,7 +12,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/testkit/testutil"
 )
 
-// TestStoresAgree holds each kind of store to the contract of objstore.Store.
+// TestStoresAgree checks each kind of store against the contract of objstore.Store.
 func TestStoresAgree(t *testing.T) {
 	eachStore(t, func(t *testing.T, location string) {
 		ctx, isBucket := t.Context(), strings.HasPrefix(location, "s3:")

@@ -44,7 +44,7 @@ func TestBackupAfterDiskSnapshot(t *testing.T) {
 	restoresTo("a c")
 }
 
-// TestNodeEmptiedDuringRestore: it must not serve its partitions as empty ones.
+// TestNodeEmptiedDuringRestore checks that such a node does not serve its partitions as empty.
 func TestNodeEmptiedDuringRestore(t *testing.T) {
 	store := t.TempDir()
 	s := newSite(t, store, 3)
@@ -81,7 +81,8 @@ func TestEmptyLocationsAreMistakes(t *testing.T) {
 	}
 }
 
-// TestRecoveryElectsTheOnlyReplicaWithRecords: it was out of sync, and the others come back with empty disks.
+// TestRecoveryElectsTheOnlyReplicaWithRecords covers a replica that was out of sync, while the others come back with
+// empty disks.
 func TestRecoveryElectsTheOnlyReplicaWithRecords(t *testing.T) {
 	s := newSite(t, "", 3)
 	s.run("chronik serve ", "chronik status --check", "chronik topic create t --partitions 1 --replication-factor 3",

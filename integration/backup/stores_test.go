@@ -80,7 +80,7 @@ func launch(t *testing.T, dir string, command ...string) {
 
 func startSeaweedFS(t *testing.T) string { return startSeaweedFSIn(t, t.TempDir()) }
 
-// startDistantSeaweedFS stands in for a store on other machines: it does not use the node's disk, and gets only idle CPU.
+// startDistantSeaweedFS simulates a store on other machines: it does not use the node's disk, and gets only idle CPU.
 func startDistantSeaweedFS(t *testing.T) string {
 	dir, err := os.MkdirTemp("/dev/shm", "chronik-store")
 	testutil.Must(t, err)

@@ -44,7 +44,7 @@ func (w *pacedWriter) Write(p []byte) (int, error) {
 	return w.ResponseWriter.Write(p)
 }
 
-// proxyBuffers are large, because the proxy only stands for a network, and takes its CPU time from the node.
+// proxyBuffers are large, because the proxy only simulates a network, and takes its CPU time from the node.
 type proxyBuffers struct{ pool sync.Pool }
 
 func (p *proxyBuffers) Put(b []byte) { p.pool.Put(&b) }

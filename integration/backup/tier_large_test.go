@@ -47,7 +47,7 @@ func TestTieredBeyondTheDisk(t *testing.T) {
 		next++
 	})
 	read := time.Since(began) - produced
-	for lag := float64(records); lag > 0; { // no deadline for the whole, as long as it goes on
+	for lag := float64(records); lag > 0; { // no overall deadline, as long as it makes progress
 		s.eventually(func() error {
 			before := lag
 			lag = s.metric(1, `chronik_search_lag_records{topic="logs"}`)

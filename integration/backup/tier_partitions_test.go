@@ -14,7 +14,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/testkit/testutil"
 )
 
-// The lookups of one request run side by side, and each must answer for its own partition.
+// The lookups of one request run concurrently, and each must return the result for its own partition.
 func TestTieredOffsetsOfManyPartitions(t *testing.T) {
 	const partitions, each = 20, 30
 	store := t.TempDir()

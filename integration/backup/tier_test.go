@@ -139,7 +139,7 @@ func fetchCode(s *site, client *kgo.Client, topic string) error {
 	return kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode)
 }
 
-// TestTieredStoreFails has the store away, and then corrupt. Nothing is lost, and nothing wrong is returned.
+// TestTieredStoreFails makes the store unavailable, and then corrupt. Nothing is lost, and no wrong record is returned.
 func TestTieredStoreFails(t *testing.T) {
 	store := filepath.Join(t.TempDir(), "store")
 	s := newSite(t, store, 1, quickly(store, "--set", "remote.cache.bytes=1048576")...)

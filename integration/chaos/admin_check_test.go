@@ -77,7 +77,8 @@ func TestCheckAdmin(t *testing.T) {
 	}
 }
 
-// TestCheckAdminIsDoneWithManyUnknowns: an outage leaves operations of unknown result, which may happen in any order.
+// TestCheckAdminIsDoneWithManyUnknowns matters because an outage leaves many operations with unknown results, which may
+// take effect in any order.
 func TestCheckAdminIsDoneWithManyUnknowns(t *testing.T) {
 	var ops []AdminOp
 	for i := range 12 {

@@ -10,11 +10,11 @@ import (
 	"github.com/chronik-stream/chronik/internal/testkit/testutil"
 )
 
-// changesBetween two faults must be acknowledged, so that each of them meets a history that it could break.
+// changesBetween is how many changes must be acknowledged between two faults, so that each fault has a history to break.
 const changesBetween = 15
 
 // TestAdminIsLinearizable has several clients change topics through any broker while controllers are killed, paused and
-// cut off, and looks for an order that explains all answers; what was acknowledged is there in the end (I21).
+// partitioned. It searches for an order that explains all responses, and every acknowledged change must persist (I21).
 func TestAdminIsLinearizable(t *testing.T) {
 	w, ctx := newWorld(t, 3)
 	s := testutil.Seed(t)

@@ -16,7 +16,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/testkit/testutil"
 )
 
-// smallDisk holds a round's data of one node some times over.
+// smallDisk holds several times one node's data for a round.
 const smallDisk = 256 << 20
 
 // built is the binary under test, made once per run.
@@ -30,7 +30,7 @@ var built struct {
 func TestMain(m *testing.M) {
 	code := m.Run()
 	if built.dir != "" {
-		_ = os.RemoveAll(built.dir) // what is left is in a temporary directory
+		_ = os.RemoveAll(built.dir) // the leftovers are in a temporary directory
 	}
 	os.Exit(code)
 }
@@ -86,8 +86,8 @@ func keptDir(t *testing.T) string {
 }
 
 // TestChaos applies every kind of fault at least once to three nodes under load. CHRONIK_SEED replays a schedule,
-// CHRONIK_CHAOS_CYCLES makes it longer, CHRONIK_CHAOS_ONLY takes some kinds alone ("torn tail,resets"). A run mostly waits, so
-// CHRONIK_CHAOS_CLUSTERS shares its cycles out to so many clusters at once, with seeds that follow one another.
+// CHRONIK_CHAOS_CYCLES makes it longer, and CHRONIK_CHAOS_ONLY selects some kinds ("torn tail,resets"). A run mostly
+// waits, so CHRONIK_CHAOS_CLUSTERS divides its cycles among that many concurrent clusters, with consecutive seeds.
 func TestChaos(t *testing.T) {
 	kinds := Kinds()
 	if tiered {
@@ -137,7 +137,7 @@ func breakCluster(t *testing.T, seed uint64, n int, kinds []FaultKind) {
 	}
 }
 
-// logf tells of steps as they happen: a run takes hours, and one that hangs must say where.
+// logf prints each step as it happens, because a run takes hours and a hang must be locatable.
 func logf(t *testing.T) func(format string, args ...any) {
 	return func(format string, args ...any) {
 		t.Helper()

@@ -9,8 +9,8 @@ import (
 
 var p0 = Partition{"t", 0}
 
-// sound is a history of one partition in which all is as it should be: streams 0 (idempotent), 1 (acks=all, each record
-// once) and 2 (acks=1), a reader, a group of two members.
+// sound is a valid history of one partition. It has the streams 0 (idempotent), 1 (acks=all, no retries) and 2 (acks=1),
+// a reader, and a group of two members.
 func sound() *History {
 	at := func(n int) time.Duration { return time.Duration(n) * time.Second }
 	read := func(offset int64, stream, seq int32) Read {
@@ -24,7 +24,7 @@ func sound() *History {
 		},
 		Final: map[Partition][]Read{p0: {read(0, 0, 0), read(1, 0, 1), read(2, 1, 0), read(3, 2, 0), read(4, 0, 2), read(5, 1, 2)}},
 		Reads: map[Partition][]Read{p0: {read(0, 0, 0), read(1, 0, 1), read(4, 0, 2)}},
-		// The last but one is of a leader that was cut off and does not know of its successor.
+		// The second to last comes from a partitioned leader that does not know of its successor.
 		Ends: map[Partition][]EndSeen{p0: {{2, 1, at(2), at(3)}, {4, 1, at(3), at(4)}, {3, 1, at(2), at(5)}, {6, 2, at(51), at(52)}, {4, 1, at(53), at(54)}, {6, 2, at(53), at(54)}}},
 		Commits: map[string][]Commit{"g": {
 			{p0, 2, "a", at(3), at(4), Acked}, {p0, 4, "a", at(5), at(9), Unknown}, {p0, 5, "b", at(12), at(13), Acked},
@@ -46,7 +46,7 @@ func TestASoundHistoryPasses(t *testing.T) {
 	}
 }
 
-// TestCheckSeesEveryFault breaks the sound history in one way each.
+// TestCheckSeesEveryFault breaks the valid history in one way for each case.
 func TestCheckSeesEveryFault(t *testing.T) {
 	final := func(h *History) []Read { return h.Final[p0] }
 	for name, c := range map[string]struct {

@@ -60,7 +60,8 @@ func TestRecreatedTopicKnowsNothingOfTheOld(t *testing.T) {
 	if at := committed(ctx, t, w, p); at != -1 {
 		t.Errorf("the new topic has an offset of %d committed", at)
 	}
-	// The same batches of the same producer: one that remembers them answers with their old offsets and appends nothing.
+	// These are the same batches from the same producer. A broker that remembers them would return their old offsets and
+	// append nothing.
 	fresh := w.Ledger.Open(Once, p)
 	for i, seq := range []int32{4, 5, 6} {
 		if offset := w.mustProduce(ctx, t, r, p, w.Ledger.Begin(fresh), pid, seq); offset != int64(i) {
@@ -103,8 +104,7 @@ func (w *World) verifyRecreated(ctx context.Context, t *testing.T, p Partition) 
 	}
 }
 
-// recreate deletes the topics of the load and makes them again. The deletion is done when it is answered; that brokers
-// know of it takes a moment.
+// recreate deletes and recreates the topics of the load. Brokers learn of a completed deletion a moment later.
 func recreate(ctx context.Context, t *testing.T, w *World) {
 	t.Helper()
 	if err := w.DeleteTopics(ctx); err != nil {
@@ -180,7 +180,7 @@ func committed(ctx context.Context, t *testing.T, w *World, p Partition) int64 {
 	return at
 }
 
-// topicIDOtherThan waits until the brokers tell of another topic than before.
+// topicIDOtherThan waits until the brokers report a new topic id.
 func topicIDOtherThan(ctx context.Context, t *testing.T, r *router, topic string, before [16]byte) [16]byte {
 	t.Helper()
 	var id [16]byte

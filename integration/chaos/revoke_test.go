@@ -35,9 +35,9 @@ func TestWhatIsTakenStaysTaken(t *testing.T) {
 	}
 	o.order(ctx, "user create boss --super --new-password-file "+o.password)
 	o.order(ctx, "topic create secret --replication-factor 3")
-	o.order(ctx, "acl create ANONYMOUS describe --cluster") // for those who ask how the cluster is
+	o.order(ctx, "acl create ANONYMOUS describe --cluster") // for the status checks
 	faults := []drawFault{kill9(controller), pause(controller), isolate(controller, toAndFro)}
-	if os.Getenv("CHRONIK_CHAOS_CYCLES") == "" { // each takes a quarter of a minute: make chaos has them all
+	if os.Getenv("CHRONIK_CHAOS_CYCLES") == "" { // each takes 15 s; make chaos runs them all
 		faults = faults[:1]
 	}
 	for i, draw := range faults {
@@ -82,7 +82,7 @@ func TestWhatIsTakenStaysTaken(t *testing.T) {
 	o.check(ctx)
 }
 
-// office gives and takes, as the owner of the nodes' data directories, and knows what has to be so.
+// office grants and revokes access as the owner of the nodes' data directories, and tracks the expected state.
 type office struct {
 	*testing.T
 	*World
@@ -92,7 +92,7 @@ type office struct {
 	tenants  []string // that are gone
 }
 
-// order gives a command to one node after the other until one has carried it out.
+// order sends a command to each node in turn until one has executed it.
 func (o *office) order(ctx context.Context, command string) {
 	o.Helper()
 	for attempt := 0; ; attempt++ {
@@ -102,7 +102,7 @@ func (o *office) order(ctx context.Context, command string) {
 		var said bytes.Buffer
 		cmd.Stderr = &said
 		err := cmd.Run()
-		// One that got no answer may have been carried out all the same.
+		// A command that got no response may still have been executed.
 		done := slices.ContainsFunc([]string{"exist", "there is a tenant", "no such", "being deleted"}, func(s string) bool { return strings.Contains(said.String(), s) })
 		if err == nil || attempt > 0 && done {
 			return
@@ -114,7 +114,7 @@ func (o *office) order(ctx context.Context, command string) {
 	}
 }
 
-// check asks every node of a whole cluster.
+// check queries every node of a healthy cluster.
 func (o *office) check(ctx context.Context, there ...string) {
 	o.Helper()
 	if err := errors.Join(o.AwaitWhole(ctx), o.AwaitApplied(ctx)); err != nil {
@@ -143,7 +143,7 @@ func (o *office) check(ctx context.Context, there ...string) {
 func (o *office) checkGone(ctx context.Context, n *fleet.Node, user string) {
 	o.Helper()
 	if err := fleet.Eventually(ctx, func() error {
-		if _, err := o.ask(ctx, n, "boss"); err != nil { // a login that succeeds, or the node answers ever more slowly
+		if _, err := o.ask(ctx, n, "boss"); err != nil { // a successful login resets the rate limiter, which would otherwise slow the node's responses
 			return err
 		}
 		_, err := o.ask(ctx, n, user)

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// TestCheckOfTransactionsSeesEveryFault (I49).
+// TestCheckOfTransactionsSeesEveryFault covers I49.
 func TestCheckOfTransactionsSeesEveryFault(t *testing.T) {
 	at := func(topic string, offset int64) txnPlace { return txnPlace{Partition{Topic: topic}, offset} }
 	for name, c := range map[string]struct {

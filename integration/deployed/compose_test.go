@@ -30,7 +30,8 @@ func TestComposeWithProxy(t *testing.T) {
 		}
 		sh(t, `chronik topic create orders --partitions 6; for b; do seq -f "$b-%g" 1000 | chronik produce orders -b $b; done`, published...)
 
-		// The engine gives out the lowest free IP. Something else takes that of the dead node, so that its name must be resolved again.
+		// The engine assigns the lowest free IP. Another container takes the dead node's IP, so that its name must be
+		// resolved again.
 		const address = `docker inspect -f '{{range .NetworkSettings.Networks}}{{.IPAddress}}{{end}}' $1`
 		old := sh(t, address, sh(t, `docker-compose ps -q node2`))
 		sh(t, `docker-compose kill node2; seq 1000 | chronik produce orders; docker run -d --name squatter --network compose_cluster chronik:dev`)
@@ -44,7 +45,8 @@ func TestComposeWithProxy(t *testing.T) {
 		await(t, `[[ $(docker inspect -f '{{.RestartCount}}' $1) == 1 ]]`, third)
 		whole("a hang")
 
-		// The options that docs/install.md asks for behind the proxy. With its defaults franz-go misses the bar here: see docs/reliability.md.
+		// The options that docs/install.md asks for behind the proxy. With its defaults franz-go misses the target here:
+		// see docs/reliability.md.
 		holdToTheBar(t, "docker-compose restart, through Docker's proxy", published, func() { restartByCompose(t) },
 			kgo.AlwaysRetryEOF(), kgo.RetryBackoffFn(func(int) time.Duration { return 50 * time.Millisecond }))
 		timeStopOfAll(t, 2*time.Minute, func() { sh(t, `docker-compose stop`) })

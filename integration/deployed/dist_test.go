@@ -16,7 +16,7 @@ import (
 	"golang.org/x/mod/zip"
 )
 
-// made is the file of `make dist` whose name has an ending.
+// made returns the file of `make dist` whose name has the given suffix.
 func made(t *testing.T, ending string) string {
 	t.Helper()
 	found, _ := filepath.Glob(inCheckout(t, "dist/chronik_*"+ending))
@@ -30,7 +30,8 @@ func madeVersion(t *testing.T) string {
 	return "v" + strings.Split(filepath.Base(made(t, "amd64.deb")), "_")[1]
 }
 
-// TestDistIsReproducible makes it again in a clone, with an empty build cache, another umask and another time zone.
+// TestDistIsReproducible builds the release again in a clone, with an empty build cache, another umask and another time
+// zone.
 func TestDistIsReproducible(t *testing.T) {
 	if strings.HasSuffix(madeVersion(t), "+dirty") {
 		t.Fatal("a clone has only what is committed: commit, and run make dist again")

@@ -64,7 +64,7 @@ func (k *kube) startRegistry(t *testing.T) {
 	k.work.Go(func() { _ = server.Serve(listener) }) // until it is closed
 }
 
-// registry is a directory that answers /v2/NAME/manifests/REFERENCE and /v2/NAME/blobs/DIGEST.
+// registry is a directory that serves /v2/NAME/manifests/REFERENCE and /v2/NAME/blobs/DIGEST.
 type registry string
 
 func (dir registry) ServeHTTP(w http.ResponseWriter, r *http.Request) {

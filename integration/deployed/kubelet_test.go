@@ -69,7 +69,7 @@ func onKubernetes(t *testing.T, hosts int, test func(*kube), prepare ...func(t *
 }
 
 func startHosts(t *testing.T, count int) {
-	sh(t, `echo 1 >/proc/sys/net/ipv4/ip_forward`) // of the lab's network namespace, which leads nowhere else
+	sh(t, `echo 1 >/proc/sys/net/ipv4/ip_forward`) // of the lab's isolated network namespace
 	for h := range host(count) {
 		must(t, h.plug())
 		sh(t, `ip route add 10.79.$1.0/24 via $2; ip -n $3 route add default via $4

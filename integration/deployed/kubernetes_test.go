@@ -73,7 +73,7 @@ func TestKubeRolls(t *testing.T) {
 		brokers := []string{"chronik:9092"}
 
 		holdToTheBar(t, "kubectl rollout restart", brokers, func() { sh(t, `kubectl rollout restart statefulset/chronik; `+rolledOut) })
-		holdToTheBar(t, "kubectl drain", brokers, func() { // the next drain does not wait for the pod before: the budget must
+		holdToTheBar(t, "kubectl drain", brokers, func() { // the next drain does not wait for the previous pod, so the disruption budget must
 			sh(t, `for host in $(kubectl get pods -o 'jsonpath={..nodeName}'); do kubectl drain $host --timeout 3m; kubectl uncordon $host; done; `+rolledOut)
 		})
 		same(t, "pods that were replaced", fmt.Sprint(k.cleanExits(t)), fmt.Sprint(6**rounds))
@@ -88,7 +88,8 @@ func TestKubeOperations(t *testing.T) {
 		await(t, whole)
 		sh(t, `chronik topic create t --partitions 6; seq 100 | chronik produce t`)
 
-		// While one pod is away the budget refuses to evict a second. Deleted all the same, that one serves on until the first is back.
+		// While one pod is down, the budget refuses to evict a second. If that one is deleted anyway, it keeps serving
+		// until the first is back.
 		sh(t, `kubectl cordon -l kubernetes.io/hostname`)
 		evict := func(pod string) string {
 			return `echo '{"apiVersion": "policy/v1", "kind": "Eviction", "metadata": {"name": "` + pod + `"}}' | kubectl create --raw ` + core + `/pods/` + pod + `/eviction -f -`

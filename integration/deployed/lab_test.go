@@ -74,7 +74,7 @@ func (h host) plug() error {
 	return err
 }
 
-// try runs a script of bash up to its first failure, and returns its standard output.
+// try runs a bash script until its first failure, and returns its standard output.
 func try(script string, args ...string) (string, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), 30*time.Minute)
 	defer cancel()
@@ -88,7 +88,7 @@ func try(script string, args ...string) (string, error) {
 	return strings.TrimSpace(string(out)), err
 }
 
-// sh is try for what must succeed.
+// sh is like try, for a script that must succeed.
 func sh(t *testing.T, script string, args ...string) string {
 	t.Helper()
 	out, err := try(script, args...)
@@ -96,13 +96,13 @@ func sh(t *testing.T, script string, args ...string) string {
 	return out
 }
 
-// decode is sh for a script that prints JSON.
+// decode is like sh, for a script that prints JSON.
 func decode(t *testing.T, script string, into any) {
 	t.Helper()
 	must(t, json.Unmarshal([]byte(sh(t, script)), into))
 }
 
-// await is sh for what must succeed within some minutes.
+// await is like sh, but retries for a few minutes.
 func await(t *testing.T, script string, args ...string) string {
 	t.Helper()
 	for end := time.Now().Add(3 * time.Minute); time.Now().Before(end); time.Sleep(500 * time.Millisecond) {
@@ -131,16 +131,16 @@ func showLogs(t *testing.T, dir string) {
 	}
 }
 
-// holdToTheBar judges rolling restarts.
+// holdToTheBar checks rolling restarts against their targets.
 func holdToTheBar(t *testing.T, what string, brokers []string, restart func(), options ...kgo.Opt) {
 	t.Helper()
 	measure(t, what, brokers, *rounds, restart, options...)
 }
 
-// measure is holdToTheBar with a number of rounds.
+// measure is like holdToTheBar, with a number of rounds.
 func measure(t *testing.T, what string, brokers []string, rounds int, restart func(), options ...kgo.Opt) {
 	t.Helper()
-	sh(t, `sync -f "$HOME"`) // or the kernel writes the roots and images of this test in the first round, and every sync of a node waits for that
+	sh(t, `sync -f "$HOME"`) // otherwise the kernel writes this test's roots and images during the first round, and every sync of a node waits for that
 	result, err := rolling.Measure(t.Context(), brokers, rounds, func(int) error {
 		restart()
 		return nil
@@ -155,7 +155,8 @@ func measure(t *testing.T, what string, brokers []string, rounds int, restart fu
 	}
 }
 
-// timeStopOfAll judges a stop of three nodes at once: two of them wait for a turn that never comes, until 30 s of stopWait are left.
+// timeStopOfAll checks a stop of three nodes at once. Two of them wait in vain for a shutdown permit, until 30 s of
+// stopWait are left.
 func timeStopOfAll(t *testing.T, stopWait time.Duration, stop func()) {
 	t.Helper()
 	began := time.Now()

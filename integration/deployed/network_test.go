@@ -20,8 +20,8 @@ const (
 	publicDomain = "kafka.example.org" // SERVICE.kafka.example.org is the load balancer of a Service
 )
 
-// network stands in for the cluster's DNS and for a cloud's load balancers. A load balancer is an IP address that is
-// routed to a host with a pod of the Service; kube-proxy does the rest.
+// network simulates the cluster's DNS and for a cloud's load balancers. A load balancer is an IP address that is routed
+// to a host with a pod of the Service; kube-proxy does the rest.
 type network struct {
 	api *api
 

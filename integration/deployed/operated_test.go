@@ -115,7 +115,7 @@ func edit(t *testing.T, spec string) {
 	sh(t, `kubectl patch chronikcluster/chronik --type merge -p "spec: $1"`, spec)
 }
 
-// change is edit, and waits until the operator has carried it out.
+// change is like edit, and also waits until the operator has applied it.
 func change(t *testing.T, spec string) {
 	t.Helper()
 	edit(t, spec)
@@ -139,7 +139,7 @@ func awaitStatus(t *testing.T, path, pattern string) string {
 	return await(t, `kubectl get chronikcluster/chronik -o "jsonpath={.status$1}" | grep -E "$2"`, path, pattern)
 }
 
-// planned runs an operation under load, and holds it to the bar of rolling restarts.
+// planned runs an operation under load, and checks it against the targets for rolling restarts.
 func (o *operated) planned(t *testing.T, what string, operation func()) {
 	t.Helper()
 	holdToTheBar(t, what, o.brokers, operation, o.login...)

@@ -164,7 +164,7 @@ func (o *operated) breakImage(t *testing.T) {
 		for _, broken := range [][2]string{{"missing", "cannot be pulled"}, {"crashes", "exited with code"}} {
 			edit(t, `{image: "chronik:`+broken[0]+`"}`)
 			t.Log("waiting for " + awaitStatus(t, ".waitingFor", broken[1]))
-			time.Sleep(3 * time.Second) // in which a faulty operator would go on to the next pod
+			time.Sleep(3 * time.Second) // long enough for a faulty operator to proceed to the next pod
 			same(t, "replaced pods", replacedPods(t, before), "1")
 			same(t, "conditions", status(t, `.conditions[?(@.type=="Ready")].status`)+" "+
 				status(t, `.conditions[?(@.type=="Available")].status`), "False True")

@@ -107,7 +107,7 @@ func TestKubeOperatorFirstSteps(t *testing.T) {
 	})
 }
 
-// checkMistakes wants to be told about a namespace that cannot be read, a name that is taken and a deleted CA.
+// checkMistakes checks that the operator reports an unreadable namespace, a name that is taken, and a deleted CA.
 func (o *operated) checkMistakes(t *testing.T) {
 	o.checkRBAC(t)
 	sh(t, `kubectl patch deployment chronik-operator --type json \

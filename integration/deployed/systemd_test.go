@@ -29,7 +29,7 @@ func prepareMachines(t *testing.T, dir string, count host) {
 	}
 }
 
-// boot gives the machine a new cgroup below that of the test: there may be no systemd outside to do so.
+// boot gives the machine a new cgroup below that of the test: because there may be no systemd outside to do that.
 func boot(t *testing.T, dir string, h host) machine {
 	must(t, h.plug())
 	group, err := os.Open(sh(t, `mkdir -p /run/cgroup; mountpoint -q /run/cgroup || { mount -t cgroup2 none /run/cgroup; mount --bind /run/cgroup /sys/fs/cgroup; }
@@ -135,7 +135,8 @@ func TestDistRollsUnderSystemd(t *testing.T) {
 		holdToTheBar(t, "systemctl restart, one after the other", brokers, func() { each(`systemctl restart chronik`); whole() })
 		holdToTheBar(t, "systemctl restart, all at once", brokers, func() { each(`systemctl restart --no-block chronik`); each(finish); whole() })
 
-		// With this timeout, systemd kills a node that waits for its turn unless the node has asked for more time.
+		// With this timeout, systemd kills a node that waits for its shutdown permit unless the node has asked for more
+		// time.
 		each(`cd /etc/systemd/system; mkdir chronik.service.d; printf '[Service]\nTimeoutStopSec=10\n' > chronik.service.d/test.conf; systemctl daemon-reload`)
 		timeStopOfAll(t, 2*time.Minute, func() { each(`systemctl stop --no-block chronik`); each(finish) })
 		for _, m := range machines {

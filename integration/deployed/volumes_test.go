@@ -21,9 +21,9 @@ type claim struct {
 	}
 }
 
-// startStorage stands in for a storage driver with two classes: standard, the default, and fixed, whose volumes cannot
-// grow. A volume is a directory under volumes that every host can mount. Its size is only a number, and its files
-// outlive the claim.
+// startStorage simulates a storage driver with two classes: standard, the default, and fixed, whose volumes cannot grow.
+// A volume is a directory under volumes that every host can mount. Its size is only a number, and its files outlive the
+// claim.
 func (k *kube) startStorage(t *testing.T) {
 	sh(t, `kubectl create -f - <<<"$1"`, `---
 {apiVersion: storage.k8s.io/v1, kind: StorageClass, provisioner: example.org/lab, allowVolumeExpansion: true,

@@ -44,7 +44,7 @@ func normalize(v any) any {
 			case key == "meta" && len(inner.(obj)) == 0: // OpenSearch adds it to an aggregation that it has rewritten
 				delete(v, key)
 			case key == "_source":
-			case key == "fields": // Chronik always adds those of the record
+			case key == "fields": // Chronik always adds the record's own
 				fields := inner.(obj)
 				for _, name := range []string{"_partition", "_offset", "_timestamp"} {
 					delete(fields, name)
@@ -104,7 +104,7 @@ const (
 
 // comparison finds the first difference between two outcomes.
 type comparison struct {
-	rules map[Rule]bool // that were needed; nil if none may be used
+	rules map[Rule]bool // the rules that were needed; nil if none may be used
 }
 
 // diff returns an empty string if ours and theirs are equal.

@@ -18,7 +18,7 @@ var (
 	searches = flag.Int("searches", 500, "searches of each data set")
 )
 
-// answer is the outcome of a search and of its next page, or the reason why it was rejected.
+// answer is the outcome of a search and its next page, or the reason why it was rejected.
 type answer struct {
 	pages    list
 	rejected string
@@ -71,7 +71,7 @@ func nextPage(t *testing.T, body string, response obj, paged bool) string {
 	return ""
 }
 
-// tally counts what became of searches.
+// tally counts the outcomes of searches.
 type tally map[string]int
 
 var particulars = regexp.MustCompile(`\[.*\]|".*"|\d+`)
@@ -89,7 +89,7 @@ func (n tally) String() string {
 	return b.String()
 }
 
-// compareLayouts compares the answers of two layouts. Either may reject a search that does not fit the types of the
+// compareLayouts compares the results of two layouts. Either may reject a search that does not fit the types of the
 // fields that it has indexed.
 func (n tally) compareLayouts(t *testing.T, s Search, l layout, got, want answer) {
 	t.Helper()

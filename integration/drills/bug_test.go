@@ -11,7 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// buildWithBug builds a broker that panics when a client lists the groups in the state "bug". Only the compiler sees that line: the broker has no door for faults.
+// buildWithBug builds a broker that panics when a client lists the groups in the state "bug". The line exists only in
+// this build, because the broker has no hook for faults.
 func buildWithBug(t *testing.T) string {
 	const (
 		handler = "kafkaapi/16_list_groups.go"

@@ -10,20 +10,20 @@ import (
 	"github.com/chronik-stream/chronik/deploy/observe"
 )
 
-// drill is what befalls a site so that an alert fires.
+// drill is a fault that makes an alert fire.
 type drill struct {
 	diskBytes int64 // of the victim, if not 0
 	buggy     bool  // the nodes run what buildWithBug makes
 	fault     func(*site)
 	shows     string      // a pattern for what the runbook prints under "Diagnosis"
-	byHand    func(*site) // what the runbook asks for under "Resolution" without a command, such as a repair; may be nil
+	byHand    func(*site) // the step under "Resolution" that has no command, such as a repair; may be nil
 }
 
 func TestDrills(t *testing.T) {
 	if os.Getenv("CHRONIK_DRILLS") == "" {
 		t.Skip("needs root and some minutes: make drills")
 	}
-	buggy := buildWithBug(t) // now, or the compiler would take the machine from other drills
+	buggy := buildWithBug(t) // build now, or the compiler would starve other drills
 	for name, d := range drills {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -39,7 +39,7 @@ func TestDrills(t *testing.T) {
 			if out := s.run(check...); !regexp.MustCompile(d.shows).MatchString(out) {
 				t.Errorf("the runbook does not show %q:\n%s", d.shows, out)
 			}
-			s.prometheus.awaitFiring(t, name) // still: it has not ended by itself
+			s.prometheus.awaitFiring(t, name) // the alert must still fire
 			if d.byHand != nil {
 				d.byHand(s)
 			}

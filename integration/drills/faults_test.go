@@ -64,7 +64,7 @@ func loseMajority(s *site) {
 	}
 }
 
-// cutOff leaves the victim ready, and its own copy of the metadata says that all is well.
+// cutOff partitions the victim, which stays ready and sees a healthy cluster in its own metadata.
 func cutOff(s *site) {
 	s.create("1,2,3", "")
 	for _, n := range s.Others(s.victim.ID) {
@@ -72,7 +72,8 @@ func cutOff(s *site) {
 	}
 }
 
-// turnReadOnly does to one directory what Linux does to a file system with errors. The next segment cannot be made.
+// turnReadOnly makes one directory read-only, as Linux does to a file system with errors. The next segment cannot be
+// created.
 func turnReadOnly(s *site) {
 	s.create("3,1,2", "-c segment.bytes=100000")
 	must(s.t, syscall.Mount(s.replica(), s.replica(), "", syscall.MS_BIND, ""))
@@ -81,7 +82,7 @@ func turnReadOnly(s *site) {
 	s.load(100)
 }
 
-// fillTo produces until no more than a part of the victim's disk is free, and goes on at a rate.
+// fillTo produces until only a given part of the victim's disk is free, and then continues at a rate.
 func (s *site) fillTo(free float64, perSecond int) {
 	s.create("3", "-c segment.bytes=2MB")
 	s.vars["SIZE"] = "20MB"
@@ -99,7 +100,7 @@ func (s *site) fillTo(free float64, perSecond int) {
 func fillDisk(s *site)   { s.fillTo(0.08, 1000) }
 func fillSlowly(s *site) { s.fillTo(0.40, 500) }
 
-// damageSegment overwrites the first batch of the only replica, and lets a consumer come upon it.
+// damageSegment overwrites the first batch of the only replica, and makes a consumer read it.
 func damageSegment(s *site) {
 	s.create("3", "-c segment.bytes=1MB")
 	s.produce(3000)
@@ -121,7 +122,7 @@ func loseReplica(s *site) {
 	must(s.t, s.victim.Start(s.bounded()))
 }
 
-// forgetThrottle restarts the victim under the limit that a move has left behind.
+// forgetThrottle restarts the victim under a throttle that a reassignment has left behind.
 func forgetThrottle(s *site) {
 	s.create("1,2,3", "")
 	s.run(alterBrokers + "--entity-name $ID --add-config follower.replication.throttled.rate=1000")
@@ -130,7 +131,8 @@ func forgetThrottle(s *site) {
 	must(s.t, s.victim.Start(s.bounded()))
 }
 
-// starveIndex leaves indexing the smallest share that can be set. It does not yield on top of that, as it would on a busy machine.
+// starveIndex gives indexing the smallest CPU share, and disables its yielding, which would lower it further on a busy
+// machine.
 func starveIndex(s *site) {
 	s.create("3", "")
 	s.run(alterBrokers + "--entity-default --add-config search.cpu.percent=1,search.yield.ms=10000")

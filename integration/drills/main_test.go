@@ -1,5 +1,5 @@
-// Package drills tries the alerts, dashboards and runbooks of deploy/observe with a real Prometheus on live clusters.
-// The drills themselves need root and some minutes: `make drills`. All else here is part of `make test-deploy`.
+// Package drills tests the alerts, dashboards and runbooks of deploy/observe with a real Prometheus on live clusters.
+// The drills need root and a few minutes: `make drills`. The other tests are part of `make test-deploy`.
 package drills
 
 import (
@@ -54,7 +54,7 @@ func program(t *testing.T, name string) string {
 
 var must = testutil.Must
 
-// await asks until cond is nil, and not so often that the asking is a load.
+// await polls until cond is nil, slowly enough not to add load.
 func await(t *testing.T, what string, cond func() error) {
 	t.Helper()
 	for began, tick := time.Now(), time.Tick(250*time.Millisecond); ; <-tick {

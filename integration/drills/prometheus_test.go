@@ -15,7 +15,7 @@ import (
 	"github.com/chronik-stream/chronik/integration/fleet"
 )
 
-// faster divides all durations of the rules. A scrape every second stands for one every 30 s.
+// faster divides all durations of the rules. A scrape every second represents one every 30 s.
 const faster = 30
 
 var web = &http.Client{Timeout: 30 * time.Second}
@@ -64,7 +64,7 @@ func (p prometheus) get(path string, data any) error {
 	return nil
 }
 
-// series is one of an answer.
+// series is one series of a query result.
 type series struct {
 	Metric map[string]string
 	Value  [2]any
@@ -89,8 +89,8 @@ func (p prometheus) await(t *testing.T, query string) (labels map[string]string)
 	return labels
 }
 
-// awaitSilence waits until no alert that matches has been pending or firing for three scrapes, in which all nodes were ready: one that does not
-// answer has no alerts, whatever is wrong with it.
+// awaitSilence waits until no alert that matches has been pending or firing for three scrapes, in which all nodes were
+// ready. A node that does not respond has no alerts, whatever is wrong with it.
 func (p prometheus) awaitSilence(t *testing.T, pattern string) {
 	t.Helper()
 	p.await(t, fmt.Sprintf(`count(sum_over_time(chronik_ready[3s]) >= 3) == 3 unless on () count_over_time(ALERTS{alertname=~%q}[3s])`, pattern))

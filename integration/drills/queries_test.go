@@ -12,7 +12,7 @@ import (
 	"github.com/chronik-stream/chronik/deploy/observe"
 )
 
-// TestQueries puts every query to the Prometheus of a healthy cluster with a producer, a group and searches.
+// TestQueries runs every query against the Prometheus of a healthy cluster with a producer, a group and searches.
 func TestQueries(t *testing.T) {
 	t.Parallel()
 	s := startSite(t, binary, 0)
@@ -24,7 +24,7 @@ func TestQueries(t *testing.T) {
 	for _, d := range observe.Dashboards {
 		s.showsSeries(d)
 	}
-	for _, a := range observe.Alerts { // the whole of a rule returns a series in its drill
+	for _, a := range observe.Alerts { // a whole rule returns a series only in its drill
 		for _, metric := range regexp.MustCompile(`\b(up|chronik_\w+)\b(\{.*?\})?`).FindAllString(a.Expr, -1) {
 			s.prometheus.await(t, metric)
 		}
@@ -47,7 +47,7 @@ chronik_search_chunks_visited counter metrics should have "_total" suffix
 	}
 }
 
-// showsSeries asks as Grafana would for each panel, and wants the labels that its legend names.
+// showsSeries runs each panel's query as Grafana would, and checks for the labels that its legend names.
 func (s *site) showsSeries(d observe.Dashboard) {
 	var file struct {
 		Panels []struct {

@@ -9,7 +9,8 @@ import (
 	"testing"
 )
 
-// ruleCase says whether an alert fires at a minute. A series is "NAME@INSTANCE VALUES", with a value a minute as promtool writes them.
+// ruleCase specifies whether an alert fires at a given minute. A series is "NAME@INSTANCE VALUES", with one value per
+// minute in promtool's notation.
 type ruleCase struct {
 	what   string
 	fires  bool
@@ -31,7 +32,7 @@ func above0(metric string, minutes int, beside ...string) []ruleCase {
 	return []ruleCase{fires("it lasts", 10+minutes, series...), silent("a minute earlier", 9+minutes, series...)}
 }
 
-// ofCluster adds those in which the node that says so cannot know.
+// ofCluster adds the cases in which the reporting node has stale metadata.
 func ofCluster(metric string, minutes int) []ruleCase {
 	const inTouch, ready = "chronik_cluster_contact_age_seconds@a 0x40", "chronik_ready@a 1x40"
 	return append(above0(metric, minutes, inTouch, ready),

@@ -27,13 +27,13 @@ type site struct {
 	dir        string
 	prometheus prometheus
 	client     *kgo.Client
-	victim     *fleet.Node       // node 3, which faults befall
+	victim     *fleet.Node       // node 3, which gets the faults
 	vars       map[string]string // of the shell
 }
 
 const year = 365 * 24 * time.Hour
 
-// startSite gives the victim a disk of so many bytes, if they are not 0.
+// startSite gives the victim a disk of the given size, unless that is 0.
 func startSite(t *testing.T, broker string, diskBytes int64) *site {
 	s := &site{t: t, dir: t.TempDir(), vars: map[string]string{}}
 	s.certificate("CERT", "KEY", year)
@@ -78,7 +78,7 @@ func (s *site) awaitWell() {
 	await(s.t, "a healthy cluster", func() error { return s.Node(1).Check(s.t.Context()) })
 }
 
-// certificate writes one and its key, to the files that two variables name.
+// certificate writes a certificate and its key to the files that two variables name.
 func (s *site) certificate(cert, key string, lasts time.Duration) {
 	s.vars[cert], s.vars[key] = filepath.Join(s.dir, cert), filepath.Join(s.dir, key)
 	testca.Authority(s.t, "drills").Issue(s.t, pkix.Name{CommonName: "node"}, time.Now().Add(lasts)).Write(s.t, s.vars[cert], s.vars[key])
@@ -102,8 +102,8 @@ kafka-configs.sh() { java -XX:TieredStopAtLevel=1 -Dorg.slf4j.simpleLogger.defau
 	return string(out), err
 }
 
-// run wants each line to succeed, or to fail if its comment says so, and returns what they print. The nodes are no units of
-// systemd, so it does itself what systemctl would.
+// run executes lines and returns their output. Each must succeed, or fail if its comment says so. The nodes are not
+// systemd units, so it emulates systemctl.
 func (s *site) run(lines ...string) (printed string) {
 	s.t.Helper()
 	for _, line := range lines {
@@ -129,22 +129,22 @@ func (s *site) run(lines ...string) (printed string) {
 
 func (s *site) restart() {
 	if s.victim.Running() {
-		if err := s.victim.Stop(s.bounded()); err != nil { // as after a failed write; systemd goes on, too
+		if err := s.victim.Stop(s.bounded()); err != nil { // as after a failed write; systemd also continues
 			s.t.Log(strings.SplitN(err.Error(), "\n", 2)[0])
 		}
 	}
 	must(s.t, s.victim.Start(s.bounded()))
 }
 
-// topic is the one that a site has.
+// topic is the name of a site's topic.
 const topic = "orders"
 
-// create makes it with one partition on some nodes, as "3,1".
+// create creates the topic with one partition on the given nodes, such as "3,1".
 func (s *site) create(replicas, flags string) {
 	s.run("chronik topic create $TOPIC --partitions 1 --replication-factor 3 "+flags, "chronik cluster reassign $TOPIC --wait --replicas "+replicas)
 }
 
-// records are n of 1,000 bytes, in words that an index has not seen.
+// records returns n records of 1,000 bytes, with words that the index has not seen.
 func records(n int) (list []*kgo.Record) {
 	for range n {
 		var value []byte
@@ -163,7 +163,7 @@ func (s *site) produce(n int) {
 	}
 }
 
-// load produces so many records a second until the test ends, as far as they are taken.
+// load produces at a given rate until the test ends, and ignores rejections.
 func (s *site) load(perSecond int) {
 	s.repeat(100*time.Millisecond, func(ctx context.Context) { s.client.ProduceSync(ctx, records(perSecond/10)...) })
 }

@@ -240,7 +240,7 @@ func TestNewConnectionsAreRefusedOnRequest(t *testing.T) {
 	if conn, err := net.DialTimeout("tcp", w.door, within); err == nil {
 		hearReset(t, conn)
 		_ = conn.Close()
-	} else if !errors.Is(err, syscall.ECONNRESET) { // it may come before dialing is done
+	} else if !errors.Is(err, syscall.ECONNRESET) { // the reset may arrive before dialing is done
 		t.Fatal(err)
 	}
 	if w.links.Traffic(1, 2).Refused == 0 {

@@ -16,7 +16,7 @@ import (
 	"time"
 )
 
-// standIn tells the test binary to be a node instead: it prints a ready line and serves a few paths.
+// standIn makes the test binary act as a node: it prints a ready line and serves a few paths.
 const standIn = "CHRONIK_FLEET_STAND_IN"
 
 func TestMain(m *testing.M) {

@@ -8,7 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// compareVersions holds the newest version of each API that Chronik serves to Kafka's.
+// compareVersions compares the newest version of each API that Chronik serves with Kafka's.
 func compareVersions(s *session) {
 	for _, key := range slices.Sorted(maps.Keys(s.chronik.ranges)) {
 		kafka, chronik := s.kafka.ranges[key], s.chronik.ranges[key]

@@ -12,13 +12,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// incomparable are fields that two brokers fill differently however alike they are.
+// incomparable are the fields that always differ between two brokers.
 var incomparable = map[string]bool{
 	"Version": true, "ThrottleMillis": true, "UnknownTags": true,
 	"ClusterID": true, "Host": true, "Port": true, "Dir": true, "TotalBytes": true, "UsableBytes": true,
 }
 
-// drawn are fields whose value is drawn, or a time: it is compared whether there is one.
+// drawn are fields with a random value or a time. Only their presence is compared.
 var drawn = map[string]bool{
 	"TopicID": true, "MemberID": true, "LeaderID": true, "ProducerID": true, "LogAppendTime": true, "LastTimestamp": true,
 	"ReplicaDirectoryID": true, "SessionID": true, "LastFetchTimestamp": true, "LastCaughtUpTimestamp": true, "StartTimestamp": true,
@@ -37,7 +37,7 @@ func (d difference) String() string {
 	return fmt.Sprintf("%s: Kafka %s, Chronik %s", d.where, d.kafka, d.chronik)
 }
 
-// compare lists what differs between two answers.
+// compare lists the differences between two responses.
 func compare(kafka, chronik kmsg.Response) []difference {
 	var c comparison
 	c.values("", reflect.ValueOf(kafka).Elem(), reflect.ValueOf(chronik).Elem())
@@ -96,7 +96,7 @@ func (c *comparison) structs(where string, kafka, chronik reflect.Value) {
 	}
 }
 
-// lists compares element by element, by what the elements call themselves. Elements of one name count as they stand.
+// lists compares two lists, matching elements by their names. Elements with the same name are matched in order.
 func (c *comparison) lists(where string, kafka, chronik reflect.Value) {
 	k, h := byIdentity(kafka), byIdentity(chronik)
 	for _, id := range slices.Sorted(maps.Keys(k)) {
@@ -120,7 +120,7 @@ func byIdentity(list reflect.Value) map[string]reflect.Value {
 		e := list.Index(i)
 		var parts []string
 		for _, name := range identities {
-			if f := e.FieldByName(name); f.IsValid() && f.Kind() == reflect.Slice { // called by all of its elements
+			if f := e.FieldByName(name); f.IsValid() && f.Kind() == reflect.Slice { // identified by all of its elements
 				parts = append(parts, slices.Sorted(maps.Keys(byIdentity(f)))...)
 			} else if f.IsValid() {
 				parts = append(parts, strings.Trim(show(f), `"`))
@@ -135,7 +135,7 @@ func byIdentity(list reflect.Value) map[string]reflect.Value {
 	return elements
 }
 
-// given tells whether a drawn value is there: not null, not empty, not zero and not -1.
+// given reports whether a random value is present: not null, not empty, not zero and not -1.
 func given(v reflect.Value) bool {
 	if v.Kind() == reflect.Pointer {
 		return !v.IsNil() && given(v.Elem())

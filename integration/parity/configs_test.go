@@ -141,8 +141,8 @@ func askToAlterConfigs(s *session, topic, other string) {
 	s.ask("kinds that are not there", alter(true, changes(99, "x"), changes(0, "x")))
 }
 
-// askWhatMirrorMakerSends: it keeps a topic like its source by one request that sets what was set there and deletes the rest,
-// with the keys of the source's release.
+// askWhatMirrorMakerSends sends the request with which MirrorMaker copies a topic's configs. It sets the keys that are
+// set in the source and deletes the source release's other keys.
 func askWhatMirrorMakerSends(s *session, topic string) {
 	for release, keys := range map[string]string{
 		"2.8": "message.format.version message.timestamp.difference.max.ms message.downconversion.enable follower.replication.throttled.replicas leader.replication.throttled.replicas",
@@ -158,14 +158,14 @@ func askWhatMirrorMakerSends(s *session, topic string) {
 	}
 }
 
-// edges are values at which a config's meaning may end.
+// edges are boundary values for configs.
 var edges = []string{
 	"", " ", "0", "-1", "-2", "1", " 7 ", "+7", "007", "1.5", "1e3", "0.5", "true", "TRUE", " false", "yes", "x", "null", "2147483647", "2147483648",
 	"-2147483648", "9223372036854775807", "9223372036854775808", "1,2", "0:1", "0:1,1:1", "*", "none", "delete,compact", "compact,delete", "delete,delete",
 	"delete,", ",delete", "CreateTime", "createtime", "LogAppendTime", "gzip", "GZIP", "producer", "uncompressed", "zstd",
 }
 
-// askEveryConfig tries all edges with all configs that both brokers have, one at a time.
+// askEveryConfig tries each boundary value on each config that both brokers have.
 func askEveryConfig(s *session) {
 	var topics []kmsg.CreateTopicsRequestTopic
 	ask := func(key string) {

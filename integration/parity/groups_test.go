@@ -26,7 +26,7 @@ func askAboutGroups(s *session) {
 	askForProducerIDs(s)
 }
 
-// awaitCoordinator waits until Kafka has made the topic in which it keeps groups.
+// awaitCoordinator waits until Kafka has created its offsets topic.
 func (s *session) awaitCoordinator() {
 	for deadline := time.Now().Add(answerDeadline); ; time.Sleep(50 * time.Millisecond) { // Kafka does not signal when it is ready
 		req := kmsg.NewPtrOffsetFetchRequest()
@@ -37,7 +37,7 @@ func (s *session) awaitCoordinator() {
 		resp, err := s.kafka.ask(req)
 		ids := kmsg.NewPtrInitProducerIDRequest()
 		ids.Version, ids.TransactionTimeoutMillis = 2, 60_000
-		_, _ = s.chronik.ask(ids) // so that it has given out 0, too
+		_, _ = s.chronik.ask(ids) // so that producer id 0 is assigned, too
 		drawn, idErr := s.kafka.ask(ids)
 		if findErr == nil && err == nil && idErr == nil && resp.(*kmsg.OffsetFetchResponse).ErrorCode == 0 && drawn.(*kmsg.InitProducerIDResponse).ErrorCode == 0 {
 			return
@@ -150,9 +150,9 @@ func askToJoin(s *session, topic string) {
 	untyped.ProtocolType = ""
 	s.ask("without a type", untyped)
 
-	// A member, from its first word to its last.
+	// The whole life of a member, from join to leave.
 	members := map[*peer]string{}
-	for range 2 { // the first answer may only give it an id
+	for range 2 { // the first response may only assign a member id
 		s.remember(members, func(p *peer) kmsg.Request { return joining(group, members[p], 10_000, "range", "sticky") })
 	}
 	s.askEach("sync", func(p *peer) kmsg.Request {
@@ -182,7 +182,7 @@ func askToJoin(s *session, topic string) {
 	s.ask("a group that was left", described)
 }
 
-// remember joins and keeps the ids that the brokers give.
+// remember joins the group and saves the member ids that the brokers assign.
 func (s *session) remember(members map[*peer]string, build func(*peer) kmsg.Request) {
 	kafka, chronik := s.askEach("join", build)
 	for p, resp := range map[*peer]kmsg.Response{s.kafka: kafka, s.chronik: chronik} {

@@ -1,14 +1,14 @@
 package parity
 
-// knownDifference is a difference that is meant.
+// knownDifference is an intended difference from Kafka.
 type knownDifference struct {
-	where string // a regular expression over what is reported
+	where string // a regular expression that matches the reported difference
 	why   string
 }
 
-// known is everything in which Chronik means to differ.
+// known lists all intended differences from Kafka.
 var known = []knownDifference{
-	// What one has and the other has not.
+	// Features that only one of the brokers has.
 	{`sasl\.oauthbearer\.tenant\.claim\.name`, "Kafka has no tenants"},
 	{`Configs\[(backup\.|search\.|schema\.|confluent\.|http\.ingest\.|flush\.mode|log\.flush\.mode|unclean\.recovery\.|log\.journal|log\.scrub|metadata\.snapshot\.entries|metrics\.max\.groups|quota\.scope|chronik\.)[^]]*\]: Kafka has not`, "Chronik's own configs"},
 	{`Configs\[(log\.)?message\.downconversion\.enable\]: Kafka has not`, "Kafka 4 has no clients that need older record formats"},
@@ -22,7 +22,7 @@ var known = []knownDifference{
 	{`__consumer_offsets|__transaction_state`, "offsets and transactions are kept in the metadata log"},
 	{`Resources\[CLIENT_METRICS any\]`, "clients cannot send their metrics"},
 
-	// Defaults, and who has set them.
+	// Defaults and their sources.
 	{`Configs\[min\.insync\.replicas\]`, "Kafka 4.4 sets the default at run time when eligible leader replicas are on"},
 	{`Configs\[(listeners|advertised\.listeners|listener\.security\.protocol\.map|log\.dirs?|process\.roles|sasl\.enabled\.mechanisms|(offsets\.topic|transaction\.state\.log)\.[a-z.]*)\]\.(Value|Source|ConfigSynonyms|ReadOnly)`,
 		"each runs with its own, and Chronik's cannot be altered"},
@@ -31,12 +31,12 @@ var known = []knownDifference{
 		"Chronik names the default among the synonyms also where Kafka leaves it out"},
 	{`CreateTopics.*\.Value: Kafka "[^"]*", Chronik "[^"]*"$`, "Chronik shows a value in one form, however it was written: 7 for 007"},
 
-	// What Chronik refuses, because it could not do it.
+	// Requests that Chronik rejects because it does not support them.
 	{`edges of remote\.storage\.enable|remote\.log\.storage\.system\.enable`, "tiered storage is always available, and the reference runs without it"},
 	{`a broker's unknown key`, "a config that nothing would act on is refused"},
 	{`the collision of \. and _ in one request|Topics\[c[._]d-|ConfigResources\[2 c[._]d-`, "Kafka looks for collisions with older topics only"},
 
-	// What Chronik says more exactly, or more simply.
+	// Responses that are more precise or simpler in Chronik.
 	{`Kafka UNKNOWN_SERVER_ERROR`, "Kafka has not foreseen the question"},
 	{`(Metadata|DescribeTopicPartitions).*Topics\[nobody-made-this\]\.AuthorizedOperations`, "nobody can do anything with a topic that is not there"},
 	{`ElectLeaders.*: all.*: Topics`, "Kafka names the topics without a partition that needs an election, and no partition of them"},
@@ -59,7 +59,7 @@ var known = []knownDifference{
 	{`Produce.*(after a gap|a gap in the sequence|a retry|(an unset last|a count|the attribute control)[^:]*): .*LogStartOffset: Kafka \d+, Chronik -1`, "producers need it with UNKNOWN_PRODUCER_ID only"},
 	{`(transaction\.max\.timeout|transactional\.id\.expiration)\.ms(\]\.ReadOnly|=".*Kafka INVALID_REQUEST, Chronik no error)`, "Chronik needs no restart to change them"},
 
-	// Values that one takes and the other does not.
+	// Values that only one of the brokers accepts.
 	{`="[^"]*"( for all brokers)?: .*ErrorCode: Kafka INVALID_REQUEST, Chronik INVALID_CONFIG`, "Chronik calls a value that it refuses INVALID_CONFIG for brokers, too"},
 	{`: (inter\.broker\.protocol\.version|log\.message\.(format\.version|downconversion\.enable)|super\.users|sasl\.enabled\.mechanisms)="`,
 		"Kafka keeps configs that it does not know"},
@@ -74,7 +74,7 @@ var known = []knownDifference{
 	{`DescribeQuorum.*\.(LeaderEpoch|HighWatermark|LogEndOffset|Listeners|ReplicaDirectoryID)`, "each has its own metadata log"},
 }
 
-// knownOfRights are those that only TestRights meets.
+// knownOfRights are the differences that only the ACL comparison finds.
 var knownOfRights = []knownDifference{
 	{`Produce.*Kafka TRANSACTIONAL_ID_AUTHORIZATION_FAILED, Chronik TOPIC_AUTHORIZATION_FAILED`, "both rights are missing, and Chronik reads no batch before it has checked the topic"},
 }

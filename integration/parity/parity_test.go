@@ -16,7 +16,7 @@ import (
 	"github.com/chronik-stream/chronik/integration/fleet"
 )
 
-// TestParity asks both brokers everything, first in the oldest common version of each API, then in the newest.
+// TestParity sends every request to both brokers, first in the oldest common version of each API, then in the newest.
 func TestParity(t *testing.T) {
 	if filepath.Base(os.Getenv("CHRONIK_BIN")) == "reference.sh" {
 		t.Skip("Kafka has no differences to itself")
@@ -36,7 +36,7 @@ func TestParity(t *testing.T) {
 		askAboutTransactions(s)
 	}
 	askAboutOddBatches(s)
-	askEveryConfig(s) // in the newest version alone
+	askEveryConfig(s) // only in the newest version
 	for i, row := range known {
 		if !s.needed[i] {
 			t.Errorf("known, but nothing differs there any more: %s: %s", row.where, row.why)
@@ -45,7 +45,7 @@ func TestParity(t *testing.T) {
 	t.Logf("%d questions", s.kafka.asked)
 }
 
-// TestParityOfSequences compares what sequences of requests lead to. CHRONIK_SEED draws others.
+// TestParityOfSequences compares the results of random request sequences. CHRONIK_SEED changes the sequences.
 func TestParityOfSequences(t *testing.T) {
 	if filepath.Base(os.Getenv("CHRONIK_BIN")) == "reference.sh" {
 		t.Skip("Kafka has no differences to itself")
@@ -63,9 +63,9 @@ func TestParityOfSequences(t *testing.T) {
 type session struct {
 	t              *testing.T
 	kafka, chronik *peer
-	age            string           // which common version is asked in: "oldest" or "newest"
+	age            string           // the common version to use: "oldest" or "newest"
 	known          []*regexp.Regexp // by row of the table
-	needed         []bool           // by row: a difference was there
+	needed         []bool           // by row: whether the difference occurred
 	waited         time.Duration    // for changes to arrive
 }
 
@@ -91,14 +91,14 @@ func startBoth(t *testing.T, toKafka, toChronik []string) *session {
 	return s
 }
 
-// name makes a name for this part of the conversation alone.
+// name returns a name that is unique to this part of the test.
 func (s *session) name(n string) string { return n + "-" + s.age }
 
-// version is the one in which an API is asked now.
+// version returns the version to use for an API.
 func (s *session) version(key int16) int16 {
 	k, c := s.kafka.ranges[key], s.chronik.ranges[key]
 	if key == int16(kmsg.Produce) && s.age == "oldest" {
-		return 3 // Kafka names older ones for the sake of librdkafka, and hangs up on them
+		return 3 // Kafka advertises older versions for librdkafka, but closes the connection if they are used
 	}
 	if s.age == "oldest" {
 		return max(k.min, c.min)
@@ -112,8 +112,8 @@ func (s *session) ask(what string, req kmsg.Request) (kafka, chronik kmsg.Respon
 	return s.askEach(what, func(*peer) kmsg.Request { return req })
 }
 
-// A broker of Kafka learns of a change a moment after its client was told that it is made. What only reads is asked again, and all
-// questions together wait for so long.
+// A Kafka broker applies a change a moment after it acknowledges it. So read-only requests are retried, and this bounds
+// the total wait.
 const (
 	patienceForChanges = 10 * time.Second
 	retryPause         = 20 * time.Millisecond
@@ -127,7 +127,7 @@ var reads = map[int16]bool{
 	int16(kmsg.DescribeClientQuotas): true,
 }
 
-// askEach is ask for a request that names what each broker has drawn for itself.
+// askEach is like ask, for a request that contains an id that each broker generated itself.
 func (s *session) askEach(what string, build func(*peer) kmsg.Request) (kafka, chronik kmsg.Response) {
 	s.t.Helper()
 	for ; ; time.Sleep(retryPause) {
@@ -144,7 +144,7 @@ func (s *session) askEach(what string, build func(*peer) kmsg.Request) (kafka, c
 	}
 }
 
-// exchange returns what differs unknown to known.
+// exchange returns the differences that are not in the list of known ones.
 func (s *session) exchange(what string, build func(*peer) kmsg.Request) (found []difference, answers [2]kmsg.Response) {
 	var errs [2]error
 	var where string
@@ -153,13 +153,13 @@ func (s *session) exchange(what string, build func(*peer) kmsg.Request) (found [
 		req := build(p)
 		req.SetVersion(s.version(req.Key()))
 		where = fmt.Sprintf("%s v%d: %s: ", kmsg.NameForKey(req.Key()), req.GetVersion(), what)
-		frame := p.frame(req) // now: both may be given the same request
+		frame := p.frame(req) // copy now, because both brokers may get the same request
 		both.Go(func() error {
 			answers[i], errs[i] = p.exchange(req, frame)
 			return nil
 		})
 	}
-	_ = both.Wait() // what went wrong is an answer, too
+	_ = both.Wait() // an error is compared like a response
 	var all []difference
 	if fmt.Sprint(errs[0]) != fmt.Sprint(errs[1]) {
 		all = append(all, difference{"connection", outcome(errs[0]), outcome(errs[1])})
@@ -182,7 +182,7 @@ func outcome(err error) string {
 	return err.Error()
 }
 
-// isKnown looks a difference up, and notes that its row is needed.
+// isKnown looks up a difference and marks its row as used.
 func (s *session) isKnown(d difference) bool {
 	for i, row := range s.known {
 		if row.MatchString(d.String()) {
@@ -193,7 +193,7 @@ func (s *session) isKnown(d difference) bool {
 	return false
 }
 
-// TestMain is here for who has no Kafka yet.
+// TestMain installs Kafka if it is missing.
 func TestMain(m *testing.M) {
 	if jars, _ := filepath.Glob(filepath.Join("..", "..", ".cache", "integration", "jars", "kafka-clients-*")); len(jars) == 0 {
 		fmt.Fprintln(os.Stderr, "there is no Kafka to compare with: run integration/setup.sh")

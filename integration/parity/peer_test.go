@@ -23,14 +23,14 @@ const (
 	largestAnswer  = 64 << 20
 )
 
-// peer is one of the two brokers, asked over one connection.
+// peer is one of the two brokers, with one connection to it.
 type peer struct {
 	name   string
 	addr   string
 	user   string // authenticates each connection, with the password "right"; "": none
 	ranges map[int16]versions
 	format *kmsg.RequestFormatter
-	conn   net.Conn // nil after it was closed: the next question opens one
+	conn   net.Conn // nil after a close; the next request opens a new one
 	asked  int32
 	ids    map[string][16]byte // of the topics that create made
 }
@@ -65,7 +65,7 @@ func startPeer(t *testing.T, name, binary string, flags []string) *peer {
 	return p
 }
 
-// id is that of a topic that create has made, or one that no topic has.
+// id returns the id of a topic that create made, or an unused id.
 func (p *peer) id(topic string) [16]byte {
 	if id, ok := p.ids[topic]; ok {
 		return id
@@ -87,22 +87,22 @@ func (p *peer) learnVersions() error {
 	return kerr.ErrorForCode(answer.ErrorCode)
 }
 
-// What a broker may do instead of answering.
+// Outcomes other than a response.
 var (
 	errHungUp = errors.New("closes the connection")
 	errSilent = errors.New("says nothing")
 )
 
-// ask sends a request in its version and waits for the answer.
+// ask sends a request and waits for the response.
 func (p *peer) ask(req kmsg.Request) (kmsg.Response, error) { return p.exchange(req, p.frame(req)) }
 
-// frame makes the bytes of the next request.
+// frame encodes the next request.
 func (p *peer) frame(req kmsg.Request) []byte {
 	p.asked++
 	return p.format.AppendRequest(nil, req, p.asked)
 }
 
-// exchange sends the latest frame, which was made of req, and waits for the answer.
+// exchange sends the frame that was encoded from req, and waits for the response.
 func (p *peer) exchange(req kmsg.Request, frame []byte) (kmsg.Response, error) {
 	if p.conn == nil {
 		conn, err := net.DialTimeout("tcp", p.addr, answerDeadline)
@@ -162,7 +162,7 @@ func (p *peer) send(frame []byte) ([]byte, error) {
 
 func (p *peer) hangUp() {
 	if p.conn != nil {
-		_ = p.conn.Close() // the broker may have done so
+		_ = p.conn.Close() // the broker may have closed it already
 		p.conn = nil
 	}
 }

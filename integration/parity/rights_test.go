@@ -34,7 +34,7 @@ func (r rule) String() string {
 	return fmt.Sprintf("%s %v %v", verb, r.operation, r.kind)
 }
 
-// operationsOf are those that Kafka knows of a kind of resource.
+// operationsOf lists Kafka's operations for each resource type.
 var operationsOf = map[kmsg.ACLResourceType][]kmsg.ACLOperation{
 	kmsg.ACLResourceTypeTopic: {
 		kmsg.ACLOperationRead, kmsg.ACLOperationWrite, kmsg.ACLOperationCreate, kmsg.ACLOperationDescribe, kmsg.ACLOperationDelete, kmsg.ACLOperationAlter,
@@ -50,7 +50,7 @@ var operationsOf = map[kmsg.ACLResourceType][]kmsg.ACLOperation{
 	kmsg.ACLResourceTypeTransactionalId: {kmsg.ACLOperationDescribe, kmsg.ACLOperationWrite},
 }
 
-// ruleSets are nothing, everything, each right alone, and all but each.
+// ruleSets are: no permissions, all permissions, each one alone, and all except each one.
 func ruleSets() (sets [][]rule) {
 	var everything []rule
 	kinds := slices.Sorted(maps.Keys(operationsOf))
@@ -66,8 +66,8 @@ func ruleSets() (sets [][]rule) {
 	return sets
 }
 
-// TestRights asks both brokers every API as alice, with all kinds of ACLs, and compares what is refused. Kafka judges by its
-// StandardAuthorizer.
+// TestRights sends every API to both brokers as alice, under all kinds of ACLs, and compares what they deny. Kafka uses
+// its StandardAuthorizer.
 func TestRights(t *testing.T) {
 	if filepath.Base(os.Getenv("CHRONIK_BIN")) == "reference.sh" {
 		t.Skip("Kafka has no differences to itself")
@@ -117,7 +117,7 @@ func TestRights(t *testing.T) {
 			}
 			asked++
 			if refusal(answers[0]) != 0 && refusal(answers[0]) == refusal(answers[1]) {
-				continue // what else is in them does not matter
+				continue // the other fields do not matter
 			}
 			for _, d := range compare(answers[0], answers[1]) {
 				d.where = fmt.Sprintf("%s v%d: with %v: %s", kmsg.NameForKey(key), version, rules, d.where)
@@ -130,7 +130,7 @@ func TestRights(t *testing.T) {
 	t.Logf("%d questions", asked)
 }
 
-// refusal is the error of a whole answer, 0 without one.
+// refusal returns the top-level error code of a response, or 0.
 func refusal(resp kmsg.Response) int64 {
 	if code := reflect.ValueOf(resp).Elem().FieldByName("ErrorCode"); code.IsValid() {
 		return code.Int()
@@ -138,19 +138,19 @@ func refusal(resp kmsg.Response) int64 {
 	return 0
 }
 
-// aboutRights says that a difference is one of what alice may do or see. The others are for TestParity.
+// aboutRights reports whether a difference concerns alice's permissions. TestParity covers the others.
 func aboutRights(d difference) bool {
 	return strings.Contains(d.kafka+d.chronik, "AUTHORIZATION_FAILED") || strings.Contains(d.where, "AuthorizedOperations") ||
 		strings.HasSuffix(d.kafka, "has not") != strings.HasSuffix(d.chronik, "has not")
 }
 
-// withoutRights are APIs that ask for none, or answer with what each broker draws.
+// withoutRights are APIs that need no permission, or that return values that each broker generates.
 var withoutRights = map[int16]bool{
 	int16(kmsg.ApiVersions): true, int16(kmsg.SASLHandshake): true, int16(kmsg.SASLAuthenticate): true,
 	int16(kmsg.CreateDelegationToken): true, int16(kmsg.RenewDelegationToken): true, int16(kmsg.ExpireDelegationToken): true,
 }
 
-// addAlice lets her log in to Chronik. Kafka has her in its configuration.
+// addAlice creates her user in Chronik. Kafka has her in its configuration.
 func addAlice(t *testing.T, p *peer) {
 	t.Helper()
 	salt := []byte("salt")
@@ -166,7 +166,7 @@ func addAlice(t *testing.T, p *peer) {
 	}
 }
 
-// rule gives alice exactly these ACLs, and waits until both brokers go by them.
+// rule gives alice exactly these ACLs, and waits until both brokers enforce them.
 func (s *session) rule(rules []rule) {
 	s.t.Helper()
 	who, host := "User:alice", "*"
@@ -215,7 +215,7 @@ func (s *session) rule(rules []rule) {
 	}
 }
 
-// question is a request, and the highest version to ask it in.
+// question is a request, and the highest version to send it in.
 type question struct {
 	version int16
 	build   func(*peer) kmsg.Request
@@ -223,7 +223,7 @@ type question struct {
 
 const newest = 1<<15 - 1
 
-// aliceAsks has a question for each API. None changes anything that another one is about.
+// aliceAsks returns a request for each API. No request changes anything that another one reads.
 func aliceAsks(s *session) []question {
 	const topic, group = "there", "team"
 	same := func(req kmsg.Request) func(*peer) kmsg.Request { return func(*peer) kmsg.Request { return req } }
@@ -364,7 +364,7 @@ func aliceAsks(s *session) []question {
 	}}
 	add(same(limit))
 	users := kmsg.NewPtrDescribeUserSCRAMCredentialsRequest()
-	users.Users = []kmsg.DescribeUserSCRAMCredentialsRequestUser{{Name: "nobody"}} // Kafka does not answer who asks for all and may not
+	users.Users = []kmsg.DescribeUserSCRAMCredentialsRequestUser{{Name: "nobody"}} // Kafka does not respond to an unauthorized request for all of them
 	add(same(users))
 	password := kmsg.NewPtrAlterUserSCRAMCredentialsRequest()
 	password.Deletions = []kmsg.AlterUserSCRAMCredentialsRequestDeletion{{Name: "nobody", Mechanism: 1}}
@@ -392,12 +392,12 @@ func aliceAsks(s *session) []question {
 	return questions
 }
 
-// as is p for a user who logs in at an address.
+// as returns a copy of p that authenticates as a user at an address.
 func (p *peer) as(user, addr string) *peer {
 	return &peer{name: p.name, addr: addr, user: user, ids: p.ids, ranges: p.ranges, format: p.format}
 }
 
-// logIn says who p is, on a new connection.
+// logIn authenticates p's new connection.
 func (p *peer) logIn() error {
 	asked := p.asked
 	defer func() { p.asked = asked }()

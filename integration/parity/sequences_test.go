@@ -129,8 +129,8 @@ func offsetOf(r kmsg.Response) int64 {
 	return r.(*kmsg.ListOffsetsResponse).Topics[0].Partitions[0].Offset
 }
 
-// look compares the offsets, and what a consumer gets from somewhere near the end. Times can be compared only where the
-// producer has set them.
+// look compares the offsets, and the records that a consumer gets from near the end. Timestamps are compared only where
+// the producer set them.
 func (q *sequence) look(ownTimes bool) {
 	end, _ := q.s.ask(q.what+", the end", listOffsets(q.topic, 0, -1))
 	q.end = offsetOf(end)

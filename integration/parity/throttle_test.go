@@ -56,7 +56,7 @@ var throttleCases = []struct {
 	}},
 }
 
-// pastTheWindow is a little more than the 11 s for which use counts.
+// pastTheWindow is a little more than the quota window of 11 s.
 const pastTheWindow = 11*time.Second + 500*time.Millisecond
 
 // compareThrottleTimes runs all cases on both brokers at the same time, each under a client id of its own.

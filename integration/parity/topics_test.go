@@ -22,7 +22,7 @@ func newTopic(name string) kmsg.CreateTopicsRequestTopic {
 	return t
 }
 
-// assigned asks for partitions on the given brokers, numbered from 0.
+// assigned requests partitions on the given brokers, numbered from 0.
 func assigned(name string, replicas ...[]int32) kmsg.CreateTopicsRequestTopic {
 	t := kmsg.NewCreateTopicsRequestTopic()
 	t.Topic, t.NumPartitions, t.ReplicationFactor = name, -1, -1
@@ -46,7 +46,7 @@ func createTopics(validateOnly bool, topics ...kmsg.CreateTopicsRequestTopic) *k
 	return req
 }
 
-// create makes topics on both brokers and waits until both name their leaders.
+// create creates topics on both brokers and waits until both report their leaders.
 func (s *session) create(topics ...kmsg.CreateTopicsRequestTopic) {
 	s.t.Helper()
 	s.ask("create what the next questions are about", createTopics(false, topics...))
@@ -71,7 +71,7 @@ func (s *session) led(p *peer, topics []kmsg.CreateTopicsRequestTopic) bool {
 	if err != nil {
 		s.t.Fatalf("%s: %v", p.name, err)
 	}
-	ends := kmsg.NewPtrListOffsetsRequest() // those who do not lead refuse it, whatever the metadata says of them
+	ends := kmsg.NewPtrListOffsetsRequest() // a broker that is not the leader yet rejects it, even if the metadata names it
 	ends.Version, ends.ReplicaID = 4, -1
 	for _, t := range resp.(*kmsg.MetadataResponse).Topics {
 		if t.ErrorCode != 0 {

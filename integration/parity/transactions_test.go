@@ -11,7 +11,7 @@ import (
 	"github.com/chronik-stream/chronik/wire/record"
 )
 
-// writer is what a transactional producer says of itself to one broker. Its methods make its requests.
+// writer is the state of a transactional producer at one broker. Its methods build its requests.
 type writer struct {
 	record.Producer
 	s                *session
@@ -122,7 +122,7 @@ func (s *session) transaction(name string, timeout int32, configs ...string) tra
 	return x
 }
 
-// with is a producer that differs from x.
+// with returns a modified copy of producer x.
 func (x transaction) with(change func(*writer)) transaction {
 	other := transaction{x.s, map[*peer]writer{}}
 	for p, w := range x.writers {
@@ -132,7 +132,7 @@ func (x transaction) with(change func(*writer)) transaction {
 	return other
 }
 
-// ask compares the answers to each request, and goes on with the epochs that they give.
+// ask compares the responses to each request, and continues with the epochs that they return.
 func (x transaction) ask(what string, requests ...txnRequest) {
 	for _, build := range requests {
 		kafka, chronik := x.s.askEach(what, func(p *peer) kmsg.Request { return build(x.writers[p]) })
@@ -149,7 +149,7 @@ func (x transaction) ask(what string, requests ...txnRequest) {
 	}
 }
 
-// awaitRest waits until the id has its coordinators, and no markers are on their way.
+// awaitRest waits until the id has its coordinators and no markers are in flight.
 func (x transaction) awaitRest() {
 	x.await(func(state string) bool { return !strings.HasPrefix(state, "Prepare") })
 }
@@ -159,7 +159,7 @@ func (x transaction) await(wanted func(state string) bool) {
 		for deadline := time.Now().Add(answerDeadline); ; time.Sleep(retryPause) {
 			find := w.find()
 			find.SetVersion(2)
-			_, findErr := p.ask(find) // upon which Kafka creates its topic
+			_, findErr := p.ask(find) // this makes Kafka create its transaction topic
 			resp, err := p.ask(w.describe())
 			if findErr != nil || err != nil || time.Now().After(deadline) {
 				x.s.t.Fatalf("%s of %s: %+v, %v, %v", w.id, p.name, resp, findErr, err)
@@ -179,7 +179,8 @@ var (
 
 const aMinute = 60_000
 
-// askAboutTransactions speaks version 1 of their protocol when it asks in the oldest versions, and version 2 in the newest.
+// askAboutTransactions uses version 1 of the transaction protocol with the oldest API versions, and version 2 with the
+// newest.
 func askAboutTransactions(s *session) {
 	askWithMistakes(s)
 	for i, name := range []string{"committed", "aborted"} {
@@ -261,7 +262,8 @@ func askToList(s *session) {
 	list("by a broken expression", -1, "(")
 }
 
-// aliceAsksAboutTransactions are her questions about s.transaction(topic). With a wrong producer id and no timeout, they leave it open.
+// aliceAsksAboutTransactions returns her requests about s.transaction(topic). They have a wrong producer id and no
+// timeout, so the transaction stays open.
 func aliceAsksAboutTransactions(s *session, topic, group string) (questions []question) {
 	add := func(version int16, build txnRequest) {
 		questions = append(questions, question{version, func(p *peer) kmsg.Request {

@@ -15,7 +15,7 @@ import (
 
 var must = testutil.Must
 
-// TestRestartThatHurts shows that the measurement sees what it looks for.
+// TestRestartThatHurts checks that the measurement detects a restart that disturbs clients.
 func TestRestartThatHurts(t *testing.T) {
 	binary, err := fleet.Build(t.Context(), "../..", t.TempDir())
 	must(t, err)

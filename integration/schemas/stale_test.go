@@ -80,7 +80,8 @@ func (c *cluster) handOverIndexing(topic string) {
 	}))
 }
 
-// compareKnown compares searches with a scan of the records whose schema is known. The others must be undecoded hits.
+// compareKnown compares searches with a scan of the records whose schema is known. The other records must appear as
+// undecoded hits.
 func (c *cluster) compareKnown(records []*kgo.Record, codecs map[int]codec, known map[int]bool) {
 	topic := records[0].Topic
 	all := scan(c.t, slices.DeleteFunc(slices.Clone(records), func(r *kgo.Record) bool {

@@ -11,10 +11,10 @@ import (
 	"github.com/chronik-stream/chronik/index/exec/brute"
 )
 
-// few are fields with so few terms that each part of an index can count all of them.
+// few are the fields with so few terms that each index chunk can count all of them.
 var few = []string{"section", "priority", "architecture", "level", "service", "status", "ok"}
 
-// aggregation is one of that name. Depth says how many may be inside each other.
+// aggregation generates an aggregation of the named type. Depth limits the nesting.
 func (d *drawer) aggregation(name string, depth int) object {
 	agg := object{name: aggregations[name](d)}
 	if inside := d.of(aggregationNames); depth > 0 && inside != "percentiles" && slices.Contains(buckets, name) {
@@ -66,7 +66,7 @@ var aggregations = map[string]func(d *drawer) any{
 
 func number(d *drawer) any { return object{"field": d.of(append(numbers, "_timestamp"))} }
 
-// result is an aggregation as it was answered.
+// result is an aggregation in a response.
 type result struct {
 	Value, Min, Max, Avg, Sum *float64
 	Count                     int
@@ -86,7 +86,7 @@ func figure(v *float64) string {
 	return brute.Figure(*v)
 }
 
-// show writes r as the model does. Percentiles are not in it.
+// show formats r as the model does, without percentiles.
 func (r *result) show(t *testing.T, named dsl.NamedAgg, indent string) string {
 	inner := func(b *result) string {
 		if len(named.Aggs) == 0 {
@@ -122,7 +122,7 @@ func (r *result) show(t *testing.T, named dsl.NamedAgg, indent string) string {
 	return out
 }
 
-// list is the buckets in order; those of filters have their names for keys.
+// list returns the buckets in order. Buckets of a filters aggregation use their names as keys.
 func (r *result) list(t *testing.T, named dsl.NamedAgg) (list []*result) {
 	filters, is := named.Agg.(dsl.FiltersAgg)
 	if !is {
@@ -142,7 +142,7 @@ func (r *result) list(t *testing.T, named dsl.NamedAgg) (list []*result) {
 	return list
 }
 
-// checkPercentiles allows for what an estimate may be off: two in a hundred places.
+// checkPercentiles allows the estimate a rank error of 2 %.
 func (r *result) checkPercentiles(t *testing.T, a dsl.PercentilesAgg, records []*brute.Record) {
 	t.Helper()
 	values := brute.NumbersOf(records, a.Field, nil)

@@ -13,18 +13,19 @@ import (
 // object is JSON to be sent.
 type object = map[string]any
 
-// drawer draws searches from the records that they are to find, so that few find nothing.
+// drawer generates searches from the indexed records, so that most searches have hits.
 type drawer struct {
 	*rand.Rand
 	records []*brute.Record
-	// decided leaves out phrases on texts without positions: their records decide, and aggregations do not look at records.
+	// decided excludes phrases on text fields without positions. Those are confirmed against the records, which
+	// aggregations do not read.
 	decided bool
 }
 
 var (
 	keywords  = []string{"package", "section", "priority", "depends", "tags", "level", "service", "user.id"}
 	texts     = []string{"_value", "description", "maintainer", "msg", "request"}
-	positions = []string{"request"} // of texts, those that have them
+	positions = []string{"request"} // the text fields that have positions
 	numbers   = []string{"installed_size", "size", "latency_ms", "status", "seconds"}
 )
 
@@ -32,7 +33,7 @@ func (d *drawer) of(options []string) string { return options[d.IntN(len(options
 
 func (d *drawer) chance(percent int) bool { return d.IntN(100) < percent }
 
-// holding is a record that has the field.
+// holding returns a record that has the field.
 func (d *drawer) holding(field string) *brute.Record {
 	for {
 		if r := d.records[d.IntN(len(d.records))]; valueOf(r, field) != nil {
@@ -43,7 +44,7 @@ func (d *drawer) holding(field string) *brute.Record {
 
 func (d *drawer) value(field string) any { return valueOf(d.holding(field), field) }
 
-// spelled is a value that a pattern can be made of.
+// spelled returns a value from which a pattern can be built.
 func (d *drawer) spelled(field string) string {
 	if field != "_value" {
 		return fmt.Sprint(d.value(field))
@@ -51,7 +52,7 @@ func (d *drawer) spelled(field string) string {
 	return fmt.Sprint(d.value(d.of([]string{"description", "request", "msg"})))
 }
 
-// words are up to most neighbours in a text.
+// words returns adjacent words of a text, up to the given number.
 func (d *drawer) words(field string, most int) []string {
 	for {
 		if all := brute.Words(d.spelled(field)); len(all) > 0 {
@@ -63,7 +64,7 @@ func (d *drawer) words(field string, most int) []string {
 
 var plain = regexp.MustCompile(`^[a-z0-9_]{3,}$`)
 
-// word is one term of a text, of ASCII and not short.
+// word returns a long enough ASCII term of a text.
 func (d *drawer) word(field string) string {
 	for {
 		if word := d.words(field, 1)[0]; plain.MatchString(word) {
@@ -72,7 +73,7 @@ func (d *drawer) word(field string) string {
 	}
 }
 
-// term is a term of some field that is a text or a keyword.
+// term returns a term of a text or keyword field.
 func (d *drawer) term() (field, term string) {
 	if d.chance(50) {
 		field = d.of(texts)
@@ -82,7 +83,7 @@ func (d *drawer) term() (field, term string) {
 	return field, d.spelled(field)
 }
 
-// clause is a clause of that name; those inside it are drawn too.
+// clause generates a clause of the named type, including its nested clauses.
 func (d *drawer) clause(name string, depth int) object { return object{name: clauses[name](d, depth)} }
 
 func (d *drawer) any(depth int) object {
@@ -105,7 +106,7 @@ var leaves = []string{
 	"match_phrase_prefix", "multi_match", "query_string", "simple_query_string",
 }
 
-// clauses are all that package dsl knows. An init fills them, as those that hold others lead back to them.
+// clauses are all that package dsl knows. init fills the map, because compound clauses refer back to it.
 var clauses map[string]func(d *drawer, depth int) any
 
 func init() {
@@ -175,7 +176,7 @@ func init() {
 	}
 }
 
-// otherTerm is a term of what is neither text nor keyword.
+// otherTerm returns a term of a field that is neither text nor keyword.
 func (d *drawer) otherTerm() object {
 	switch d.IntN(4) {
 	case 0:
@@ -239,7 +240,7 @@ func (d *drawer) match() object {
 	return object{field: m}
 }
 
-// phrased is a text to look for phrases in.
+// phrased returns a text to take phrases from.
 func (d *drawer) phrased() string {
 	if d.decided {
 		return d.of(positions)
@@ -247,7 +248,7 @@ func (d *drawer) phrased() string {
 	return d.of([]string{"request", "description", "description", "maintainer"})
 }
 
-// begun is a phrase without the end of its last word.
+// begun returns a phrase whose last word is cut short.
 func (d *drawer) begun(field string) string {
 	words := d.words(field, 3)
 	last := &words[len(words)-1]

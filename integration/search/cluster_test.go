@@ -19,13 +19,13 @@ import (
 
 const topic = "records"
 
-// cluster is some nodes and a stock client of theirs.
+// cluster is a set of nodes and a stock client for them.
 type cluster struct {
 	*fleet.Fleet
 	client *kgo.Client
 }
 
-// startCluster starts nodes, with a searchable topic that all of them have.
+// startCluster starts nodes with a searchable topic that is replicated to all of them.
 func startCluster(t *testing.T, nodes int, fields string, settings ...string) *cluster {
 	t.Helper()
 	dir, err := os.MkdirTemp("", "chronik-search-")
@@ -52,7 +52,7 @@ func startCluster(t *testing.T, nodes int, fields string, settings ...string) *c
 		t.Fatal(err)
 	}
 	client, err := kgo.NewClient(kgo.SeedBrokers(f.Bootstrap()...), kgo.RecordPartitioner(kgo.ManualPartitioner()),
-		kgo.ProducerBatchMaxBytes(32<<10), // some hundred records: what a producer sends as one batch is indexed as one
+		kgo.ProducerBatchMaxBytes(32<<10), // a few hundred records, because a produced batch is indexed as a whole
 		kgo.MetadataMinAge(50*time.Millisecond), kgo.RetryBackoffFn(func(int) time.Duration { return 50 * time.Millisecond }))
 	if err != nil {
 		t.Fatal(err)
@@ -65,7 +65,7 @@ func startCluster(t *testing.T, nodes int, fields string, settings ...string) *c
 	return &cluster{f, client}
 }
 
-// produce returns when all nodes that are in sync have the records.
+// produce returns when all in-sync replicas have the records.
 func (c *cluster) produce(t *testing.T, records []*kgo.Record) {
 	t.Helper()
 	for _, r := range records {
@@ -109,7 +109,7 @@ func (c *cluster) scan(ctx context.Context) (log []*kgo.Record, err error) {
 	return log, nil
 }
 
-// answer is what matters here of one to a search.
+// answer holds the fields of a search response that the tests check.
 type answer struct {
 	TimedOut bool `json:"timed_out"`
 	Shards   struct {
@@ -134,7 +134,7 @@ type answer struct {
 	Chronik      struct{ Partial bool } `json:"_chronik"`
 }
 
-// errRefused is an answer that is none: the status says why.
+// errRefused is an error response to a search, with its status.
 type errRefused struct {
 	status int
 	body   string
@@ -144,7 +144,7 @@ func (e *errRefused) Error() string { return fmt.Sprintf("status %d: %s", e.stat
 
 const maxAnswer = 64 << 20
 
-// asker is separate from fleet's client, as a search may take as long as it wants to wait.
+// asker is separate from fleet's client, because a search may wait for as long as its own timeout.
 var asker = &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
 
 // ask sends a search to a node.

@@ -14,8 +14,8 @@ import (
 	"github.com/chronik-stream/chronik/integration/fleet"
 )
 
-// TestNewReplicaCopiesTheIndex gives a partition of 75,000 records, of which 70,000 are in a finished part of the index, a
-// second replica. That answers as the first one does, and has not indexed all records.
+// TestNewReplicaCopiesTheIndex adds a second replica to a partition of 75,000 records, 70,000 of them in a sealed chunk.
+// The new replica must return the same results as the first, without indexing all records.
 func TestNewReplicaCopiesTheIndex(t *testing.T) {
 	const total, perBatch = 75_000, 5000
 	c := startCluster(t, 3, "_value:text", "search.cpu.percent=200", "log.segment.bytes=60000")
@@ -44,7 +44,7 @@ func TestNewReplicaCopiesTheIndex(t *testing.T) {
 		return err
 	})
 
-	// The new one would take a minute to index all by itself.
+	// The new replica would take a minute to index everything itself.
 	slow := []kadm.AlterConfig{{Op: kadm.SetConfig, Name: "search.cpu.percent", Value: kadm.StringPtr("5")}}
 	if _, err := kadm.NewClient(c.client).AlterBrokerConfigs(ctx, slow, second.ID); err != nil {
 		t.Fatal(err)
@@ -83,7 +83,7 @@ func TestNewReplicaCopiesTheIndex(t *testing.T) {
 	}
 }
 
-// assign has the first partition on nodes, and returns when it is there.
+// assign reassigns the first partition to nodes, and waits for the move.
 func (c *cluster) assign(ctx context.Context, t *testing.T, nodes ...int32) {
 	t.Helper()
 	admin, wanted := kadm.NewClient(c.client), kadm.AlterPartitionAssignmentsReq{}

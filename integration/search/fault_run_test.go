@@ -14,14 +14,14 @@ import (
 	"github.com/chronik-stream/chronik/internal/testkit/testutil"
 )
 
-// catchUpTime is within which a node that lives again has all in its indexes.
+// catchUpTime is the time that a restarted node has to bring its indexes up to date.
 const catchUpTime = time.Minute
 
 // batchRecords is the most that the indexer puts into an index at once, unless it is far behind.
 const batchRecords = 1000
 
-// TestSearchSurvives kills nodes and damages their indexes while records come in and every node is asked for them. Each kind of
-// fault comes once; CHRONIK_SEARCH_FAULTS=200 has more of them, CHRONIK_SEED others.
+// TestSearchSurvives kills nodes and corrupts their indexes while records are produced and every node is searched. Each
+// kind of fault occurs once. CHRONIK_SEARCH_FAULTS=200 runs more faults, and CHRONIK_SEED changes them.
 func TestSearchSurvives(t *testing.T) {
 	seed, count := testutil.Seed(t), int(setting(t, "CHRONIK_SEARCH_FAULTS", uint64(len(faults))))
 	rng := rand.New(rand.NewPCG(seed, 1))
@@ -55,7 +55,7 @@ func TestSearchSurvives(t *testing.T) {
 	l.complete(t)
 }
 
-// suffer kills a node, applies the fault, sees the others answer, and has the node come back.
+// suffer kills a node, applies the fault, checks that the other nodes still answer, and restarts the node.
 func (l *load) suffer(ctx context.Context, f fault, n *fleet.Node, rng *rand.Rand) error {
 	ctx, cancel := context.WithTimeout(ctx, catchUpTime)
 	defer cancel()
@@ -85,7 +85,7 @@ func (l *load) suffer(ctx context.Context, f fault, n *fleet.Node, rng *rand.Ran
 	return err
 }
 
-// caughtUp returns when a node has indexes of all partitions that lack no more than so many records each, and says what they hold.
+// caughtUp waits until each of a node's indexes lags by at most the given number of records, and returns what they hold.
 func (l *load) caughtUp(ctx context.Context, n *fleet.Node, lag int64) (docs int, err error) {
 	err = fleet.Eventually(ctx, func() error {
 		var status struct {
@@ -115,14 +115,14 @@ func (l *load) caughtUp(ctx context.Context, n *fleet.Node, lag int64) (docs int
 	return docs, err
 }
 
-// replays kills a node that has just indexed everything. Of that it indexes only the end again: no more in all than a batch for
-// each partition. One partition by itself may have two batches that are not on disk yet.
+// replays kills a node that has just indexed everything. After the restart it must reindex only the end, at most one
+// batch per partition in total. A single partition may have two batches that are not on disk yet.
 func (l *load) replays(t *testing.T, n *fleet.Node) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), catchUpTime)
 	defer cancel()
 	life := func() (records, docs int) {
-		docs, err := l.caughtUp(ctx, n, 0) // or it would go on indexing behind the count
+		docs, err := l.caughtUp(ctx, n, 0) // or it would keep indexing after the count is taken
 		if err == nil {
 			records, err = indexed(ctx, n)
 		}
@@ -138,7 +138,7 @@ func (l *load) replays(t *testing.T, n *fleet.Node) {
 	if err := n.Start(ctx); err != nil {
 		t.Fatal(err)
 	}
-	after, docs := life() // what it led before it has now to index, too
+	after, docs := life() // it now also has to index the partitions that it led
 	again := before + after - docs
 	t.Logf("node %d indexed %d records, was killed, and indexed %d of them again", n.ID, before, again)
 	if before <= partitions*batchRecords || again < 0 || again > partitions*batchRecords {
@@ -167,7 +167,7 @@ func (l *load) loseAll(t *testing.T) {
 	}
 }
 
-// complete asks every node for everything: each record of the log is there once, and nothing else.
+// complete searches every node for all records. Each record of the log must appear exactly once.
 func (l *load) complete(t *testing.T) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 2*catchUpTime)

@@ -18,11 +18,11 @@ import (
 	"github.com/chronik-stream/chronik/integration/fleet"
 )
 
-// fault is what happens to the indexes of a node while it is dead.
+// fault is a change to the indexes of a stopped node.
 type fault struct {
 	name  string
 	apply func(n *fleet.Node, rng *rand.Rand) error
-	// bit is nil if the node that lives again has noticed.
+	// bit returns nil if the restarted node has detected the fault.
 	bit func(n *fleet.Node) error
 }
 
@@ -48,9 +48,9 @@ func flip(path string, rng *rand.Rand) error {
 	return os.WriteFile(path, text, 0o600)
 }
 
-// damage does something to one file of every index that has one whose name is like pattern. An index without its root.bolt is a
-// new one, and not damaged. A node need not notice damage to an unused file or page, so the first index that uses a
-// segment has that one damaged.
+// damage corrupts one file that matches pattern in every index. An index without root.bolt is new, and is skipped. A
+// node need not detect corruption in an unused file or page, so in the first index that uses a segment, that segment is
+// corrupted.
 func damage(pattern string, how func(path string, rng *rand.Rand) error) func(*fleet.Node, *rand.Rand) error {
 	return func(n *fleet.Node, rng *rand.Rand) error {
 		indexes, err := filepath.Glob(filepath.Join(indexDir(n), "*", "0*", "index"))
@@ -101,8 +101,8 @@ func usedSegments(dir string) (files []string, err error) {
 	return files, err
 }
 
-// onDisk says whether a node has written some of its indexes, so that there is something to damage. What it has always led it may
-// never have indexed.
+// onDisk reports whether a node has written any indexes, so that there is something to corrupt. A node may never have
+// indexed the partitions that it has always led.
 func onDisk(n *fleet.Node) error {
 	segments, err := filepath.Glob(filepath.Join(indexDir(n), "*", "0*", "index", "*.zap"))
 	if err == nil && len(segments) == 0 {
@@ -111,7 +111,7 @@ func onDisk(n *fleet.Node) error {
 	return err
 }
 
-// quarantined looks for what a node says when it finds damage.
+// quarantined looks for the log line that a node writes when it finds corruption.
 func quarantined(n *fleet.Node) error {
 	log, err := os.ReadFile(n.Process().Log())
 	if err == nil && !bytes.Contains(log, []byte("chunk of the index quarantined")) {
@@ -120,7 +120,7 @@ func quarantined(n *fleet.Node) error {
 	return err
 }
 
-// rebuilt says whether a node has begun new indexes.
+// rebuilt reports whether a node has started new indexes.
 func rebuilt(n *fleet.Node) error {
 	indexes, err := filepath.Glob(filepath.Join(indexDir(n), "*", "0*-1"))
 	if err == nil && len(indexes) == 0 {
@@ -129,12 +129,12 @@ func rebuilt(n *fleet.Node) error {
 	return err
 }
 
-// indexed is how many records the process of a node has put into indexes, by its metrics.
+// indexed returns how many records a node has indexed since it started, according to its metrics.
 func indexed(ctx context.Context, n *fleet.Node) (records int, err error) {
 	return metric(ctx, n, "chronik_search_indexed_records_total")
 }
 
-// metric is the value of one of a node's metrics, which name says with its labels.
+// metric returns the value of a node's metric. name includes the labels.
 func metric(ctx context.Context, n *fleet.Node, name string) (value int, err error) {
 	text, err := get(ctx, n, "/metrics")
 	if err != nil {

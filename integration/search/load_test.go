@@ -17,11 +17,11 @@ import (
 	"github.com/chronik-stream/chronik/internal/deadline"
 )
 
-// numbered are the fields of load's records: their numbers.
+// numbered are the fields of load's records, which hold sequence numbers.
 const numbered = "n:long,_value:text"
 
-// load produces records with numbers, one after the other, and asks for them, while others break things. What it is answered is
-// whole and right, or says that it is not.
+// load produces numbered records and searches for them while faults are injected. Each result must be complete and
+// correct, or be marked as incomplete.
 type load struct {
 	*cluster
 
@@ -29,7 +29,7 @@ type load struct {
 	places   []place    // of acknowledged records, by number
 	ends     [partitions]int64
 	begun    int           // records that were sent, acknowledged or not
-	whole    map[int32]int // answers that were whole, by the node that was asked
+	whole    map[int32]int // complete results, by node
 	flagged  int
 	mistakes []string
 }
@@ -83,7 +83,7 @@ func (l *load) mistake(format string, args ...any) {
 	}
 }
 
-// search asks a node until ctx ends, whether it lives or not.
+// search queries a node until ctx ends, even while it is down.
 func (l *load) search(ctx context.Context, n *fleet.Node, rng *rand.Rand) {
 	for ctx.Err() == nil {
 		var err error
@@ -102,7 +102,7 @@ func (l *load) search(ctx context.Context, n *fleet.Node, rng *rand.Rand) {
 	}
 }
 
-// findOne looks for one record, new ones more often: it is there once, at its place.
+// findOne searches for one record, preferring new ones. It must appear once, with its partition and offset.
 func (l *load) findOne(ctx context.Context, n *fleet.Node, rng *rand.Rand) error {
 	l.mu.Lock()
 	number := len(l.places) - 1 - int(float64(len(l.places))*rng.Float64()*rng.Float64()*rng.Float64())
@@ -146,7 +146,7 @@ func (l *load) countAll(ctx context.Context, n *fleet.Node) error {
 	return nil
 }
 
-// answered counts an answer, and says whether it claims to be whole.
+// answered counts a response, and reports whether it claims to be complete.
 func (l *load) answered(n *fleet.Node, a *answer) (whole bool) {
 	whole = a.Shards.Failed == 0 && !a.Chronik.Partial && !a.TimedOut
 	l.mu.Lock()
@@ -159,7 +159,7 @@ func (l *load) answered(n *fleet.Node, a *answer) (whole bool) {
 	return whole
 }
 
-// wholeOf counts the whole answers of nodes so far.
+// wholeOf counts the complete results that nodes have returned so far.
 func (l *load) wholeOf(nodes []*fleet.Node) (count int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -169,7 +169,7 @@ func (l *load) wholeOf(nodes []*fleet.Node) (count int) {
 	return count
 }
 
-// ids lists all that a node finds in a partition, page by page.
+// ids lists the ids that a node finds in a partition, page by page.
 func (l *load) ids(ctx context.Context, n *fleet.Node, partition int) (ids []string, err error) {
 	const page = 5000
 	for {

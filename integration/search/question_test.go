@@ -13,7 +13,7 @@ import (
 	"github.com/chronik-stream/chronik/index/exec/brute"
 )
 
-// question is a search, and what a scan of the log finds by it.
+// question is a search and its expected result, from a scan of the log.
 type question struct {
 	body    []byte
 	search  *dsl.Search
@@ -22,7 +22,7 @@ type question struct {
 	aggs    string // without percentiles
 }
 
-// question draws the ith search: its kinds of clause and aggregation take turns, so that each is there.
+// question generates the ith search. It cycles through the clause and aggregation types, so that each is covered.
 func (d *drawer) question(i int) object {
 	names := append(leaves, "bool", "constant_score")
 	body := object{"size": 1 + d.IntN(30), "from": d.IntN(3), "track_total_hits": true}
@@ -41,14 +41,14 @@ func (d *drawer) question(i int) object {
 	return body
 }
 
-// narrows says whether ids or times in a search let it leave out parts of the index. Words are then as rare as they are in the
-// others, and scores are not those of the whole log.
+// narrows reports whether ids or times let a search skip index chunks. Term frequencies then come from the remaining
+// chunks, so the scores differ from those over the whole log.
 func narrows(body object) bool {
 	text, err := json.Marshal(body)
 	return err != nil || bytes.Contains(text, []byte(`"ids":`)) || bytes.Contains(text, []byte(`"_timestamp":{`))
 }
 
-// scanned is a question with what m finds.
+// scanned returns a question with the result that model m finds.
 func scanned(t *testing.T, m *brute.Model, body object) *question {
 	t.Helper()
 	text, err := json.Marshal(body)
@@ -80,7 +80,7 @@ func (q *question) sorts() []dsl.Sort {
 	return []dsl.Sort{{Field: "_score", Desc: true}}
 }
 
-// overFields names the field that words without one are looked for in.
+// overFields names the default field for words without a field name.
 func overFields(q dsl.Query) dsl.Query {
 	return dsl.ExpandFields(q, func(pattern string) []string {
 		if pattern != dsl.AllFields {
@@ -104,14 +104,15 @@ func aggsOverFields(aggs []dsl.NamedAgg) {
 	}
 }
 
-// check compares an answer with the scan.
+// check compares a response with the scan.
 func (q *question) check(t *testing.T, a *answer) {
 	t.Helper()
 	if a.TimedOut || a.Shards.Failed > 0 || a.Chronik.Partial || a.Shards.Total != partitions {
 		t.Errorf("the answer is not whole: %+v", a.Shards)
 	}
 	total := a.Hits.Total
-	// Only phrases on texts without positions, which records have to confirm, may leave the total open.
+	// The total may be inexact only for phrases on text fields without positions, which are confirmed against the
+	// records.
 	open := total.Relation == "gte" && strings.Contains(fmt.Sprintf("%#v", q.search), "dsl.MatchPhrase") && total.Value <= len(q.hits)
 	if !open && (total.Relation != "eq" || total.Value != len(q.hits)) {
 		t.Errorf("total %s %d, not %d", total.Relation, total.Value, len(q.hits))
@@ -128,7 +129,8 @@ func (q *question) check(t *testing.T, a *answer) {
 	}
 }
 
-// checkPage compares ids, in their order. Where scores alone decide it, two that differ by rounding may have changed places.
+// checkPage compares the ids in order. When sorting by score, two hits whose scores differ only by rounding may be
+// swapped.
 func (q *question) checkPage(t *testing.T, a *answer) {
 	t.Helper()
 	page := q.hits[min(q.search.From, len(q.hits)):]

@@ -16,7 +16,8 @@ import (
 
 const partitions = 6
 
-// fields are those of packages, of a service's log and of a web server's: one of each kind, texts with and without positions.
+// fields covers packages, a service's log and an access log. It has one field of each type, and text fields with and
+// without positions.
 const fields = corpus.PackageFields + "," + corpus.JSONFields + ",client:ip,request:text(positions=true),ok:boolean,seconds:double,_value:text"
 
 var kinds = func() brute.Kinds {
@@ -31,7 +32,7 @@ var kinds = func() brute.Kinds {
 	return kinds
 }()
 
-// apart is how many seconds lie between two records, so that a few thousand are weeks.
+// apart is the number of seconds between two records, chosen so that a few thousand records span weeks.
 const apart = 97
 
 // records are the packages, each followed by a line of a service, of a web server or of a daemon.
@@ -64,7 +65,7 @@ func accessLine(i int) []byte {
 		i%3, i/3%16, i%251, []string{"GET", "HEAD", "POST"}[i%3], []string{"doc", "download", "news", "search"}[i%4], i%400, status, status < 400, i%3, i%1000)
 }
 
-// modelOf is what the log says.
+// modelOf builds the model from the records in the log.
 func modelOf(t *testing.T, log []*kgo.Record) *brute.Model {
 	m := &brute.Model{}
 	for _, r := range log {
@@ -83,7 +84,8 @@ func modelOf(t *testing.T, log []*kgo.Record) *brute.Model {
 	return m
 }
 
-// valueOf is what a record has at a path: a string, a number, a bool, or the first of a list. Nil: nothing.
+// valueOf returns a record's value at a path: a string, a number, a bool, or the first element of a list. It returns nil
+// if there is none.
 func valueOf(r *brute.Record, path string) any {
 	value := r.Doc
 	for name := range strings.SplitSeq(path, ".") {

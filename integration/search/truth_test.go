@@ -19,7 +19,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/testkit/testutil"
 )
 
-// setting reads a number of a test from its environment.
+// setting reads a numeric test setting from the environment.
 func setting(t *testing.T, name string, usual uint64) uint64 {
 	t.Helper()
 	text := os.Getenv(name)
@@ -33,9 +33,10 @@ func setting(t *testing.T, name string, usual uint64) uint64 {
 	return n
 }
 
-// TestSearchesFindWhatAScanDoes asks one node, and then each of three, what a scan of the log answers as well: ids and their
-// order, totals and aggregations of 320 searches over every clause and every aggregation. The records are every tenth package
-// of Debian and as many lines of programs; CHRONIK_SEARCH_EVERY=1 takes all packages, CHRONIK_SEED other searches.
+// TestSearchesFindWhatAScanDoes compares 320 searches with a scan of the log, on one node and then on each of three. It
+// checks ids and their order, totals and aggregations, over every clause and aggregation type. The records are every
+// tenth Debian package and as many log lines. CHRONIK_SEARCH_EVERY=1 uses all packages, and CHRONIK_SEED changes the
+// searches.
 func TestSearchesFindWhatAScanDoes(t *testing.T) {
 	set, err := corpus.Packages(t.Context())
 	if err != nil {
@@ -48,7 +49,7 @@ func TestSearchesFindWhatAScanDoes(t *testing.T) {
 		packages = append(packages, set.Packages[i])
 	}
 
-	var log []*kgo.Record // both clusters have the same
+	var log []*kgo.Record // both clusters have the same records
 	var questions []*question
 	for _, nodes := range []int{1, 3} {
 		t.Run(fmt.Sprint(nodes, " nodes"), func(t *testing.T) {

@@ -13,11 +13,11 @@ import (
 	"github.com/chronik-stream/chronik/integration/fleet"
 )
 
-// ledger has the lines that were answered with 201.
+// ledger holds the lines that were acknowledged with 201.
 type ledger struct {
 	mu      sync.Mutex        // guards the fields below
 	created map[string]string // line by _id
-	through map[int32]int     // count by the node that took them
+	through map[int32]int     // count by the node that accepted them
 }
 
 func (l *ledger) count(node int32) int {
@@ -67,7 +67,7 @@ func (l *ledger) ship(ctx context.Context, t *testing.T, n *fleet.Node) {
 	}
 }
 
-// await returns once each of some nodes has taken more lines.
+// await returns once each of the given nodes has accepted more lines.
 func (l *ledger) await(t *testing.T, nodes []*fleet.Node) {
 	t.Helper()
 	before := map[int32]int{}

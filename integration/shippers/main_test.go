@@ -63,7 +63,7 @@ func start(t *testing.T, nodes int, settings ...string) *fleet.Fleet {
 // lastWords returns the end of a node's log, or the start of its crash report, which is far from the end.
 func lastWords(n *fleet.Node) string {
 	if p := n.Process(); p != nil {
-		log, _ := os.ReadFile(p.Log()) // without it, LogTail says why
+		log, _ := os.ReadFile(p.Log()) // if this fails, LogTail gives the reason
 		if at := crash.FindIndex(log); at != nil {
 			return string(log[at[0]:min(at[0]+4000, len(log))])
 		}
@@ -79,7 +79,8 @@ func within(t *testing.T, d time.Duration) context.Context {
 	return ctx
 }
 
-// send makes a request such as "POST /_bulk", with headers as names and values. It compresses the body if they say so.
+// send makes a request such as "POST /_bulk", with headers as name and value pairs. It compresses the body if a header
+// specifies an encoding.
 func send(ctx context.Context, n *fleet.Node, request, body string, headers ...string) (int, []byte, error) {
 	header := http.Header{"Content-Type": {"application/json"}}
 	for i := 0; i < len(headers); i += 2 {
@@ -116,7 +117,7 @@ func decode(ctx context.Context, n *fleet.Node, request, body string, into any) 
 	return json.Unmarshal(text, into)
 }
 
-// finds waits until a query has some number of hits in topics.
+// finds waits until a query has the given number of hits in topics.
 func finds(t *testing.T, n *fleet.Node, topics, query string, want int) {
 	t.Helper()
 	ctx := within(t, 30*time.Second)

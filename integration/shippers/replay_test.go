@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// step is a request as a tool's source builds it, and what that source needs of the response.
+// step is a request as a tool's source code builds it, and what the tool needs in the response.
 type step struct {
 	request, body string
 	headers       []string

@@ -14,7 +14,7 @@ import (
 	"github.com/chronik-stream/chronik/integration/fleet"
 )
 
-// lines is how many each tool ships: more than one request or page of any.
+// lines is how many lines each tool ships. It exceeds the request or page size of every tool.
 const lines = 2500
 
 // rig is a node, and the real tools.

@@ -115,7 +115,7 @@ func TestTopicAndBrokerDefaultsAgree(t *testing.T) {
 	}
 }
 
-// What clients are known to read must be there: a missing key is a null in their hands.
+// The keys that clients are known to read must exist, because a client gets null for a missing key.
 func TestBrokerHasWhatClientsRead(t *testing.T) {
 	for _, name := range strings.Fields(`
 		default.replication.factor num.partitions auto.create.topics.enable delete.topic.enable
@@ -282,7 +282,7 @@ func TestDurationsSaturate(t *testing.T) {
 	}
 }
 
-// drawValues gives a map of mostly real keys with values from sensible to garbage.
+// drawValues generates a map of mostly real keys, with valid and invalid values.
 func drawValues(t *rapid.T, s *Schema, label string) map[string]string {
 	names := []string{"", "no.such.key"}
 	for _, k := range s.Keys() {
@@ -296,8 +296,8 @@ func drawValues(t *rapid.T, s *Schema, label string) map[string]string {
 	return rapid.MapOfN(rapid.SampledFrom(names), value, 0, 8).Draw(t, label)
 }
 
-// Whatever is stored, resolving never fails, each effective value is one the schema accepts, it is the
-// first synonym, and sources only get less specific down the list.
+// For any stored values, resolving must succeed. Each effective value must be valid and be the first synonym, and the
+// synonyms must be ordered from most to least specific.
 func TestResolveHoldsForAnything(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		layers := Layers{drawValues(t, Broker, "static"), drawValues(t, Broker, "default"), drawValues(t, Broker, "dynamic")}

@@ -14,7 +14,7 @@ type settings = map[string]string
 
 func at(name, value string, source Source) Setting { return counting(name, value, source, value) }
 
-// counting is a setting whose value is effective in another unit.
+// counting is a setting whose effective value has another unit.
 func counting(name, value string, source Source, effective string) Setting {
 	return Setting{Name: name, Value: value, Source: source, effective: effective}
 }
@@ -142,7 +142,7 @@ func TestTopicConfigDefaults(t *testing.T) {
 	}
 }
 
-// Every field of a TopicConfig follows its key.
+// Every field of a TopicConfig must change with its key.
 func TestTopicConfigFields(t *testing.T) {
 	overrides := settings{
 		"cleanup.policy": "compact", "retention.ms": "-1", "retention.bytes": "1", "segment.bytes": "14", "segment.ms": "3",
@@ -186,7 +186,7 @@ func TestTopicConfigFields(t *testing.T) {
 	}
 	for _, k := range Topic.Keys() {
 		if strings.HasPrefix(k.Name, "search.") {
-			continue // index/schema reads them: broker's TestSearchConfigsAct
+			continue // index/schema reads them; see TestSearchConfigsAct
 		}
 		if _, set := overrides[k.Name]; !set && k.unsupported == "" {
 			t.Errorf("topic config %s is accepted but has no field: nothing can act on it", k.Name)

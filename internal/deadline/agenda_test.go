@@ -7,7 +7,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-// An agenda does what a list does that is searched from its beginning to its end.
+// An agenda must behave like a list that is searched linearly.
 func TestAgendaAgreesWithAList(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		a, list := NewAgenda[int](), map[int]time.Time{}

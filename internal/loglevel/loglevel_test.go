@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// TestLevels writes as the logger "internal".
+// TestLevels logs through the logger "internal".
 func TestLevels(t *testing.T) {
 	var out strings.Builder
 	now := time.Unix(1e9, 0)

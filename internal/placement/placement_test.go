@@ -10,7 +10,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-// inRacks has one broker for each entry, with ids from 1.
+// inRacks returns one broker for each entry, with ids from 1.
 func inRacks(racks []string) (brokers []Broker) {
 	for i, name := range racks {
 		brokers = append(brokers, Broker{ID: int32(i + 1), Rack: name})
@@ -28,8 +28,8 @@ func spreadOf(counts map[int32]int, brokers int) int {
 	return slices.Max(values) - slices.Min(values)
 }
 
-// TestPlacementIsEven: in an empty cluster whose racks are equally large, leaders and replicas differ by one
-// at most between brokers (leaders by two after a second topic), and replicas are in as many racks as there are.
+// TestPlacementIsEven uses an empty cluster with racks of equal size. The brokers' leader and replica counts must differ
+// by at most one (leaders by two after a second topic), and replicas must use as many racks as possible.
 func TestPlacementIsEven(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		racks, perRack := rapid.IntRange(1, 6).Draw(t, "racks"), rapid.IntRange(1, 5).Draw(t, "per rack")
@@ -66,7 +66,7 @@ func TestPlacementIsEven(t *testing.T) {
 	})
 }
 
-// TestPlacementKeepsRacksApart: also where racks are not equally large.
+// TestPlacementKeepsRacksApart also covers racks of different sizes.
 func TestPlacementKeepsRacksApart(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		names := rapid.SliceOfN(rapid.SampledFrom([]string{"", "a", "b", "c", "d"}), 1, 12).Draw(t, "racks of brokers")
@@ -110,8 +110,8 @@ func TestPlacementVariesFollowers(t *testing.T) {
 	}
 }
 
-// TestPlacementFillsWhatIsEmpty: what brokers hold already counts, and those that drain are left out while
-// there are others.
+// TestPlacementFillsWhatIsEmpty checks that existing replicas count, and that draining brokers are skipped while others
+// are available.
 func TestPlacementFillsWhatIsEmpty(t *testing.T) {
 	p := emptySites(make([]string, 4))
 	for range 10 {
@@ -136,8 +136,8 @@ func TestPlacementFillsWhatIsEmpty(t *testing.T) {
 	}
 }
 
-// TestPlacementLeavesFencedBrokersForLast: a broker that is down gets replicas only where no other is left, and
-// leads nowhere.
+// TestPlacementLeavesFencedBrokersForLast checks that a fenced broker gets replicas only when no other broker is left,
+// and is never the leader.
 func TestPlacementLeavesFencedBrokersForLast(t *testing.T) {
 	racks := []string{"a", "b", "c", "d"}
 	for factor := 1; factor <= len(racks); factor++ {

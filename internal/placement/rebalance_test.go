@@ -19,7 +19,7 @@ func loadsOf(brokers []Broker, partitions []Partition) *Placer {
 	return p
 }
 
-// mostInOneRack counts replicas.
+// mostInOneRack returns the largest number of replicas in one rack.
 func mostInOneRack(brokers []Broker, replicas []int32) (most int) {
 	members := New(brokers).sitesOf(replicas)
 	for _, s := range members {
@@ -113,7 +113,7 @@ func TestResizeKeepsTheLeaderAndTheRacks(t *testing.T) {
 	}
 }
 
-// TestRebalance starts from any assignment in any racks.
+// TestRebalance starts from random assignments and racks.
 func TestRebalance(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		racks := rapid.SliceOfN(rapid.SampledFrom([]string{"a", "b", "c", "d"}), 1, 9).Draw(t, "racks")

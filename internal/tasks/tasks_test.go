@@ -5,7 +5,7 @@ import (
 	"testing/synctest"
 )
 
-// TestStopWaits: Stop returns after everything that has begun, and nothing begins afterwards.
+// TestStopWaits checks that Stop returns after all started tasks have ended, and that no task starts afterwards.
 func TestStopWaits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var g Group

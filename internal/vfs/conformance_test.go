@@ -16,8 +16,8 @@ import (
 	"github.com/chronik-stream/chronik/internal/testkit/testutil"
 )
 
-// conformance is what every FS must do; dir exists and is empty. Mem is trusted in all other tests
-// because it passes the same table as the operating system.
+// conformance tests the behavior that every FS must have. dir exists and is empty. Other tests can rely on Mem because
+// it passes the same cases as the operating system.
 var conformance = map[string]func(t *testing.T, fsys FS, dir string){
 	"OpenMissing": func(t *testing.T, fsys FS, dir string) {
 		_, err := fsys.OpenFile(filepath.Join(dir, "f"), os.O_RDWR)

@@ -12,7 +12,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-// crashes gives n random crashes of m, with the seed of each.
+// crashes returns n random crash states of m, with the seed of each.
 func crashes(m *Mem, n uint64) func(yield func(uint64, *Mem) bool) {
 	return func(yield func(uint64, *Mem) bool) {
 		for seed := range n {
@@ -23,7 +23,7 @@ func crashes(m *Mem, n uint64) func(yield func(uint64, *Mem) bool) {
 	}
 }
 
-// outcomes are the different states that crashes of m leave, by what describe says of each.
+// outcomes returns the distinct states that crashes of m leave, as formatted by describe.
 func outcomes(m *Mem, describe func(*Mem) string) []string {
 	seen := map[string]bool{}
 	for _, after := range crashes(m, 500) {
@@ -51,7 +51,7 @@ func describe(t *testing.T) func(*Mem) string {
 func TestCrashOfNames(t *testing.T) {
 	for _, c := range []struct {
 		name string
-		do   func(t *testing.T, m *Mem) // a=A and b=B are there, durable
+		do   func(t *testing.T, m *Mem) // a=A and b=B exist and are durable
 		want []string
 	}{
 		{"nothing", func(*testing.T, *Mem) {}, []string{"a=A b=B "}},
@@ -97,7 +97,7 @@ func TestCrashOfNames(t *testing.T) {
 	}
 }
 
-// A name is durable when every directory on the way to it is.
+// A name is durable when every directory on its path is.
 func TestCrashTakesAnUnsyncedDirectory(t *testing.T) {
 	m := NewMem()
 	must(t, m.MkdirAll("/d"))
@@ -109,7 +109,7 @@ func TestCrashTakesAnUnsyncedDirectory(t *testing.T) {
 	wantContent(t, m.CrashLoseAll(), "/d/f", "x")
 }
 
-// Between two directories a rename is one change until one of them is synced.
+// A rename between two directories is atomic until one of them is synced.
 func TestCrashOfRenameBetweenDirectories(t *testing.T) {
 	where := func(m *Mem) string {
 		s := ""
@@ -158,8 +158,8 @@ func TestCrashNeverLosesAFileMovedIntoALostDirectory(t *testing.T) {
 	}
 }
 
-// Writes that were not synced are kept, lost and torn, at sectors and anywhere, in any combination, and a
-// length may come without its data.
+// Unsynced writes can be kept, lost or torn, at sector boundaries or elsewhere, in any combination. A new file length
+// can survive without its data.
 func TestCrashTearsWrites(t *testing.T) {
 	m := NewMem()
 	putDurable(t, m, "/f", "")

@@ -11,17 +11,17 @@ import (
 	"pgregory.net/rapid"
 )
 
-// crashModel is a dumb twin of Mem: one directory, a handful of names.
+// crashModel is a simple model of Mem, with one directory and a few names.
 type crashModel struct {
 	m     *Mem
 	names map[string]*nameModel
-	fill  byte // the last byte value written, so that each write can be told from the others
+	fill  byte // the last byte value written, so that each write is distinguishable
 }
 
 var modelNames = []string{"/a", "/b", "/c"}
 
-// nameModel is what a name stands for. may begins with the durable file (nil: none) and goes on with all
-// it stood for since the last SyncDir; the last is the current one.
+// nameModel lists the files that a name may refer to after a crash. may starts with the durable file (nil if none),
+// followed by every file that the name referred to since the last SyncDir. The last one is current.
 type nameModel struct{ may []*fileModel }
 
 func (n *nameModel) now() *fileModel    { return n.may[len(n.may)-1] }
@@ -33,7 +33,7 @@ func (n *nameModel) allowsAbsent() bool { return slices.Contains(n.may, nil) }
 // lies in [short, long].
 type fileModel struct {
 	now         []byte
-	durable     []byte // exactly what the unluckiest crash leaves
+	durable     []byte // exactly what the worst crash leaves
 	may         [][]byte
 	short, long int
 }
@@ -55,7 +55,7 @@ func (f *fileModel) truncate(size int) {
 	f.short = min(f.short, size)
 }
 
-// grow lengthens the file with zeroes to size; a longer one stays.
+// grow extends the file with zeroes to size, unless it is already longer.
 func (f *fileModel) grow(size int) {
 	for len(f.now) < size {
 		f.now = append(f.now, 0)
@@ -75,7 +75,7 @@ func (f *fileModel) settle() {
 	f.short, f.long = len(f.now), len(f.now)
 }
 
-// allows tells why got cannot be what a crash left of f; nil if it can.
+// allows returns an error if a crash of f cannot result in got.
 func (f *fileModel) allows(got []byte) error {
 	if len(got) < f.short || len(got) > f.long {
 		return fmt.Errorf("length %d outside [%d, %d]", len(got), f.short, f.long)
@@ -101,7 +101,7 @@ func (h *crashModel) pick(t *rapid.T) (string, *nameModel) {
 	return name, h.names[name]
 }
 
-// existing picks a file that is there.
+// existing picks an existing file.
 func (h *crashModel) existing(t *rapid.T) (string, *fileModel) {
 	name, n := h.pick(t)
 	if n.now() == nil {
@@ -172,7 +172,7 @@ func (h *crashModel) remove(t *rapid.T) {
 	h.names[name].set(nil)
 }
 
-// crash looks at what power losses of all kinds leave, and at the original, which they must not touch.
+// crash checks the results of all kinds of power loss, and that the original is unchanged.
 func (h *crashModel) crash(t *rapid.T) {
 	seed := rapid.Uint64().Draw(t, "seed")
 	h.check(t, h.m.Crash(rand.New(rand.NewPCG(seed, 1))))
@@ -195,7 +195,7 @@ func scribble(t *rapid.T, m *Mem) {
 	}
 }
 
-// reboot goes on with what a crash left, which is durable as it is.
+// reboot continues from the state after a crash, all of which is durable.
 func (h *crashModel) reboot(t *rapid.T) {
 	after := h.m.Crash(rand.New(rand.NewPCG(rapid.Uint64().Draw(t, "seed"), 2)))
 	h.check(t, after)
@@ -210,7 +210,7 @@ func (h *crashModel) reboot(t *rapid.T) {
 	}
 }
 
-// check holds what any power loss may leave against the model.
+// check compares the state after a power loss with the model.
 func (h *crashModel) check(t *rapid.T, after *Mem) {
 	for name, n := range h.names {
 		got, err := ReadFile(after, name, 1<<20)

@@ -99,8 +99,8 @@ func TestMemPartialWrite(t *testing.T) {
 	}
 }
 
-// The kernel reports a failed write-back once and forgets it: what came before is readable and clean,
-// but not on the disk, and the next sync, which succeeds, does not change that.
+// The kernel reports a failed write-back only once. The earlier writes stay readable and count as clean, but are not on
+// disk, even after the next sync succeeds.
 func TestMemFailedSyncLosesWhatItCovered(t *testing.T) {
 	m := NewMem()
 	putDurable(t, m, "/f", "....")

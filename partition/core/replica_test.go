@@ -23,8 +23,8 @@ func (l fixedLog) EpochEnd(epoch LeaderEpoch) EpochEnd {
 	return EpochEnd{l.epoch, l.end}
 }
 
-// TestFollowerNeverRewindsAConsumer (I18, KIP-392): a consumer that has read further than this follower holds,
-// or in a later epoch, is told nothing. Its history does not part from the leader's.
+// TestFollowerNeverRewindsAConsumer checks that a follower reports no divergence to a consumer that has read past the
+// follower's log end, or in a later epoch (I18, KIP-392).
 func TestFollowerNeverRewindsAConsumer(t *testing.T) {
 	r := NewReplica[int](fixedLog{epoch: 3, end: 10})
 	r.StartAt(8)
@@ -44,8 +44,8 @@ func TestFollowerNeverRewindsAConsumer(t *testing.T) {
 	}
 }
 
-// TestStaleLeaderNeverRewindsAConsumer (I18): a leader that has been replaced and does not know it yet tells a consumer that
-// has read from the next one nothing of where their histories part.
+// TestStaleLeaderNeverRewindsAConsumer checks that a replaced leader that does not know it yet reports no divergence to
+// a consumer that has read from its successor (I18).
 func TestStaleLeaderNeverRewindsAConsumer(t *testing.T) {
 	r := NewReplica[int](fixedLog{epoch: 3, end: 10})
 	r.Lead(1, View{Replicas: []int32{1}, ISR: []int32{1}, LeaderEpoch: 3, MinISR: 1}, time.Unix(1, 0))
@@ -55,8 +55,9 @@ func TestStaleLeaderNeverRewindsAConsumer(t *testing.T) {
 	}
 }
 
-// TestARefusedProposalCounts: a copy of it may still be accepted at the same partition epoch, so that the
-// newcomer counts until a withdrawal has moved the epoch on (replication.md 9.4; found by the simulator).
+// TestARefusedProposalCounts checks that a replica in a rejected ISR proposal still counts for the high watermark. A
+// duplicate of the proposal may still be accepted at the same partition epoch, until a withdrawal advances the epoch
+// (replication.md 9.4).
 func TestARefusedProposalCounts(t *testing.T) {
 	now := time.Unix(1, 0)
 	active := func(id int32) (BrokerEpoch, bool) { return 10 + BrokerEpoch(id), true }

@@ -13,8 +13,8 @@ import (
 
 var update = flag.Bool("update", false, "rewrite the transcripts in testdata")
 
-// TestTruncation plays testdata/truncation.txt: in each stanza a follower whose log has gone another way than its leader's
-// fetches until both are equal. A log is written as its leader epochs with the offset at which each begins, then its end.
+// TestTruncation runs the cases in testdata/truncation.txt. In each, a follower whose log has diverged fetches until it
+// equals the leader's. A log is written as its leader epochs with their start offsets, followed by its end offset.
 func TestTruncation(t *testing.T) {
 	const file = "testdata/truncation.txt"
 	text, err := os.ReadFile(file)
@@ -100,7 +100,7 @@ func playTruncation(t *testing.T, given string) string {
 	return ""
 }
 
-// epochLog is a log without records: which leader epoch began where.
+// epochLog is a log without records. It stores only the start offset of each leader epoch.
 type epochLog struct {
 	epochs     []EpochEnd // End is where the epoch begins
 	start, end int64

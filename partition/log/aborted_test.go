@@ -26,8 +26,8 @@ func batchesOf(data []byte) (all []record.Batch) {
 	return all
 }
 
-// readCommitted reads a log up to limit the way Kafka's consumer does: it knows where aborted transactions begin, and that they
-// end with the next marker that aborts.
+// readCommitted reads a log up to limit as Kafka's consumer does. It is given the first offsets of the aborted
+// transactions, and each ends at its producer's next abort marker.
 func readCommitted(l *Log, limit int64, size int) (kept []record.Batch, _ error) {
 	for from := l.StartOffset(); from < limit; {
 		v, next, err := l.ReadRecords(from, limit, size, true, Reader{Markers: true, Committed: true})
@@ -56,7 +56,7 @@ func readCommitted(l *Log, limit int64, size int) (kept []record.Batch, _ error)
 	return kept, nil
 }
 
-// checkCommitted compares what a reader of committed records gets with the markers among all batches of the log.
+// checkCommitted compares what a read_committed consumer gets with what the log's markers imply.
 func checkCommitted(l *Log, all []byte, size int) error {
 	_, limit := l.stableSegments()
 	var want []int64
@@ -138,7 +138,8 @@ func (w *txnWorld) compact(t interface{ Fatal(...any) }) {
 	must(t, err)
 }
 
-// check finds no aborted record in l, and the last committed one of each key as far as the log is stable.
+// check verifies that l returns no aborted record, and returns the last committed record of each key below the last
+// stable offset.
 func (w *txnWorld) check(l *Log) error {
 	_, stable := l.stableSegments()
 	if len(w.open) == 0 && stable != l.EndOffset() {
@@ -160,7 +161,8 @@ func (w *txnWorld) check(l *Log) error {
 	return err
 }
 
-// TestCompactionOfTransactions: an aborted record displaces no committed one, and shows after no crash of the cleaner.
+// TestCompactionOfTransactions checks that an aborted record never replaces a committed one, and never becomes visible
+// after a crash of the cleaner.
 func TestCompactionOfTransactions(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		w, rng := newTxnWorld(t), rand.New(rand.NewPCG(rapid.Uint64().Draw(t, "seed"), 0))
@@ -250,7 +252,7 @@ func TestFilesOfAbortedTransactions(t *testing.T) {
 	}
 }
 
-// FuzzAbortedFiles: whatever one of the files holds, no aborted record is shown.
+// FuzzAbortedFiles checks that no aborted record is returned, whatever one of the files contains.
 func FuzzAbortedFiles(f *testing.F) {
 	for _, seed := range []string{"", "0\n0\n", "0\n1\n2 0 0\n", "0\n1\n9 1 5\n", string(make([]byte, abortedEntrySize))} {
 		f.Add([]byte(seed), true)
@@ -285,7 +287,7 @@ func TestFirstBatchIsNotOvertaken(t *testing.T) {
 	}
 }
 
-// TestLostMarkerIsNotMadeUpForByTheNext, be the next transaction with records here or without.
+// TestLostMarkerIsNotMadeUpForByTheNext covers a next transaction with and without records in this partition.
 func TestLostMarkerIsNotMadeUpForByTheNext(t *testing.T) {
 	for records := range 2 {
 		w := newTxnWorld(t)

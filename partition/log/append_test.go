@@ -8,7 +8,7 @@ import (
 	"github.com/chronik-stream/chronik/wire/record"
 )
 
-// TestDuplicatesGetTheirOriginalOffsets, before and after a clean stop and a crash (I36).
+// TestDuplicatesGetTheirOriginalOffsets also checks this after a clean stop and after a crash (I36).
 func TestDuplicatesGetTheirOriginalOffsets(t *testing.T) {
 	w, _ := newTestWorld(t, testConfig())
 	p := record.Producer{ID: 5, Epoch: 2}
@@ -50,7 +50,7 @@ func TestDuplicatesGetTheirOriginalOffsets(t *testing.T) {
 	check("after a crash")
 }
 
-// TestSeveralBatchesInOneAppend are appended all or not at all.
+// TestSeveralBatchesInOneAppend checks that either all batches are appended or none.
 func TestSeveralBatchesInOneAppend(t *testing.T) {
 	w, rng := newTestWorld(t, testConfig())
 	must(t, w.append(rng))
@@ -91,7 +91,7 @@ func TestAppendTooLargeForASegment(t *testing.T) {
 	}
 }
 
-// TestReplicatedBatchesKeepTheirOffsets, gaps of compaction too, and must continue the log.
+// TestReplicatedBatchesKeepTheirOffsets includes compaction gaps, and checks that the batches must continue the log.
 func TestReplicatedBatchesKeepTheirOffsets(t *testing.T) {
 	w, _ := newTestWorld(t, testConfig())
 	replicate := func(offset int64, epoch int32) error {
@@ -121,7 +121,7 @@ func TestReplicatedBatchesKeepTheirOffsets(t *testing.T) {
 	}
 }
 
-// TestSegmentsRollByTime: by record time, and by the clock where records have none.
+// TestSegmentsRollByTime checks rolling by record timestamp, and by the clock if the records have none.
 func TestSegmentsRollByTime(t *testing.T) {
 	cfg := testConfig()
 	cfg.SegmentMs = time.Hour
@@ -135,7 +135,7 @@ func TestSegmentsRollByTime(t *testing.T) {
 	appendTimed(t, w.l, w.now, 10)
 	appendTimed(t, w.l, w.now.Add(time.Hour), 10)
 	segments(1)
-	w.now = w.now.Add(5 * time.Hour) // the records' own time counts
+	w.now = w.now.Add(5 * time.Hour) // the record timestamps decide
 	appendTimed(t, w.l, testNow.Add(time.Minute), 10)
 	segments(1)
 	appendTimed(t, w.l, testNow.Add(time.Hour+time.Millisecond), 10)
@@ -157,7 +157,6 @@ func TestSegmentsRollByTime(t *testing.T) {
 	segments(5)
 }
 
-// TestSegmentsRollWhenAnIndexIsFull.
 func TestSegmentsRollWhenAnIndexIsFull(t *testing.T) {
 	cfg := testConfig()
 	cfg.SegmentBytes, cfg.IndexIntervalBytes, cfg.SegmentIndexBytes = 1<<20, 1, 48 // four time entries
@@ -171,7 +170,7 @@ func TestSegmentsRollWhenAnIndexIsFull(t *testing.T) {
 	must(t, w.checkReads(rng))
 }
 
-// TestTransactionsHoldBackTheLogsStableOffset over truncation and restart.
+// TestTransactionsHoldBackTheLogsStableOffset includes truncation and restart.
 func TestTransactionsHoldBackTheLogsStableOffset(t *testing.T) {
 	w, rng := newTestWorld(t, testConfig())
 	must(t, w.append(rng))
@@ -224,8 +223,8 @@ func TestAppendDoesNotAllocate(t *testing.T) {
 	must(t, d.Close())
 }
 
-// TestAppendBeyondTheReachOfASegment: an offset that no index entry of the active segment can hold is
-// refused, whether something is in the segment or not.
+// TestAppendBeyondTheReachOfASegment checks that an offset too large for the active segment's index is rejected, even if
+// the segment is empty.
 func TestAppendBeyondTheReachOfASegment(t *testing.T) {
 	w, _ := newTestWorld(t, testConfig())
 	b := timedBatch(t, w.now, 10)

@@ -226,7 +226,7 @@ func TestCompactLogCrash(t *testing.T) {
 	}
 }
 
-// Readers at any place, and a writer, must not notice that segments are replaced under them.
+// Readers at any offset, and a writer, must not notice that segments are replaced concurrently.
 func TestCompactLogWhileInUse(t *testing.T) {
 	c := openCompacted(t, testMem(t))
 	rng := rand.New(rand.NewPCG(3, 3))
@@ -249,7 +249,7 @@ func TestCompactLogWhileInUse(t *testing.T) {
 			}
 		})
 	}
-	readers.Go(func() error { // finds no damage in what is replaced while it reads
+	readers.Go(func() error { // must not report corruption in a segment that is replaced while it reads
 		for {
 			if err := errors.Join(c.dir.Scrub(background), c.log.Damaged()); err != nil {
 				return err
@@ -311,7 +311,7 @@ func TestCleanerTakesTheDirtiestFirst(t *testing.T) {
 	must(t, c.dir.Close())
 }
 
-// What is appended after a truncation is new to the cleaner, also if it stood further before.
+// Records appended after a truncation are new to the cleaner, even if it had already passed their offsets.
 func TestTruncationLowersTheCleanersCheckpoint(t *testing.T) {
 	c := openCompacted(t, testMem(t))
 	rng := rand.New(rand.NewPCG(5, 5))
@@ -329,7 +329,7 @@ func TestTruncationLowersTheCleanersCheckpoint(t *testing.T) {
 	must(t, c.dir.Close())
 }
 
-// A log that is removed while it is compacted ends the compaction, and nothing else.
+// Removing a log during its compaction cancels the compaction and has no other effect.
 func TestRemovalEndsCompaction(t *testing.T) {
 	for _, when := range []string{".log" + cleanedSuffix, timeIndexSuffix + cleanedSuffix} {
 		m := testMem(t)

@@ -84,7 +84,7 @@ func TestCleanerWithASmallMapNeedsMoreRuns(t *testing.T) {
 	}
 }
 
-// Damage stops a cleaning before anything is replaced.
+// Corruption stops a cleaning before anything is replaced.
 func TestCleanerLeavesDamageAlone(t *testing.T) {
 	w := newCleanerWorld(t)
 	w.grow(t, rand.New(rand.NewPCG(1, 1)), 3)

@@ -22,7 +22,7 @@ import (
 	"github.com/chronik-stream/chronik/wire/record"
 )
 
-// cleanerWorld is a directory of sealed segments and all that was ever written to it.
+// cleanerWorld is a directory of sealed segments, and a record of everything that was written to it.
 type cleanerWorld struct {
 	scanner *batchScanner
 	m       *vfs.Mem
@@ -36,11 +36,11 @@ type cleanerWorld struct {
 	sequences map[int64]int32
 	end       int64
 	cleanedTo int64
-	horizons  map[int64]time.Time // of each tombstone, earliest time at which it may go
+	horizons  map[int64]time.Time // by tombstone, the earliest time at which it may be removed
 	segments  []int64             // base offsets as written
 }
 
-// batchIdentity is what a batch keeps through any number of cleanings.
+// batchIdentity holds the batch fields that cleaning never changes.
 type batchIdentity struct {
 	last        int64
 	leaderEpoch int32
@@ -168,7 +168,7 @@ func (w *cleanerWorld) compaction(dedupBytes int64) *compaction {
 	}
 }
 
-// clean runs the cleaner once and notes from when on tombstones may go.
+// clean runs the cleaner once and records when each tombstone may be removed.
 func (w *cleanerWorld) clean(t interface{ Fatal(...any) }) CleanStats {
 	segments := w.list(t)
 	d := assess(segments, w.cleanedTo, w.end, w.cfg, w.now)
@@ -179,7 +179,7 @@ func (w *cleanerWorld) clean(t interface{ Fatal(...any) }) CleanStats {
 	return stats
 }
 
-// noteHorizons: a tombstone seen for the first time may go only after delete.retention.ms.
+// noteHorizons records that a newly seen tombstone may be removed only after delete.retention.ms.
 func (w *cleanerWorld) noteHorizons(cleanedTo int64) {
 	for offset, r := range w.written {
 		if _, seen := w.horizons[offset]; offset < cleanedTo && r.Value == nil && !seen {
@@ -271,7 +271,7 @@ func (w *cleanerWorld) checkIndexes(t interface {
 	must(t, err)
 	if !offsets.exists() || !times.exists() {
 		if slices.Contains(w.segments, s.base) {
-			return // written by grow, which makes none
+			return // written by grow, which creates no indexes
 		}
 		t.Fatalf("segment %d has no index", s.base)
 	}
@@ -326,8 +326,7 @@ func TestCleanerAgainstModel(t *testing.T) {
 	})
 }
 
-// A crash at any operation of a cleaning leaves a log that reads like the one before, and that can be
-// cleaned.
+// After a crash at any operation of a cleaning, the log must read as before, and cleaning must still work.
 func TestCleanerCrash(t *testing.T) {
 	seed := testutil.Seed(t)
 	rounds := 12
@@ -355,7 +354,7 @@ func TestCleanerCrash(t *testing.T) {
 	}
 }
 
-// failures collects what check says.
+// failures collects the errors that check reports.
 type failures struct{ err error }
 
 func (f *failures) Fatal(args ...any) { panic(errors.New(fmt.Sprint(args...))) }
@@ -374,9 +373,9 @@ func (f *failures) catch() {
 
 var errPower = errors.New("power is gone")
 
-// crashCleaning cleans a copy of w, loses power at the given operation, recovers, and checks. done
-// says that the cleaning ended before. With transient only that operation fails, and power is lost
-// after the cleaner has given up.
+// crashCleaning cleans a copy of w, loses power at the given operation, recovers, and checks the log. done reports that
+// the cleaning finished before that operation. With transient, only that operation fails, and power is lost after the
+// cleaner has given up.
 func crashCleaning(w *cleanerWorld, rng *rand.Rand, op int, transient bool) (done bool, err error) {
 	var f failures
 	defer func() { err = f.err }()
@@ -405,11 +404,11 @@ func crashCleaning(w *cleanerWorld, rng *rand.Rand, op int, transient bool) (don
 	done = !failed
 	if done || transient {
 		c.m.OnOp(nil)
-		after = c.m.Crash(rng) // nothing may be missing that the cleaner believes done
+		after = c.m.Crash(rng) // all work that the cleaner reported as done must be durable
 	}
 	c.m = after
 	must(&f, recoverSwaps(c.m, c.dir))
-	c.noteHorizons(c.end) // the run may have seen all
+	c.noteHorizons(c.end) // the run may have seen all tombstones
 	cleanedTo := c.cleanedTo
 	c.cleanedTo = 0 // parts may be cleaned and others not
 	c.check(&f)

@@ -14,8 +14,8 @@ import (
 	"github.com/chronik-stream/chronik/wire/record"
 )
 
-// TestConcurrentUse appends, reads, searches, rolls, moves recovery points and deletes at once, with one file held
-// open; readers see every batch whole, in order and intact. It is for the race detector, too.
+// TestConcurrentUse appends, reads, searches, rolls, advances recovery points and deletes concurrently, with a file
+// cache of one. Readers must see every batch complete, intact and in order. It also exercises the race detector.
 func TestConcurrentUse(t *testing.T) {
 	cfg := testConfig()
 	cfg.FileDeleteDelay = time.Nanosecond
@@ -120,7 +120,7 @@ func readWhile(l *Log, more func() bool) error {
 	return nil
 }
 
-// TestFilesHaveKafkasNames: this is what Kafka's tools look for.
+// TestFilesHaveKafkasNames matters because Kafka's tools look for these names.
 func TestFilesHaveKafkasNames(t *testing.T) {
 	cfg := testConfig()
 	w, rng := newTestWorld(t, cfg)

@@ -9,8 +9,8 @@ import (
 	"github.com/chronik-stream/chronik/internal/vfs"
 )
 
-// checkRecovered holds the open log against the model: nothing acknowledged is missing, nothing is there
-// that was not written, and all that is derived agrees with the batches.
+// checkRecovered compares the open log with the model. No acknowledged batch is missing, no unwritten batch is present,
+// and all derived state agrees with the batches.
 func (w *logWorld) checkRecovered(mostStart int64) error {
 	l := w.l
 	if err := l.Failed(); err != nil {
@@ -41,8 +41,8 @@ func (w *logWorld) checkRecovered(mostStart int64) error {
 	return checkDerived(l)
 }
 
-// TestCrashAtEveryOperation runs a workload and takes a crash at each of its file operations: the file
-// system as it may be left is recovered and compared with what the model says at that moment (I29, I30).
+// TestCrashAtEveryOperation runs a workload and simulates a crash at each of its file operations. It recovers the
+// resulting file system and compares it with the model at that moment (I29, I30).
 func TestCrashAtEveryOperation(t *testing.T) {
 	operations := 2000
 	if testing.Short() || raceEnabled {
@@ -83,7 +83,7 @@ func TestCrashAtEveryOperation(t *testing.T) {
 	}
 }
 
-// crashNow recovers what a power loss now may leave, and what the death of the process would.
+// crashNow recovers and checks the states that a power loss and a process crash would leave now.
 func (w *logWorld) crashNow(rng *rand.Rand, mostStart int64) error {
 	killed := w.m.CrashKeepAll()
 	for _, after := range []*vfs.Mem{w.m.Crash(rng), killed, w.m.CrashLoseAll()} {
@@ -114,12 +114,12 @@ func (w *logWorld) crashNow(rng *rand.Rand, mostStart int64) error {
 	return nil
 }
 
-// after is the same log on what a power loss has left.
+// after returns the same log on the file system that a power loss left.
 func (w *logWorld) after(left *vfs.Mem) *logWorld {
 	return &logWorld{m: left, cfg: w.cfg, now: w.now, history: w.clone(), options: DirOptions{BootID: w.options.BootID + "+"}}
 }
 
-// goOn uses a recovered log, stops it cleanly and looks at it once more.
+// goOn uses a recovered log, stops it cleanly and checks it again.
 func (w *logWorld) goOn(rng *rand.Rand) error {
 	w.start = w.l.StartOffset()
 	w.cut(w.l.EndOffset())

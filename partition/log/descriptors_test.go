@@ -14,7 +14,7 @@ import (
 	"github.com/chronik-stream/chronik/wire/record"
 )
 
-// fewFiles is a file system in a process that may have so many files open, and no more.
+// fewFiles is a file system that limits the number of open files.
 type fewFiles struct {
 	vfs.FS
 	mu   sync.Mutex // guards left
@@ -67,9 +67,9 @@ func (f *fewFile) Close() error {
 	return f.File.Close()
 }
 
-// TestFewDescriptors: with more partitions than files may be open, everything works, only slower: appends, truncation,
-// deletion, compaction of the file cache, a stop and the next start. Nothing is taken for a failure of the disk.
-func TestFewDescriptors(t *testing.T) { synctest.Test(t, fewDescriptors) } // who waits for a file does so in virtual time
+// TestFewDescriptors uses more partitions than there may be open files. Appends, truncation, deletion, file cache
+// eviction, a stop and a restart must all work, and no error may count as a disk failure.
+func TestFewDescriptors(t *testing.T) { synctest.Test(t, fewDescriptors) } // waits for a file use virtual time
 
 func fewDescriptors(t *testing.T) {
 	const partitions, files = 60, 24
@@ -110,7 +110,8 @@ func fewDescriptors(t *testing.T) {
 	}
 }
 
-// TestPassingErrorsFailNothing: what a call lacked only to begin does not fail the directory, whichever call it was.
+// TestPassingErrorsFailNothing checks that a temporary error before an operation starts never fails the directory, for
+// any operation.
 func TestPassingErrorsFailNothing(t *testing.T) {
 	for _, kind := range []vfs.OpKind{vfs.OpOpen, vfs.OpCreate, vfs.OpSyncDir, vfs.OpWrite, vfs.OpTruncate, vfs.OpRename, vfs.OpRemove} {
 		for _, cause := range []error{syscall.EMFILE, syscall.ENFILE, syscall.ENOMEM, syscall.EINTR, syscall.EAGAIN} {

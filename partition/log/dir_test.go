@@ -115,7 +115,8 @@ func TestLogsAreFoundByName(t *testing.T) {
 	must(t, d.Close())
 }
 
-// TestAnotherTopicIDIsNeverReused: a directory is moved aside, with all that is in it (I25, I26).
+// TestAnotherTopicIDIsNeverReused checks that a directory with another topic id is moved aside with all its files (I25,
+// I26).
 func TestAnotherTopicIDIsNeverReused(t *testing.T) {
 	w, rng := newTestWorld(t, testConfig())
 	for range 20 {
@@ -167,8 +168,7 @@ func logBytes(t testing.TB, m *vfs.Mem, dir string) (size int64) {
 	return size
 }
 
-// TestUnfinishedCreationIsTakenUp: a crash at any operation of a creation leaves something that can be
-// opened.
+// TestUnfinishedCreationIsTakenUp checks that the log can be opened after a crash at any operation of its creation.
 func TestUnfinishedCreationIsTakenUp(t *testing.T) {
 	m := vfs.NewMem()
 	d := openTestDir(t, m)
@@ -286,8 +286,7 @@ func TestRemoveTopicTakesClosedLogsToo(t *testing.T) {
 	must(t, d.Close())
 }
 
-// TestIdleLogsCostNothing: opening clean logs again writes nothing for each of them, and keeps no file
-// open, whether there is something in them or not.
+// TestIdleLogsCostNothing checks that reopening clean logs, empty or not, writes nothing per log and keeps no file open.
 func TestIdleLogsCostNothing(t *testing.T) {
 	m := vfs.NewMem()
 	const logs = 300

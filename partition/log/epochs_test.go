@@ -11,7 +11,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/testkit/testutil"
 )
 
-// epochModel is the history as one epoch per offset: the most naive form.
+// epochModel is the simplest form of the epoch history: one epoch per offset.
 type epochModel []int32
 
 // endFor finds the largest epoch <= the asked one that has records, and the offset after its last.
@@ -162,7 +162,7 @@ func TestForgottenEpochDoesNotComeBack(t *testing.T) {
 	must(t, w.l.StartEpoch(5))
 	must(t, w.sync())
 	w.l.ForgetEmptyEpochs()
-	must(t, w.append(rng)) // of the other leader's epoch, which is an older one: it was there before
+	must(t, w.append(rng)) // in the other leader's epoch, which is older
 	w.m = w.m.CrashKeepAll()
 	must(t, w.open())
 	if epoch, end := w.l.EpochEnd(w.epoch); epoch != w.epoch || end != w.end() {

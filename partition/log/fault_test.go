@@ -24,7 +24,7 @@ func newTestWorld(t interface{ Fatal(...any) }, cfg Config) (*logWorld, *rand.Ra
 	return w, rand.New(rand.NewPCG(1, 2))
 }
 
-// failOn makes operations of one kind on files with the given suffix fail with err, until it is false.
+// failOn makes operations of one kind fail with err on files with the given suffix, until the flag is cleared.
 func failOn(m *vfs.Mem, kind vfs.OpKind, suffix string, err error) *atomic.Bool {
 	on := new(atomic.Bool)
 	on.Store(true)
@@ -37,8 +37,8 @@ func failOn(m *vfs.Mem, kind vfs.OpKind, suffix string, err error) *atomic.Bool 
 	return on
 }
 
-// TestFailedSyncFailsTheDirectory: what depended on a failed sync is never acknowledged, the sync is not
-// repeated, and the next run knows (I32).
+// TestFailedSyncFailsTheDirectory checks that writes that depend on a failed sync are never acknowledged, that the sync
+// is not retried, and that the next start knows of the failure (I32).
 func TestFailedSyncFailsTheDirectory(t *testing.T) {
 	w, rng := newTestWorld(t, testConfig())
 	must(t, w.append(rng))
@@ -88,8 +88,8 @@ func TestFailedWriteFailsTheDirectory(t *testing.T) {
 	}
 }
 
-// TestDiskFullIsNoFailure fills the disk: appends fail whole, reads go on, and appends work again by
-// themselves when there is space (I33).
+// TestDiskFullIsNoFailure fills the disk. Appends must fail atomically, reads must continue, and appends must work again
+// once there is space (I33).
 func TestDiskFullIsNoFailure(t *testing.T) {
 	cfg := testConfig()
 	cfg.SegmentBytes = 1 << 20
@@ -213,8 +213,8 @@ func TestTornTails(t *testing.T) {
 			if c.l.EndOffset() < c.durable {
 				t.Fatalf("%s at %d: log ends at %d, durable was %d", kind, at, c.l.EndOffset(), c.durable)
 			}
-			// Base offset and leader epoch lie outside the CRC: what a flip there makes of the unsynced
-			// batches need not be noticed.
+			// The CRC does not cover the base offset and leader epoch, so a flip there in an unsynced batch may go
+			// undetected.
 			if err := c.checkRecovered(0); err != nil && kind != "flip" {
 				t.Fatalf("%s at %d: %v", kind, at, err)
 			}
@@ -230,7 +230,8 @@ func writeFile(t interface{ Fatal(...any) }, m *vfs.Mem, name string, data []byt
 	must(t, errors.Join(err, f.Sync(), f.Close()))
 }
 
-// TestDamageBelowTheSyncedMarkQuarantines: it is detected, nothing is cut away and nothing served (I31).
+// TestDamageBelowTheSyncedMarkQuarantines checks that the corruption is detected, and that nothing is truncated or
+// served (I31).
 func TestDamageBelowTheSyncedMarkQuarantines(t *testing.T) {
 	w, rng := newTestWorld(t, testConfig())
 	for range 12 {
@@ -287,7 +288,7 @@ func flipped(b []byte, at int) []byte {
 	return b
 }
 
-// TestLostStateFilesAreRebuilt removes or garbles what can be derived.
+// TestLostStateFilesAreRebuilt removes or corrupts the files that can be derived from the log.
 func TestLostStateFilesAreRebuilt(t *testing.T) {
 	for _, suffix := range []string{indexSuffix, timeIndexSuffix, snapshotSuffix, epochFile} {
 		for _, garble := range []bool{false, true} {
@@ -334,8 +335,8 @@ func TestLostStateFilesAreRebuilt(t *testing.T) {
 	}
 }
 
-// TestRunCommitsAndStops: with Run, appends become durable by themselves and the listener hears of it;
-// when it has ended and the directory is closed, nothing is left running.
+// TestRunCommitsAndStops checks that Run makes appends durable and notifies the listener, and that no goroutine is left
+// after it ends and the directory is closed.
 func TestRunCommitsAndStops(t *testing.T) {
 	for _, mode := range []FlushMode{Sync, Interval, OS} {
 		t.Run(fmt.Sprintf("mode=%d", mode), func(t *testing.T) {
@@ -427,7 +428,7 @@ func TestKillInModeOSLeavesTheDiskAlone(t *testing.T) {
 	must(t, w.d.Close())
 }
 
-// TestFailureReachesTheListener: who waits for an acknowledgement learns that it will not come.
+// TestFailureReachesTheListener checks that a caller waiting for an acknowledgement is notified of the failure.
 func TestFailureReachesTheListener(t *testing.T) {
 	w, rng := newTestWorld(t, testConfig())
 	ctx, cancel := context.WithCancel(context.Background())
@@ -450,7 +451,7 @@ func TestFailureReachesTheListener(t *testing.T) {
 	must(t, <-done)
 }
 
-// waitFor waits until done, looking whenever heard.
+// waitFor waits until done returns true, checking after each notification.
 func waitFor(t *testing.T, heard <-chan struct{}, done func() bool) {
 	t.Helper()
 	deadline := time.After(10 * time.Second)

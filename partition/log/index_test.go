@@ -217,7 +217,7 @@ func TestTimeIndexAgainstModel(t *testing.T) {
 	})
 }
 
-// The last entry of a segment must go in even if the index is full: retention reads it.
+// The last entry of a segment must be added even if the index is full, because retention reads it.
 func TestTimeIndexSealsWhenFull(t *testing.T) {
 	m, dir := testDir(t)
 	x, err := openTimeIndex(m, filepath.Join(dir, "t"), 0, 2*timeEntrySize)

@@ -14,18 +14,19 @@ import (
 	"github.com/chronik-stream/chronik/internal/vfs"
 )
 
-// journalWorld is a data directory on a Mem whose logs commit together, each with its model.
+// journalWorld is a data directory on a Mem whose logs share a journal. Each log has a model.
 type journalWorld struct {
 	m          *vfs.Mem
 	d          *Dir
 	logs       []*logWorld
-	committing bool // what a log calls durable is acknowledged at once
+	committing bool // acknowledge whatever a log reports as durable
 }
 
-// testJournalBytes is so little that the journal turns to its other file every few commits.
+// testJournalBytes is small, so that the journal switches files every few commits.
 const testJournalBytes = 64 << 10
 
-// newJournalWorld opens logs in a directory that keeps so many files open; with fewer than logs, the journal turns at once.
+// newJournalWorld opens logs in a directory with the given file cache size. If that is less than the number of logs, the
+// journal switches files immediately.
 func newJournalWorld(logs, files int) (*journalWorld, error) {
 	w := &journalWorld{m: vfs.NewMem()}
 	for _, dir := range []string{"/data", "/data/log"} {
@@ -75,7 +76,7 @@ func (w *journalWorld) commit() {
 	}
 }
 
-// step does one thing that logs with a common journal may do to each other.
+// step does one random operation on logs that share a journal.
 func (w *journalWorld) step(step string, rng *rand.Rand) error {
 	l := w.logs[rng.IntN(len(w.logs))]
 	switch step {
@@ -119,7 +120,8 @@ func (w *journalWorld) step(step string, rng *rand.Rand) error {
 	return nil
 }
 
-// crashNow recovers what a power loss now may leave, and what the death of the process would, commits more and recovers again.
+// crashNow recovers the states that a power loss and a process crash would leave now. It then commits more and recovers
+// again.
 func (w *journalWorld) crashNow(rng *rand.Rand) error {
 	for _, l := range w.logs {
 		if w.committing { // others may be synced while this one waits here
@@ -166,7 +168,7 @@ func (w *journalWorld) fork(m *vfs.Mem) *journalWorld {
 	return c
 }
 
-// reboot has the next start find that the machine went down.
+// reboot makes the next start see a new boot id.
 func (w *journalWorld) reboot() { w.logs[0].options.BootID += "+" }
 
 func (w *journalWorld) openAndCheck() error {
@@ -181,7 +183,7 @@ func (w *journalWorld) openAndCheck() error {
 	return nil
 }
 
-// TestCrashOfTheJournal takes a crash at each file operation of logs that commit together.
+// TestCrashOfTheJournal simulates a crash at each file operation of logs that commit together.
 func TestCrashOfTheJournal(t *testing.T) {
 	operations := 1500
 	if testing.Short() || raceEnabled {
@@ -250,7 +252,7 @@ func TestJournalLeavesCompactedSegmentsAlone(t *testing.T) {
 	}
 }
 
-// TestDamagedJournal: bad bytes between good records are a loss, at the end they are a write that was not finished.
+// TestDamagedJournal checks that corrupt bytes between valid records count as data loss, but at the end as a torn write.
 func TestDamagedJournal(t *testing.T) {
 	for _, c := range []struct {
 		name    string

@@ -10,8 +10,8 @@ import (
 	"pgregory.net/rapid"
 )
 
-// TestLogAgainstModel does everything that can be done to a log, in random order, and compares it with a
-// list of batches. Reopening is clean, or a crash that keeps or loses what was not synced.
+// TestLogAgainstModel runs all log operations in random order, and compares the log with a list of batches. The log is
+// reopened after a clean stop, or after a crash that keeps or loses unsynced data.
 func TestLogAgainstModel(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		cfg := testConfig()
@@ -34,7 +34,7 @@ func TestLogAgainstModel(t *testing.T) {
 	})
 }
 
-// step does one thing to log and model.
+// step applies one operation to the log and the model.
 func (w *logWorld) step(name string, rng *rand.Rand) error {
 	switch name {
 	case "append":
@@ -87,7 +87,7 @@ func (w *logWorld) step(name string, rng *rand.Rand) error {
 	return nil
 }
 
-// expireAll lets retention by time or size take what it can.
+// expireAll lets retention by time or size delete all that it can.
 func (w *logWorld) expireAll() error {
 	cfg := w.cfg
 	cfg.RetentionBytes = 6 << 10
@@ -99,8 +99,8 @@ func (w *logWorld) expireAll() error {
 	return err
 }
 
-// crash replaces the file system by what a crash leaves. The model becomes what is there, after checking
-// that it is what must be.
+// crash replaces the file system with its state after a crash. It checks the recovered log and then resets the model to
+// it.
 func (w *logWorld) crash(rng *rand.Rand) error {
 	switch rng.IntN(3) {
 	case 0:

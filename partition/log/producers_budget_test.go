@@ -78,7 +78,7 @@ func TestProducerStateHasABudget(t *testing.T) {
 	must(t, send(others, 100, 0))
 
 	w.now = w.now.Add(crowdedExpiration)
-	must(t, send(w.l, 0, 1)) // a known producer goes on, and is the only one that is not idle
+	must(t, send(w.l, 0, 1)) // a known producer continues, and is the only one that is not idle
 	must(t, w.d.retain())
 	if got := w.l.Producers(); len(got) != 1 || got[0].ID != 0 {
 		t.Errorf("the producers are %+v", got)

@@ -9,7 +9,7 @@ import (
 	"github.com/chronik-stream/chronik/wire/record"
 )
 
-// fixSnapshotCRC lets changed bytes get past the checksum, to what lies behind it.
+// fixSnapshotCRC recomputes the checksum, so that changed bytes reach the parser.
 func fixSnapshotCRC(data []byte) {
 	binary.BigEndian.PutUint32(data[2:], crc32.Checksum(data[6:], castagnoli))
 }

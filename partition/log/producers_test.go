@@ -43,7 +43,7 @@ type sentBatch struct {
 	offset      int64
 }
 
-// verdictOf is what replication.md 16 says, over the whole history.
+// verdictOf applies the rules of replication.md 16 to the whole history.
 func verdictOf(history []sentBatch, epoch int16, first, last int32) (dupOffset int64, err error) {
 	if len(history) == 0 {
 		return -1, nil

@@ -26,8 +26,8 @@ func recordOffsets(t *testing.T, v View) (offsets []int64) {
 	return offsets
 }
 
-// TestReadRecordsOfCompactedLogs reads random logs from each offset: either the first batch has the next record, or
-// there is none up to where the reader is sent.
+// TestReadRecordsOfCompactedLogs reads random logs from each offset. Either the first batch has the next record, or
+// there is no record before the returned next offset.
 func TestReadRecordsOfCompactedLogs(t *testing.T) {
 	seed := testutil.Seed(t)
 	rng := rand.New(rand.NewPCG(seed, 0))
@@ -76,7 +76,7 @@ func TestReadRecordsOfCompactedLogs(t *testing.T) {
 	}
 }
 
-// TestReadRecordsPassesOver looks at a log with a marker of a transaction at 2, one record at 4 and nothing else.
+// TestReadRecordsPassesOver uses a log with only a transaction marker at offset 2 and a record at offset 4.
 func TestReadRecordsPassesOver(t *testing.T) {
 	c := openCompacted(t, testMem(t))
 	builder := record.NewBuilder(record.Spec{})

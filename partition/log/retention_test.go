@@ -46,7 +46,7 @@ func TestRetentionByTime(t *testing.T) {
 	retain(time.Hour+time.Millisecond, 1)
 	retain(90*time.Minute, 3)
 	w.l.hw.Store(5)
-	retain(100*time.Hour, 5) // nothing at or above the high watermark goes
+	retain(100*time.Hour, 5) // nothing at or above the high watermark is deleted
 	w.l.hw.Store(10)
 	retain(100*time.Hour, 10)
 	if n := len(w.l.list()); n != 1 {
@@ -77,7 +77,7 @@ func TestRetentionRollsTheActiveSegment(t *testing.T) {
 	}
 }
 
-// TestRetentionWithoutTimestamps goes by the time of the file.
+// TestRetentionWithoutTimestamps checks that retention falls back to the file's modification time.
 func TestRetentionWithoutTimestamps(t *testing.T) {
 	cfg := testConfig()
 	cfg.Retention = time.Hour

@@ -14,7 +14,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/vfs"
 )
 
-// damagedWorld has a log of several closed segments, the first of which can be damaged.
+// damagedWorld has a log with several closed segments. Tests corrupt the first one.
 func damagedWorld(t *testing.T) (w *logWorld, segment string) {
 	w, rng := newTestWorld(t, testConfig())
 	for i := range 40 {
@@ -44,8 +44,8 @@ func flip(t *testing.T, m *vfs.Mem, name string, at int64, bits byte) {
 	must(t, errors.Join(err, f.Close()))
 }
 
-// readAround reads on from every batch and from the middle of each, and returns how many batches cannot be read. What is
-// read is what was written, and nothing is passed over in silence.
+// readAround reads from the start and the middle of every batch, and returns how many batches are unreadable. It checks
+// that the data is correct and that no batch is skipped silently.
 func (w *logWorld) readAround(t *testing.T) (withheld int) {
 	t.Helper()
 	for _, b := range w.batches {
@@ -99,7 +99,7 @@ func TestScrubFindsEveryFlippedBit(t *testing.T) {
 	}
 }
 
-// TestDamageGoesWithItsSegment: the log is sound again once retention has taken what was damaged.
+// TestDamageGoesWithItsSegment checks that the log is healthy again once retention has deleted the corrupt segment.
 func TestDamageGoesWithItsSegment(t *testing.T) {
 	w, name := damagedWorld(t)
 	flip(t, w.m, name, 100, 1)
@@ -114,7 +114,8 @@ func TestDamageGoesWithItsSegment(t *testing.T) {
 	}
 }
 
-// TestScrubOfWhatIsCutMeanwhile: a segment that is truncated or replaced while it is read is not taken for damaged.
+// TestScrubOfWhatIsCutMeanwhile checks that a segment that is truncated or replaced during a scrub is not reported as
+// corrupt.
 func TestScrubOfWhatIsCutMeanwhile(t *testing.T) {
 	for name, change := range map[string]func(l *Log) error{
 		"truncated": func(l *Log) error { return l.TruncateTo(1) },
@@ -140,8 +141,8 @@ func TestScrubOfWhatIsCutMeanwhile(t *testing.T) {
 	}
 }
 
-// TestAFailedReadHasItsSegmentScrubbed: the reader gets an error that becomes KAFKA_STORAGE_ERROR, and what the disk does not
-// give back is known from then on (replication.md 15.4).
+// TestAFailedReadHasItsSegmentScrubbed checks that the reader gets an error that maps to KAFKA_STORAGE_ERROR, and that
+// the unreadable range is then recorded (replication.md 15.4).
 func TestAFailedReadHasItsSegmentScrubbed(t *testing.T) {
 	w, name := damagedWorld(t)
 	must(t, w.d.Close())
@@ -195,8 +196,8 @@ func (f unreadableFile) ReadAt(p []byte, off int64) (int, error) {
 	return f.File.ReadAt(p, off)
 }
 
-// TestScrubKeepsItsRate: passes begin by themselves after the start, take as long as the rate says, and come again a week
-// later. At rate 0 there are none.
+// TestScrubKeepsItsRate checks that a scrub starts automatically, runs at the configured rate and repeats a week later.
+// Rate 0 disables it.
 func TestScrubKeepsItsRate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w, name := damagedWorld(t)

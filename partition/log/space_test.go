@@ -15,7 +15,7 @@ import (
 
 const testReserve = 256 << 10
 
-// leaveFree sets the capacity of m so that free bytes are left, and has d read that.
+// leaveFree sets the capacity of m so that free bytes are left, and makes d measure it.
 func leaveFree(t *testing.T, m *vfs.Mem, d *Dir, free int64) {
 	t.Helper()
 	usage, err := d.Usage()

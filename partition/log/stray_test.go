@@ -33,7 +33,8 @@ func (w *logWorld) reopenDir(t *testing.T) {
 	w.d, w.l = d, nil
 }
 
-// TestDisownedLogComesBack: when its topic is known again, with all that was known of it, also after a restart.
+// TestDisownedLogComesBack checks that the log returns with all its state when its topic is known again, even after a
+// restart.
 func TestDisownedLogComesBack(t *testing.T) {
 	for _, restart := range []bool{false, true} {
 		w := strandedWorld(t)
@@ -59,8 +60,8 @@ func TestDisownedLogComesBack(t *testing.T) {
 	}
 }
 
-// TestDisownedLogYieldsToASuccessor: another topic of the name keeps its place and gets nothing of the old one. The old one
-// comes back when the name is its own again.
+// TestDisownedLogYieldsToASuccessor checks that a new topic with the same name keeps its directory and gets none of the
+// old data. The old log returns when the name belongs to its topic again.
 func TestDisownedLogYieldsToASuccessor(t *testing.T) {
 	w := strandedWorld(t)
 	must(t, w.d.Disown(testIdent))
@@ -84,8 +85,8 @@ func TestDisownedLogYieldsToASuccessor(t *testing.T) {
 	must(t, w.d.Close())
 }
 
-// TestWhatWasMovedAsideGoesAfterAWeek: by the clock of retention, which no jump shortens, and also if the node was
-// restarted meanwhile. What was damaged does not come back before.
+// TestWhatWasMovedAsideGoesAfterAWeek checks that the week is measured on retention's clock, which ignores jumps, and
+// survives a restart. A corrupt log is not reused in the meantime.
 func TestWhatWasMovedAsideGoesAfterAWeek(t *testing.T) {
 	w := strandedWorld(t)
 	l, err := w.d.Open(testIdent, w.cfg)

@@ -15,7 +15,8 @@ import (
 	"github.com/chronik-stream/chronik/wire/record"
 )
 
-// TestStateFilesNoticeEveryFlip flips each bit of each file and cuts it at each byte: it is rejected, or says what it said.
+// TestStateFilesNoticeEveryFlip flips each bit of each file and truncates it at each byte. The file must be rejected or
+// decode to the original content.
 func TestStateFilesNoticeEveryFlip(t *testing.T) {
 	m, dir := testDir(t)
 	must(t, writeManifest(m, dir, []int64{10, 1500}))
@@ -57,7 +58,8 @@ func TestStateFilesNoticeEveryFlip(t *testing.T) {
 	}
 }
 
-// TestCheckpointsOfEarlierReleases: they are read and get a checksum, also where release 0.3 has carried an outdated one over.
+// TestCheckpointsOfEarlierReleases checks that old checkpoints are read and get a checksum, even if release 0.3 has
+// carried over an outdated checksum.
 func TestCheckpointsOfEarlierReleases(t *testing.T) {
 	m, dir := testDir(t)
 	name := filepath.Join(dir, logStartFile)

@@ -10,8 +10,8 @@ import (
 	"github.com/chronik-stream/chronik/internal/vfs"
 )
 
-// TestALostPartIsMissed takes something from a directory that is not in use. The log says what is missing, and serves the rest,
-// after a clean stop and after a kill that has left no checkpoint but the one that a new segment causes (I16).
+// TestALostPartIsMissed deletes files from a closed directory. The log must report what is missing and serve the rest.
+// It covers a clean stop, and a kill whose only checkpoint is the one from a segment roll (I16).
 func TestALostPartIsMissed(t *testing.T) {
 	segments := func(w *logWorld) []*segment { return w.l.list() }
 	remove := func(w *logWorld, s *segment) { must(t, w.m.Remove(s.path(logSuffix))) }
@@ -77,7 +77,7 @@ func TestALostPartIsMissed(t *testing.T) {
 				want, hole := lose(w)
 				must(t, w.open())
 				if w.l.Failed() != nil && name == "all segments" && !killed {
-					return // quarantined: the checkpoints in the directory know of more
+					return // quarantined, because the directory's checkpoints show more data
 				}
 				must(t, w.l.Failed())
 				lack := w.l.Lacks()
@@ -94,8 +94,8 @@ func TestALostPartIsMissed(t *testing.T) {
 	}
 }
 
-// TestAnOlderCopyIsMissed: all of the directory is as it was some time ago, its checkpoints too. The run that took part in the
-// cluster since is not known there, and the witness, which lies elsewhere, knows of more records.
+// TestAnOlderCopyIsMissed replaces the whole directory, including its checkpoints, with an older copy. The copy does not
+// know the node's latest run, and the witness, which is stored elsewhere, shows more records.
 func TestAnOlderCopyIsMissed(t *testing.T) {
 	w, rng := newTestWorld(t, testConfig())
 	first, second := uuid.ID{1}, uuid.ID{2}
@@ -119,7 +119,7 @@ func TestAnOlderCopyIsMissed(t *testing.T) {
 	must(t, w.d.Close())
 
 	for _, name := range witnessFiles {
-		if data, err := vfs.ReadFile(w.m, filepath.Join("/data", name), 1<<20); err == nil { // one without offsets is not written
+		if data, err := vfs.ReadFile(w.m, filepath.Join("/data", name), 1<<20); err == nil { // a checkpoint without offsets is not written
 			writeFile(t, older, filepath.Join("/data", name), data)
 		}
 	}
@@ -135,7 +135,8 @@ func TestAnOlderCopyIsMissed(t *testing.T) {
 	must(t, back.d.Close())
 }
 
-// TestAnUntoldLackIsNotForgotten: a node that dies again before the cluster has heard what it lacks finds it out again.
+// TestAnUntoldLackIsNotForgotten checks that a node that crashes before it has reported a loss to the cluster detects
+// the loss again.
 func TestAnUntoldLackIsNotForgotten(t *testing.T) {
 	w, rng := newTestWorld(t, testConfig())
 	for len(w.l.list()) < 4 {
@@ -174,7 +175,8 @@ func TestAnUntoldLackIsNotForgotten(t *testing.T) {
 	}
 }
 
-// TestWhatWasRemovedIsNotMissed: checkpoints know a log by its name, which another topic may have by the next start.
+// TestWhatWasRemovedIsNotMissed matters because checkpoints identify a log by name, and another topic may have that name
+// by the next start.
 func TestWhatWasRemovedIsNotMissed(t *testing.T) {
 	for name, remove := range map[string]func(w *logWorld) error{
 		"the log":       func(w *logWorld) error { return w.d.Remove(w.l) },

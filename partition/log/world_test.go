@@ -22,14 +22,14 @@ func testConfig() Config {
 	return Config{SegmentBytes: 4 << 10, IndexIntervalBytes: 400, Retention: -1, RetentionBytes: -1, Delete: true}
 }
 
-// storedBatch is a batch that a log was given, as it must be stored.
+// storedBatch is an appended batch in the form in which the log must store it.
 type storedBatch struct {
 	base, next int64
 	ts         int64 // largest
 	data       record.Batch
 }
 
-// history is what a log must hold: the naive model, a list of batches.
+// history is the model of a log: a list of batches.
 type history struct {
 	batches []storedBatch
 	start   int64
@@ -64,7 +64,7 @@ func (h *history) cut(end int64) {
 	}
 }
 
-// bytes are the batches of [from, limit), from the one that holds from on.
+// bytes returns the batches of [from, limit), starting with the batch that contains from.
 func (h *history) bytes(from, limit int64) []byte {
 	var out []byte
 	for _, b := range h.batches {
@@ -84,7 +84,7 @@ type logWorld struct {
 	cfg     Config
 	now     time.Time
 	options DirOptions
-	txns    bool // transactions are among what is appended
+	txns    bool // the appended batches include transactions
 	history
 }
 
@@ -131,7 +131,7 @@ func (w *logWorld) openDir() (*Dir, error) {
 	return OpenDir(o)
 }
 
-// makeBatch draws a batch of one to five records. Some are of idempotent producers, some compressed, some of transactions or their markers.
+// makeBatch generates a batch of one to five records. It may be idempotent, compressed, transactional or a marker.
 func (w *logWorld) makeBatch(rng *rand.Rand) (record.Batch, error) {
 	spec := record.Spec{}
 	if rng.IntN(4) == 0 {
@@ -165,8 +165,8 @@ func (w *logWorld) makeBatch(rng *rand.Rand) (record.Batch, error) {
 	return b, err
 }
 
-// append adds one batch to log and model, the model first: from the first byte that is written on a
-// crash may leave the batch.
+// append adds one batch to the model and then to the log. The model comes first because a crash may keep the batch as
+// soon as the write starts.
 func (w *logWorld) append(rng *rand.Rand) error {
 	b, err := w.makeBatch(rng)
 	if err != nil {
@@ -359,7 +359,7 @@ func checkContent(l *Log, h *history, size int) error {
 	return checkCommitted(l, got, size)
 }
 
-// checkDerived compares indexes, leader epochs and producers with what the batches say (I30).
+// checkDerived checks the indexes, leader epochs and producer state against the batches (I30).
 func checkDerived(l *Log) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -433,8 +433,8 @@ func checkIndexes(s *segment, active bool) error {
 	return checkTimeIndex(s, times, truths, active)
 }
 
-// checkTimeIndex checks that every entry is true. A segment that was cut back may have others than a
-// rebuild would make, but never fewer.
+// checkTimeIndex checks that every entry is correct. A truncated segment may have different entries than a rebuild would
+// create, but never fewer.
 func checkTimeIndex(s *segment, rebuilt [][2]int64, truths map[[2]int64]bool, active bool) error {
 	n := s.times.entries()
 	last := int64(record.NoTimestamp)
@@ -475,8 +475,8 @@ func compareEntries(x *entryFile, want [][2]int64, decode func([]byte) (int64, i
 	return nil
 }
 
-// checkProducers compares the producers with those of the batches that are there. A log whose start has
-// gone by may know more.
+// checkProducers compares the producer state with the remaining batches. After the log start has advanced, the log may
+// know more producers.
 func checkProducers(l *Log) error {
 	snapshots := l.snapshots
 	l.snapshots = nil
@@ -502,7 +502,7 @@ func tailOf(s *producerState, n int) []seenBatch {
 	return s.window[max(0, int(s.seen)-n):s.seen]
 }
 
-// same compares remembered batches. A snapshot has one time for a batch and the marker behind it, as Kafka's.
+// same compares remembered batches. As in Kafka, a snapshot has one timestamp for a batch and the marker after it.
 func (s *producerState) same(a, b seenBatch) bool {
 	if s.coordinatorEpoch >= 0 {
 		a.timestamp = b.timestamp

@@ -21,11 +21,11 @@ import (
 
 var update = flag.Bool("update", false, "write the table of seeded bugs in docs/testing.md")
 
-// mutantSeeds is within how many seeds a bug must be caught.
+// mutantSeeds is the number of seeds within which a bug must be caught.
 const mutantSeeds = 5000
 
-// TestMutants plays with every seeded bug in force until an invariant fails (I49), and compares what
-// caught it with the table in docs/testing.md.
+// TestMutants runs the simulator with each seeded bug until an invariant fails (I49), and compares that invariant with
+// the table in docs/testing.md.
 func TestMutants(t *testing.T) {
 	defer mutant.Select("")
 	rules := rulesOfBugs(t)
@@ -43,7 +43,7 @@ func TestMutants(t *testing.T) {
 	compareTable(t, table)
 }
 
-// hunt plays seeds until one fails, and returns the lowest that does.
+// hunt runs seeds until one fails, and returns the lowest failing seed.
 func hunt() (uint64, *Violation) {
 	var next, found atomic.Uint64
 	found.Store(mutantSeeds + 1)
@@ -72,7 +72,7 @@ func hunt() (uint64, *Violation) {
 	return found.Load(), first
 }
 
-// rulesOfBugs reads what stands behind each bug in the source: the rule that it breaks.
+// rulesOfBugs reads the comment after each bug in the source, which names the rule that it breaks.
 func rulesOfBugs(t *testing.T) map[mutant.Bug]string {
 	t.Helper()
 	file, err := parser.ParseFile(token.NewFileSet(), "../../internal/mutant/mutant.go", nil, parser.ParseComments)

@@ -2,5 +2,5 @@
 
 package sim
 
-// raceEnabled tells that this test binary runs several times slower.
+// raceEnabled reports that the race detector is on, which makes tests several times slower.
 const raceEnabled = false

@@ -10,8 +10,7 @@ import (
 	"time"
 )
 
-// TestSeeds plays as many seeds as CHRONIK_SIM_SEEDS says, or the one that CHRONIK_SIM_SEED names, with
-// all its events.
+// TestSeeds runs CHRONIK_SIM_SEEDS seeds, or only the seed CHRONIK_SIM_SEED with a log of all its events.
 func TestSeeds(t *testing.T) {
 	if text := os.Getenv("CHRONIK_SIM_SEED"); text != "" {
 		seed, err := strconv.ParseUint(text, 10, 64)
@@ -70,7 +69,7 @@ func playAll(t *testing.T, seeds int) {
 	t.Logf("%d seeds, %d steps, %.0f steps/s a core: %+v", seeds, steps.Load(), perSecond, total)
 }
 
-// TestASeedPlaysTheSame (I49): a failure can be played again, event by event.
+// TestASeedPlaysTheSame checks that a seed replays identically, event by event (I49).
 func TestASeedPlaysTheSame(t *testing.T) {
 	for seed := range uint64(20) {
 		first, second := Play(seed, true), Play(seed, false)
@@ -83,7 +82,7 @@ func TestASeedPlaysTheSame(t *testing.T) {
 	}
 }
 
-// TestARunGoesThroughEnough: what never happens is not tested.
+// TestARunGoesThroughEnough checks that the runs reach each situation that they are meant to test.
 func TestARunGoesThroughEnough(t *testing.T) {
 	var total Stats
 	for seed := range uint64(200) {
@@ -97,7 +96,7 @@ func TestARunGoesThroughEnough(t *testing.T) {
 	}
 }
 
-// BenchmarkSteps plays seeds one after the other and reports how many steps that is a second.
+// BenchmarkSteps runs seeds sequentially and reports steps per second.
 func BenchmarkSteps(b *testing.B) {
 	steps, seed := 0, uint64(0)
 	for b.Loop() {

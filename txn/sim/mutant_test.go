@@ -9,7 +9,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/mutant"
 )
 
-// TestMutants plays with every seeded bug in force until an invariant fails (I49).
+// TestMutants runs the simulator with each seeded bug until an invariant fails (I49).
 func TestMutants(t *testing.T) {
 	defer mutant.Select("")
 	for _, bug := range mutant.OfTransactions {

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// TestSeeds plays a tenth of the seeds that CHRONIK_SIM_SEEDS says, which partition/sim plays all of: these have real logs.
+// TestSeeds runs a tenth of CHRONIK_SIM_SEEDS, because it uses real logs and is slower than partition/sim.
 func TestSeeds(t *testing.T) {
 	seeds := 50
 	if text := os.Getenv("CHRONIK_SIM_SEEDS"); text != "" {

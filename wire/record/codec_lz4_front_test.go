@@ -34,7 +34,7 @@ func mixedText(rng *rand.Rand) (text []byte) {
 	return append(text, bytes.Repeat([]byte("abcdefghijklmnopqrs"[rng.IntN(19):]), rng.IntN(30))...)
 }
 
-// TestOnlyTheFrontIsUnpacked, whatever the size of the blocks, and the records are the same.
+// TestOnlyTheFrontIsUnpacked checks this for all block sizes, and that the records are unchanged.
 func TestOnlyTheFrontIsUnpacked(t *testing.T) {
 	rng, records := rand.New(rand.NewPCG(1, 1)), simpleRecords(2000, 0)
 	for i := range records {
@@ -63,7 +63,8 @@ func TestOnlyTheFrontIsUnpacked(t *testing.T) {
 	}
 }
 
-// TestNoBufferYet: a new reader has no buffer at all, and a block may begin with a sequence that the library copies without a look at the room.
+// TestNoBufferYet matters because a new reader has no buffer, and a block may start with a sequence that the library
+// copies without checking for space.
 func TestNoBufferYet(t *testing.T) {
 	text := []byte("aaaaaaaaaaaaaaaa, and then enough words for a block that is longer than a wide step of the decoder, and then enough words")
 	for _, size := range []lz4.BlockSize{lz4.Block64Kb, lz4.Block4Mb} {
@@ -78,7 +79,8 @@ func TestNoBufferYet(t *testing.T) {
 	}
 }
 
-// FuzzLZ4Front takes anything for a frame, and for the content of one. The pieces are the front of what Decompress gives.
+// FuzzLZ4Front uses its input both as a frame and as the content of a frame. The pieces must be a prefix of what
+// Decompress returns.
 func FuzzLZ4Front(f *testing.F) {
 	rng := rand.New(rand.NewPCG(1, 1))
 	for range 8 {

@@ -74,7 +74,7 @@ func TestCodecsAreRead(t *testing.T) {
 		},
 		Snappy: xerial.Decode,
 		LZ4: func(packed []byte) ([]byte, error) {
-			return io.ReadAll(lz4.NewReader(bytes.NewReader(packed))) // insists on the header's checksum
+			return io.ReadAll(lz4.NewReader(bytes.NewReader(packed))) // verifies the header checksum
 		},
 		Zstd: func(packed []byte) ([]byte, error) {
 			r, err := zstd.NewReader(bytes.NewReader(packed))
@@ -184,8 +184,8 @@ func unhex(t tester, s string) []byte {
 	return b
 }
 
-// bombs are small inputs that expand to about size bytes, as compressed by ourselves and, where the
-// format can lie about its size, with that.
+// bombs returns small inputs that expand to about size bytes. Where the format declares a size, it also returns inputs
+// that declare a false one.
 func bombs(t tester, size int) map[string][]byte {
 	zeros := make([]byte, size)
 	all := foreign(t, zeros)
@@ -317,7 +317,7 @@ func TestDecompressAllocatesNothingInRoom(t *testing.T) {
 // mustNotAllocate allows for a pool that a garbage collection empties in the middle.
 func mustNotAllocate(t *testing.T, what string, fn func()) {
 	t.Helper()
-	if raceEnabled { // the detector makes pools forget on purpose
+	if raceEnabled { // the race detector makes pools drop items
 		return
 	}
 	if n := testing.AllocsPerRun(200, fn); n >= 1 {
@@ -343,7 +343,7 @@ func BenchmarkDecompress(b *testing.B) {
 	}
 }
 
-// TestLZ4TakesTheRoomThatItNeeds, also where one block could hold far more, as those of franz-go.
+// TestLZ4TakesTheRoomThatItNeeds also covers frames with a far larger block size, such as franz-go's.
 func TestLZ4TakesTheRoomThatItNeeds(t *testing.T) {
 	noise := make([]byte, 100_000)
 	_, _ = rand.NewChaCha8([32]byte{}).Read(noise)

@@ -24,7 +24,7 @@ type tester interface {
 	Fatalf(format string, args ...any)
 }
 
-// clone is a copy of r that outlives the call it was lent for.
+// clone returns a copy of r that stays valid after the callback returns.
 func (r *Record) clone() Record {
 	c := *r
 	c.Key, c.Value = bytes.Clone(r.Key), bytes.Clone(r.Value)
@@ -78,10 +78,10 @@ func build(t tester, spec Spec, records []Record) Batch {
 	return out
 }
 
-// mustEqual tells nil slices from empty ones: null is not empty.
+// mustEqual distinguishes nil slices from empty ones, because null is not empty.
 func mustEqual(t tester, what string, got, want any) {
 	t.Helper()
-	if !reflect.DeepEqual(got, want) { // cmp is for the report: it takes a microsecond per byte
+	if !reflect.DeepEqual(got, want) { // cmp is used only for the report, because it takes a microsecond per byte
 		t.Fatalf("%s (-want +got):\n%s", what, cmp.Diff(want, got))
 	}
 }
@@ -118,7 +118,7 @@ func genBytes(nullable bool) *rapid.Generator[[]byte] {
 	return rapid.OneOf(some, rapid.Just([]byte(nil)))
 }
 
-// genRecords draws records at offsets that rise from base, with gaps if there may be any.
+// genRecords generates records with increasing offsets from base, with gaps if allowed.
 func genRecords(base int64, gaps, headers bool) *rapid.Generator[[]Record] {
 	return rapid.Custom(func(t *rapid.T) []Record {
 		var records []Record

@@ -17,8 +17,8 @@ import (
 
 var legacyCodecs = []Codec{None, Gzip, Snappy, LZ4}
 
-// legacySet encodes records as the clients of that time did: one entry each, or one wrapper. Offsets
-// inside wrappers of magic 1 are relative to the first record's.
+// legacySet encodes records as old clients did: one entry each, or one wrapper. Offsets inside a magic 1 wrapper are
+// relative to the first record's.
 func legacySet(t tester, magic int8, codec Codec, records []Record) []byte {
 	t.Helper()
 	var set []byte
@@ -43,7 +43,7 @@ func readLegacy(t tester, set []byte) []Record {
 	return plain(collect(t, func(fn func(*Record) error) error { return EachLegacy(set, Limits{}, fn) }))
 }
 
-// plain drops what a record says of its entry.
+// plain clears the fields that describe a record's entry.
 func plain(records []Record) []Record {
 	out := slices.Clone(records)
 	for i := range out {
@@ -52,7 +52,7 @@ func plain(records []Record) []Record {
 	return out
 }
 
-// asMagic is what is left of records of magic 2.
+// asMagic returns magic 2 records with only the fields that an older magic can store.
 func asMagic(magic int8, records []Record) []Record {
 	out := withoutHeaders(records)
 	if magic == 0 {
@@ -61,7 +61,7 @@ func asMagic(magic int8, records []Record) []Record {
 	return out
 }
 
-// TestLegacyGoldens are sets written out by hand after the protocol guide.
+// TestLegacyGoldens uses message sets written by hand from the protocol guide.
 func TestLegacyGoldens(t *testing.T) {
 	v0 := "0000000000000007" + "00000014" + "8faa5588" + "00" + "00" + "00000001" + "6b" + "00000005" + "76616c7565"
 	v1 := "0000000000000007" + "0000001b" + "a584f508" + "01" + "00" + "0000018bcfe56800" + "ffffffff" + "00000005" + "76616c7565"
@@ -127,7 +127,7 @@ func TestSetsOfKafkaGo(t *testing.T) {
 	}
 }
 
-// TestKafkaGoReadsOurs is DownConvert, read by another decoder.
+// TestKafkaGoReadsOurs checks that another decoder reads the output of DownConvert.
 func TestKafkaGoReadsOurs(t *testing.T) {
 	for _, codec := range legacyCodecs {
 		want := simpleRecords(20, 40)
@@ -183,7 +183,7 @@ func TestUpConversion(t *testing.T) {
 	})
 }
 
-// validateStored is what a follower can expect of a stored batch.
+// validateStored checks what a follower expects of a stored batch.
 func validateStored(b Batch) ([]Record, error) {
 	if err := b.Check(); err != nil {
 		return nil, err
@@ -191,7 +191,7 @@ func validateStored(b Batch) ([]Record, error) {
 	return tryCollect(func(fn func(*Record) error) error { return b.Each(Limits{}, fn) })
 }
 
-// TestWrapperOffsets are the ways in which clients number what they compress.
+// TestWrapperOffsets covers the ways in which clients number the records in a compressed wrapper.
 func TestWrapperOffsets(t *testing.T) {
 	for _, c := range []struct {
 		name    string
@@ -273,7 +273,7 @@ func TestSetsThatAreRefused(t *testing.T) {
 	rules = plainRules()
 	rules.MaxMessageBytes = len(good) - 1
 	mustRefuse(t, good, 1, rules, ErrTooLarge)
-	rules.MaxMessageBytes = len(good) // an entry fits, the batch of it does not
+	rules.MaxMessageBytes = len(good) // the entry fits, but its converted batch does not
 	mustRefuse(t, append(bytes.Clone(good), good...), 1, rules, ErrTooLarge)
 
 	for _, nothing := range [][]byte{nil, good[:20]} {
@@ -286,7 +286,7 @@ func TestSetsThatAreRefused(t *testing.T) {
 	}
 }
 
-// TestLegacyBombs: the cap is for all wrappers of a set together.
+// TestLegacyBombs checks that the size limit applies to all wrappers of a set together.
 func TestLegacyBombs(t *testing.T) {
 	const limit = 4 << 20
 	big := entry{magic: 1, value: make([]byte, limit/2)}.appendTo(nil)
@@ -345,7 +345,7 @@ func TestDownConversion(t *testing.T) {
 	})
 }
 
-// kgoReadsLegacy is not ok for lz4 in magic 0, whose checksum only clients of that time understand.
+// kgoReadsLegacy returns false for lz4 in magic 0, whose checksum only old clients understand.
 func kgoReadsLegacy(t tester, set []byte, magic int8, from int64) (records []Record, ok bool) {
 	for rest := set; len(rest) > 0; {
 		e, after, _, err := nextLegacy(rest)
@@ -361,7 +361,7 @@ func kgoReadsLegacy(t tester, set []byte, magic int8, from int64) (records []Rec
 	return records, true
 }
 
-// limited checks that a byte limit leaves whole parts of the unlimited set, the first one at least.
+// limited checks that a byte limit returns whole entries of the unlimited set, and at least the first one.
 func limited(t *rapid.T, log []byte, magic int8, from int64, whole []byte) {
 	maxBytes := rapid.IntRange(0, len(whole)+10).Draw(t, "max bytes")
 	set, err := DownConvert(log, magic, from, maxBytes, Limits{})
@@ -412,7 +412,7 @@ func TestDownConversionThatFails(t *testing.T) {
 	}
 }
 
-// TestDownConvertedWrapper looks at what readers of that time look at.
+// TestDownConvertedWrapper checks the wrapper fields that old consumers read.
 func TestDownConvertedWrapper(t *testing.T) {
 	b := build(t, Spec{BaseOffset: 100, Codec: LZ4, LogAppendTime: true, AppendTime: 5}, simpleRecords(3, 100))
 	for magic := range int8(2) {

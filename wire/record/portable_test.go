@@ -25,7 +25,7 @@ func plainRecords(t *testing.T) Batch {
 
 var must = testutil.Must
 
-// compressedAs puts a payload of another make into b.
+// compressedAs puts a payload from another compressor into b.
 func compressedAs(b Batch, codec Codec, payload []byte) Batch {
 	out := Batch(append(slices.Clone(b[:HeaderSize]), payload...))
 	binary.BigEndian.PutUint16(out[posAttributes:], uint16(codec))
@@ -34,7 +34,7 @@ func compressedAs(b Batch, codec Codec, payload []byte) Batch {
 	return out
 }
 
-// chainedLZ4 makes what lz4js writes: blocks that refer to the ones before.
+// chainedLZ4 produces what lz4js writes: blocks that refer to earlier blocks.
 func chainedLZ4(t *testing.T, p []byte) []byte {
 	descriptor := []byte{0x40, 0x40}
 	out := append([]byte("\x04\x22\x4D\x18"), descriptor...)
@@ -50,7 +50,8 @@ func chainedLZ4(t *testing.T, p []byte) []byte {
 	return append(out, lz4EndMark...)
 }
 
-// TestProducedBatchesAreReadableByAll: what only some clients can open is stored in a form that all can.
+// TestProducedBatchesAreReadableByAll checks that a payload that only some clients can decompress is stored in a form
+// that all can.
 func TestProducedBatchesAreReadableByAll(t *testing.T) {
 	plain := plainRecords(t)
 	raw := plain.Payload()
@@ -61,7 +62,7 @@ func TestProducedBatchesAreReadableByAll(t *testing.T) {
 	}
 	wide, err := zstd.NewWriter(nil, zstd.WithWindowSize(16<<20))
 	must(t, err)
-	var stream bytes.Buffer // a stream does not say its size, so that its window counts
+	var stream bytes.Buffer // a stream does not declare its size, so its window size counts
 	wide.Reset(&stream)
 	_, err = wide.Write(raw)
 	must(t, err)

@@ -37,7 +37,7 @@ func mustRefuse(t tester, records []byte, version int16, rules Rules, want error
 	return refused
 }
 
-// sealed changes a good batch and sums it again.
+// sealed modifies a valid batch and recomputes its CRC.
 func sealed(t tester, codec Codec, change func(b Batch)) Batch {
 	t.Helper()
 	b := build(t, Spec{Codec: codec}, simpleRecords(3, 0))
@@ -142,8 +142,8 @@ func TestSizeLimit(t *testing.T) {
 	mustRefuse(t, packed, 9, rules, ErrTooLarge)
 }
 
-// TestTimeLimits covers who is opened for what: the header decides about times to come, and for an
-// uncompressed batch the records do.
+// TestTimeLimits covers which timestamps are checked. The header decides about future timestamps, except in an
+// uncompressed batch, where the records do.
 func TestTimeLimits(t *testing.T) {
 	at := func(times ...int64) []Record {
 		records := simpleRecords(len(times), 0)
@@ -273,7 +273,7 @@ func TestLogAppendTime(t *testing.T) {
 	}
 }
 
-// TestForcedCodec is compression.type other than producer.
+// TestForcedCodec covers compression.type values other than producer.
 func TestForcedCodec(t *testing.T) {
 	records := simpleRecords(40, 0)
 	spec := Spec{Producer: &Producer{7, 3, 11}, Transactional: true}
@@ -318,7 +318,7 @@ func TestOffsetDeltasArePutRight(t *testing.T) {
 	}
 }
 
-// TestOpenedBatchesHaveACap: what is not opened does not count, what is stays in the limit.
+// TestOpenedBatchesHaveACap checks that the size limit applies only to batches that are decompressed.
 func TestOpenedBatchesHaveACap(t *testing.T) {
 	big := []Record{{Timestamp: testNow, Key: []byte("k"), Value: make([]byte, 48<<20)}}
 	rules := plainRules()
@@ -351,7 +351,7 @@ func TestRefusalsReadWell(t *testing.T) {
 	}
 }
 
-// TestSkimAgreesWithEach: the fast walk accepts just what the exact one does.
+// TestSkimAgreesWithEach checks that the fast walk accepts exactly the batches that the full one does.
 func TestSkimAgreesWithEach(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		b := build(t, Spec{}, genRecords(0, true, true).Draw(t, "records"))

@@ -7,7 +7,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-// TestRecordsByOffset finds what a walk over all records meets, in any order.
+// TestRecordsByOffset checks that lookups in any order find the same records as a full walk.
 func TestRecordsByOffset(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		spec := genSpec(t)
@@ -37,7 +37,7 @@ func TestRecordsByOffset(t *testing.T) {
 	})
 }
 
-// TestRecordsBeforeDamage are there.
+// TestRecordsBeforeDamage checks that the records before a corrupt one are readable.
 func TestRecordsBeforeDamage(t *testing.T) {
 	b := build(t, Spec{}, simpleRecords(3, 0))
 	length, size := varint(b.Payload())
@@ -62,7 +62,8 @@ func TestRecordsBeforeDamage(t *testing.T) {
 	}
 }
 
-// findEach holds a Reader to the records of a sound batch. Of a damaged one it may say anything but another error.
+// findEach checks that a Reader returns the records of a valid batch. For a corrupt batch it may return any records, but
+// no unexpected error.
 func findEach(t *testing.T, b Batch, records []Record, sound bool) {
 	judge := func(err error) {
 		if err != nil && sound {

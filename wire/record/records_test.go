@@ -108,7 +108,7 @@ func TestBatchGolden(t *testing.T) {
 	mustEqual(t, "next offset", b.NextOffset(), int64(8))
 }
 
-// TestCompactedBatches are what the cleaner leaves: fewer records, the same offsets and sequences.
+// TestCompactedBatches covers the cleaner's output: fewer records, with the same offsets and sequences.
 func TestCompactedBatches(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		spec := genSpec(t)
@@ -155,7 +155,7 @@ func TestBuilderRefusesOffsets(t *testing.T) {
 	mustEqual(t, "count", b.Count(), 2)
 }
 
-// TestEachStopsWithItsCaller and lends records without copying them.
+// TestEachStopsWithItsCaller also checks that records are not copied.
 func TestEachStopsWithItsCaller(t *testing.T) {
 	b := build(t, Spec{}, simpleRecords(3, 0))
 	stop, seen := errors.New("enough"), 0
@@ -183,7 +183,7 @@ func TestEachIsStrict(t *testing.T) {
 		mustEqual(t, "error", err, nil)
 		return b
 	}
-	withGap := func(b Batch) Batch { // two offsets for one record, so that its position does not tell which it has
+	withGap := func(b Batch) Batch { // two offsets for one record, so that its offset cannot be derived from its position
 		b[posLastOffsetDelta+3] = 1
 		return b
 	}

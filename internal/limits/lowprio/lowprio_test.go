@@ -6,7 +6,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// TestEnter: the goroutine's thread gives way, and once it has ended no other goroutine is left with that thread.
+// TestEnter checks that the goroutine's thread gets a low priority, and that no other goroutine inherits the thread when
+// it ends.
 func TestEnter(t *testing.T) {
 	niceness := func() int {
 		now, err := unix.Getpriority(unix.PRIO_PROCESS, unix.Gettid())

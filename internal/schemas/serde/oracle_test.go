@@ -21,8 +21,8 @@ import (
 	"github.com/chronik-stream/chronik/internal/testkit/testutil"
 )
 
-// FuzzAvroWalker: what the walker writes means to the library what the bytes do, and the walker reads all that the
-// library would write.
+// FuzzAvroWalker checks that the library reads the walker's output as the same value as the bytes, and that the walker
+// reads everything that the library writes.
 func FuzzAvroWalker(f *testing.F) {
 	const text = `{"type":"record","name":"R","fields":[{"name":"i","type":"int"},{"name":"s","type":["null","string","R"]},
 		{"name":"m","type":{"type":"map","values":{"type":"array","items":"long"}}},{"name":"b","type":"bytes"},
@@ -208,7 +208,8 @@ func (v *variation) jsonSchema(depth int) string {
 	return "{" + strings.Join(keywords, ",") + "}"
 }
 
-// TestCompatibleJSONSchemasAcceptTheData: a document of the writer is one of the reader, and a schema reads itself.
+// TestCompatibleJSONSchemasAcceptTheData checks that a document valid under the writer's schema is valid under the
+// reader's, and that each schema is compatible with itself.
 func TestCompatibleJSONSchemasAcceptTheData(t *testing.T) {
 	leaves := strings.Fields(`null 0 1 2 3 1.5 "" "a" "bcd" {} []`)
 	var documents []any

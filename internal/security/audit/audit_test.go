@@ -39,8 +39,8 @@ func entriesOf(t *testing.T, path string) (acts []string) {
 	return acts
 }
 
-// What found no room is counted, a file that was renamed is followed by a new one, or goes on as long as there can be none, and nothing
-// that was noted before the end is missing.
+// Dropped events are counted. After the file is renamed, a new one is opened, or the old one is used if that fails. No
+// event recorded before the shutdown is lost.
 func TestLinesOfALog(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		path := filepath.Join(t.TempDir(), "audit.log")

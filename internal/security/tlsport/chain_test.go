@@ -79,7 +79,7 @@ func TestKeyPairNamesTheCause(t *testing.T) {
 	}
 }
 
-// The peer port takes new files only if they keep this node in the cluster and clients out of it.
+// The peer port accepts new certificate files only if they keep this node in the cluster and clients out of it.
 func TestPeerRotation(t *testing.T) {
 	old, next, clients := testca.Authority(t, "old"), testca.Authority(t, "next"), testca.Authority(t, "clients")
 	open := func(o *Options, trusted *testca.Certificate) *Port {

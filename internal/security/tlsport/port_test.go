@@ -25,7 +25,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// replace puts a new certificate where the port looks for it.
+// replace writes a new certificate to the port's files.
 func replace(t *testing.T, o *Options, ca *testca.Certificate, name string, until time.Time) {
 	t.Helper()
 	ca.Issue(t, pkix.Name{CommonName: name}, until).Write(t, o.Cert, o.Key)
@@ -39,7 +39,7 @@ func testOptions(t *testing.T, said io.Writer) Options {
 	}
 }
 
-// serve secures one connection after the other and echoes a byte.
+// serve does the TLS handshake on each connection in turn, and echoes a byte.
 func serve(t *testing.T, p *Port) (addr string, errs chan error) {
 	t.Helper()
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
@@ -110,7 +110,7 @@ func TestOnePortForBoth(t *testing.T) {
 		if err := <-errs; !plain && err != ErrPlain {
 			t.Errorf("the port says %v", err)
 		}
-		nc, err = net.Dial("tcp", addr) // who says nothing is let go
+		nc, err = net.Dial("tcp", addr) // a silent client is disconnected
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -194,7 +194,8 @@ func TestCertificatesOfClients(t *testing.T) {
 	}
 }
 
-// TestANewCertificate is taken over, unless it is of no use: then the old one stays, and that is said once.
+// TestANewCertificate checks that a new certificate is loaded. If it is invalid, the old one stays in use and the error
+// is logged once.
 func TestANewCertificate(t *testing.T) {
 	ca := testca.Authority(t, "ca")
 	var said bytes.Buffer
@@ -247,7 +248,7 @@ func TestANewCertificate(t *testing.T) {
 	}
 }
 
-// TestLookingNow does not wait for the next turn.
+// TestLookingNow checks that a reload does not wait for the next poll.
 func TestLookingNow(t *testing.T) {
 	ca := testca.Authority(t, "ca")
 	o := testOptions(t, io.Discard)
@@ -264,7 +265,7 @@ func TestLookingNow(t *testing.T) {
 	}()
 	replace(t, &o, ca, "new", time.Now().Add(2*time.Hour))
 	now <- struct{}{}
-	now <- struct{}{} // taken only when the look before is over
+	now <- struct{}{} // received only after the previous reload has finished
 	if left := time.Until(p.Expires()); left < 90*time.Minute {
 		t.Errorf("the certificate in use expires in %v", left)
 	}

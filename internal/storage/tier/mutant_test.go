@@ -8,7 +8,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/mutant"
 )
 
-// TestMutants plays with each seeded bug until an invariant fails.
+// TestMutants runs the simulator with each seeded bug until an invariant fails.
 func TestMutants(t *testing.T) {
 	defer mutant.Select("")
 	for _, bug := range mutant.OfTiers {

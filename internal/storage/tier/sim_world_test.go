@@ -209,7 +209,7 @@ func (b *broker) Propose(ctx context.Context, cmd raftmeta.Command) (raftmeta.Re
 	return raftmeta.Result{}, <-outcome
 }
 
-// hear is the broker's reconciler.
+// hear plays the role of the broker's reconciler.
 func (b *broker) hear() {
 	w, r := b.w, b.replica
 	b.img = w.img
@@ -312,7 +312,7 @@ func (w *world) replicate() {
 	}
 }
 
-// elect makes the follower the leader. The old one does not hear of it yet.
+// elect makes the follower the leader. The old leader is not notified yet.
 func (w *world) elect() {
 	old, _ := w.img.Broker(w.leader().id)
 	w.must(&raftmeta.FenceBroker{ID: old.ID, Epoch: old.Epoch})

@@ -9,9 +9,9 @@ import (
 	"testing"
 )
 
-// TestProtocolTakesNoBareIntegersSideBySide: in partition/core offsets, epochs and ids meet in nearly every call. Two
-// parameters of a plain integer type beside each other could change places and still compile: one of them gets a type
-// of its own, or both become named fields.
+// TestProtocolTakesNoBareIntegersSideBySide rejects adjacent parameters of the same plain integer type in
+// partition/core. Nearly every call there takes offsets, epochs and ids, and swapped arguments would still compile. Give
+// one of them its own type, or make both named fields.
 func TestProtocolTakesNoBareIntegersSideBySide(t *testing.T) {
 	functions := 0
 	eachGoFile(t, func(path string) {

@@ -22,7 +22,7 @@ var (
 	section   = regexp.MustCompile(`(?m)^##+ (\d+(?:\.\d+)?)\.? `)
 )
 
-// TestCitationsLeadSomewhere: every page, section and invariant that a comment cites is there.
+// TestCitationsLeadSomewhere checks that every page, section and invariant that a comment cites exists.
 func TestCitationsLeadSomewhere(t *testing.T) {
 	protocol := readPage(t, "docs/replication.md")
 	sections := map[string]bool{}

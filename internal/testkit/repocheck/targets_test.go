@@ -7,7 +7,8 @@ import (
 	"testing"
 )
 
-// TestPagesNameTargetsThatExist: CI runs few of them, so nothing else would miss one.
+// TestPagesNameTargetsThatExist checks the make targets in the docs. CI runs few of them, so no other test would notice
+// a missing one.
 func TestPagesNameTargetsThatExist(t *testing.T) {
 	makefile, err := os.ReadFile("../../../Makefile")
 	if err != nil {
