@@ -211,7 +211,7 @@ func (a *Access) Operations(kind Kind, name string) uint32 {
 	return v.allowed &^ v.denied
 }
 
-// May tells whether an operation is allowed on a resource. It allocates nothing.
+// May reports whether an operation is allowed on a resource. It allocates nothing.
 func (a *Access) May(o Operation, kind Kind, name string) bool {
 	return a.Operations(kind, name)&(1<<o) != 0
 }

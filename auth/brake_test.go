@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-func TestBrake(t *testing.T) {
+func TestLoginRateLimiter(t *testing.T) {
 	b, now := &Brake{}, time.Unix(1_000_000, 0)
 	from := netip.MustParseAddr("192.0.2.1")
 	for i, want := range []time.Duration{0, 0, 0, 0, 100, 200, 400, 800, 1600, 3200, 5000, 5000} {
@@ -38,9 +38,9 @@ func TestBrake(t *testing.T) {
 	}
 }
 
-// TestBrakeIsBounded checks that an attacker with many addresses can neither exhaust memory nor evict an address that
+// TestLoginRateLimiterIsBounded checks that an attacker with many addresses can neither exhaust memory nor evict an address that
 // keeps guessing.
-func TestBrakeIsBounded(t *testing.T) {
+func TestLoginRateLimiterIsBounded(t *testing.T) {
 	b, now := &Brake{}, time.Unix(1_000_000, 0)
 	guesser := netip.MustParseAddr("192.0.2.1")
 	for i := range maxLimited + 100 {

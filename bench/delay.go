@@ -11,8 +11,8 @@ import (
 // traffic.
 const chunksAhead = 256
 
-// farDoor is a proxy that delays the traffic to one broker, as if it were far away.
-type farDoor struct {
+// delayProxy is a proxy that delays the traffic to one broker, as if it were far away.
+type delayProxy struct {
 	listener net.Listener
 	target   string
 	delay    time.Duration // each way
@@ -22,17 +22,17 @@ type farDoor struct {
 	open []net.Conn // nil once the proxy is closed
 }
 
-func newFarDoor(target string, delay time.Duration) (*farDoor, error) {
+func newDelayProxy(target string, delay time.Duration) (*delayProxy, error) {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		return nil, err
 	}
-	d := &farDoor{listener: listener, target: target, delay: delay, open: []net.Conn{}}
+	d := &delayProxy{listener: listener, target: target, delay: delay, open: []net.Conn{}}
 	d.work.Go(d.accept)
 	return d, nil
 }
 
-func (d *farDoor) accept() {
+func (d *delayProxy) accept() {
 	for {
 		in, err := d.listener.Accept()
 		if err != nil {
@@ -56,7 +56,7 @@ func (d *farDoor) accept() {
 }
 
 // carry forwards one direction of a connection, and closes the connection when that ends.
-func (d *farDoor) carry(from, to net.Conn) {
+func (d *delayProxy) carry(from, to net.Conn) {
 	type chunk struct {
 		due   time.Time
 		bytes []byte
@@ -90,7 +90,7 @@ func (d *farDoor) carry(from, to net.Conn) {
 }
 
 // Close closes the proxy and all its connections.
-func (d *farDoor) Close() error {
+func (d *delayProxy) Close() error {
 	err := d.listener.Close()
 	d.mu.Lock()
 	open := d.open

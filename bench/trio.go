@@ -26,7 +26,7 @@ var alone = member{id: 1}
 // generator does not follow leaders.
 type trio struct {
 	brokers []*broker
-	doors   []*farDoor
+	doors   []*delayProxy
 }
 
 // newTrio creates three brokers, with an optional one-way delay between them.
@@ -47,7 +47,7 @@ func newTrio(p product, mode flushMode, parent string, delay time.Duration) (t *
 			}
 		}
 		if delay > 0 {
-			door, err := newFarDoor(p.replicates(m), delay)
+			door, err := newDelayProxy(p.replicates(m), delay)
 			if err != nil {
 				return t, err
 			}

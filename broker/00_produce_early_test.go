@@ -67,9 +67,9 @@ func TestVirtualStaleProducerWaitsAtMostOnce(t *testing.T) {
 	}
 }
 
-// TestEveryRefusalNamesALeader moves leadership back and forth. If an error names no leader, franz-go waits up to 5 s
+// TestEveryRejectionNamesALeader moves leadership back and forth. If an error names no leader, franz-go waits up to 5 s
 // for metadata.
-func TestEveryRefusalNamesALeader(t *testing.T) {
+func TestEveryRejectionNamesALeader(t *testing.T) {
 	t.Parallel()
 	nodes := startCluster(t, 3, nil)
 	nodes[0].createReplicated("t", 1, 3)

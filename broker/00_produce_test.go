@@ -7,7 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-func TestProduceRefusals(t *testing.T) {
+func TestProduceRejections(t *testing.T) {
 	n := startNode(t, nil)
 	n.createTopic("small", 1, "max.message.bytes", "300")
 	good := func() []byte { return testBatch(t, nil, "value") }

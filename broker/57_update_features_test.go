@@ -26,7 +26,7 @@ func (n *testNode) updateFeature(version int16, validateOnly bool, update kmsg.U
 	return resp.ErrorCode
 }
 
-func TestUpdateFeaturesRefusals(t *testing.T) {
+func TestUpdateFeaturesRejections(t *testing.T) {
 	n := &testNode{t: t, dir: t.TempDir(), options: Options{levels: nextRelease}}
 	n.start()
 	now := int16(nextRelease.Max) // the only initial voter supports it
@@ -124,7 +124,7 @@ func TestUpgradeNodeByNode(t *testing.T) {
 	}
 }
 
-func TestClusterBeginsAtTheNewestLevelOfItsFounders(t *testing.T) {
+func TestClusterBeginsAtTheNewestLevelOfItsInitialVoters(t *testing.T) {
 	t.Parallel()
 	for _, n := range startCluster(t, 3, nil, func(o *Options) { o.levels = nextRelease }) {
 		until(t, "the cluster is at an older level", func() bool { return n.finalized() == int16(nextRelease.Max) })

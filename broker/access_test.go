@@ -95,7 +95,7 @@ func TestAccessMatrix(t *testing.T) {
 				}
 				return n.login("alice").ask(req, v)
 			}
-			asked := len(wanted) > 0 && !silent[name] && key != int16(kmsg.ListGroups) && key != int16(kmsg.ListTransactions) // see TestListsShowWhatOneMaySee, TestRightsOnTransactionalIDs
+			asked := len(wanted) > 0 && !silent[name] && key != int16(kmsg.ListGroups) && key != int16(kmsg.ListTransactions) // see TestListsShowWhatOneMaySee, TestPermissionsOnTransactionalIDs
 			if asked && !refuses(ask()) {
 				t.Errorf("%s is done without any right", name)
 			}
@@ -146,8 +146,8 @@ func TestListsShowWhatOneMaySee(t *testing.T) {
 	}
 }
 
-// TestRightsAreRevokedAtOnce includes existing connections and a waiting fetch.
-func TestRightsAreRevokedAtOnce(t *testing.T) {
+// TestPermissionsAreRevokedAtOnce includes existing connections and a waiting fetch.
+func TestPermissionsAreRevokedAtOnce(t *testing.T) {
 	n := enforcing(t)
 	n.allow(kafkaapi.Right{Operation: auth.Read, Kind: auth.Topic})
 	c := n.login("alice")
@@ -239,9 +239,9 @@ func TestEnforcingRequiresASuperUser(t *testing.T) {
 	}
 }
 
-// TestTheHTTPPortHasTheSameRights checks that topic ACLs apply to searches, and that the cluster's state needs the
+// TestTheHTTPPortHasTheSamePermissions checks that topic ACLs apply to searches, and that the cluster's state needs the
 // Describe permission.
-func TestTheHTTPPortHasTheSameRights(t *testing.T) {
+func TestTheHTTPPortHasTheSamePermissions(t *testing.T) {
 	n := enforcing(t)
 	n.options.Config["super.users"] = "User:root"
 	n.propose(&raftmeta.SetConfig{Type: raftmeta.BrokerResource, Change: raftmeta.ConfigChange{Ops: []raftmeta.ConfigOp{{Key: "max.connections", Value: "1000"}}}})

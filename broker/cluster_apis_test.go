@@ -19,7 +19,7 @@ import (
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
-func TestElectLeadersRefusals(t *testing.T) {
+func TestElectLeadersRejections(t *testing.T) {
 	n := startNode(t, nil)
 	n.createTopic("t", 2)
 	elect := func(kind int8, topic string, partition int32, tag []byte) int16 {

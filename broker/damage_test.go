@@ -186,9 +186,9 @@ func (n *testNode) batches(topic string) (all []byte) {
 	return all
 }
 
-// TestDamageWithoutAnotherReplica checks that everything except the corrupt batch is served if no other replica can
+// TestCorruptionWithoutAnotherReplica checks that everything except the corrupt batch is served if no other replica can
 // take over.
-func TestDamageWithoutAnotherReplica(t *testing.T) {
+func TestCorruptionWithoutAnotherReplica(t *testing.T) {
 	n := startNode(t, nil)
 	n.createReplicated("t", 1, 1, smallSegments...)
 	id := n.topicID("t")

@@ -54,8 +54,8 @@ func TestMetadataWaitForASilentBroker(t *testing.T) {
 	}
 }
 
-// TestDoubtDoesNotLastForEver checks that Metadata stops waiting if the controller keeps the broker active.
-func TestDoubtDoesNotLastForEver(t *testing.T) {
+// TestSuspicionDoesNotLastForever checks that Metadata stops waiting if the controller keeps the broker active.
+func TestSuspicionDoesNotLastForever(t *testing.T) {
 	n := startNode(t, nil)
 	c := n.raw()
 	b := n.silentBroker(9)
@@ -97,8 +97,8 @@ func TestALeaderOutOfTouchSendsClientsAway(t *testing.T) {
 	}
 }
 
-// TestARefusalNamesTheLeader checks that clients can go to the leader without requesting metadata (KIP-951).
-func TestARefusalNamesTheLeader(t *testing.T) {
+// TestARejectionNamesTheLeader checks that clients can go to the leader without requesting metadata (KIP-951).
+func TestARejectionNamesTheLeader(t *testing.T) {
 	t.Parallel()
 	nodes := startCluster(t, 3, nil)
 	nodes[0].createReplicated("t", 1, 3)

@@ -23,7 +23,7 @@ import (
 type PeerSecurity struct {
 	// CertFile and KeyFile are this node's certificate and key, CAFile the CAs of all nodes, each a PEM file.
 	CertFile, KeyFile, CAFile string
-	// Mode says whether nodes without TLS are accepted: never with "required", always with "optional". The default,
+	// Mode reports whether nodes without TLS are accepted: never with "required", always with "optional". The default,
 	// "auto", accepts them only if this node last ran without TLS, and only until every broker has TLS.
 	Mode string
 }

@@ -16,9 +16,9 @@ import (
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
-// TestDamagedPartition starts with a partition whose identity is unreadable. Only that partition is unavailable, it has
+// TestCorruptPartition starts with a partition whose identity is unreadable. Only that partition is unavailable, it has
 // one pending retry however often the node reconciles, and deleting the topic removes all of it.
-func TestDamagedPartition(t *testing.T) {
+func TestCorruptPartition(t *testing.T) {
 	n := startNode(t, nil)
 	n.createTopic("damaged", 1)
 	n.createTopic("sound", 1)

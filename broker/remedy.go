@@ -44,11 +44,11 @@ func (b *Broker) findIdentity(wanted int32) (identity, error) {
 	return loadIdentity(b.options.FS, b.options.DataDir, wanted)
 }
 
-// joinAnew gives a new directory id to a joining node that has lost its metadata log. Under the old id it might still be
+// renewDirectoryID gives a new directory id to a joining node that has lost its metadata log. Under the old id it might still be
 // a voter, and would vote without knowing its earlier votes and acknowledgments. An initial voter that has lost its log
 // is rejected instead (cluster.ErrLogLost). After ForgetMetadata the id stays, because the old Raft group no longer
 // exists.
-func (b *Broker) joinAnew(id *identity) error {
+func (b *Broker) renewDirectoryID(id *identity) error {
 	if id.clusterID.IsZero() || len(b.options.Join) == 0 {
 		return nil
 	}

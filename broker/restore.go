@@ -28,7 +28,7 @@ type Restore struct {
 	// At, unless it is zero, excludes points that began later.
 	At time.Time
 	// SkipBroken restores the partitions whose objects are missing or corrupt without those records, and logs their
-	// names. The default point is then the newest, even if it is partial or damaged.
+	// names. The default point is then the newest, even if it is partial or corrupt.
 	SkipBroken bool
 }
 

@@ -132,8 +132,8 @@ func TestSearchOnOneNode(t *testing.T) {
 	until(t, "the index is still there without search", func() bool { return len(n.indexes()) == 0 })
 }
 
-// TestSearchConfigIsJudged checks that an invalid search config is rejected with a reason when it is set.
-func TestSearchConfigIsJudged(t *testing.T) {
+// TestSearchConfigIsValidated checks that an invalid search config is rejected with a reason when it is set.
+func TestSearchConfigIsValidated(t *testing.T) {
 	n := startNode(t, nil)
 	n.createTopic("t", 1)
 	const want = `config search.fields: field "ms": unknown field type "number"; valid types: keyword, text, long, double, date, boolean, ip`

@@ -19,8 +19,8 @@ const (
 	leaderless = 2 * time.Second
 	// diskCheck is how often the node checks whether the data directory has failed.
 	diskCheck = 500 * time.Millisecond
-	// diskPatience is how long a sync may take before this node asks to be fenced (replication.md 5.4).
-	diskPatience = 10 * time.Second
+	// diskTimeout is how long a sync may take before this node asks to be fenced (replication.md 5.4).
+	diskTimeout = 10 * time.Second
 )
 
 // serve handles clients until ctx ends or a listener fails. Then it shuts down in order: it moves leadership away, stops
@@ -100,8 +100,8 @@ func (b *Broker) watchDisk(ctx context.Context) error {
 		now := ""
 		if err := b.logs.Failed(); err != nil {
 			now = err.Error()
-		} else if b.logs.Syncing() > diskPatience {
-			now = fmt.Sprintf("a sync of the data directory has taken longer than %v", diskPatience)
+		} else if b.logs.Syncing() > diskTimeout {
+			now = fmt.Sprintf("a sync of the data directory has taken longer than %v", diskTimeout)
 		}
 		if now != said {
 			said = now

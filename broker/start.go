@@ -19,8 +19,8 @@ import (
 	"github.com/chronik-stream/chronik/wire"
 )
 
-// formPatience is how often a node logs that it is still waiting for other nodes.
-const formPatience = 10 * time.Second
+// formLogInterval is how often a node logs that it is still waiting for other nodes.
+const formLogInterval = 10 * time.Second
 
 // run owns everything that is open while the node runs. Each resource is closed by a defer next to where it is opened,
 // so a failed start leaks nothing.
@@ -160,7 +160,7 @@ func (b *Broker) openCluster(identity *identity, source restoreSource) (stop fun
 		return nil, err
 	}
 	if !hasState {
-		if err := b.joinAnew(identity); err != nil {
+		if err := b.renewDirectoryID(identity); err != nil {
 			return nil, err
 		}
 	}
@@ -210,7 +210,7 @@ func (b *Broker) raftDir() string { return filepath.Join(b.options.DataDir, "raf
 
 // openMeta determines the node's Raft group and opens its metadata log.
 func (b *Broker) openMeta(ctx context.Context, identity *identity, source restoreSource) error {
-	formed := time.AfterFunc(formPatience, func() {
+	formed := time.AfterFunc(formLogInterval, func() {
 		b.logger.Warn("still waiting to form or find a cluster", "expect", b.options.BootstrapExpect, "join", b.options.Join)
 	})
 	formation, err := b.form(ctx, source)
@@ -362,12 +362,12 @@ func (b *Broker) register(ctx context.Context, identity *identity) error {
 	if err != nil {
 		return err
 	}
-	inDoubt, suspects, err := b.host.Suspects()
+	allSuspect, suspects, err := b.host.Suspects()
 	if err != nil {
 		return err
 	}
 	cmd := &raftmeta.RegisterBroker{
-		ID: b.nodeID, Incarnation: incarnation, StorageIDs: []uuid.ID{identity.directoryID, b.logs.ID()}, Suspect: inDoubt, SuspectPartitions: suspects,
+		ID: b.nodeID, Incarnation: incarnation, StorageIDs: []uuid.ID{identity.directoryID, b.logs.ID()}, Suspect: allSuspect, SuspectPartitions: suspects,
 		KafkaHost: b.ports[0].host, KafkaPort: b.ports[0].port, Rack: b.options.Rack, PeerAddress: b.cluster.Peers().Address(),
 		Levels: b.options.levels,
 	}

@@ -8,7 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-func TestCreateTopicRefusals(t *testing.T) {
+func TestCreateTopicRejections(t *testing.T) {
 	n := startNode(t, nil)
 	n.createTopic("a.b", 1)
 	value := func(s string) *string { return &s }

@@ -93,8 +93,8 @@ func TestAbortedRecordsAreNeverRead(t *testing.T) {
 	}
 }
 
-// TestRefusalsOfTransactions checks that each error has the code that Kafka uses for the client's version.
-func TestRefusalsOfTransactions(t *testing.T) {
+// TestRejectionsOfTransactions checks that each error has the code that Kafka uses for the client's version.
+func TestRejectionsOfTransactions(t *testing.T) {
 	n := startNode(t, nil)
 	n.createTopic("there", 1)
 	zombie, p := n.transactor("x", time.Minute), n.transactor("x", time.Minute)
@@ -135,7 +135,7 @@ func TestRefusalsOfTransactions(t *testing.T) {
 	p.want(kerr.InvalidTxnState, p.code(p.marker("there", true), 1))
 }
 
-func TestRightsOnTransactionalIDs(t *testing.T) {
+func TestPermissionsOnTransactionalIDs(t *testing.T) {
 	n := enforcing(t)
 	p := n.transactor("x", time.Minute)
 	p.rawConn = n.login("alice")

@@ -54,7 +54,7 @@ type lifeState int
 
 const (
 	machineUp lifeState = iota
-	killed              // the process is gone: its machine refuses and resets
+	killed              // the process is gone: its machine rejects and resets
 	powerLost           // the machine is gone, and nothing responds
 )
 

@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// TestVirtualCutOffNodeRefusesSearches enforces ACLs, because a partitioned node would miss a revoked permission.
-func TestVirtualCutOffNodeRefusesSearches(t *testing.T) {
+// TestVirtualPartitionedNodeRejectsSearches enforces ACLs, because a partitioned node would miss a revoked permission.
+func TestVirtualPartitionedNodeRejectsSearches(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		c := startVirtual(t, 1, nil)
 		n := c.node(2)

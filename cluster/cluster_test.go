@@ -71,14 +71,14 @@ func voters(t *testing.T, h *host) (count int) {
 	return count
 }
 
-func TestSecondNodeUnderOneIDIsRefused(t *testing.T) {
+func TestSecondNodeUnderOneIDIsRejected(t *testing.T) {
 	first := startAll(t, 1, newPlace(t, 1))[0]
 	if _, err := newPlace(t, 1).open(1, first.GossipAddress()); !errors.Is(err, ErrNodeIDTaken) {
 		t.Errorf("open: %v", err)
 	}
 }
 
-func TestNodeOfAnotherClusterIsRefused(t *testing.T) {
+func TestNodeOfAnotherClusterIsRejected(t *testing.T) {
 	first := startAll(t, 1, newPlace(t, 1))[0]
 	p := newPlace(t, 2)
 	p.cluster, p.hasState = newID(t), true
@@ -298,7 +298,7 @@ func TestRaftIsContact(t *testing.T) {
 	}
 }
 
-func TestLeaveIsOrderly(t *testing.T) {
+func TestLeaveIsGraceful(t *testing.T) {
 	hosts := startAll(t, 3, newPlace(t, 1), newPlace(t, 2), newPlace(t, 3))
 	activate(t, hosts...)
 	leader := leaderOf(t, hosts...)

@@ -7,9 +7,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// TestAnAnswerWithoutAnIndexProvesNothing (I18) checks that a node is current only once it has applied the controller's
+// TestAResponseWithoutAnIndexProvesNothing (I18) checks that a node is current only once it has applied the controller's
 // index, which a response without an index cannot show.
-func TestAnAnswerWithoutAnIndexProvesNothing(t *testing.T) {
+func TestAResponseWithoutAnIndexProvesNothing(t *testing.T) {
 	n := &Node{o: Options{SessionTimeout: time.Second, Now: time.Now}}
 	if err := n.heartbeatAnswer(kmsg.NewPtrBrokerHeartbeatResponse(), time.Now()); err != nil {
 		t.Fatal(err)

@@ -109,7 +109,7 @@ func crashWhileForming(t *testing.T, line string, victim int32) {
 	p := hosts[at].place
 	p.options = nil
 	var err error
-	hosts[at], err = p.openOn(comeBack(t, hosts[at]), 3, slices.Delete(slices.Clone(join), at, at+1)...)
+	hosts[at], err = p.openOn(restartHost(t, hosts[at]), 3, slices.Delete(slices.Clone(join), at, at+1)...)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -126,10 +126,10 @@ func crashWhileForming(t *testing.T, line string, victim int32) {
 	}
 }
 
-// comeBack returns a listener for a killed node, at a new address, or at its former one under the race detector. Raft
+// restartHost returns a listener for a killed node, at a new address, or at its former one under the race detector. Raft
 // 1.7.3 reads a peer's id in updateLastAppended without the lock under which it changes the address, which is harmless
 // and is reported.
-func comeBack(t *testing.T, h *host) net.Listener {
+func restartHost(t *testing.T, h *host) net.Listener {
 	t.Helper()
 	address := "127.0.0.1:0"
 	if raceEnabled {
@@ -142,9 +142,9 @@ func comeBack(t *testing.T, h *host) net.Listener {
 	return l
 }
 
-// TestMoreNodesThanFounders lets five nodes that expect three meet at random: one group forms, and the
+// TestMoreNodesThanInitialVoters lets five nodes that expect three meet at random: one group forms, and the
 // others join it.
-func TestMoreNodesThanFounders(t *testing.T) {
+func TestMoreNodesThanInitialVoters(t *testing.T) {
 	seed := testutil.Seed(t)
 	random := rand.New(rand.NewPCG(seed, 0))
 	ctx := testContext(t)

@@ -306,7 +306,7 @@ func TestShutdownWaitsForTheOthers(t *testing.T) {
 	s.expect("") // and is not activated while it wants to stop
 }
 
-func TestShutdownDoesNotWaitForEver(t *testing.T) {
+func TestShutdownDoesNotWaitForever(t *testing.T) {
 	s := newScript(t)
 	s.active(1, 2)
 	s.beat(1, wantShutdown)

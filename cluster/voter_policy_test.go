@@ -35,7 +35,7 @@ func parseElectorate(text string) electorate {
 	return e
 }
 
-func TestSeats(t *testing.T) {
+func TestVoters(t *testing.T) {
 	const long, short = 11 * time.Second, 9 * time.Second
 	for _, c := range []struct {
 		group string
@@ -103,9 +103,9 @@ func TestSeats(t *testing.T) {
 	}
 }
 
-// TestARemovedBrokerGivesUpItsSeatAtOnce checks that the next server becomes a voter within two rounds of `cluster
+// TestARemovedBrokerGivesUpItsVoteAtOnce checks that the next server becomes a voter within two rounds of `cluster
 // remove`. A delay of half a minute would leave a window in which one more failure stops the cluster.
-func TestARemovedBrokerGivesUpItsSeatAtOnce(t *testing.T) {
+func TestARemovedBrokerGivesUpItsVoteAtOnce(t *testing.T) {
 	now := time.Unix(0, 0)
 	s := newVoterPolicy("", 5, 10*time.Second)
 	look := func(text string) string {
@@ -142,9 +142,9 @@ func TestUnhealthyServerRestartsItsWait(t *testing.T) {
 	}
 }
 
-// TestSeatsKeepAMajority checks that no change turns a healthy majority of voters into an unhealthy one, that there are
+// TestVotersKeepAMajority checks that no change turns a healthy majority of voters into an unhealthy one, that there are
 // never more voters than allowed, and that a healthy group settles on an odd number of voters.
-func TestSeatsKeepAMajority(t *testing.T) {
+func TestVotersKeepAMajority(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		n := rapid.IntRange(1, 8).Draw(t, "servers")
 		limit := rapid.SampledFrom([]int{1, 3, 5}).Draw(t, "limit")

@@ -71,7 +71,7 @@ func TestVotes(t *testing.T) {
 	}
 }
 
-func TestSeatDue(t *testing.T) {
+func TestVoterChangeDue(t *testing.T) {
 	for group, due := range map[string]bool{
 		"1v+":                     false,
 		"1v+ 2n+":                 false,

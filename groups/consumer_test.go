@@ -81,7 +81,7 @@ func inRig(t *testing.T, test func(*testing.T, *rig), change ...func(*Config)) {
 	synctest.Test(t, func(t *testing.T) { test(t, newRig(t, newMemStore(), change...)) })
 }
 
-func TestHeartbeatsThatAreRefused(t *testing.T) {
+func TestHeartbeatsThatAreRejected(t *testing.T) {
 	inRig(t, func(t *testing.T, r *rig) {
 		follow(t, 12, r.beater("a"))
 		index := r.store.latest().Index()

@@ -34,7 +34,7 @@ func (c *Coordinator) persist(ctx context.Context, j job) {
 	switch {
 	case deposed(err):
 		c.fence(e.shard, e.tenure)
-	case j.op.leavesDoubt(err):
+	case j.op.outcomeUnknown(err):
 		c.drop(e, errReadAgain)
 		if j.op.kind == opAlter && !errors.Is(err, raftmeta.ErrUnknownTenant) {
 			c.find(e.key, false) // reload it, so that sessions expire even without requests

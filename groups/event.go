@@ -72,10 +72,10 @@ type operation struct {
 	finish func(now time.Time, err error, fx *effects)
 }
 
-// leavesDoubt reports whether this outcome leaves the group's state in the Store unknown, which makes the state in
+// outcomeUnknown reports whether this outcome leaves the group's state in the Store unknown, which makes the state in
 // memory unusable. That does not apply to a save that is retried until its outcome is known, or to offsets, which are
 // not part of the group.
-func (op *operation) leavesDoubt(err error) bool {
+func (op *operation) outcomeUnknown(err error) bool {
 	switch op.kind {
 	case opSave:
 		return errors.Is(err, raftmeta.ErrIllegalGeneration) || !op.repeats && errors.Is(err, raftmeta.ErrOutcomeUnknown)

@@ -103,9 +103,9 @@ func (g *group) saveEmpty(fx *effects) {
 	}}, fx)
 }
 
-// inDoubt is the highest generation that a save may still write to the Store after g has left memory; 0 if no
+// uncertainGeneration is the highest generation that a save may still write to the Store after g has left memory; 0 if no
 // save can.
-func (g *group) inDoubt() int32 {
+func (g *group) uncertainGeneration() int32 {
 	switch {
 	case g.op == nil:
 	case g.op.group != nil:

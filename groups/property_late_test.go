@@ -57,7 +57,7 @@ func (w *world) lose(t *rapid.T) {
 		return
 	}
 	w.part(t, op)
-	if !op.leavesDoubt(raftmeta.ErrOutcomeUnknown) {
+	if !op.outcomeUnknown(raftmeta.ErrOutcomeUnknown) {
 		w.step(func(fx *effects) { w.g.endOperation(w.now, raftmeta.ErrOutcomeUnknown, fx) })
 		w.reborn()
 		return
@@ -76,7 +76,7 @@ func (w *world) part(t *rapid.T, op *operation) {
 
 // putDown evicts the group from memory and reloads it, within its epoch.
 func (w *world) putDown() {
-	w.doubts.floor = max(w.doubts.floor, w.g.inDoubt())
+	w.doubts.floor = max(w.doubts.floor, w.g.uncertainGeneration())
 	w.closeGroup()
 	w.reload()
 }

@@ -288,7 +288,7 @@ func (w *world) commitAny(t *rapid.T) {
 	}
 }
 
-// saves tells whether the Store takes a commit; see raftmeta.CommitOffsets.
+// saves reports whether the Store takes a commit; see raftmeta.CommitOffsets.
 func (w *world) saves(ev *commitEvent) bool {
 	if w.saved == nil || len(w.saved.Members) == 0 {
 		return ev.asGeneration < 0

@@ -206,8 +206,8 @@ func (s *script) storeAnswers(outcome string, fx *effects) {
 	case op == nil:
 		s.printf("nothing is in flight")
 		return
-	case op.leavesDoubt(err): // the shell reads the group again
-		floor := s.g.inDoubt()
+	case op.outcomeUnknown(err): // the shell reads the group again
+		floor := s.g.uncertainGeneration()
 		s.g.close(s.now, err, fx)
 		s.g = restoreGroup(s.saved, s.now)
 		s.g.floor = floor

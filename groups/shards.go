@@ -109,7 +109,7 @@ func (c *Coordinator) drop(e *entry, err error) {
 	var fx effects
 	e.mu.Lock()
 	if !e.gone {
-		e.shard.markUncertain(e, e.g.inDoubt())
+		e.shard.markUncertain(e, e.g.uncertainGeneration())
 		c.evictLocked(e)
 		e.g.close(c.opts.Now(), err, &fx)
 	}

@@ -92,9 +92,9 @@ func assign(group string, leader, follower JoinReply) SyncRequest {
 	}}
 }
 
-// TestLostShardAnswersAtOnce checks that every waiting request learns immediately that its group has moved, and that no
+// TestLostShardRespondsAtOnce checks that every waiting request learns immediately that its group has moved, and that no
 // operation in flight takes effect.
-func TestLostShardAnswersAtOnce(t *testing.T) {
+func TestLostShardRespondsAtOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cl := newCluster(t)
 		r := cl.brokers[0]

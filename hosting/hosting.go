@@ -156,7 +156,7 @@ func (h *Host) Get(key Key) *Partition { return h.replicas.get(key.Topic, key.Nu
 // All returns the current replicas, in no particular order.
 func (h *Host) All() []*Partition { return h.replicas.all() }
 
-// Complete tells whether every replica that this node should hold could be opened.
+// Complete reports whether every replica that this node should hold could be opened.
 func (h *Host) Complete() bool { return len(h.replicas.unserved()) == 0 }
 
 // Lost lists the partitions of this node whose records no replica has any more.

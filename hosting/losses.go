@@ -96,7 +96,7 @@ func (s *Losses) pending(key Key) *log.Lack {
 	return nil
 }
 
-// accepted tells whether a replica has led without these records.
+// accepted reports whether a replica has led without these records.
 func (s *Losses) accepted(key Key, missing string) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -119,7 +119,7 @@ func (s *replicaSet) remove(key Key) *Partition {
 	return h
 }
 
-// unserved lists the partitions that could not be opened or are damaged.
+// unserved lists the partitions that could not be opened or are corrupt.
 func (s *replicaSet) unserved() []Key {
 	s.mu.RLock()
 	defer s.mu.RUnlock()

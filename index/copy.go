@@ -22,7 +22,7 @@ func (s *Searcher) copySources(p follow.Partition) (sources []follow.Peer) {
 			sources = append(sources, remoteShard{s, node, p.ID})
 		}
 	}
-	if r.Leader != nobody && r.Leader != s.o.Cluster.NodeID() {
+	if r.Leader != noNode && r.Leader != s.o.Cluster.NodeID() {
 		sources = append(sources, remoteShard{s, r.Leader, p.ID})
 	}
 	return sources

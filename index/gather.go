@@ -230,7 +230,7 @@ func (g *gathering) aim() (all bool) {
 			if !wanted(g.search, partition, len(t.Partitions)) {
 				continue
 			}
-			one := &target{topic: t, id: follow.ID{Topic: t.ID, Partition: partition}, node: nobody}
+			one := &target{topic: t, id: follow.ID{Topic: t.ID, Partition: partition}, node: noNode}
 			replicas := g.s.replicas(t, partition)
 			need, known := g.needs[one.id]
 			if !known {

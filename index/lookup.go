@@ -88,7 +88,7 @@ func (s *Searcher) keyedTopic(ctx context.Context, l Lookup) (*Topic, error) {
 }
 
 func incomplete(t *Topic, reason string) error {
-	return &PartialError{&Answer{Shards: []Shard{{Topic: t.Name, Node: nobody, Failure: reason}}}}
+	return &PartialError{&Answer{Shards: []Shard{{Topic: t.Name, Node: noNode, Failure: reason}}}}
 }
 
 // keySearch is the state of a lookup between its searches.

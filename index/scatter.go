@@ -13,11 +13,11 @@ import (
 	"github.com/chronik-stream/chronik/index/follow"
 )
 
-const nobody = int32(-1)
+const noNode = int32(-1)
 
-// patience sets when a search is hedged: after 1/patience of the remaining time, other replicas are asked too. That is
+// hedgeDivisor sets when a search is hedged: after 1/patience of the remaining time, other replicas are asked too. That is
 // half a second with the default search.timeout. A search with a longer timeout is expected to take longer.
-const patience = 10
+const hedgeDivisor = 10
 
 // target is one partition of a search.
 type target struct {
@@ -124,7 +124,7 @@ func (r *scattering) run(ctx context.Context, first *errand) {
 	select {
 	case answer := <-answers:
 		answer()
-	case <-impatience(ctx):
+	case <-hedgeTimer(ctx):
 	}
 	var others []*errand
 	if ctx.Err() == nil {
@@ -191,13 +191,13 @@ func (r *scattering) takeOver(errands ...*errand) {
 	}
 }
 
-// impatience fires when it is time to ask other replicas.
-func impatience(ctx context.Context) <-chan time.Time {
+// hedgeTimer fires when it is time to ask other replicas.
+func hedgeTimer(ctx context.Context) <-chan time.Time {
 	deadline, limited := ctx.Deadline()
 	if !limited {
 		return nil
 	}
-	return time.After(time.Until(deadline) / patience)
+	return time.After(time.Until(deadline) / hedgeDivisor)
 }
 
 // elsewhere returns errands to other replicas for the targets that e has not served yet. A rejection is final, and is

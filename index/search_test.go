@@ -64,9 +64,9 @@ func TestUnmappedFields(t *testing.T) {
 	}
 }
 
-// TestRefusalsNameTheirLimit also checks that the metrics count each limit, and that client text is never taken for a
+// TestRejectionsNameTheirLimit also checks that the metrics count each limit, and that client text is never taken for a
 // limit's name.
-func TestRefusalsNameTheirLimit(t *testing.T) {
+func TestRejectionsNameTheirLimit(t *testing.T) {
 	w := newWorld(t, 1)
 	w.topic("logs", "n:long", []int32{1})
 	s := w.nodes[1].searcher

@@ -62,7 +62,7 @@ func (t *target) shard() Shard {
 		IndexedTo: t.IndexedTo, HighWatermark: t.HighWatermark, Lag: t.Lag, Skipped: t.Skipped, Failure: t.Failure,
 	}
 	if t.Absent {
-		s.Node = nobody
+		s.Node = noNode
 	}
 	return s
 }

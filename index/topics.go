@@ -228,7 +228,7 @@ func (s *Searcher) readers(t *Topic, partition int32, offset int64) (nodes []int
 	if slices.Contains(p.ISR, self) && shard != nil && shard.Status().HighWatermark > offset {
 		nodes = append(nodes, self)
 	}
-	if p.Leader != nobody {
+	if p.Leader != noNode {
 		nodes = append(nodes, p.Leader)
 	}
 	return append(nodes, p.ISR...)

@@ -126,8 +126,8 @@ func TestHangingNode(t *testing.T) {
 	}
 }
 
-// TestRefusalIsFinal checks that a search which one replica rejects is not sent to another.
-func TestRefusalIsFinal(t *testing.T) {
+// TestRejectionIsFinal checks that a search which one replica rejects is not sent to another.
+func TestRejectionIsFinal(t *testing.T) {
 	w := newWorld(t, 1)
 	asked := 0
 	err := w.nodes[1].searcher.scatter(t.Context(), []*target{{node: 1, replicas: []replica{{node: 2}}}}, func(context.Context, *errand) (*reply, error) {

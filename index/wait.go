@@ -95,7 +95,7 @@ func (g *gathering) reached(ctx context.Context) bool {
 	var missing atomic.Bool
 	for node, offsets := range byNode {
 		waits.Go(func() {
-			if node != nobody {
+			if node != noNode {
 				if w, err := ask[waited](ctx, g.s, node, &waiting{Left: time.Until(until), Offsets: offsets}); err == nil && w.All {
 					return
 				}

@@ -46,7 +46,7 @@ func TestConsumerProtocolRollsInAndOut(t *testing.T) {
 				g.restart(i, client, classic)
 				g.settle([]string{"consumer", "consumer", "classic"}[i])
 			}
-			// In a classic group a cooperative member's last commit can meet the next round, which refuses it.
+			// In a classic group a cooperative member's last commit can meet the next round, which rejects it.
 			if twice := g.readToTheEnd(); twice > 0 && classic == "range" {
 				t.Errorf("%d records were read twice", twice)
 			}

@@ -134,7 +134,7 @@ func startCrashLoad(ctx context.Context, t *testing.T, rng *rand.Rand, l *ledger
 
 func (c *crashLoad) ended() bool { return c.ctx.Err() != nil }
 
-// end waits until every writer has its acknowledgements.
+// end waits until every writer has its acknowledgments.
 func (c *crashLoad) end() error {
 	c.over()
 	return c.all.Wait()

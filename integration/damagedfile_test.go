@@ -18,10 +18,10 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
-// TestDamagedFiles takes the directory of a broker that has topics, a search index and committed offsets, corrupts each
+// TestCorruptFiles takes the directory of a broker that has topics, a search index and committed offsets, corrupts each
 // of its files in every way, and starts a broker on it. It either serves, or ends with one line that names the file and
 // says what to do. It never panics and never hangs.
-func TestDamagedFiles(t *testing.T) {
+func TestCorruptFiles(t *testing.T) {
 	if isReference() {
 		t.Skip("the files are Chronik's own")
 	}
@@ -184,7 +184,7 @@ func overwrite(file string, at int64, change func(old []byte) []byte) error {
 
 var crashed = regexp.MustCompile(`(?m)^panic|^fatal error|^goroutine \d|unexpected fault|SIG(SEGV|BUS)`)
 
-// startDamaged starts a broker on a copy of dir in which one file is damaged, and checks the outcome.
+// startDamaged starts a broker on a copy of dir in which one file is corrupt, and checks the outcome.
 func startDamaged(t *testing.T, dir, file string, d damage) error {
 	b := &broker{dir: t.TempDir()}
 	if err := os.CopyFS(b.dataDir(), os.DirFS(dir)); err != nil {

@@ -49,7 +49,7 @@ func TestFewDescriptors(t *testing.T) {
 	}
 }
 
-// produceToEach writes one record to each partition and waits for all acknowledgements.
+// produceToEach writes one record to each partition and waits for all acknowledgments.
 func produceToEach(ctx context.Context, address, topic string, partitions int32) error {
 	cl, err := kgo.NewClient(kgo.SeedBrokers(address), kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	if err != nil {

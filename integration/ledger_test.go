@@ -92,7 +92,7 @@ func impatient() []kgo.Opt {
 }
 
 // write produces as writer, in bursts, to all partitions in turn, until the load is over, and then waits for the last
-// acknowledgements. The records live as long as ctx, so that none times out before the test ends.
+// acknowledgments. The records live as long as ctx, so that none times out before the test ends.
 func (l *ledger) write(ctx context.Context, over <-chan struct{}, addr string, writer int, padding string) error {
 	cl, err := kgo.NewClient(append(impatient(), kgo.SeedBrokers(addr), kgo.DefaultProduceTopic(l.topic),
 		kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.RequiredAcks(kgo.AllISRAcks()), kgo.StopProducerOnDataLossDetected(),
@@ -147,7 +147,7 @@ func (l *ledger) settle(partition int32, a attempt, offset int64, err error) {
 	}
 }
 
-// awaitAcks waits for n acknowledgements that come after the call.
+// awaitAcks waits for n acknowledgments that come after the call.
 func (l *ledger) awaitAcks(ctx context.Context, n int) error {
 	for range n + 1 { // the first token may be from before
 		select {

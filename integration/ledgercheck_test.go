@@ -9,7 +9,7 @@ import (
 
 // TestLedgerSeesFaults gives the auditor logs with one fault each, to prove that it can detect them.
 func TestLedgerSeesFaults(t *testing.T) {
-	// Writer 0 sent 0, 1, 2 and has acknowledgements for 0 at offset 0 and 1 at offset 1.
+	// Writer 0 sent 0, 1, 2 and has acknowledgments for 0 at offset 0 and 1 at offset 1.
 	record := func(offset int64, value string) *kgo.Record { return &kgo.Record{Offset: offset, Value: []byte(value)} }
 	for name, c := range map[string]struct {
 		log   []*kgo.Record

@@ -232,7 +232,7 @@ func rawProduce(c *rawClient, e env, prefix string, codecs []string) error {
 func rawResume(c *rawClient, e env, group string) error {
 	for version := range int16(2) {
 		if version == 0 && isReference() {
-			continue // v0 meant offsets in ZooKeeper, which a Kafka without ZooKeeper refuses
+			continue // v0 meant offsets in ZooKeeper, which a Kafka without ZooKeeper rejects
 		}
 		at := resumeAt + int64(version)
 		got, err := c.commitAndAsk(version, fmt.Sprintf("%s%d", group, version), e.fixture+"-none", at)

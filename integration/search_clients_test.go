@@ -71,7 +71,7 @@ func TestSearchClients(t *testing.T) {
 // an API key and searches with it.
 func TestSearchClientsLogIn(t *testing.T) {
 	if isReference() || testing.Short() {
-		t.Skip("Kafka does not search; in short, TestTheHTTPPortHasTheSameRights stands for it")
+		t.Skip("Kafka does not search; in short, TestTheHTTPPortHasTheSamePermissions stands for it")
 	}
 	b := startBroker(t)
 	writeSearched(t, b)

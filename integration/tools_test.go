@@ -73,7 +73,7 @@ func (b *toolbox) feed(ctx context.Context, main, stdin string, args ...string) 
 	return a.Out, err
 }
 
-// alone runs a tool in its own JVM, because kafka-verifiable-producer waits for its acknowledgements in a JVM shutdown
+// alone runs a tool in its own JVM, because kafka-verifiable-producer waits for its acknowledgments in a JVM shutdown
 // hook.
 func (b *toolbox) alone(ctx context.Context, main string, args ...string) (string, error) {
 	cp, err := classpath()

@@ -62,7 +62,7 @@ type produceOp struct {
 	parts   []producedPart
 	brokers []*raftmeta.Broker // the leaders that parts redirect the client to
 	pending int                // outstanding acknowledgments, plus one while partitions are being appended
-	sent    bool               // late acknowledgements no longer matter
+	sent    bool               // late acknowledgments no longer matter
 	timer   *deadline.Entry
 }
 

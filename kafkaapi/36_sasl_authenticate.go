@@ -24,16 +24,16 @@ func (a *API) saslAuthenticate(r *wire.Request) {
 		if err != nil {
 			resp.ErrorCode, resp.ErrorMessage = kerr.SaslAuthenticationFailed.Code, messageOf(err)
 		} else if expires := r.Session.Expires; r.Session.Login.(*login).exchange == nil && !expires.IsZero() {
-			resp.SessionLifetimeMillis = comeBack(expires.Sub(r.Received), r.Session).Milliseconds()
+			resp.SessionLifetimeMillis = reauthenticateIn(expires.Sub(r.Received), r.Session).Milliseconds()
 		}
 		r.Reply(&resp)
 	})
 }
 
-// comeBack returns the time within which a client is asked to reauthenticate. It is up to a tenth shorter than the
+// reauthenticateIn returns the time within which a client is asked to reauthenticate. It is up to a tenth shorter than the
 // authentication's lifetime, in whole seconds, and differs for each connection. After a restart all clients
 // authenticate at once, and not all of them add their own jitter.
-func comeBack(life time.Duration, s *wire.Session) time.Duration {
+func reauthenticateIn(life time.Duration, s *wire.Session) time.Duration {
 	const steps, stride = 1024, 633 // this ratio spreads consecutive connections far apart
 	return life - (life / 10 / steps * time.Duration(s.ConnID*stride%steps)).Truncate(time.Second)
 }

@@ -163,8 +163,8 @@ type need struct {
 	whole bool    // it affects the whole cluster, so it is denied within a tenant
 }
 
-// This value marks an API that any client may call, even before authenticating.
-var anybody = need{}
+// noPermission marks an API that any client may call, even before authenticating.
+var noPermission = need{}
 
 func onEach(o auth.Operation, kind auth.Kind) need { return need{each: []Right{{o, kind}}} }
 

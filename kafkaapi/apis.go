@@ -40,8 +40,8 @@ func (a *API) all() []guarded {
 		{answers(kmsg.SyncGroup, 5, a.coordinated(a.syncGroup)), onGroup(auth.Read)},
 		{answers(kmsg.DescribeGroups, 6, a.describeGroups), onEach(auth.Describe, auth.Group)},
 		{answers(kmsg.ListGroups, 5, a.listGroups), onEach(auth.Describe, auth.Group)},
-		{answers(kmsg.SASLHandshake, 1, a.saslHandshake), anybody},
-		{answers(kmsg.ApiVersions, 5, a.apiVersions), anybody},
+		{answers(kmsg.SASLHandshake, 1, a.saslHandshake), noPermission},
+		{answers(kmsg.ApiVersions, 5, a.apiVersions), noPermission},
 		{waits(kmsg.CreateTopics, 7, a.createTopics), onEach(auth.Create, auth.Topic)},
 		{waits(kmsg.DeleteTopics, 6, a.deleteTopics), onEach(auth.Delete, auth.Topic)},
 		{waits(kmsg.DeleteRecords, 2, a.deleteRecords), onEach(auth.Delete, auth.Topic)},
@@ -59,12 +59,12 @@ func (a *API) all() []guarded {
 		{waits(kmsg.AlterConfigs, 2, a.alterConfigs), onEach(auth.AlterConfigs, auth.Topic)},
 		{answers(kmsg.AlterReplicaLogDirs, 2, a.alterReplicaLogDirs), onCluster(auth.Alter).ofAllTenants()},
 		{answers(kmsg.DescribeLogDirs, 5, a.describeLogDirs), onCluster(auth.Describe)},
-		{waits(kmsg.SASLAuthenticate, 2, a.saslAuthenticate), anybody}, // hashing a password is slow
+		{waits(kmsg.SASLAuthenticate, 2, a.saslAuthenticate), noPermission}, // hashing a password is slow
 		{waits(kmsg.CreatePartitions, 3, a.createPartitions), onEach(auth.Alter, auth.Topic)},
-		{waits(kmsg.CreateDelegationToken, 3, a.createDelegationToken), anybody}, // the handlers authorize access to tokens
-		{waits(kmsg.RenewDelegationToken, 2, a.renewDelegationToken), anybody},
-		{waits(kmsg.ExpireDelegationToken, 2, a.expireDelegationToken), anybody},
-		{answers(kmsg.DescribeDelegationToken, 3, a.describeDelegationToken), anybody},
+		{waits(kmsg.CreateDelegationToken, 3, a.createDelegationToken), noPermission}, // the handlers authorize access to tokens
+		{waits(kmsg.RenewDelegationToken, 2, a.renewDelegationToken), noPermission},
+		{waits(kmsg.ExpireDelegationToken, 2, a.expireDelegationToken), noPermission},
+		{answers(kmsg.DescribeDelegationToken, 3, a.describeDelegationToken), noPermission},
 		{waits(kmsg.DeleteGroups, 3, a.deleteGroups), onEach(auth.Delete, auth.Group)},
 		{waits(kmsg.ElectLeaders, 2, a.electLeaders), onCluster(auth.Alter).ofAllTenants()},
 		{waits(kmsg.IncrementalAlterConfigs, 1, a.incrementalAlterConfigs), onEach(auth.AlterConfigs, auth.Topic)},
@@ -77,7 +77,7 @@ func (a *API) all() []guarded {
 		{waits(kmsg.AlterUserSCRAMCredentials, 0, a.alterUserScramCredentials), onCluster(auth.Alter)},
 		{waits(kmsg.DescribeQuorum, 2, a.describeQuorum), onCluster(auth.Describe).ofAllTenants()}, // it asks other nodes
 		{waits(kmsg.UpdateFeatures, 2, a.updateFeatures), onCluster(auth.Alter).ofAllTenants()},
-		{answers(kmsg.DescribeCluster, 2, a.describeCluster), anybody},
+		{answers(kmsg.DescribeCluster, 2, a.describeCluster), noPermission},
 		{answers(kmsg.DescribeProducers, 0, a.describeProducers), onEach(auth.Read, auth.Topic)},
 		{waits(kmsg.UnregisterBroker, 0, a.unregisterBroker), onCluster(auth.Alter).ofAllTenants()},
 		{answers(kmsg.DescribeTransactions, 0, a.describeTransactions), onEach(auth.Describe, auth.TransactionalID)},

@@ -8,8 +8,8 @@ import (
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
-// TestRefusalsOfGroupsHaveCodes checks that the table has a code for each metadata error that package groups passes on.
-func TestRefusalsOfGroupsHaveCodes(t *testing.T) {
+// TestRejectionsOfGroupsHaveCodes checks that the table has a code for each metadata error that package groups passes on.
+func TestRejectionsOfGroupsHaveCodes(t *testing.T) {
 	for err, want := range map[error]*kerr.Error{
 		raftmeta.ErrUnknownMember:     kerr.UnknownMemberID,
 		raftmeta.ErrIllegalGeneration: kerr.IllegalGeneration,

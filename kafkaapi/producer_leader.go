@@ -103,7 +103,7 @@ func (a *API) produceOnLeader(ctx context.Context, c produceCall) []produceResul
 	// A leader that hangs or is partitioned away neither responds nor closes its connections.
 	calling, cancel := context.WithCancel(ctx)
 	defer cancel()
-	watch := time.AfterFunc(leaderPatience, func() {
+	watch := time.AfterFunc(leaderTimeout, func() {
 		a.meta.Await(calling, time.Now().Add(defaultWait), func(img *raftmeta.Image) bool {
 			now, ok := img.TopicByID(c.topic)
 			return !ok || now.Partitions[c.partition].Leader != id
@@ -123,8 +123,8 @@ func (a *API) produceOnLeader(ctx context.Context, c produceCall) []produceResul
 	return c.failed(refuse(kerr.LeaderNotAvailable, fmt.Sprintf("broker %d, the leader, did not respond", id)))
 }
 
-// leaderPatience is how long a call may run before a change of leader cancels it.
-const leaderPatience = time.Second
+// leaderTimeout is how long a call may run before a change of leader cancels it.
+const leaderTimeout = time.Second
 
 func decodeProduceResults(response []byte, n int) ([]produceResult, error) {
 	r, results := kbin.Reader{Src: response}, make([]produceResult, n)
@@ -154,7 +154,7 @@ func (a *API) ServeProduce(ctx context.Context, body []byte) (response []byte, e
 	return response, nil
 }
 
-// produceForPeer counts the call's bytes in this node's memory budget while it waits for acknowledgements.
+// produceForPeer counts the call's bytes in this node's memory budget while it waits for acknowledgments.
 func (a *API) produceForPeer(ctx context.Context, c produceCall, size int) []produceResult {
 	if topic, ok := a.meta.Image().TopicByID(c.topic); ok {
 		held, err := a.memory.Reserve(topic.Tenant, int64(size))
@@ -166,7 +166,7 @@ func (a *API) produceForPeer(ctx context.Context, c produceCall, size int) []pro
 	return a.produceHere(ctx, c)
 }
 
-// batchAck receives the acknowledgement of one batch.
+// batchAck receives the acknowledgment of one batch.
 type batchAck chan produceResult
 
 // Acked implements partition.AckWaiter.

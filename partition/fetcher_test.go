@@ -70,7 +70,7 @@ func (s quietSource) Fetch(ctx context.Context, wants []Want, _ time.Duration) (
 }
 
 // TestALongPollEndsForMore checks that a partition that becomes fetchable during a long poll does not wait for the poll
-// to return. Otherwise a new leader's acknowledgements would be delayed as long.
+// to return. Otherwise a new leader's acknowledgments would be delayed as long.
 func TestALongPollEndsForMore(t *testing.T) {
 	source := make(quietSource)
 	f := NewFetcher(source, slog.New(slog.DiscardHandler))

@@ -31,7 +31,7 @@ func (r *Replica) hasDeletedLocked(id int32, offset int64) bool {
 	return known && start >= offset
 }
 
-// HasDeleted tells whether a follower holds nothing below offset any more. It fails with ErrNotLeader once this replica
+// HasDeleted reports whether a follower holds nothing below offset any more. It fails with ErrNotLeader once this replica
 // does not lead.
 func (r *Replica) HasDeleted(id int32, offset int64) (bool, error) {
 	r.mu.Lock()

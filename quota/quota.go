@@ -155,10 +155,10 @@ func flows(key raftmeta.QuotaKey) bool {
 
 // choose returns the quota that applies to a client: that of the first entity below that sets the key.
 func choose(quotas raftmeta.Quotas, c Client, key raftmeta.QuotaKey) (*raftmeta.Quota, float64) {
-	none, anybody := raftmeta.QuotaName{}, raftmeta.QuotaName{Given: true}
+	none, defaultName := raftmeta.QuotaName{}, raftmeta.QuotaName{Given: true}
 	user, id := raftmeta.QuotaName{Given: true, Name: c.User}, raftmeta.QuotaName{Given: true, Name: c.ID}
 	for _, e := range [...][2]raftmeta.QuotaName{
-		{user, id}, {user, anybody}, {user, none}, {anybody, id}, {anybody, anybody}, {anybody, none}, {none, id}, {none, anybody},
+		{user, id}, {user, defaultName}, {user, none}, {defaultName, id}, {defaultName, defaultName}, {defaultName, none}, {none, id}, {none, defaultName},
 	} {
 		if q, ok := quotas.Of(raftmeta.QuotaEntity{Tenant: c.Tenant, User: e[0], Client: e[1]}); ok {
 			if value, ok := q.Limit(key); ok {

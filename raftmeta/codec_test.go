@@ -201,7 +201,7 @@ func TestCommandsSurviveTheLog(t *testing.T) {
 	})
 }
 
-func TestEncodingRefusesWhatCannotBeRead(t *testing.T) {
+func TestEncodingRejectsWhatCannotBeRead(t *testing.T) {
 	for _, cmd := range []Command{
 		&CreateTopic{Name: strings.Repeat("x", maxName+1)},
 		&CreateTopic{Tenant: strings.Repeat("x", maxTenant+1)},

@@ -121,7 +121,7 @@ func TestRejections(t *testing.T) {
 	}
 }
 
-func TestOffsetsAreJudgedOneByOne(t *testing.T) {
+func TestOffsetsAreValidatedOneByOne(t *testing.T) {
 	im := worldForFuzzing()
 	cmd := &CommitOffsets{CoordEpoch: firstOwner, Group: "h", Generation: -1, Offsets: []CommittedOffset{
 		{TopicID: testID(1), Partition: 3, CommittedAt: 90}, {TopicID: testID(1), Partition: 2, CommittedAt: 50}, {TopicID: testID(9)},

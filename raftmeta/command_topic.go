@@ -70,7 +70,7 @@ func (x *CreateTopic) apply(e *edit) (Result, error) {
 	return Result{Topic: t}, nil
 }
 
-// ValidTopicName says whether Kafka allows a topic of this name: 1 to 249 of [a-zA-Z0-9._-], and
+// ValidTopicName reports whether Kafka allows a topic of this name: 1 to 249 of [a-zA-Z0-9._-], and
 // neither "." nor "..".
 func ValidTopicName(name string) bool {
 	if name == "" || len(name) > 249 || name == "." || name == ".." {

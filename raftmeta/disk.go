@@ -29,8 +29,8 @@ const (
 	// of that.
 	backlogPart = 64
 	minBacklog  = 64 << 10
-	// backlogPatience is the longest that a command waits for the backlog to shrink.
-	backlogPatience = 2 * time.Second
+	// backlogTimeout is the longest that a command waits for the backlog to shrink.
+	backlogTimeout = 2 * time.Second
 	// A tenant that has added less than 1/lightPart of the limit to the backlog may continue until the backlog is
 	// lightFactor times the limit.
 	lightPart, lightFactor = 8, 4
@@ -140,7 +140,7 @@ func (d *diskSpace) admit(ctx context.Context, tenant string, cmd Command, size 
 	}
 	exceeded, changed, err := d.reserve(tenant, cmd, size, growth)
 	if changed != nil {
-		ctx, cancel := context.WithTimeout(ctx, backlogPatience)
+		ctx, cancel := context.WithTimeout(ctx, backlogTimeout)
 		defer cancel()
 		for changed != nil && ctx.Err() == nil {
 			select {

@@ -326,7 +326,7 @@ func TestOperatorElectsASuspect(t *testing.T) {
 
 // A corrupt replica is neither in sync nor eligible, and its leader forgets its progress. A partition's only replica
 // keeps serving.
-func TestDamagedReplicaLeaves(t *testing.T) {
+func TestCorruptReplicaLeaves(t *testing.T) {
 	s := newScript(t, []int32{1, 2, 3}, map[string]string{minInSyncKey: "2"})
 	report := func(id, stale int32) Command {
 		topic, _ := s.im.TopicByID(testID(1))

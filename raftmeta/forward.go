@@ -18,14 +18,14 @@ type Forward func(ctx context.Context, leader Server, entry []byte) (Committed, 
 type Committed struct{ Index, Term uint64 }
 
 const (
-	// leaderPatience is how long a proposal waits for a leader. An election takes about a second.
-	leaderPatience = 5 * time.Second
-	leaderPoll     = 10 * time.Millisecond
+	// leaderTimeout is how long a proposal waits for a leader. An election takes about a second.
+	leaderTimeout = 5 * time.Second
+	leaderPoll    = 10 * time.Millisecond
 	// forwardWait bounds one attempt to have the leader commit an entry, and the wait to apply it here.
 	forwardWait = 10 * time.Second
-	// forwardPatience is how long an attempt may run before a change of leader cancels it. A leader that hands over
+	// forwardTimeout is how long an attempt may run before a change of leader cancels it. A leader that hands over
 	// gracefully responds within that time.
-	forwardPatience = 500 * time.Millisecond
+	forwardTimeout = 500 * time.Millisecond
 	// maxCommitted is the capacity of the queue for tell, which skips entries that are already known to be committed.
 	maxCommitted = 64
 	// farBehind is a lag, in entries, that a healthy follower never has.
@@ -77,7 +77,7 @@ func (n *Node) apply(entry []byte) (any, error) {
 // commit commits an entry. It returns the state machine's response, or a committedBy if the entry was forwarded. It
 // retries until a leader accepts the entry.
 func (n *Node) commit(entry []byte) (any, error) {
-	patience := time.NewTimer(leaderPatience)
+	patience := time.NewTimer(leaderTimeout)
 	defer patience.Stop()
 	for {
 		response, err := n.commitOnce(entry)
@@ -108,7 +108,7 @@ func (n *Node) commitOnce(entry []byte) (any, error) {
 	}
 	ctx, cancel := context.WithTimeout(n.life, forwardWait)
 	defer cancel()
-	defer time.AfterFunc(forwardPatience, func() { n.awaitSuccessor(ctx, leader); cancel() }).Stop()
+	defer time.AfterFunc(forwardTimeout, func() { n.awaitSuccessor(ctx, leader); cancel() }).Stop()
 	committed, err := n.forward(ctx, leader, entry)
 	if err != nil {
 		return nil, err

@@ -15,7 +15,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/testkit/testutil"
 )
 
-// victimEnv makes the test binary the process that TestKilledNodeKeepsWhatItAnswered kills.
+// victimEnv makes the test binary the process that TestKilledNodeKeepsWhatItAcknowledged kills.
 const victimEnv = "RAFTMETA_VICTIM_DIR"
 
 func TestMain(m *testing.M) {
@@ -69,7 +69,7 @@ func runVictim(dir string) error {
 	return nil
 }
 
-func TestKilledNodeKeepsWhatItAnswered(t *testing.T) {
+func TestKilledNodeKeepsWhatItAcknowledged(t *testing.T) {
 	dir := t.TempDir()
 	seed := testutil.Seed(t)
 	random := rand.New(rand.NewPCG(seed, 0))

@@ -178,7 +178,7 @@ func TestReopenFromSnapshotAndCutLog(t *testing.T) {
 	}
 }
 
-func TestDamagedSnapshotIsRefused(t *testing.T) {
+func TestCorruptSnapshotIsRejected(t *testing.T) {
 	dir := t.TempDir()
 	o := aloneOptions(t, dir)
 	n := openReady(t, o)

@@ -167,7 +167,7 @@ func (p *proposals) next() ([]*proposal, bool) {
 	return batch, true
 }
 
-// ample tells whether more is queued than fits into one entry.
+// ample reports whether more is queued than fits into one entry.
 func (p *proposals) ample() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()

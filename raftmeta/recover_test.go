@@ -106,8 +106,8 @@ func TestRecoverNothing(t *testing.T) {
 	}
 }
 
-// TestRecoverRefusesWhatItCannotRead: an entry of a newer release must not be skipped (replication.md 4.2).
-func TestRecoverRefusesWhatItCannotRead(t *testing.T) {
+// TestRecoverRejectsWhatItCannotRead: an entry of a newer release must not be skipped (replication.md 4.2).
+func TestRecoverRejectsWhatItCannotRead(t *testing.T) {
 	dir := t.TempDir()
 	n := openReady(t, aloneOptions(t, dir))
 	makeTopic(t, n)

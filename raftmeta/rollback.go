@@ -29,7 +29,7 @@ const RolledBackKey = "rolled.back"
 // clockOrigin keeps epochs that are derived from the clock within 31 bits until the year 2093.
 var clockOrigin = time.Date(2025, time.January, 1, 0, 0, 0, 0, time.UTC)
 
-// jump advances counters past a rollback. Its value is the lowest epoch and era afterwards.
+// jump advances counters past a rollback. Its value is the lowest epoch and era afterward.
 type jump int64
 
 func jumpAt(now time.Time) jump {

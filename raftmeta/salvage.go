@@ -68,7 +68,7 @@ func withoutGaps(found map[uint64]*raft.Log, index, term uint64) (logs []*raft.L
 	return logs
 }
 
-// maxGap is more entries than a damaged page or two can hold.
+// maxGap is more entries than a corrupt page or two can hold.
 const maxGap = 1 << 20
 
 // readableSnapshot returns the index and term of the newest snapshot that can be restored, or zeros.

@@ -181,7 +181,7 @@ func TestHashSeesEveryField(t *testing.T) {
 	}
 }
 
-func TestSnapshotDamageIsFound(t *testing.T) {
+func TestSnapshotCorruptionIsFound(t *testing.T) {
 	data := snapshotOf(t, exampleImage(t))
 	for i := range data {
 		bad := bytes.Clone(data)

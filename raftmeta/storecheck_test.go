@@ -54,9 +54,9 @@ func writeStore(t *testing.T, data []byte) (dir string) {
 	return dir
 }
 
-// TestDamagedStoreIsNotTrusted corrupts each page of raft.db in each way. The store must be rejected with an error that
+// TestCorruptStoreIsNotTrusted corrupts each page of raft.db in each way. The store must be rejected with an error that
 // names the file, or every entry must be readable without a panic.
-func TestDamagedStoreIsNotTrusted(t *testing.T) {
+func TestCorruptStoreIsNotTrusted(t *testing.T) {
 	dir, _, _ := writtenStore(t)
 	data, err := os.ReadFile(filepath.Join(dir, storeFile))
 	if err != nil {

@@ -63,7 +63,7 @@ func (im *Image) ClusterIDOf(tenant string) uuid.ID {
 	return uuid.ID(sum[:len(uuid.ID{})])
 }
 
-// ValidTenantName says whether a tenant other than "" may have this name: 1 to 63 of [a-z0-9-], '-' neither first nor last.
+// ValidTenantName reports whether a tenant other than "" may have this name: 1 to 63 of [a-z0-9-], '-' neither first nor last.
 func ValidTenantName(name string) bool {
 	if name == "" || len(name) > 63 || name[0] == '-' || name[len(name)-1] == '-' {
 		return false
@@ -76,7 +76,7 @@ func ValidTenantName(name string) bool {
 	return true
 }
 
-// validTenant says whether a tenant can be part of a key.
+// validTenant reports whether a tenant can be part of a key.
 func validTenant(name string) bool { return name == "" || ValidTenantName(name) }
 
 func tenantFields(c *coder, t *Tenant) {
@@ -216,7 +216,7 @@ func (e *edit) checkTenant(name string) error {
 	return nil
 }
 
-// checkPartitions refuses partitions beyond the limit of their tenant.
+// checkPartitions rejects partitions beyond the limit of their tenant.
 func (e *edit) checkPartitions(tenant string, more int) error {
 	t, ok := e.tenant(tenant)
 	if !ok {

@@ -62,7 +62,7 @@ func (t *Transaction) Decided() bool {
 	return t.State == TxnPrepareCommit || t.State == TxnPrepareAbort
 }
 
-// Unfinished tells whether the transaction may hold readers back.
+// Unfinished reports whether the transaction may hold readers back.
 func (t *Transaction) Unfinished() bool { return t.State == TxnOngoing || t.Decided() }
 
 // IsPast reports whether the decided transaction that began at index begun is complete. t may be nil.

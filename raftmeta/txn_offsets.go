@@ -23,7 +23,7 @@ func (t *Transaction) stagedKey(o *StagedOffset) []byte {
 	return append(appendOffsetKey(nil, t.Tenant, o.Group, o.TopicID, o.Partition), t.ID...)
 }
 
-// OffsetIsStaged tells whether an open transaction may yet change a group's offset.
+// OffsetIsStaged reports whether an open transaction may yet change a group's offset.
 func (im *Image) OffsetIsStaged(tenant, group string, topic uuid.ID, partition int32) bool {
 	return im.staged.Len() > 0 && hasPrefix(im.staged.Root(), appendOffsetKey(nil, tenant, group, topic, partition))
 }

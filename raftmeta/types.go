@@ -29,7 +29,7 @@ func (t *Topic) ReplicationFactor() int {
 	return len(p.Replicas) - len(p.Removing)
 }
 
-// Has tells whether the topic has a partition of this number.
+// Has reports whether the topic has a partition of this number.
 func (t *Topic) Has(partition int32) bool {
 	return partition >= 0 && int(partition) < len(t.Partitions)
 }
@@ -69,7 +69,7 @@ type Broker struct {
 	Endpoints   []Endpoint // addresses of its additional listeners
 }
 
-// BrokerState says whether a broker may lead and be in sync.
+// BrokerState reports whether a broker may lead and be in sync.
 type BrokerState uint8
 
 // The states of a broker (replication.md 2.1).

@@ -230,7 +230,7 @@ func (r Rights) Has(o auth.Operation, kind auth.Kind, name string) bool {
 	return r.access.May(o, kind, name)
 }
 
-// HasSome tells whether an operation is allowed on any resource of a kind.
+// HasSome reports whether an operation is allowed on any resource of a kind.
 func (r Rights) HasSome(o auth.Operation, kind auth.Kind) bool { return r.access.MaySome(o, kind) }
 
 // May reports whether an operation may proceed, and records a denial if not.

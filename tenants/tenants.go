@@ -49,9 +49,9 @@ const MethodUsage = cluster.MethodUsage
 const (
 	// lookInterval is how often usage is measured. A tenant can exceed a limit by what it adds in that time.
 	lookInterval = time.Second
-	// farewell is the delay between marking a tenant as deleted and removing its data. It lets all nodes close the
+	// deletionDelay is the delay between marking a tenant as deleted and removing its data. It lets all nodes close the
 	// tenant's connections and drop its groups, because a new tenant can take the name right afterward.
-	farewell = 3 * lookInterval
+	deletionDelay = 3 * lookInterval
 )
 
 // Usage is what a tenant uses.
@@ -255,7 +255,7 @@ func (k *Keeper) remove(ctx context.Context, img *raftmeta.Image) {
 			since = k.o.Now()
 		}
 		leaving[t.Name] = since
-		if k.o.Now().Sub(since) >= farewell {
+		if k.o.Now().Sub(since) >= deletionDelay {
 			k.removeOne(ctx, t.Name)
 		}
 	}

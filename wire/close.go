@@ -39,9 +39,9 @@ func (r closeReason) String() string {
 	}[r]
 }
 
-// orderly reports whether replies to earlier requests are still sent. They are if only the peer's input has ended, but
+// closesNormally reports whether replies to earlier requests are still sent. They are if only the peer's input has ended, but
 // not if the peer is gone or does not read them.
-func (r closeReason) orderly() bool {
+func (r closeReason) closesNormally() bool {
 	switch r {
 	case closedBadRequest, closedUnsupported, closedByHandler, closedByPanic, closedNoMemory, closedShutdown, closedFrameTimeout, closedNoLogin:
 		return true

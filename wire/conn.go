@@ -107,7 +107,7 @@ func (c *conn) finish(end *closeError) {
 	c.srv.logClosed(c, end) // logged before the peer sees the close, so that its connections are logged in order
 	if end.reason == closedShutdown && !c.used {
 		reset(c.nc)
-	} else if end.reason.orderly() {
+	} else if end.reason.closesNormally() {
 		c.drain(end.reason == closedShutdown)
 		linger(c.nc, end.reason == closedShutdown)
 	}

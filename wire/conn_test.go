@@ -38,8 +38,8 @@ func TestPipelinedRepliesKeepTheirOrder(t *testing.T) {
 	}
 }
 
-// TestMixedAnswers pipelines many requests. Each is randomly answered immediately, later by another goroutine, or never.
-func TestMixedAnswers(t *testing.T) {
+// TestMixedResponses pipelines many requests. Each is randomly answered immediately, later by another goroutine, or never.
+func TestMixedResponses(t *testing.T) {
 	const now, later, never, byParts = 0, 1, 2, 3 // the request's generation field selects which
 	var wg sync.WaitGroup
 	s := startServer(t, Options{Strict: true, MaxInFlight: 7}, heartbeatAPI(func(r *Request) {
@@ -140,8 +140,8 @@ func TestCloseAfterEarlierReplies(t *testing.T) {
 	}
 }
 
-// TestResetIsNoOrderlyEnd checks that the client sees the same as when the process dies.
-func TestResetIsNoOrderlyEnd(t *testing.T) {
+// TestResetIsNotANormalClose checks that the client sees the same as when the process dies.
+func TestResetIsNotANormalClose(t *testing.T) {
 	s := startServer(t, Options{Strict: true}, heartbeatAPI(func(r *Request) { r.Reset(errors.New("elsewhere")) }))
 	c := s.dial()
 	c.send(heartbeats(0, 1))
@@ -188,7 +188,7 @@ func TestPanicInHandler(t *testing.T) {
 	}
 }
 
-func TestSecondAnswer(t *testing.T) {
+func TestSecondResponse(t *testing.T) {
 	released := 0
 	s := startServer(t, Options{}, heartbeatAPI(func(r *Request) {
 		echo(r)
@@ -205,7 +205,7 @@ func TestSecondAnswer(t *testing.T) {
 	}
 }
 
-func TestSecondAnswerPanicsWhenStrict(t *testing.T) {
+func TestSecondResponsePanicsWhenStrict(t *testing.T) {
 	r := &Request{conn: &conn{srv: newTestServer(t, Options{Strict: true}, heartbeatAPI(echo))}}
 	r.claimed.Store(true)
 	defer func() {

@@ -98,8 +98,8 @@ func TestBareTokens(t *testing.T) {
 	c.expectEcho(7, 8)
 }
 
-// TestLastAnswer checks that the last response may be late, and that no later request is served.
-func TestLastAnswer(t *testing.T) {
+// TestLastResponse checks that the last response may be late, and that no later request is served.
+func TestLastResponse(t *testing.T) {
 	col := newCollector()
 	s := startServer(t, Options{Strict: true}, heartbeatAPI(func(r *Request) {
 		r.Last(errors.New("enough"))

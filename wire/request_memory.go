@@ -13,8 +13,8 @@ import (
 // up.
 const (
 	connAllowance = 32 << 10
-	// memoryPatience is how long a request waits for memory.
-	memoryPatience = 5 * time.Second
+	// memoryTimeout is how long a request waits for memory.
+	memoryTimeout = 5 * time.Second
 )
 
 // The memory that the parts of a request need, in addition to its read buffer.
@@ -65,7 +65,7 @@ func (r *Request) awaitMemory(n int64) error {
 		return nil
 	}
 	r.conn.flush() // the pending replies may hold the missing memory
-	ctx, cancel := context.WithTimeout(r.conn.readCtx, memoryPatience)
+	ctx, cancel := context.WithTimeout(r.conn.readCtx, memoryTimeout)
 	defer cancel()
 	if r.reserved+n <= connAllowance && r.awaitAllowance(ctx, n) {
 		return nil
@@ -81,7 +81,7 @@ func (r *Request) Borrow(n int64) (budget.Reservation, error) {
 	if memory, ok := r.conn.srv.memory.Try(r.tenant, n); ok {
 		return memory, nil
 	}
-	ctx, cancel := context.WithDeadline(r.conn.ctx, r.Received.Add(memoryPatience))
+	ctx, cancel := context.WithDeadline(r.conn.ctx, r.Received.Add(memoryTimeout))
 	defer cancel()
 	return r.wait(ctx, n)
 }

@@ -40,7 +40,7 @@ func TestRequestsHoldMemoryUntilTheirReplyIsWritten(t *testing.T) {
 		first.send(frame(req, 0))
 		r := <-parked
 		second.send(frame(req, 0))
-		if _, err := second.nc.Read(make([]byte, 1)); !errors.Is(err, io.EOF) || time.Since(start) != memoryPatience {
+		if _, err := second.nc.Read(make([]byte, 1)); !errors.Is(err, io.EOF) || time.Since(start) != memoryTimeout {
 			t.Errorf("a request that found no memory: %v after %v", err, time.Since(start))
 		}
 		third.send(frame(req, 0))

@@ -129,7 +129,7 @@ func (m *many) failover(ctx context.Context, victim *fleet.Node) error {
 	return errors.Join(moved, <-producing)
 }
 
-// produceToAll sends a record to every partition and waits for all acknowledgements.
+// produceToAll sends a record to every partition and waits for all acknowledgments.
 func (m *many) produceToAll(ctx context.Context) error {
 	outcomes := make(chan error, len(m.topics)*m.o.Partitions)
 	for _, name := range m.topics {

@@ -133,7 +133,7 @@ func (p *producer) turn(partition int32) {
 	p.partition = partition
 }
 
-// ackedSince lists what was sent after a moment and has been acknowledged, in order of the acknowledgements.
+// ackedSince lists what was sent after a moment and has been acknowledged, in order of the acknowledgments.
 func (p *producer) ackedSince(sent time.Time) ([]ack, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

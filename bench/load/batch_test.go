@@ -108,7 +108,7 @@ func unpack(t rapid.TB, codec Codec, packed []byte) []byte {
 	return raw
 }
 
-func TestBatchRefusesWhatItCannotEncode(t *testing.T) {
+func TestBatchRejectsWhatItCannotEncode(t *testing.T) {
 	for _, spec := range []BatchSpec{{ValueBytes: -1}, {BatchBytes: -1}, {Codec: 7}} {
 		if _, err := NewBatch(spec); err == nil {
 			t.Errorf("%+v: no error", spec)

@@ -7,7 +7,7 @@
 //
 //   - A connection has one writer and one reader, and at most InFlight requests between them.
 //   - Every response is checked: correlation id, partition, error code. Every base offset is entered in
-//     a Ledger, which can tell afterwards whether the offsets were dense. The first fault ends the run.
+//     a Ledger, which can tell afterward whether the offsets were dense. The first fault ends the run.
 //   - In open-loop mode a request's clock starts when it should have been sent. A broker that stalls
 //     cannot make the driver skip the requests that would have suffered from it (coordinated omission).
 package load

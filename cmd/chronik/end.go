@@ -50,8 +50,8 @@ func secondSignal(ctx context.Context) <-chan struct{} {
 	return second
 }
 
-// lastWords is how long an interrupted command may take to print its progress.
-const lastWords = time.Second
+// interruptGrace is how long an interrupted command may take to print its progress.
+const interruptGrace = time.Second
 
 // do runs the command. After an interrupt it does not wait for the command, which may be blocked on a terminal or an
 // unresponsive node. A command that runs a node is the exception: it shuts down gracefully, and its watchdog keeps
@@ -70,7 +70,7 @@ func (a *app) do(parsed *kong.Context) error {
 	select {
 	case err := <-done:
 		return err
-	case <-time.After(lastWords):
+	case <-time.After(interruptGrace):
 		return context.Cause(a.ctx)
 	}
 }

@@ -136,9 +136,9 @@ func TestSignalsEndWhatWaits(t *testing.T) {
 	}
 }
 
-// TestANodeThatFailsInItsStopSaysSo matters because a service manager treats exit code 143 as success. That code is only
+// TestANodeThatFailsInItsStopReportsIt matters because a service manager treats exit code 143 as success. That code is only
 // for a start that a signal has interrupted.
-func TestANodeThatFailsInItsStopSaysSo(t *testing.T) {
+func TestANodeThatFailsInItsStopReportsIt(t *testing.T) {
 	dir := t.TempDir()
 	args := []string{"serve", "--data-dir", dir}
 	for _, port := range []string{"kafka", "peer", "gossip", "http"} {

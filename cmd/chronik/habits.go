@@ -7,9 +7,9 @@ import (
 	"github.com/alecthomas/kong"
 )
 
-// accustomed rewrites the syntax of other tools into this program's: `help topic` (git), `get topics` (kubectl) and
+// translateSyntax rewrites the syntax of other tools into this program's: `help topic` (git), `get topics` (kubectl) and
 // `consume --topic orders --from-beginning` (Kafka). A valid command line is unchanged.
-func accustomed(app *kong.Application, args []string) []string {
+func translateSyntax(app *kong.Application, args []string) []string {
 	args = slices.Clone(args)
 	if len(args) > 0 && args[0] == "help" {
 		return append(args[1:], "--help")

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-func TestHabitsOfOtherTools(t *testing.T) {
+func TestSyntaxOfOtherTools(t *testing.T) {
 	var c cli
 	app := newParser(&c, nil, nil).Model
 	for typed, want := range map[string]string{
@@ -16,7 +16,7 @@ func TestHabitsOfOtherTools(t *testing.T) {
 		"topic list": "topic list", "produce help": "produce help", "consume topic": "consume topic", "group reset g --topic t --to latest": "group reset g --topic t --to latest",
 		"search topic list": "search topic list", "--json topic list": "--json topic list", "": "",
 	} {
-		if got := strings.Join(accustomed(app, strings.Fields(typed)), " "); got != want {
+		if got := strings.Join(translateSyntax(app, strings.Fields(typed)), " "); got != want {
 			t.Errorf("%s becomes %s, want %s", typed, got, want)
 		}
 	}

@@ -51,7 +51,7 @@ func (f *loginFlags) name() (string, error) {
 	return f.Tenant + "/@" + f.User, nil
 }
 
-// inTenant tells whether the command acts in a tenant other than the default one.
+// inTenant reports whether the command acts in a tenant other than the default one.
 func (f *loginFlags) inTenant() bool { return f.Tenant != "" || strings.Contains(f.User, "/") }
 
 // password returns the password of --user.

@@ -107,7 +107,7 @@ func run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.
 	}()
 	var c cli
 	parser := newParser(&c, stdout, stderr, onlyCommand(args)...)
-	parsed, err := parser.Parse(accustomed(parser.Model, args))
+	parsed, err := parser.Parse(translateSyntax(parser.Model, args))
 	a := &app{ctx: ctx, stdin: stdin, stdout: stdout, stderr: stderr, json: c.JSON || slices.Contains(args, "--json"), model: parser.Model}
 	if err == nil {
 		if parsed.Selected().Name != "serve" { // serve logs these warnings instead

@@ -159,7 +159,7 @@ func (c *produceCmd) produce(a *app, client *kgo.Client, in <-chan inputRecord, 
 				a.note("progress", counted(shown, "record")+" read")
 			}
 		case <-ctx.Done(): // unsent records fail now; those in flight get a moment to finish
-			wait, cancel := context.WithTimeout(context.WithoutCancel(ctx), lastWords/3)
+			wait, cancel := context.WithTimeout(context.WithoutCancel(ctx), interruptGrace/3)
 			defer cancel()
 			_ = client.Flush(wait) // on a timeout, some lines stay unconfirmed
 			return context.Cause(ctx)
@@ -218,7 +218,7 @@ func (c *produceCmd) options() ([]kgo.Opt, error) {
 	}
 	options := []kgo.Opt{
 		kgo.DefaultProduceTopic(c.Topic), kgo.AllowAutoTopicCreation(), kgo.ProducerBatchCompression(codecs[c.Compression]),
-		kgo.AllowIdempotentProduceCancellation(), // or the client waits for ever for a node that died with a request
+		kgo.AllowIdempotentProduceCancellation(), // or the client waits forever for a node that died with a request
 	}
 	if c.Input != "json" {
 		options = append(options, kgo.RecordDeliveryTimeout(c.Timeout))

@@ -49,11 +49,11 @@ func TestProduceOutlastsARestartBehindAProxy(t *testing.T) {
 		return stop
 	}
 	stop := up()
-	var inVain atomic.Int32
+	var failedDials atomic.Int32
 	persists := make(chan struct{})
 	node := func() string {
 		address := target.Load().(string)
-		if address == "" && inVain.Add(1) == 4 { // a client that gives up does so at its first request for metadata, the second try
+		if address == "" && failedDials.Add(1) == 4 { // a client that gives up does so at its first request for metadata, the second try
 			close(persists)
 		}
 		return address

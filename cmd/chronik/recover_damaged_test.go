@@ -7,9 +7,9 @@ import (
 	"testing"
 )
 
-// TestRecoverADamagedLog checks that the only node of a cluster can continue, on request, with the readable part of a
+// TestRecoverACorruptLog checks that the only node of a cluster can continue, on request, with the readable part of a
 // corrupt metadata log.
-func TestRecoverADamagedLog(t *testing.T) {
+func TestRecoverACorruptLog(t *testing.T) {
 	dataDir := t.TempDir()
 	flags, stop := nodeOn(t, dataDir)
 	ok(t, "", append([]string{"topic", "create", "kept"}, flags...)...)

@@ -19,17 +19,17 @@ var kubernetes = regexp.MustCompile(`_SERVICE_(HOST|PORT(_\w+)?)$|_PORT(_\d+_(TC
 
 var allCommands = sync.OnceValue(func() *kong.Application { return newParser(new(cli), io.Discard, io.Discard).Model })
 
-// environmentWarnings is unreadVariables for this process. It describes all commands only if this one leaves a variable unread.
+// environmentWarnings is unknownVariables for this process. It describes all commands only if this one leaves a variable unread.
 func (a *app) environmentWarnings(all bool) []string {
-	if len(unreadVariables(a.model, os.Environ(), true)) == 0 {
+	if len(unknownVariables(a.model, os.Environ(), true)) == 0 {
 		return nil
 	}
-	return unreadVariables(allCommands(), os.Environ(), all)
+	return unknownVariables(allCommands(), os.Environ(), all)
 }
 
-// unreadVariables warns of environment variables that look like flags but match none. It omits their values, which may
+// unknownVariables warns of environment variables that look like flags but match none. It omits their values, which may
 // be secret. Unless all is set, it skips variables that resemble no flag, because wrapper scripts have their own.
-func unreadVariables(app *kong.Application, environment []string, all bool) (warnings []string) {
+func unknownVariables(app *kong.Application, environment []string, all bool) (warnings []string) {
 	known := []string{passwordVariable}
 	_ = kong.Visit(app, func(node kong.Visitable, next kong.Next) error { // this visitor returns no error
 		if flag, ok := node.(*kong.Flag); ok {

@@ -85,15 +85,15 @@ func (c *watchCmd) Run(a *app) error {
 	if err != nil {
 		return err
 	}
-	if !standsStill(a.stdin, c.Limit) {
+	if !hasStalled(a.stdin, c.Limit) {
 		return nil
 	}
 	fmt.Fprintf(a.stderr, "chronik: process %d has hung for %v; killing it so that its clients fail over\n", node.Pid, c.Limit)
 	return node.Kill()
 }
 
-// standsStill returns true if alive is silent for limit, and false when alive is closed.
-func standsStill(alive io.Reader, limit time.Duration) bool {
+// hasStalled returns true if alive is silent for limit, and false when alive is closed.
+func hasStalled(alive io.Reader, limit time.Duration) bool {
 	beat := make(chan struct{}, 1)
 	go func() { // ends with alive, or with this process
 		defer close(beat)

@@ -36,7 +36,7 @@ func TestWatcherDetectsAHang(t *testing.T) {
 						node.Close()
 					}
 				}()
-				stands := standsStill(alive, limit)
+				stands := hasStalled(alive, limit)
 				if took := time.Since(began) - c.live; stands != c.stands || took > limit+2*limit/beats || stands && took < limit {
 					t.Errorf("stands still: %v, %v after its last sign", stands, took)
 				}

@@ -55,7 +55,7 @@ func (p panel) shown() (_ object, width, height int) {
 		return shown, gridWidth / 3, 8
 	}
 	shown["type"], target["instant"] = "stat", true
-	field["thresholds"] = object{"mode": "absolute", "steps": []object{ // the first is the colour of "No data"
+	field["thresholds"] = object{"mode": "absolute", "steps": []object{ // the first is the color of "No data"
 		{"color": "text", "value": nil}, {"color": "green", "value": 0}, {"color": "red", "value": 1},
 	}}
 	return shown, gridWidth / 4, 4

@@ -66,9 +66,9 @@ func do(h http.Handler, text string) *httptest.ResponseRecorder {
 	return w
 }
 
-// TestAnswers compares responses with testdata. In each file, the lines of a request start with "> ", and its status and
+// TestResponses compares responses with testdata. In each file, the lines of a request start with "> ", and its status and
 // response follow.
-func TestAnswers(t *testing.T) {
+func TestResponses(t *testing.T) {
 	files, err := filepath.Glob("testdata/*.txt")
 	if err != nil || len(files) == 0 {
 		t.Fatalf("no files: %v", err)
@@ -117,7 +117,7 @@ func TestAnswers(t *testing.T) {
 				return
 			}
 			if diff := cmp.Diff(string(was), is.String()); diff != "" {
-				t.Errorf("go test ./httpapi/search -run TestAnswers -update writes what is new:\n%s", diff)
+				t.Errorf("go test ./httpapi/search -run TestResponses -update writes what is new:\n%s", diff)
 			}
 		})
 	}

@@ -68,7 +68,7 @@ func TestBodiesAreBounded(t *testing.T) {
 	}
 }
 
-func TestAnswersAreBounded(t *testing.T) {
+func TestResponsesAreBounded(t *testing.T) {
 	o := testOptions(testMemory(t))
 	o.Settings = func() Settings { return Settings{Request: dsl.DefaultLimits(), ResponseBytes: 3000} }
 	h := New(o)
@@ -85,7 +85,7 @@ func TestAnswersAreBounded(t *testing.T) {
 	}
 }
 
-func TestAnswersAreCompressedForThoseWhoAsk(t *testing.T) {
+func TestResponsesAreCompressedForThoseWhoAsk(t *testing.T) {
 	h := New(testOptions(testMemory(t)))
 	plain := do(h, "GET /logs/_search").Body.String()
 	for accept, compressed := range map[string]bool{

@@ -129,7 +129,7 @@ func (m lagMetrics) age(unread []stretch, began time.Time) (age time.Duration, k
 		from := max(s.from, l.StartOffset()) // a scrape does not read tiered storage, so the age may be too low
 		ms, err := l.NextTimestamp(from, s.limit)
 		if err != nil || ms < 0 && from > s.from {
-			return 0, false // just deleted, or damaged, which the log reports itself
+			return 0, false // just deleted, or corrupt, which the log reports itself
 		}
 		if ms >= 0 {
 			age = max(age, began.Sub(time.UnixMilli(ms)))

@@ -131,7 +131,7 @@ func TestCrashWhileCopying(t *testing.T) {
 }
 
 // An invalid copy leaves the index unchanged, and nothing on the disk.
-func TestCopyIsRefused(t *testing.T) {
+func TestCopyIsRejected(t *testing.T) {
 	errLink := errors.New("the link is cut")
 	holes := denseLog()
 	holes.gone = map[int64]bool{7: true}

@@ -205,7 +205,7 @@ func (l *modelLog) comesBackFrom(t *testing.T, step, dir string) {
 }
 
 // A corrupt replacement does not affect the chunk that it was to replace.
-func TestDamagedReplacementLeavesTheOldOne(t *testing.T) {
+func TestCorruptReplacementLeavesTheOldOne(t *testing.T) {
 	dir, l := builtRow(t)
 	s := open(t, testOptions(t, dir))
 	if err := s.Rebuild(t.Context(), Range{100, 200}); err != nil {

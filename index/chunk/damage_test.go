@@ -65,7 +65,7 @@ func files(t *testing.T, dir string) (list []string) {
 }
 
 // There are three sealed chunks and an unsealed one. Every file is corrupted in every way while the broker is down.
-func TestDamageOfEachFileIsRebuilt(t *testing.T) {
+func TestCorruptionOfEachFileIsRebuilt(t *testing.T) {
 	sound, l := builtRow(t)
 	for how, damage := range damages {
 		for _, file := range files(t, sound) {
@@ -168,7 +168,7 @@ func TestCheckBoltFindsAPageThatIsUsedAndFree(t *testing.T) {
 }
 
 // The files become corrupt while queries use the index.
-func TestDamageFoundByReaderOrScrubComesUpAsPending(t *testing.T) {
+func TestCorruptionFoundByReaderOrScrubComesUpAsPending(t *testing.T) {
 	dir, l := builtRow(t)
 	s := open(t, testOptions(t, dir))
 	l.check(t, s) // opens all, and closes one

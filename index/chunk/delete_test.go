@@ -401,7 +401,7 @@ func TestSealOfAChunkWithoutDocuments(t *testing.T) {
 	l.reopensFrom(t, copyDir(t, dir))
 }
 
-func TestSecondSetOnADirectoryIsRefused(t *testing.T) {
+func TestSecondSetOnADirectoryIsRejected(t *testing.T) {
 	o := testOptions(t, t.TempDir())
 	s := open(t, o)
 	if _, err := Open(t.Context(), o); err == nil {

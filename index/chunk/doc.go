@@ -41,8 +41,8 @@
 //	          before 3: it is complete, and Seal begins again
 //	replace   1 another chunk with the same base is made   2 it is filled and sealed   3 the old one is removed
 //	          before 2: the old one answers, the new one is Pending   before 3: Open removes the old one
-//	quarantine  1 an empty chunk is made   2 the damaged one is renamed
-//	          before 2: as in replace; the damage is met again
+//	quarantine  1 an empty chunk is made   2 the corrupt one is renamed
+//	          before 2: as in replace; the corruption is met again
 //	copy      1 files come into new-…   2 a chunk is made for what follows   3 chunk.json is added, and new-… renamed
 //	          4 the chunk before gets its end, or the one that was being built there is removed
 //	          before 3: new-… is removed, and the rest as after a roll   before 4: Open does it

@@ -37,7 +37,7 @@ func TestValuesOfOneRecordAreCheap(t *testing.T) {
 	}
 }
 
-// Neighbours in the log are neighbours in the index.
+// Neighbours in the log are neighbors in the index.
 func TestDocumentsOfABatchAreInOrder(t *testing.T) {
 	s := open(t, testOptions(t, t.TempDir()))
 	l := &modelLog{end: 25}

@@ -71,7 +71,7 @@ func TestDates(t *testing.T) {
 	}
 }
 
-func TestDatesThatAreRefused(t *testing.T) {
+func TestDatesThatAreRejected(t *testing.T) {
 	for _, c := range []struct{ text, format string }{
 		{"", ""}, {"yesterday", ""}, {"2026-1-1", ""}, {"2026-13-01", ""}, {"2026-02-30", ""}, {"2026-01-01T24:00", ""},
 		{"2026-01-01  10:00", ""}, {"2026-01-01T10:00:00+25:00", ""}, {"2026-01-01T10:00:00.", ""}, {"20260101x", ""},

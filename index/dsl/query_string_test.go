@@ -154,7 +154,7 @@ func refusedQueryStrings() []string {
 	}
 }
 
-func TestQueryStringsThatAreRefused(t *testing.T) {
+func TestQueryStringsThatAreRejected(t *testing.T) {
 	for _, text := range refusedQueryStrings() {
 		q, err := ParseQueryString(text, QueryStringOptions{Fields: []string{"msg"}}, DefaultLimits())
 		if err == nil {

@@ -166,7 +166,7 @@ var refusedQueries = []struct{ body, kind, says string }{
 	{"{\"term\":{\"a\":\"\xff\"}}", ParsingException, "UTF-8"},
 }
 
-func TestClausesThatAreRefused(t *testing.T) {
+func TestClausesThatAreRejected(t *testing.T) {
 	for _, c := range refusedQueries {
 		q, err := ParseQuery([]byte(c.body), DefaultLimits(), testNow)
 		checkRefused(t, c.body, q, err, c.kind, c.says)

@@ -56,7 +56,7 @@ func TestSearchBodies(t *testing.T) {
 	}
 }
 
-func TestSearchBodiesThatAreRefused(t *testing.T) {
+func TestSearchBodiesThatAreRejected(t *testing.T) {
 	manyAggs := make([]string, 257)
 	for i := range manyAggs {
 		manyAggs[i] = fmt.Sprintf(`"n%d":{"max":{"field":"a"}}`, i)
@@ -228,7 +228,7 @@ func TestURLs(t *testing.T) {
 	}
 }
 
-func TestURLsThatAreRefused(t *testing.T) {
+func TestURLsThatAreRejected(t *testing.T) {
 	for _, c := range []struct{ url, body, kind, says string }{
 		{"scroll=1m", ``, IllegalArgument, "unrecognized parameter: [scroll]"},
 		{"filter_path=hits", ``, IllegalArgument, "[filter_path]"},
@@ -279,7 +279,7 @@ func TestCounts(t *testing.T) {
 	}
 }
 
-func TestMultiSearchesThatAreRefused(t *testing.T) {
+func TestMultiSearchesThatAreRejected(t *testing.T) {
 	for _, c := range []struct{ url, body, kind, says string }{
 		{"", ``, IllegalArgument, "newline"},
 		{"", "{}\n{}", IllegalArgument, "newline"},

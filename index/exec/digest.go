@@ -57,7 +57,7 @@ func (d *digest) merge(o *digest) {
 	}
 }
 
-// compact sorts the clusters and joins neighbours, as long as a cluster stays within one step of the scale.
+// compact sorts the clusters and joins neighbors, as long as a cluster stays within one step of the scale.
 func (d *digest) compact() {
 	if d.compacted < len(d.clusters) {
 		slices.SortFunc(d.clusters, func(a, b cluster) int { return cmp.Or(cmp.Compare(a.mean, b.mean), cmp.Compare(a.weight, b.weight)) })

@@ -259,7 +259,7 @@ func TestScoresDoNotDependOnChunks(t *testing.T) {
 }
 
 // A search that exceeds a limit or does not fit its field is rejected, with the name of the cause.
-func TestRefusals(t *testing.T) {
+func TestRejections(t *testing.T) {
 	m := testMapping(t, brute.Fields+",plain:text")
 	c := openChunk(t, m, Info{Topic: "t", Base: 0, End: 60}, logLines(0, 0, 60), nil)
 	tight := Limits{MaxExpansions: 10, MaxLeaves: 30, MaxDictionary: 40, MaxBuckets: 5}

@@ -102,7 +102,7 @@ func benchmarkCatchUp(b *testing.B, fields string, line func(int) []byte) {
 	b.ReportMetric(0, "ns/op")
 }
 
-// BenchmarkFresh is how long a record takes from its acknowledgement until it is found, at 2,000 records a second and with
+// BenchmarkFresh is how long a record takes from its acknowledgment until it is found, at 2,000 records a second and with
 // the default share of the CPU.
 func BenchmarkFresh(b *testing.B) {
 	const rate, seconds = 2000, 5

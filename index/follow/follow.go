@@ -113,7 +113,7 @@ type Keeper struct {
 	queue   *queue        // the schedule: all lagging shards alternate, regardless of their lag
 	jobs    chan struct{} // signals that todo has grown, or that a job ended
 	memory  atomic.Int64  // of all unsealed chunks
-	round   atomic.Int64  // counts the rounds of keepHouse
+	round   atomic.Int64  // counts the rounds of maintain
 	serials atomic.Int64  // the last Shard.serial
 	sending chan struct{} // held while sending a piece of a chunk to another node
 
@@ -179,7 +179,7 @@ func (k *Keeper) Run(ctx context.Context) error {
 	tasks.Go(func() { k.host(ctx, closing) })
 	tasks.Go(func() { k.takeTurns(ctx) })
 	tasks.Go(func() { k.tick(ctx, k.watch) })
-	tasks.Go(func() { k.keepHouse(ctx) })
+	tasks.Go(func() { k.maintain(ctx) })
 	tasks.Go(func() { k.scrub(ctx) })
 	tasks.Go(func() { k.archiveAll(ctx) })
 	tasks.Wait()

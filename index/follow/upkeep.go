@@ -58,9 +58,9 @@ func (s *Shard) lags(set *chunk.Set) bool {
 		p.Active && (set.Next() < p.Replica.Offsets().LastStable || len(set.Pending()) > 0)
 }
 
-// keepHouse does the slow maintenance, one partition at a time. It pays for its CPU time with a pause in which nothing
+// maintain does the slow maintenance, one partition at a time. It pays for its CPU time with a pause in which nothing
 // is sealed.
-func (k *Keeper) keepHouse(ctx context.Context) {
+func (k *Keeper) maintain(ctx context.Context) {
 	var rest time.Time // the end of the pause
 	var idle idleMemory
 	k.tick(ctx, func() {

@@ -24,7 +24,7 @@ import (
 	"github.com/chronik-stream/chronik/index/schema"
 )
 
-// documents makes analysed documents of the values, with every kind of field.
+// documents makes analyzed documents of the values, with every kind of field.
 func documents(t rapid.TB, values []map[string]any) []index.Document {
 	t.Helper()
 	config, err := schema.ParseConfig(map[string]string{

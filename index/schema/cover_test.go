@@ -90,7 +90,7 @@ func TestCoverFindsExactlyTheInterval(t *testing.T) {
 	}
 }
 
-// neighbours are the terms next to term and the corners of its buckets.
+// neighbors are the terms next to term and the corners of its buckets.
 func neighbours(f Field, term string) []string {
 	u, ok := parseHex([]byte(term), f.digits())
 	if !ok {

@@ -28,7 +28,7 @@ func newMapping(t rapid.TB, settings map[string]string) *Mapping {
 	return NewMapping(config)
 }
 
-// listing shows an analysed document: each field with its options, then its terms in order, a count where there are
+// listing shows an analyzed document: each field with its options, then its terms in order, a count where there are
 // frequencies, and the positions if it has them.
 func listing(doc *document.Document) string {
 	var out strings.Builder

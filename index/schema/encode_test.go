@@ -79,7 +79,7 @@ var anyAddr = rapid.Custom(func(t *rapid.T) netip.Addr {
 	return netip.AddrFrom16([16]byte(rapid.SliceOfN(rapid.Byte(), 16, 16).Draw(t, "bytes")))
 })
 
-func TestWhatIsNoTermIsRefused(t *testing.T) {
+func TestWhatIsNoTermIsRejected(t *testing.T) {
 	for _, bad := range []string{"", "8", "800000000000012C", "800000000000012g", "8000000000000012c"} {
 		if v, ok := ParseLong([]byte(bad)); ok {
 			t.Errorf("%q is %d", bad, v)

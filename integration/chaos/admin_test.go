@@ -63,7 +63,7 @@ func TestAdminIsLinearizable(t *testing.T) {
 	load.Stop()
 	h := w.Ledger.History()
 	t.Logf("%d operations, %d changes were acknowledged", len(h.Admin), w.Ledger.adminChanges())
-	for _, v := range CheckAdmin(h.Admin, adminPatience) {
+	for _, v := range CheckAdmin(h.Admin, adminCheckTimeout) {
 		t.Error(v)
 	}
 }

@@ -28,10 +28,10 @@ func (h *History) apply(checks ...func(*History) []Violation) []Violation {
 	return capped(found)
 }
 
-// adminPatience bounds the search for an order of the admin operations on one name.
-const adminPatience = 30 * time.Second
+// adminCheckTimeout bounds the search for an order of the admin operations on one name.
+const adminCheckTimeout = 30 * time.Second
 
-func checkAdminOps(h *History) []Violation { return CheckAdmin(h.Admin, adminPatience) }
+func checkAdminOps(h *History) []Violation { return CheckAdmin(h.Admin, adminCheckTimeout) }
 
 // capped leaves out repetitions of a violation.
 func capped(found []Violation) []Violation {
@@ -242,7 +242,7 @@ func checkCommitted(h *History) []Violation {
 		}
 		for _, s := range seen {
 			if s.Offset > tried[s.Partition] {
-				found = append(found, Violation{"I42", s.Partition, fmt.Sprintf("group %s has an offset committed that nobody committed", group), []string{s.row()}})
+				found = append(found, Violation{"I42", s.Partition, fmt.Sprintf("group %s has an offset that no consumer committed", group), []string{s.row()}})
 			}
 			floors[s.Partition] = append(floors[s.Partition], floor{s.End, 0, s.Offset, s.row})
 			if !s.Bystander {

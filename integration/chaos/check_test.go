@@ -82,7 +82,7 @@ func TestCheckSeesEveryFault(t *testing.T) {
 		"a committed offset went back":         {func(h *History) { h.Committed["g"][4].Offset = 4 }, "I42", "back from 5 to 4", "commit of 5 by b"},
 		"a committed offset seen went back":    {func(h *History) { h.Committed["g"][3].Offset = 2 }, "I42", "back from 4 to 2", "asked by b at 10s"},
 		"a committed offset vanished":          {func(h *History) { h.Committed["g"][4].Offset = -1 }, "I42", "back from 5 to -1", "commit of 5 by b"},
-		"a committed offset that nobody tried": {func(h *History) { h.Committed["g"][4].Offset = 6 }, "I42", "nobody committed", "was 6"},
+		"a committed offset that nobody tried": {func(h *History) { h.Committed["g"][4].Offset = 6 }, "I42", "no consumer committed", "was 6"},
 		"two owners":                           {func(h *History) { h.Assigned["g"][1].Partitions = []Partition{p0} }, "I44", "two members own", "generation 2"},
 		"a generation went back":               {func(h *History) { h.Assigned["g"][1].Generation = 0 }, "I44", "went back", "generation 0"},
 		"an error that may not be": {func(h *History) { h.Complaints = []Complaint{{"I18", p0, "OFFSET_OUT_OF_RANGE", 5 * time.Second}} },

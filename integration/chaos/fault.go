@@ -90,7 +90,7 @@ func (w *World) lookup(ctx context.Context, p Partition) (fleet.Partition, error
 			return k, nil
 		}
 	}
-	return fleet.Partition{}, fmt.Errorf("nobody knows %v", p)
+	return fleet.Partition{}, fmt.Errorf("no node knows %v", p)
 }
 
 // leaderOf targets the leader of a partition. The cluster has noticed when another node leads it in a later epoch.

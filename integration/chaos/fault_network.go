@@ -33,7 +33,7 @@ var (
 )
 
 // isolate partitions a node from all others, in one or both directions. Existing connections stay half open, and new
-// ones hang or are refused.
+// ones hang or are rejected.
 func isolate(at aim, w ways) drawFault {
 	return func(ctx context.Context, world *World, rng *rand.Rand) (*Fault, error) {
 		t, err := at(ctx, world, rng)

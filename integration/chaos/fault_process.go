@@ -115,7 +115,7 @@ func killInElection(ctx context.Context, w *World, rng *rand.Rand) (*Fault, erro
 	}
 	f.bites = func(context.Context) error {
 		if second == nil || second.Running() {
-			return errors.New("nobody stood for election")
+			return errors.New("no node started an election")
 		}
 		return nil
 	}

@@ -12,7 +12,7 @@ type Ledger struct {
 	mu      sync.Mutex // guards the fields below
 	history History
 	seen    map[Partition]map[int64]Read // the first read of each offset
-	acked   map[Partition]int            // acknowledgements so far
+	acked   map[Partition]int            // acknowledgments so far
 }
 
 // NewLedger begins a history now.
@@ -136,7 +136,7 @@ func (l *Ledger) Complain(invariant string, p Partition, text string) {
 	l.history.Complaints = append(l.history.Complaints, Complaint{invariant, p, text, now})
 }
 
-// Acked counts the acknowledgements in a partition.
+// Acked counts the acknowledgments in a partition.
 func (l *Ledger) Acked(p Partition) int {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -53,7 +53,7 @@ func TestReadReplica(t *testing.T) {
 	}
 }
 
-func TestReadReplicaSeesDamage(t *testing.T) {
+func TestReadReplicaSeesCorruption(t *testing.T) {
 	good := diskBatch(0, 1, -1, -1, "a")
 	flipped := slices.Clone(good)
 	flipped[len(flipped)-1] ^= 1

@@ -32,13 +32,13 @@ func newReport(seed uint64) *Report {
 }
 
 // add records a cycle. toothless is the reason why it does not count, or nil.
-func (r *Report) add(f *Fault, toothless error, wholeIn, waited time.Duration) {
+func (r *Report) add(f *Fault, noEffect error, wholeIn, waited time.Duration) {
 	if r.kinds[f.Name] == nil {
 		r.kinds[f.Name] = &kindReport{}
 	}
 	k := r.kinds[f.Name]
 	k.tried++
-	if toothless != nil {
+	if noEffect != nil {
 		return
 	}
 	k.bit++

@@ -182,7 +182,7 @@ func (r *run) cycle(ctx context.Context, s Step) (bit bool, err error) {
 	if err := f.apply(ctx); err != nil {
 		return false, fmt.Errorf("apply: %w", err)
 	}
-	toothless := r.hold(ctx, f, s.Hold)
+	noEffect := r.hold(ctx, f, s.Hold)
 	if err := f.heal(ctx); err != nil {
 		return false, fmt.Errorf("heal: %w", err)
 	}
@@ -191,19 +191,19 @@ func (r *run) cycle(ctx context.Context, s Step) (bit bool, err error) {
 		return false, err
 	}
 	wholeIn := time.Since(healed)
-	if toothless == nil && f.proves != nil {
-		toothless = f.proves(ctx)
+	if noEffect == nil && f.proves != nil {
+		noEffect = f.proves(ctx)
 	}
 	if err := w.AwaitProgress(ctx); err != nil {
 		return false, err
 	}
-	r.report.add(f, toothless, wholeIn, w.Ledger.longestWait(from, w.Ledger.Now()))
-	if toothless != nil {
-		r.Logf("step %d: it did not bite and does not count: %v", r.attempts, toothless)
+	r.report.add(f, noEffect, wholeIn, w.Ledger.longestWait(from, w.Ledger.Now()))
+	if noEffect != nil {
+		r.Logf("step %d: it did not bite and does not count: %v", r.attempts, noEffect)
 	} else {
 		r.Logf("step %d: bit; whole %v after it was healed, %v in all", r.attempts, ms(wholeIn), ms(time.Since(began)))
 	}
-	return toothless == nil, nil
+	return noEffect == nil, nil
 }
 
 // hold keeps the fault for its planned time, and longer if it has had no effect yet. It returns an error if there is

@@ -20,8 +20,8 @@ const (
 	txnTimeout = 3 * time.Second
 	txnAborts  = 0.3
 	txnLeaves  = 0.01 // the fraction of transactions that writers leave to time out
-	// txnPatience is how long a client waits for its transaction before another client replaces it.
-	txnPatience = 10 * time.Second
+	// txnClientTimeout is how long a client waits for its transaction before another client replaces it.
+	txnClientTimeout = 10 * time.Second
 )
 
 // txnLoad writes transactions to one topic, and copies what is committed there to another, exactly once.
@@ -94,7 +94,7 @@ func (l *txnLoad) write(ctx, writing context.Context, version int, rng *rand.Ran
 }
 
 func (l *txnLoad) transact(ctx context.Context, cl *kgo.Client, rng *rand.Rand) error {
-	ctx, cancel := context.WithTimeout(ctx, txnPatience)
+	ctx, cancel := context.WithTimeout(ctx, txnClientTimeout)
 	defer cancel()
 	if err := cl.BeginTransaction(); err != nil {
 		return err

@@ -27,7 +27,7 @@ func ParseValue(value []byte) (ID, error) {
 	n, err2 := strconv.ParseInt(string(seq), 10, 32)
 	id := ID{int32(s), int32(n)}
 	if !ok || !ok2 || err != nil || err2 != nil || !bytes.Equal(value, id.Value()) {
-		return ID{}, fmt.Errorf("a record that nobody wrote: %.40q", value)
+		return ID{}, fmt.Errorf("a record that no producer wrote: %.40q", value)
 	}
 	return id, nil
 }

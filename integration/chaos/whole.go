@@ -78,7 +78,7 @@ func (w *World) replicas() int { return min(3, len(w.Fleet.Nodes())) }
 // progressDeadline is how long a client may take to make progress after the faults have healed (I47).
 const progressDeadline = 30 * time.Second
 
-// AwaitProgress waits for an acknowledgement in every partition that comes after the call.
+// AwaitProgress waits for an acknowledgment in every partition that comes after the call.
 func (w *World) AwaitProgress(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, progressDeadline)
 	defer cancel()

@@ -158,7 +158,7 @@ func TestTheTargetSeesWhoDialed(t *testing.T) {
 	}
 }
 
-func TestAnOrderlyEndTravelsBehindTheBytes(t *testing.T) {
+func TestANormalCloseTravelsBehindTheBytes(t *testing.T) {
 	w := newWorld(t)
 	conn := w.dial(t)
 	want := bytes.Repeat([]byte("0123456789abcdef"), 1<<16)

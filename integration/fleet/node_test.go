@@ -126,7 +126,7 @@ func TestNodeComesBackAtTheSamePlace(t *testing.T) {
 	}
 }
 
-func TestANodeThatCannotStartSaysSo(t *testing.T) {
+func TestANodeThatCannotStartReportsIt(t *testing.T) {
 	f, ctx := standInFleet(t, 1), deadline(t)
 	n := f.Node(1)
 	if err := os.MkdirAll(filepath.Join(n.DataDir, "bad"), 0o755); err != nil {
@@ -146,7 +146,7 @@ func TestANodeThatCannotStartSaysSo(t *testing.T) {
 	}
 }
 
-func TestAPausedNodeAnswersNothing(t *testing.T) {
+func TestAPausedNodeDoesNotRespond(t *testing.T) {
 	f, ctx := standInFleet(t, 1), deadline(t)
 	n := f.Node(1)
 	if err := n.Start(ctx); err != nil {

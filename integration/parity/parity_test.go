@@ -115,8 +115,8 @@ func (s *session) ask(what string, req kmsg.Request) (kafka, chronik kmsg.Respon
 // A Kafka broker applies a change a moment after it acknowledges it. So read-only requests are retried, and this bounds
 // the total wait.
 const (
-	patienceForChanges = 10 * time.Second
-	retryPause         = 20 * time.Millisecond
+	changeTimeout = 10 * time.Second
+	retryPause    = 20 * time.Millisecond
 )
 
 var reads = map[int16]bool{
@@ -133,7 +133,7 @@ func (s *session) askEach(what string, build func(*peer) kmsg.Request) (kafka, c
 	for ; ; time.Sleep(retryPause) {
 		began := time.Now()
 		found, answers := s.exchange(what, build)
-		if len(found) > 0 && reads[build(s.kafka).Key()] && s.waited < patienceForChanges {
+		if len(found) > 0 && reads[build(s.kafka).Key()] && s.waited < changeTimeout {
 			s.waited += time.Since(began) + retryPause
 			continue
 		}

@@ -66,9 +66,9 @@ func ruleSets() (sets [][]rule) {
 	return sets
 }
 
-// TestRights sends every API to both brokers as alice, under all kinds of ACLs, and compares what they deny. Kafka uses
+// TestPermissions sends every API to both brokers as alice, under all kinds of ACLs, and compares what they deny. Kafka uses
 // its StandardAuthorizer.
-func TestRights(t *testing.T) {
+func TestPermissions(t *testing.T) {
 	if filepath.Base(os.Getenv("CHRONIK_BIN")) == "reference.sh" {
 		t.Skip("Kafka has no differences to itself")
 	}

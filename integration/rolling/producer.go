@@ -77,7 +77,7 @@ func (p *producer) answered(r *kgo.Record, err error) {
 	}
 }
 
-// takeGap returns the longest gap since the last call. It waits for an acknowledgement of each partition first, so that no gap is left open.
+// takeGap returns the longest gap since the last call. It waits for an acknowledgment of each partition first, so that no gap is left open.
 func (p *producer) takeGap(ctx context.Context) (gap, error) {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()

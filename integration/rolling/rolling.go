@@ -32,7 +32,7 @@ type Result struct {
 	Acknowledged int             // records
 	Lost         int             // acknowledged records that were not found at their offsets afterward
 	Refusals     int             // responses with NOT_ENOUGH_REPLICAS or NOT_ENOUGH_REPLICAS_AFTER_APPEND, which the producer retried
-	Gaps         []time.Duration // for each round, the longest time that any partition went without an acknowledgement
+	Gaps         []time.Duration // for each round, the longest time that any partition went without an acknowledgment
 	Trace        []string        // the time and the client's log for each round with a gap above MaxGap
 }
 

@@ -8,7 +8,7 @@ import (
 // ReplicaList names replicas of a topic as PARTITION:BROKER, with commas between them, or all of them as *.
 type ReplicaList string
 
-// Has tells whether the list names the replica of a partition on a broker.
+// Has reports whether the list names the replica of a partition on a broker.
 func (l ReplicaList) Has(partition, broker int32) bool {
 	if l == "" || l == "*" {
 		return l == "*"

@@ -5,7 +5,7 @@ import (
 	"testing/synctest"
 )
 
-// TestStopWaits checks that Stop returns after all started tasks have ended, and that no task starts afterwards.
+// TestStopWaits checks that Stop returns after all started tasks have ended, and that no task starts afterward.
 func TestStopWaits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var g Group

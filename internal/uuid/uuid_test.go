@@ -25,7 +25,7 @@ func TestTextFormRoundTrips(t *testing.T) {
 	})
 }
 
-func TestParseRefusesWhatIsNoID(t *testing.T) {
+func TestParseRejectsWhatIsNoID(t *testing.T) {
 	for _, s := range []string{"", "x", strings.Repeat("A", 21), strings.Repeat("A", 23), strings.Repeat("+", 22)} {
 		if id, err := Parse(s); err == nil {
 			t.Errorf("Parse(%q) = %v", s, id)

@@ -52,7 +52,7 @@ func (m *Mem) rename(oldName, newName string) error {
 	return nil
 }
 
-// within tells whether name lies below dir.
+// within reports whether name lies below dir.
 func within(dir, name string) bool {
 	above, below := splitName(dir), splitName(name)
 	return len(below) > len(above) && slices.Equal(above, below[:len(above)])

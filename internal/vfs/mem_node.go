@@ -29,7 +29,7 @@ func newDir() *inode {
 	return &inode{isDir: true, modTime: time.Now(), names: map[string]*inode{}, durable: map[string]*inode{}}
 }
 
-// alive tells whether the file still takes space.
+// alive reports whether the file still takes space.
 func (n *inode) alive() bool { return !n.isDir && (n.links > 0 || n.opens > 0) }
 
 // do applies op to what a process reads and remembers it as not durable.

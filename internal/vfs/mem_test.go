@@ -196,7 +196,7 @@ func TestMemCapacity(t *testing.T) {
 	must(t, err)
 }
 
-func TestMemRefusesHugeFiles(t *testing.T) {
+func TestMemRejectsHugeFiles(t *testing.T) {
 	f := open(t, NewMem(), "/f", os.O_RDWR|os.O_CREATE)
 	_, err := f.WriteAt([]byte("x"), 1<<62)
 	wantErr(t, err, syscall.EFBIG)

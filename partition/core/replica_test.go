@@ -55,10 +55,10 @@ func TestStaleLeaderNeverRewindsAConsumer(t *testing.T) {
 	}
 }
 
-// TestARefusedProposalCounts checks that a replica in a rejected ISR proposal still counts for the high watermark. A
+// TestARejectedProposalCounts checks that a replica in a rejected ISR proposal still counts for the high watermark. A
 // duplicate of the proposal may still be accepted at the same partition epoch, until a withdrawal advances the epoch
 // (replication.md 9.4).
-func TestARefusedProposalCounts(t *testing.T) {
+func TestARejectedProposalCounts(t *testing.T) {
 	now := time.Unix(1, 0)
 	active := func(id int32) (BrokerEpoch, bool) { return 10 + BrokerEpoch(id), true }
 	view := View{Replicas: []int32{1, 2, 3}, ISR: []int32{1, 2}, LeaderEpoch: 1, PartitionEpoch: 5, MinISR: 2}

@@ -117,7 +117,7 @@ func SetOf(list []Aborted) AbortedSet {
 	return set
 }
 
-// Has tells whether the records of b were aborted. It looks at the header alone.
+// Has reports whether the records of b were aborted. It looks at the header alone.
 func (set AbortedSet) Has(b record.Batch) bool {
 	if !b.IsTransactional() || b.IsControl() {
 		return false

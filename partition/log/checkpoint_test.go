@@ -46,7 +46,7 @@ func TestCheckpointRoundTrip(t *testing.T) {
 	})
 }
 
-func TestCheckpointRefusesDoubt(t *testing.T) {
+func TestCheckpointRejectsInvalidInput(t *testing.T) {
 	for _, text := range []string{
 		"", "0", "0\n", "1\n0\n", "0\n1\n", "0\n1\nt 0 5", "0\n1\nt 0 5\nt 1 5\n", "0\n2\nt 0 5\nt 0 6\n",
 		"0\n1\nt 0\n", "0\n1\nt -1 5\n", "0\n1\nt 0 -5\n", "0\n1\nt 0 05\n", "0\n1\nt  0 5\n", "0\n1\n 0 5\n",

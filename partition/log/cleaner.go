@@ -59,7 +59,7 @@ type sealedSegment struct {
 // dirtiness describes how much a log would gain from compaction (Kafka's LogToClean).
 type dirtiness struct {
 	from       int64 // first offset that is not compacted yet
-	to         int64 // where compaction must end: a segment border
+	to         int64 // where compaction must end: a segment boundary
 	cleanBytes int64
 	dirtyBytes int64
 	overdue    bool // a record has been dirty for more than max.compaction.lag.ms
@@ -74,7 +74,7 @@ func (d dirtiness) ratio() float64 {
 	return float64(d.dirtyBytes) / float64(d.dirtyBytes+d.cleanBytes)
 }
 
-// due tells whether the log should be compacted now.
+// due reports whether the log should be compacted now.
 func (d dirtiness) due(cfg compactionConfig) bool {
 	return d.merge || d.dirtyBytes > 0 && (d.overdue || d.ratio() >= cfg.minDirtyRatio)
 }

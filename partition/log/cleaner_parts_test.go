@@ -85,7 +85,7 @@ func TestCleanerWithASmallMapNeedsMoreRuns(t *testing.T) {
 }
 
 // Corruption stops a cleaning before anything is replaced.
-func TestCleanerLeavesDamageAlone(t *testing.T) {
+func TestCleanerLeavesCorruptionAlone(t *testing.T) {
 	w := newCleanerWorld(t)
 	w.grow(t, rand.New(rand.NewPCG(1, 1)), 3)
 	segments := w.list(t)
@@ -104,7 +104,7 @@ func TestCleanerLeavesDamageAlone(t *testing.T) {
 	}
 }
 
-func TestSwapManifestRefusesDoubt(t *testing.T) {
+func TestSwapManifestRejectsInvalidInput(t *testing.T) {
 	for _, text := range []string{"", "0\n0\n", "0\n2\n5\n", "0\n2\n5\n5\n", "0\n1\nx\n"} {
 		if bases, err := decodeManifest([]byte(text)); !errors.Is(err, errStateFile) {
 			t.Errorf("%q: %v, %v", text, bases, err)

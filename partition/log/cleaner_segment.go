@@ -25,7 +25,7 @@ type batchScanner struct {
 	sequence batches.Sequence
 }
 
-// scan calls fn with the batches that begin in [from, to) of f, which must end on a batch's border.
+// scan calls fn with the batches that begin in [from, to) of f, which must end on a batch's boundary.
 // A batch is valid until fn returns.
 func (s *batchScanner) scan(ctx context.Context, f vfs.File, from, to int64, fn func(b record.Batch, pos int64) error) error {
 	s.sequence = batches.From(0)

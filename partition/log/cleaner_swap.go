@@ -55,7 +55,7 @@ func writeManifest(fsys vfs.FS, dir string, bases []int64) error {
 	return nil
 }
 
-// hasManifest tells whether there may be a manifest for the .cleaned files of base. They must not be
+// hasManifest reports whether there may be a manifest for the .cleaned files of base. They must not be
 // touched then.
 func hasManifest(fsys vfs.FS, dir string, base int64) bool {
 	_, err := fsys.Stat(segmentPath(dir, base, swapSuffix))

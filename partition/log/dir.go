@@ -44,7 +44,7 @@ type DirOptions struct {
 	MaxOpenFiles int
 	// MaxUsedFiles is a soft limit on the segment files in use, at which appends wait for a sync. Default: no limit.
 	MaxUsedFiles int
-	// SoftFreeBytes is the free space below which producers are refused, so that replication, metadata
+	// SoftFreeBytes is the free space below which producers are rejected, so that replication, metadata
 	// and deletion can go on. Default 5 % of the disk, at most 512 MiB. Negative: no limit.
 	SoftFreeBytes int64
 	// PromisedBytes returns the free space that counts as used, because another writer depends on it. Nil: none.

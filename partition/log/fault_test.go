@@ -124,7 +124,7 @@ func TestDiskFullIsNoFailure(t *testing.T) {
 	must(t, w.checkReads(rng))
 }
 
-func TestLowSpaceRefusesProducersOnly(t *testing.T) {
+func TestLowSpaceRejectsProducersOnly(t *testing.T) {
 	w, rng := newTestWorld(t, testConfig())
 	w.d.options.SoftFreeBytes = 10 << 10
 	must(t, w.append(rng))
@@ -230,9 +230,9 @@ func writeFile(t interface{ Fatal(...any) }, m *vfs.Mem, name string, data []byt
 	must(t, errors.Join(err, f.Sync(), f.Close()))
 }
 
-// TestDamageBelowTheSyncedMarkQuarantines checks that the corruption is detected, and that nothing is truncated or
+// TestCorruptionBelowTheSyncedMarkQuarantines checks that the corruption is detected, and that nothing is truncated or
 // served (I31).
-func TestDamageBelowTheSyncedMarkQuarantines(t *testing.T) {
+func TestCorruptionBelowTheSyncedMarkQuarantines(t *testing.T) {
 	w, rng := newTestWorld(t, testConfig())
 	for range 12 {
 		must(t, w.append(rng))
@@ -428,7 +428,7 @@ func TestKillInModeOSLeavesTheDiskAlone(t *testing.T) {
 	must(t, w.d.Close())
 }
 
-// TestFailureReachesTheListener checks that a caller waiting for an acknowledgement is notified of the failure.
+// TestFailureReachesTheListener checks that a caller waiting for an acknowledgment is notified of the failure.
 func TestFailureReachesTheListener(t *testing.T) {
 	w, rng := newTestWorld(t, testConfig())
 	ctx, cancel := context.WithCancel(context.Background())

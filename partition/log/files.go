@@ -158,7 +158,7 @@ func (h *handle) release() {
 	closeAll(victims)
 }
 
-// retire refuses all further acquires and closes the file after the last release.
+// retire rejects all further acquires and closes the file after the last release.
 func (h *handle) retire() {
 	c := h.cache
 	c.mu.Lock()

@@ -276,7 +276,7 @@ func (x *entryFile) readLocked(from, to int64) ([]byte, error) {
 // It probes single entries until the range fits one read: a dozen small reads at most.
 func (x *entryFile) countLocked(below func(entry []byte) bool) (int64, error) {
 	lo, hi := int64(0), x.count
-	if x.tailStart < x.count { // decide first on which side of tailStart the border lies
+	if x.tailStart < x.count { // decide first on which side of tailStart the boundary lies
 		if below(x.tail[:x.entry]) {
 			lo = x.tailStart + 1
 		} else {

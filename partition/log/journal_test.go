@@ -252,8 +252,8 @@ func TestJournalLeavesCompactedSegmentsAlone(t *testing.T) {
 	}
 }
 
-// TestDamagedJournal checks that corrupt bytes between valid records count as data loss, but at the end as a torn write.
-func TestDamagedJournal(t *testing.T) {
+// TestCorruptJournal checks that corrupt bytes between valid records count as data loss, but at the end as a torn write.
+func TestCorruptJournal(t *testing.T) {
 	for _, c := range []struct {
 		name    string
 		back    uint64 // which record is hit, from the end

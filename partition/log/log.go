@@ -76,7 +76,7 @@ type Log struct {
 
 	mu             sync.Mutex // guards the fields below
 	closed         bool
-	truncating     bool  // appends are refused
+	truncating     bool  // appends are rejected
 	generation     int64 // counts truncations, so that a sync that overlaps one can be ignored
 	epochs         epochCache
 	epochsDirty    bool  // epochs is not saved yet
@@ -166,7 +166,7 @@ func (l *Log) Failed() error {
 	return l.dir.Failed()
 }
 
-// Suspect tells whether recovery cut off a tail that may have been acknowledged: the log must not count
+// Suspect reports whether recovery cut off a tail that may have been acknowledged: the log must not count
 // as complete until it has caught up with its peers (replication.md 14.4).
 func (l *Log) Suspect() bool { return l.suspect.Load() }
 

@@ -78,8 +78,8 @@ func (l *Log) Append(batch []byte, o AppendOptions) (Appended, error) {
 }
 
 const (
-	roomPatience = 5 * time.Second
-	roomPause    = time.Millisecond
+	roomTimeout = 5 * time.Second
+	roomPause   = time.Millisecond
 	// A tenant waits for room only if its unsynced logs hold more than 1/roomPart of MaxOpenFiles.
 	roomPart = 8
 )
@@ -91,7 +91,7 @@ func (l *Log) AwaitRoom() {
 	if l.config().FlushMode != Sync || !l.lacksRoom() {
 		return
 	}
-	for began := time.Now(); l.lacksRoom() && time.Since(began) < roomPatience; {
+	for began := time.Now(); l.lacksRoom() && time.Since(began) < roomTimeout; {
 		time.Sleep(roomPause)
 	}
 }

@@ -222,7 +222,7 @@ func (s *segment) read(q *search) (_ View, found bool, err error) {
 	return View{&view{ranges: ranges, file: held, segment: s, aborted: q.abortedBefore(w, next)}}, true, nil
 }
 
-// abortedBefore is View.Aborted for the batches from q.from up to a border in the segment of w.
+// abortedBefore is View.Aborted for the batches from q.from up to a boundary in the segment of w.
 func (q *search) abortedBefore(w *batchWalker, border int64) []Aborted {
 	if q.judged == nil {
 		return nil

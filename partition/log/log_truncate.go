@@ -307,15 +307,15 @@ func (l *Log) resetStructure(offset int64) error {
 	if err := l.dir.writeCheckpoints(logStartFile, knownStartFile); err != nil {
 		return fmt.Errorf("reset %s to %d: %w", l.id, offset, err)
 	}
-	if err := l.startAnew(offset); err != nil {
+	if err := l.restartAt(offset); err != nil {
 		return fmt.Errorf("reset %s to %d: %w", l.id, offset, l.dir.fail(err))
 	}
 	return nil
 }
 
-// startAnew replaces all segments by an empty one. The start checkpoint is already above them, so recovery would do the
+// restartAt replaces all segments by an empty one. The start checkpoint is already above them, so recovery would do the
 // same after a crash.
-func (l *Log) startAnew(offset int64) error {
+func (l *Log) restartAt(offset int64) error {
 	l.mu.Lock()
 	old := l.list()
 	for _, s := range old {

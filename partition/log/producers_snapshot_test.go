@@ -14,7 +14,7 @@ func fixSnapshotCRC(data []byte) {
 	binary.BigEndian.PutUint32(data[2:], crc32.Checksum(data[6:], castagnoli))
 }
 
-func TestSnapshotRefusesDoubt(t *testing.T) {
+func TestSnapshotRejectsInvalidInput(t *testing.T) {
 	var p producerStates
 	must(t, p.update(producedBatch(t, 3, record.Producer{ID: 1, Sequence: 8}, 2, false), testNow))
 	good := p.encodeSnapshot()

@@ -13,7 +13,7 @@ import (
 )
 
 // Compaction purges a tombstone or a transaction marker once its delete horizon has passed. A replica that holds the
-// records before it, and copies that part of the log afterwards, never learns that they were deleted or aborted. So a
+// records before it, and copies that part of the log afterward, never learns that they were deleted or aborted. So a
 // log remembers how far it lacks such batches, and its followers compare that with their own end (replication.md 10.9).
 const (
 	purgedFile     = "purged-offset" // in the log's directory; missing means 0

@@ -214,7 +214,7 @@ func (r *recovery) cut(last *segment, gone []*segment) error {
 // surviving batches.
 func (r *recovery) restart() error {
 	l := r.log
-	if err := l.startAnew(r.start); err != nil {
+	if err := l.restartAt(r.start); err != nil {
 		return err
 	}
 	r.end, r.producers = r.start, nil

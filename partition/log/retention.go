@@ -139,7 +139,7 @@ func (l *Log) expiredBelow(cfg *Config, now time.Time, roll bool) (int64, error)
 	return border, nil
 }
 
-// expired tells whether the newest record of the segment is older than retention.ms.
+// expired reports whether the newest record of the segment is older than retention.ms.
 func (l *Log) expired(s *segment, cfg *Config, now time.Time) (bool, error) {
 	if cfg.Retention < 0 {
 		return false, nil
@@ -210,7 +210,7 @@ func (l *Log) removeBelowStart() error {
 }
 
 // deleteSegments renames the files of segments that are no longer in the list, and schedules them to be unlinked. It
-// also removes the snapshots below border, except the newest.
+// also removes the snapshots below boundary, except the newest.
 func (l *Log) deleteSegments(gone []*segment, border int64) error {
 	var names []string
 	l.layout.Lock()

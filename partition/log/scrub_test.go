@@ -99,8 +99,8 @@ func TestScrubFindsEveryFlippedBit(t *testing.T) {
 	}
 }
 
-// TestDamageGoesWithItsSegment checks that the log is healthy again once retention has deleted the corrupt segment.
-func TestDamageGoesWithItsSegment(t *testing.T) {
+// TestCorruptionGoesWithItsSegment checks that the log is healthy again once retention has deleted the corrupt segment.
+func TestCorruptionGoesWithItsSegment(t *testing.T) {
 	w, name := damagedWorld(t)
 	flip(t, w.m, name, 100, 1)
 	must(t, w.d.Scrub(t.Context()))

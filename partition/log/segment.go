@@ -206,7 +206,7 @@ func (s *segment) largestTime() (timeAt, error) {
 	return s.largest, nil
 }
 
-// indexesUnsynced tells whether an index has entries that may not be on disk.
+// indexesUnsynced reports whether an index has entries that may not be on disk.
 func (s *segment) indexesUnsynced() bool {
 	return s.offsets.entries()+s.times.entries() != s.syncedIndex
 }

@@ -20,7 +20,7 @@ const (
 	indexBad // a lookup found a wrong entry, so they must be rebuilt
 )
 
-// indexesUsable tells whether lookups may use the indexes. Those of a sealed segment are checked at
+// indexesUsable reports whether lookups may use the indexes. Those of a sealed segment are checked at
 // first use, not at start, and rebuilt if they are missing or cannot belong to the file; an active
 // segment's were checked by recovery.
 func (s *segment) indexesUsable() bool {

@@ -35,7 +35,7 @@ type batchWalker struct {
 	lo, hi int64 // buf holds the bytes [lo, hi) of the file
 
 	// See step.
-	sequence batches.Sequence // of the batches before border
+	sequence batches.Sequence // of the batches before boundary
 	border   int64
 	indexed  int64                   // position of a batch whose offsets the index has confirmed
 	header   [record.HeaderSize]byte // of the batch that step returned last
@@ -200,7 +200,7 @@ func (s *segment) seek(w *batchWalker, offset int64) (b batchAt, ok bool, err er
 	return s.seekFrom(w, pos, offset)
 }
 
-// seekFrom is seek from the border pos on.
+// seekFrom is seek from the boundary pos on.
 func (s *segment) seekFrom(w *batchWalker, pos, offset int64) (b batchAt, ok bool, err error) {
 	passed := int64(-1) // position of the last batch that ends below offset
 	for pos = s.pastDamage(pos); pos < w.end; pos = s.pastDamage(b.next()) {

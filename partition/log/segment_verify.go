@@ -14,7 +14,7 @@ import (
 
 // A fetch sends its range with sendfile, so the broker sees only the bytes that it reads on purpose. It reads:
 //
-//   - always, the headers at both ends of the range, where it looks for batch borders anyway;
+//   - always, the headers at both ends of the range, where it looks for batch boundaries anyway;
 //   - once, every header that an earlier run or the cleaner has written;
 //   - every byte, with its CRC, within Dir.allowance. That covers all reads of a quiet node, and costs a busy one less
 //     than a thousandth of a core.

@@ -131,7 +131,7 @@ func (x *timeIndex) truncateTo(offset int64) error {
 	return x.truncateLocked(n)
 }
 
-// sanity tells whether the index can belong to a segment whose offsets are [base, end). It reads two
+// sanity reports whether the index can belong to a segment whose offsets are [base, end). It reads two
 // entries.
 func (x *timeIndex) sanity(end int64) error {
 	x.mu.Lock()

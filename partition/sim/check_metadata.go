@@ -78,7 +78,7 @@ func (w *world) checkElection(pt *part, old, next *raftmeta.Partition, cmd raftm
 		return
 	}
 	if next.UncleanEpoch != old.UncleanEpoch {
-		w.must(w.plan.unclean, "I17", "p%d is led by b%d after an unclean election, which nobody allowed", pt.index, next.Leader)
+		w.must(w.plan.unclean, "I17", "p%d is led by b%d after an unclean election, which was not allowed", pt.index, next.Leader)
 		w.must(next.UncleanEpoch == next.LeaderEpoch && next.LeaderEpoch == old.LeaderEpoch+1 && next.Recovering, "I17", "p%d: unclean election in epoch %d, on record is %d", pt.index, next.LeaderEpoch, next.UncleanEpoch)
 		pt.unclean = true
 		w.stats.Unclean++

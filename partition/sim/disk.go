@@ -179,13 +179,13 @@ func (l *diskLog) truncate(end int64) {
 	l.cuts++
 	l.records = l.records[:end]
 	l.truncateEpochs(end)
-	l.rememberAnew()
+	l.rebuildSequences()
 	l.durable = end
 	l.savedEpochs = slices.Clone(l.epochs)
 	l.checkpoint = min(l.checkpoint, end)
 }
 
-func (l *diskLog) rememberAnew() {
+func (l *diskLog) rebuildSequences() {
 	clear(l.sequences)
 	for offset, r := range l.records {
 		l.remember(r, int64(offset))
@@ -235,7 +235,7 @@ func (l *diskLog) recover(keep int64) (suspect bool) {
 	l.truncateEpochs(l.EndOffset() + 1)
 	l.believeRecords()
 	l.trimEpochs()
-	l.rememberAnew()
+	l.rebuildSequences()
 	suspect = l.checkpoint > l.EndOffset()
 	l.syncing = false
 	l.sync(l.EndOffset())

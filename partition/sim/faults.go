@@ -292,7 +292,7 @@ func (w *world) changeMin() {
 	w.ctl.propose(&raftmeta.SetTopicConfig{ID: w.parts[0].topic, Change: raftmeta.ConfigChange{Ops: []raftmeta.ConfigOp{op}}})
 }
 
-// mayAskFor records that acknowledgments may now come from only least replicas. It refuses while a replica has lost
+// mayAskFor records that acknowledgments may now come from only least replicas. It rejects while a replica has lost
 // data, because that loss could then be one too many.
 func (w *world) mayAskFor(parts []*part, least int) bool {
 	for _, pt := range parts {

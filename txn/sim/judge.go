@@ -45,7 +45,7 @@ func (w *world) checkOffsets() {
 	for _, group := range ids {
 		if o, ok := w.table().Offset("", group, topic, 0); ok {
 			t := w.transactions[o.Offset]
-			w.must(t.wanted, "I45", "the offset of transaction %d counts, which nobody has asked to commit", t.number)
+			w.must(t.wanted, "I45", "the offset of transaction %d counts, although its producer has not asked to commit it", t.number)
 			t.published = true
 		}
 	}
@@ -80,7 +80,7 @@ func (w *world) read(r *partition.Replica, number int, from int64, size int) (ke
 		}
 		t, keeps := w.transactionOf(b), !aborting[b.ProducerID()]
 		before, passed := w.shown[number][b.BaseOffset()]
-		w.must(t.wanted || !keeps, "I38", "a record of transaction %d is read, which nobody has asked to commit", t.number)
+		w.must(t.wanted || !keeps, "I38", "a record of transaction %d is read, although its producer has not asked to commit it", t.number)
 		w.must(!passed || before == keeps, "I38", "one reader gets offset %d of partition %d, and another does not", b.BaseOffset(), number)
 		w.shown[number][b.BaseOffset()] = keeps
 		if keeps {

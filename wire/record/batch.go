@@ -52,7 +52,7 @@ const (
 // castagnoli is the table of CRC-32C, which guards batches of magic 2.
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// Errors that a batch can be refused with. The details are in the wrapping text.
+// Errors that a batch can be rejected with. The details are in the wrapping text.
 var (
 	ErrCorrupt     = errors.New("corrupt record batch")     // CORRUPT_MESSAGE: length, magic or CRC
 	ErrIncomplete  = errors.New("incomplete record batch")  // more bytes are needed

@@ -232,7 +232,7 @@ func TestWrapperWithLogAppendTime(t *testing.T) {
 	mustRefuse(t, set, 2, plainRules(), ErrTimestamp)
 }
 
-func TestSetsThatAreRefused(t *testing.T) {
+func TestSetsThatAreRejected(t *testing.T) {
 	one := entry{magic: 1, timestamp: testNow, value: []byte("one")}
 	good := one.appendTo(nil)
 	wrap := func(magic int8, codec Codec, inner []byte) []byte {

@@ -10,7 +10,7 @@ import (
 // Rules are the conditions that a batch must meet to be produced to a topic now.
 type Rules struct {
 	MaxMessageBytes int  // largest batch as stored, header included: max.message.bytes
-	Compacted       bool // cleanup.policy has compact: null keys are refused
+	Compacted       bool // cleanup.policy has compact: null keys are rejected
 
 	LogAppendTime bool  // message.timestamp.type
 	Now           int64 // ms; the append time, and the reference for the limits below
@@ -88,8 +88,8 @@ func (r Rules) recodes(b Batch) bool {
 // readsRecords reports whether the header of b is not enough. Sarama up to 1.45.0 leaves the largest timestamp unset.
 func (r Rules) readsRecords(b Batch) bool {
 	newest := b.MaxTimestamp()
-	doubtful := newest == NoTimestamp || newest < b.BaseTimestamp() || r.tooNew(newest)
-	return r.Inspect || r.Compacted || r.limitsAge() || doubtful && !r.LogAppendTime
+	suspicious := newest == NoTimestamp || newest < b.BaseTimestamp() || r.tooNew(newest)
+	return r.Inspect || r.Compacted || r.limitsAge() || suspicious && !r.LogAppendTime
 }
 
 // minEntry is the smallest valid length field, that of an empty entry of magic 0.

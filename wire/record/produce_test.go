@@ -66,7 +66,7 @@ func TestValidBatchesAreKeptAsTheyCame(t *testing.T) {
 	})
 }
 
-func TestBatchesThatAreRefused(t *testing.T) {
+func TestBatchesThatAreRejected(t *testing.T) {
 	good := []byte(sealed(t, None, func(Batch) {}))
 	put := binary.BigEndian
 	long := bytes.Clone(good)
@@ -342,7 +342,7 @@ func TestOpenedBatchesHaveACap(t *testing.T) {
 	}
 }
 
-func TestRefusalsReadWell(t *testing.T) {
+func TestRejectionsReadWell(t *testing.T) {
 	b := sealed(t, None, func(Batch) {})
 	b[80] ^= 1
 	_, err := ValidateProduce(b, 9, plainRules())

@@ -37,8 +37,8 @@ func TestRecordsByOffset(t *testing.T) {
 	})
 }
 
-// TestRecordsBeforeDamage checks that the records before a corrupt one are readable.
-func TestRecordsBeforeDamage(t *testing.T) {
+// TestRecordsBeforeCorruption checks that the records before a corrupt one are readable.
+func TestRecordsBeforeCorruption(t *testing.T) {
 	b := build(t, Spec{}, simpleRecords(3, 0))
 	length, size := varint(b.Payload())
 	b.Payload()[size+int(length)] = 1 // the second record has the length -1

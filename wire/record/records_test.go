@@ -139,7 +139,7 @@ func TestCompactedBatches(t *testing.T) {
 	})
 }
 
-func TestBuilderRefusesOffsets(t *testing.T) {
+func TestBuilderRejectsOffsets(t *testing.T) {
 	b := NewBuilder(Spec{BaseOffset: 10})
 	for offset, ok := range map[int64]bool{9: false, 10 + 1<<31: false, math.MinInt64: false, 10: true} {
 		if err := b.Add(&Record{Offset: offset}); (err == nil) != ok {

@@ -31,7 +31,7 @@ type Point struct {
 // ID returns the name by which users refer to a point.
 func (p Point) ID() string { return fmt.Sprintf("%s/%d", p.Cluster, p.Index) }
 
-// State is complete, partial or damaged.
+// State is complete, partial or corrupt.
 func (p Point) State() string {
 	switch {
 	case p.Damaged:
@@ -50,7 +50,7 @@ func (p Point) marker() string {
 	return fmt.Sprintf("%s%020d-%d-%d-%s", markerPrefix(p.Cluster), p.Index, p.Time.UnixMilli(), p.Bytes, p.State())
 }
 
-// damageMarker is the key of another empty object, beside the marker of a point that is damaged.
+// damageMarker is the key of another empty object, beside the marker of a point that is corrupt.
 func (p Point) damageMarker() string { return p.marker() + "-damaged" }
 
 var markerPattern = regexp.MustCompile(`^points/([\w-]{22})/(\d{20})-(\d{1,18})-(\d{1,18})-(complete|partial)$`)
@@ -126,7 +126,7 @@ func parseMarkers(keys []string) []Point {
 type Choice struct {
 	ID     string    // of a point, which may be partial, or of a cluster
 	At     time.Time // unless it is zero, the point must not have begun later
-	Broken bool      // the point may also be partial or damaged
+	Broken bool      // the point may also be partial or corrupt
 }
 
 // Find returns the point that the choice selects.

@@ -92,7 +92,7 @@ func (n *Node) next() (run Run, ok bool) {
 	return run, true
 }
 
-// isDue also asks for a backup that replaces a damaged one, with or without a schedule.
+// isDue also asks for a backup that replaces a corrupt one, with or without a schedule.
 func (n *Node) isDue() bool {
 	interval, now := n.interval(), n.o.Now() // the distances are absolute, because clocks can go back
 	scheduled := interval > 0 && now.Sub(n.lastComplete()).Abs() >= interval && n.isController()
@@ -109,7 +109,7 @@ func (n *Node) isDue() bool {
 	return scheduled && now.Sub(n.tried).Abs() >= min(interval, n.pause)
 }
 
-// damageState changes when another attempt to replace a damaged backup may succeed.
+// damageState changes when another attempt to replace a corrupt backup may succeed.
 func (n *Node) damageState() string {
 	return fmt.Sprint(n.lastComplete(), n.damage(), len(state.Losses(n.o.Meta.Image())))
 }

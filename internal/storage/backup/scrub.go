@@ -163,7 +163,7 @@ func (n *Node) judgeAll(ctx context.Context, store objstore.Store, audit *objsto
 	return nil
 }
 
-// noteDamage records whether the newest complete point is damaged.
+// noteDamage records whether the newest complete point is corrupt.
 func (n *Node) noteDamage(ctx context.Context, p Point, lost error) error {
 	s, damage := state.Of(n.o.Meta.Image(), state.Backups), ""
 	if lost != nil {
@@ -175,7 +175,7 @@ func (n *Node) noteDamage(ctx context.Context, p Point, lost error) error {
 	return n.coordinator.change(ctx, state.Set(keyDamaged, damage[:min(len(damage), 600)]))
 }
 
-// damage returns why the newest complete point is damaged. It is empty if it is not.
+// damage returns why the newest complete point is corrupt. It is empty if it is not.
 func (n *Node) damage() string {
 	s := state.Of(n.o.Meta.Image(), state.Backups)
 	if of, reason, _ := strings.Cut(s[keyDamaged], " "); of == s[keyComplete] {

@@ -162,8 +162,8 @@ func listAudit(ctx context.Context, store objstore.Store, suspects []string, pre
 // prefixes are where the objects of a cluster's points are.
 func (p Point) prefixes() []string { return []string{p.dataPrefix(), tier.Prefix(p.Cluster)} }
 
-// judge checks a complete or damaged point and updates its damage marker. Only an audit of every byte can clear the
-// marker. It returns why the point is damaged.
+// judge checks a complete or corrupt point and updates its damage marker. Only an audit of every byte can clear the
+// marker. It returns why the point is corrupt.
 func (p Point) judge(ctx context.Context, store objstore.Store, audit *objstore.Audit, everyByte bool) (lost, err error) {
 	c, err := p.open(ctx, store)
 	if err == nil {

@@ -72,7 +72,7 @@ func (w *world) loseObject() {
 		return
 	}
 	w.store.Lose(f.prefix+victim.Name, w.rng.IntN(2) == 0)
-	w.backups = nil // they are damaged
+	w.backups = nil // they are corrupt
 	store := w.store.Frozen()
 	n := w.newNode(0, store, direct{new(sync.Mutex), func() *raftmeta.Image { return w.img }, w.apply}, nil)
 	defer n.loads.Stop(n.end)

@@ -2,9 +2,9 @@ package plan
 
 import "time"
 
-// resizePatience is how long the kubelet gets to expand a mounted file system. Most drivers can; for the others the pod
+// resizeTimeout is how long the kubelet gets to expand a mounted file system. Most drivers can; for the others the pod
 // must restart.
-const resizePatience = 10 * time.Minute
+const resizeTimeout = 10 * time.Minute
 
 func (p *planner) claimName(node int) string { return "data-" + p.podName(node) }
 
@@ -47,7 +47,7 @@ func (p *planner) finishResize() (waiting *Action) {
 		switch {
 		case c.Capacity >= c.Requested || !c.Bound || c.Deleting || c.Node >= p.nodes:
 		case p.Cluster != nil &&
-			(c.ResizePending >= resizePatience || seeded(resizeRestartsAtOnce) && c.ResizePending > 0):
+			(c.ResizePending >= resizeTimeout || seeded(resizeRestartsAtOnce) && c.ResizePending > 0):
 			return p.restart(c.Node, Resizing)
 		case c.Capacity >= p.want.VolumeBytes && c.ResizePending == 0: // the spec no longer asks for it
 		case c.ResizeError != "":

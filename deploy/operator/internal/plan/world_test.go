@@ -360,7 +360,7 @@ func (w *world) perform(a Action) error {
 		w.set.Deleting = true
 	case Evict, Replace:
 		if pod.revision == w.wanted && !claim.deleting && (w.onlineResize || claim.resizePending == 0) &&
-			time.Duration(claim.resizePending)*tick < resizePatience {
+			time.Duration(claim.resizePending)*tick < resizeTimeout {
 			return fmt.Errorf("pod %d is restarted without a need", a.Node)
 		}
 		err := w.mayStop(a.Node)
