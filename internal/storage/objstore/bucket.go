@@ -102,11 +102,12 @@ func isTransient(err error) bool {
 	response := minio.ToErrorResponse(err)
 	return response.StatusCode == 0 && !errors.Is(err, errNoCredentials) || response.StatusCode >= 500 || response.StatusCode == http.StatusTooManyRequests ||
 		response.StatusCode == http.StatusRequestTimeout ||
-		slices.Contains([]string{"RequestTimeout", "BadDigest", "OperationAborted", "ExpiredToken", "KMS.ThrottlingException"}, response.Code)
+		slices.Contains([]string{"RequestTimeout", "BadDigest", "OperationAborted", "ExpiredToken", "ThrottlingException", "KMS.ThrottlingException"}, response.Code)
 }
 
-// lockPattern matches how Google Cloud Storage, Cloudflare R2, Amazon S3 and MinIO reject a change of a retained object.
-var lockPattern = regexp.MustCompile(`(?i)RetentionPolicyNotMet|ObjectUnderActiveHold|object ?lock|WORM protected`)
+// lockPattern matches how Google Cloud Storage, Cloudflare R2, Amazon S3 and MinIO reject a change of a retained object,
+// as "CODE MESSAGE". A permission error quotes the names of the bucket and the role, so one word of a message proves nothing.
+var lockPattern = regexp.MustCompile(`(?i)^(RetentionPolicyNotMet|ObjectUnderActiveHold|ObjectLocked)|protected by object lock|WORM protected`)
 
 func explain(err error) error {
 	switch response := minio.ToErrorResponse(err); {

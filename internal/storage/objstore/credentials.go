@@ -35,16 +35,16 @@ func newKeys(query url.Values) (*keys, error) {
 	k := &keys{turn: make(chan struct{}, 1)}
 	switch kind, profile := query.Get("credentials"), query.Get("profile"); {
 	case kind == "iam" && profile == "":
-		k.source, k.missing = &credentials.IAM{}, "the role of the instance or pod has none"
+		k.source, k.missing = &credentials.IAM{Region: query.Get("region")}, "the role of the instance or pod has none"
 	case kind != "":
 		return nil, errors.New("the parameter credentials must be iam, without a profile, or be left out")
 	case profile != "":
 		k.source = &credentials.FileAWSCredentials{Profile: profile}
-		k.missing = "check that AWS_SHARED_CREDENTIALS_FILE can be read and has the profile that the location names"
+		k.missing = "check that AWS_SHARED_CREDENTIALS_FILE can be read, and that the profile which the location names has an access key; role_arn is not supported"
 	default:
 		k.source = &credentials.Chain{Providers: []credentials.Provider{&credentials.EnvAWS{}, &credentials.FileAWSCredentials{}}}
 		k.missing = "set both AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or check that AWS_SHARED_CREDENTIALS_FILE can be " +
-			"read and has the profile that AWS_PROFILE names"
+			"read and has the profile that AWS_PROFILE names. For the role of an instance or pod, add credentials=iam"
 	}
 	return k, nil
 }

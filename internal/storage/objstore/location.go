@@ -89,8 +89,8 @@ func newClient(query url.Values, keys *keys) (*minio.Core, error) {
 	transport.MaxIdleConnsPerHost = idleConnections
 	client, err := minio.NewCore(endpoint.Host, &minio.Options{
 		Creds: credentials.New(keys), Secure: secure, Transport: onlyS3{transport}, BucketLookup: lookup, MaxRetries: 1,
-		Region: cmp.Or(query.Get("region"), os.Getenv("AWS_REGION"), os.Getenv("AWS_DEFAULT_REGION"),
-			s3utils.GetRegionFromURL(*endpoint), "us-east-1"),
+		Region: cmp.Or(query.Get("region"), s3utils.GetRegionFromURL(*endpoint), os.Getenv("AWS_REGION"),
+			os.Getenv("AWS_DEFAULT_REGION"), "us-east-1"),
 	})
 	if err != nil {
 		return nil, err

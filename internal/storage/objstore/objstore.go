@@ -93,7 +93,11 @@ func Open(location string) (Store, error) {
 func Same(a, b Store) bool {
 	place := func(s Store) string {
 		if in, ok := s.(*bucket); ok {
-			return fmt.Sprint(in.client.EndpointURL(), "/", in.name, "/", in.prefix)
+			host := in.client.EndpointURL().Host
+			if strings.HasSuffix(host, ".amazonaws.com") { // one bucket has many endpoints there
+				host = "amazonaws.com"
+			}
+			return host + "/" + in.name + "/" + in.prefix
 		}
 		return s.String()
 	}

@@ -135,6 +135,10 @@ func TestOtherServersAreNotTakenForS3(t *testing.T) {
 	for want, handle := range map[string]http.HandlerFunc{
 		"404 is not that of an S3 server": http.NotFound,
 		"200 is not that of an S3 server": func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, "<html></html>") },
+		"status 404 is not": func(w http.ResponseWriter, _ *http.Request) {
+			w.WriteHeader(http.StatusNotFound)
+			fmt.Fprint(w, "<ErrorResponse><Error><Code>NoSuchRoute</Code></Error></ErrorResponse>")
+		},
 		"region=eu-west-1": func(w http.ResponseWriter, _ *http.Request) {
 			w.Header().Set("X-Amz-Bucket-Region", "eu-west-1")
 			w.WriteHeader(http.StatusMovedPermanently)
@@ -143,6 +147,18 @@ func TestOtherServersAreNotTakenForS3(t *testing.T) {
 		b, _ := serving(t, func(_ int32, w http.ResponseWriter, r *http.Request) { handle(w, r) })
 		expectAll(t, use(t.Context(), b), want)
 	}
+}
+
+// A sweep deletes what an empty listing of the backups does not protect, and a short download counts as corruption.
+func TestAmbiguousSuccessesAreErrors(t *testing.T) {
+	b, _ := serving(t, func(_ int32, w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set("Content-Type", "application/xml")
+		w.Header().Set("Transfer-Encoding", "identity") // the body ends with the connection
+		fmt.Fprint(w, "<Error><Code>InternalError</Code></Error>")
+	})
+	errs := use(t.Context(), b)
+	expectAll(t, map[string]error{"list": errs["list"]}, "not that of an S3 server")
+	expectAll(t, map[string]error{"get": errs["get"]}, "no Content-Length")
 }
 
 const alphabet = "abcdefghijklmnopqrstuvwxyz"

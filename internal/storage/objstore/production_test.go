@@ -64,6 +64,7 @@ func TestRejectionsNameTheirCause(t *testing.T) {
 		{403, "AccessDenied", "Access Denied because object protected by object lock.", ErrLocked},
 		{400, "InvalidRequest", "Object is WORM protected and cannot be overwritten", ErrLocked},
 		{403, "AccessDenied", "Access Denied", nil},
+		{403, "AccessDenied", "User is not authorized to perform s3:DeleteObject on arn:aws:s3:::chronik-objectlock", nil},
 		{400, "KMS.DisabledException", "The key is disabled.", nil},
 	} {
 		b, _ := serving(t, func(_ int32, w http.ResponseWriter, _ *http.Request) { refuse(w, c.status, c.code, c.message) })

@@ -1,16 +1,20 @@
 package objstore
 
 import (
+	"bufio"
 	"bytes"
+	"encoding/xml"
 	"errors"
 	"fmt"
 	"io"
 	"net/http"
 	"strings"
+
+	"github.com/minio/minio-go/v7"
 )
 
 // onlyS3 rejects responses from proxies and web servers that minio-go would mistake for S3 responses. It takes any 404
-// for a missing object and any 200 for a stored one, and Chronik deletes data based on both.
+// for a missing object, any 200 for a stored one, and any XML for an empty listing. Chronik deletes data based on each.
 type onlyS3 struct{ http.RoundTripper }
 
 func (t onlyS3) RoundTrip(r *http.Request) (*http.Response, error) {
@@ -25,6 +29,11 @@ func (t onlyS3) RoundTrip(r *http.Request) (*http.Response, error) {
 	return response, nil
 }
 
+type readCloser struct {
+	io.Reader
+	io.Closer
+}
+
 func checkResponse(r *http.Request, response *http.Response) error {
 	foreign := false
 	first, _, _ := strings.Cut(strings.TrimPrefix(r.Header.Get("Range"), "bytes="), "-")
@@ -35,10 +44,20 @@ func checkResponse(r *http.Request, response *http.Response) error {
 		if err != nil {
 			return err
 		}
-		response.Body, foreign = io.NopCloser(bytes.NewReader(body)), !bytes.Contains(body, []byte("<Code>"))
+		var decoded minio.ErrorResponse
+		response.Body, foreign = io.NopCloser(bytes.NewReader(body)), xml.Unmarshal(body, &decoded) != nil || decoded.Code == ""
 	case response.StatusCode/100 != 2:
 	case strings.HasPrefix(response.Header.Get("Content-Type"), "text/html") && response.ContentLength != 0:
 		foreign = true // some stores give an empty response this type
+	case r.URL.Query().Has("list-type"):
+		body := bufio.NewReader(response.Body)
+		start, err := body.Peek(1 << 10)
+		if err != nil && err != io.EOF {
+			return err
+		}
+		response.Body, foreign = readCloser{body, response.Body}, !bytes.Contains(start, []byte("<ListBucketResult"))
+	case r.Method == http.MethodGet && response.ProtoMajor == 1 && response.ContentLength < 0 && len(response.TransferEncoding) == 0:
+		return errors.New("the store, or a proxy before it, sends no Content-Length, so a broken download would look like corruption")
 	case first != "" && first != "0" && !strings.HasPrefix(response.Header.Get("Content-Range"), "bytes "+first+"-"):
 		// The status code is not reliable, because rclone sends a range with 200.
 		return errors.New("the store, or a proxy before it, ignores the Range header")
