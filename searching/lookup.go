@@ -44,5 +44,5 @@ func (s keySearcher) Compaction(tenant, topic string) (compacts bool, maxLag, de
 		return false, 0, 0
 	}
 	c := s.n.o.Settings.Topic(t)
-	return c.CleanupCompact, c.MaxCompactionLag, c.DeleteRetention
+	return c.CleanupCompact && s.n.o.Settings.Broker().CleanerEnable, c.MaxCompactionLag, c.DeleteRetention
 }

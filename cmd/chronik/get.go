@@ -24,6 +24,7 @@ type getCmd struct {
 // Help returns the text that --help prints in addition to the flags.
 func (*getCmd) Help() string {
 	return `Prints the value of the latest committed record with the key. Exits with 1 if there is none, or if it is a tombstone.
+Like a read_committed consumer, it sees no record that follows an open transaction in its partition.
 
   chronik get users u1
   chronik get users u1 --before -1h --json

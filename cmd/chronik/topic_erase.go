@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -12,6 +13,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/chronik-stream/chronik/internal/deadline"
 )
 
 const (
@@ -43,14 +46,22 @@ type erasure struct {
 
 func (c *topicEraseCmd) Run(a *app) error {
 	values, _ := (&getCmd{Key: c.Key, Hex: c.Hex}).values(a) // only --before can be wrong
+	client, err := c.connect(a, kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.FetchMaxWait(100*time.Millisecond))
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	if err := c.awaitStable(a, client); err != nil {
+		return err
+	}
 	found, err := c.lookUp(a.ctx, c.Timeout, c.Name, values)
 	if err != nil {
 		return err
 	}
 	if found.MaxCompactionLag == nil {
 		return fmt.Errorf("a tombstone would not remove the values of topic %s within a known time. It needs cleanup.policy=compact "+
-			"and a lag, for example `chronik topic alter %[1]s --set max.compaction.lag.ms=604800000`. In a topic that is not "+
-			"compacted, only retention and `chronik topic delete-records` remove records", c.Name)
+			"and a lag, for example `chronik topic alter %[1]s --set max.compaction.lag.ms=604800000`, and the brokers need "+
+			"log.cleaner.enable=true. In a topic that is not compacted, only retention and `chronik topic delete-records` remove records", c.Name)
 	}
 	if found.Partition == nil {
 		return fmt.Errorf("no record of topic %s has this key, so nothing was written", c.Name)
@@ -60,11 +71,6 @@ func (c *topicEraseCmd) Run(a *app) error {
 		partitions = append(partitions, other.Partition)
 	}
 	slices.Sort(partitions)
-	client, err := c.connect(a, kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.FetchMaxWait(100*time.Millisecond))
-	if err != nil {
-		return err
-	}
-	defer client.Close()
 	e := erasure{Topic: c.Name, Partitions: []int32{}}
 	for _, p := range partitions {
 		written, err := c.erase(a, client, values, p)
@@ -85,6 +91,37 @@ func (c *topicEraseCmd) Run(a *app) error {
 		e.Backups = after(e.Nodes, delay)
 	}
 	return c.print(a, e)
+}
+
+// awaitStable waits until no open transaction hides a record that is in the topic now. A lookup would miss such a record,
+// and its value would get no tombstone.
+func (c *topicEraseCmd) awaitStable(a *app, client *kgo.Client) error {
+	ctx, cancel := context.WithTimeout(a.ctx, c.Timeout)
+	defer cancel()
+	admin := kadm.NewClient(client)
+	ends, err := admin.ListEndOffsets(ctx, c.Name)
+	if err := cmp.Or(err, ends.Error()); err != nil {
+		return fmt.Errorf("topic %s: %w", c.Name, err)
+	}
+	for held := []int32(nil); ; {
+		stable, err := admin.ListCommittedOffsets(ctx, c.Name)
+		if ctx.Err() != nil && len(held) > 0 {
+			return fmt.Errorf("an open transaction hides the newest records of partition %d, so nothing was written. Repeat the "+
+				"command when it has ended; `chronik txn list` shows it", slices.Min(held))
+		} else if err := cmp.Or(err, stable.Error()); err != nil {
+			return fmt.Errorf("topic %s: %w", c.Name, err)
+		}
+		held = nil
+		ends.Each(func(end kadm.ListedOffset) {
+			if stable[c.Name][end.Partition].Offset < end.Offset {
+				held = append(held, end.Partition)
+			}
+		})
+		if len(held) == 0 {
+			return nil
+		}
+		_ = deadline.Sleep(ctx, 100*time.Millisecond) // the next request ends with ctx
+	}
 }
 
 // erase writes a tombstone for each form in which the partition has a value of the key. A key with a schema has one form

@@ -184,6 +184,12 @@ func TestEraseFollowsTheManual(t *testing.T) {
 	s.run(lines[2]+" | grep already", "chronik topic create plain -c search.enable=true -c max.compaction.lag.ms=1000",
 		"chronik topic create lazy -c search.enable=true -c cleanup.policy=compact",
 		"chronik topic create hidden -c cleanup.policy=compact -c max.compaction.lag.ms=1000")
+	client := s.client(kgo.TransactionalID("open"))
+	testutil.Must(t, client.BeginTransaction())
+	testutil.Must(t, client.ProduceSync(s.bounded(), &kgo.Record{Topic: "users", Key: []byte("u1"), Value: []byte("hidden")}).FirstErr())
+	s.fails("chronik topic erase users u1 --timeout 2s", "an open transaction hides")
+	testutil.Must(t, client.EndTransaction(s.bounded(), kgo.TryCommit))
+	s.run(lines[2] + " | grep 'Wrote tombstones to 1 partition'")
 	s.fails("chronik topic erase users u2", "no record")
 	s.fails("chronik topic erase plain u1", "cleanup.policy=compact")
 	s.fails("chronik topic erase lazy u1", "max.compaction.lag.ms")
