@@ -36,16 +36,25 @@ func (o *Options) openStores() (first, second objstore.Store, err error) {
 func (b *Broker) guardStores() {
 	o := owner.Options{
 		Name: "store", Store: b.store, Private: b.options.ObjectStore == "", Place: b.place(), Meta: b.meta,
-		Controller: b.isController, HasData: tier.HasData, Logger: b.logger,
+		Controller: b.isController, HasData: b.hasData, Logger: b.logger,
 		InUse:         func(img *raftmeta.Image) bool { return img.HasTiers() || backup.InUse(img) },
 		SweepInterval: func() time.Duration { return b.settings.Resolved().Millis("remote.sweep.interval.ms") },
 	}
 	b.tierStore = owner.New(o)
 	b.backupStore = b.tierStore
 	if b.secondStore != nil {
-		o.Name, o.Store, o.Private, o.HasData, o.InUse = "backup-store", b.secondStore, false, nil, backup.InUse
+		o.Name, o.Store, o.Private, o.HasData, o.InUse = "backup-store", b.secondStore, false, backup.HasData, backup.InUse
+		o.BackupsOnly = true
 		b.backupStore = owner.New(o)
 	}
+}
+
+// hasData is owner.Options.HasData for --object-store. Tiered records identify it, or else the backups.
+func (b *Broker) hasData(ctx context.Context, store objstore.Store, img *raftmeta.Image, wasHere bool) error {
+	if img.HasTiers() || b.secondStore != nil {
+		return tier.HasData(ctx, store, img, wasHere)
+	}
+	return backup.HasData(ctx, store, img, wasHere)
 }
 
 func (b *Broker) isController() bool {

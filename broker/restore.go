@@ -135,7 +135,7 @@ func (b *Broker) restore(ctx context.Context, source restoreSource, f cluster.Fo
 	err = r.Run(ctx)
 	if objstore.IsLost(err) {
 		err = fmt.Errorf("%w; the point may have expired meanwhile. Put the object back, or add --restore-skip-broken to go on "+
-			"without those records, or find an intact point with `chronik backup verify ID` and restore that into empty data "+
+			"without that partition's records, or find an intact point with `chronik backup verify ID` and restore that into empty data "+
 			"directories", err)
 	}
 	return wrap("restore "+point.ID(), err)

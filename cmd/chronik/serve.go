@@ -59,7 +59,7 @@ type serveCmd struct {
 	ObjectStore       string            `help:"Where backups and tiered storage go, the same on all nodes: s3://BUCKET/PREFIX?endpoint=URL&region=NAME, or a directory. Default: objects in --data-dir." placeholder:"LOCATION"`
 	BackupStore       string            `help:"A second store for backups, the same on all nodes. It also gets a copy of the tiered records. Default: --object-store." placeholder:"LOCATION"`
 	Restore           string            `help:"Form the cluster from a backup in this object store. All nodes need it, and empty data directories." placeholder:"LOCATION"`
-	RestoreSkipBroken bool              `help:"Restore partitions without the records that the backup has lost, and log their names, instead of failing."`
+	RestoreSkipBroken bool              `help:"Instead of failing, restore a partition as empty if its backup has lost an object, and log its name."`
 	RestorePoint      string            `help:"ID of the point or cluster to restore, from 'chronik backup list'. Default: the newest complete point." placeholder:"ID"`
 	RestoreAt         string            `help:"Restore the newest complete point that began at or before this time, such as 2026-12-20T12:00:00Z." placeholder:"TIME"`
 	AuditLog          string            `help:"File for the audit log of authentications, metadata changes and denials, as JSON lines; stderr for standard error." placeholder:"FILE"`

@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -244,4 +245,44 @@ func TestEmptiedStore(t *testing.T) {
 	s.awaitTiered(client, "logs", 500)
 	s.run("chronik status --check", "chronik backup now", "chronik backup verify")
 	s.expectLines("logs", 500)
+}
+
+// TestUnmountedBackupStore replaces the store by an empty directory, while the node runs and while it is stopped.
+func TestUnmountedBackupStore(t *testing.T) {
+	t.Parallel()
+	for _, flag := range []string{"--object-store", "--backup-store"} {
+		first := t.TempDir()
+		store, flags := first, quickly(first)
+		if flag == "--backup-store" {
+			store = t.TempDir()
+			flags = quickly(first, flag, store)
+		}
+		s := newSite(t, first, 1, flags...)
+		s.run("chronik serve ", "echo x | chronik produce t", "chronik backup now")
+		testutil.Must(t, errors.Join(os.Rename(store, store+".away"), os.MkdirAll(store, 0o700)))
+		for range 2 {
+			s.fails("chronik backup now", "not the object store")
+			s.fails("chronik status --check", "not the object store")
+			testutil.Must(t, s.Stop(s.bounded()))
+			s.run("chronik serve ")
+		}
+		s.run("chronik cluster adopt-store --yes", "chronik backup now", "chronik backup verify")
+	}
+}
+
+// TestTwoKindsOfCorruptObjects corrupts a tiered object and a local one of the same partition in the second store. One
+// verification must find both, or the next point would build on the second.
+func TestTwoKindsOfCorruptObjects(t *testing.T) {
+	t.Parallel()
+	first, second := t.TempDir(), t.TempDir()
+	s := newSite(t, first, 1, quickly(first, "--backup-store", second)...)
+	s.run("chronik serve ", "chronik topic create logs"+tiering)
+	client := s.client()
+	s.produce(client, "logs", 0, 100)
+	s.awaitTiered(client, "logs", 100)
+	s.run("chronik topic alter logs --set segment.ms=1d", "echo local | chronik produce logs", "chronik backup now")
+	s.fails("chronik backup restore logs --as flat -c remote.storage.enable=false", "must be restored with")
+	corrupt(t, newest(t, filepath.Join(second, "tier"), ".log"))
+	corrupt(t, newest(t, filepath.Join(second, "data"), ".log"))
+	s.run("chronik backup verify --repair | grep '2 objects'", "chronik backup now", "chronik backup verify")
 }

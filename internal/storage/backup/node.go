@@ -18,6 +18,7 @@ import (
 	"github.com/chronik-stream/chronik/hosting"
 	"github.com/chronik-stream/chronik/internal/limits/budget"
 	"github.com/chronik-stream/chronik/internal/limits/rate"
+	"github.com/chronik-stream/chronik/internal/storage/objstore"
 	"github.com/chronik-stream/chronik/internal/storage/owner"
 	"github.com/chronik-stream/chronik/internal/storage/state"
 	"github.com/chronik-stream/chronik/internal/storage/tier"
@@ -155,6 +156,18 @@ func (n *Node) retention() time.Duration {
 func InUse(img *raftmeta.Image) bool { return state.Of(img, state.Backups)[keyLast] != "" }
 
 func (n *Node) isController() bool { return n.o.Controller() == n.o.NodeID && n.o.Ready() == nil }
+
+// HasData is owner.Options.HasData for a store of backups. An operator may move backups to another location, but a store
+// that is suddenly empty is usually a directory that is not mounted.
+func HasData(ctx context.Context, store objstore.Store, img *raftmeta.Image, wasHere bool) error {
+	if !wasHere || !InUse(img) {
+		return nil
+	}
+	for _, err := range store.List(ctx, markerPrefix(img.ClusterID())) {
+		return err
+	}
+	return objstore.ErrNotFound
+}
 
 // lastComplete is when the newest complete point began, or the zero time.
 func (n *Node) lastComplete() time.Time {

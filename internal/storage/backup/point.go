@@ -169,5 +169,5 @@ func (c Choice) among(points []Point) (Point, error) {
 	if !c.At.IsZero() {
 		return Point{}, fmt.Errorf("no complete point began at or before %s; %s", c.At.UTC().Format(time.RFC3339), hint)
 	}
-	return Point{}, fmt.Errorf("all points are partial or damaged: name one, or pass --restore-skip-broken; %s", hint)
+	return Point{}, fmt.Errorf("all points are partial or damaged: name one, or start the nodes with --restore-skip-broken; %s", hint)
 }

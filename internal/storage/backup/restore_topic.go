@@ -274,6 +274,9 @@ func (n *Node) planRestore(ctx context.Context, c *contents, req TopicRestore) (
 		cmd.State[state.StartKey(e.Number)] = strconv.FormatInt(start, 10)
 		job.Bytes += e.Bytes
 	}
+	if enable, set := req.Config["remote.storage.enable"]; set && len(cmd.Tiers) > 0 && !strings.EqualFold(enable, "true") {
+		return nil, reject("topic %s has records in tiered storage, so it must be restored with remote.storage.enable=true", req.Topic)
+	}
 	cmd.Offsets, job.Groups, err = n.restoredOffsets(c.img, source, t.ID, req)
 	if err == nil {
 		err = n.checkRoom(ctx, req.Tenant, job.Bytes, needs)

@@ -158,7 +158,11 @@ func (n *Node) backUp(ctx context.Context, run Run) {
 
 // createPoints retries a partial point for as long as that makes progress.
 func (n *Node) createPoints(ctx context.Context, run *Run) error {
-	if err := n.o.Store.Await(ctx); err != nil {
+	err := n.o.Store.Await(ctx)
+	if err == nil && (n.hasOwnStore() || !n.o.Meta.Image().HasTiers()) { // otherwise a wrong store makes the point partial
+		err = n.o.Store.Check(ctx)
+	}
+	if err != nil {
 		return err
 	}
 	select {

@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -75,13 +76,16 @@ func ignoreBytes(int64) {}
 // check returns an error if a partition cannot be restored. Points share most of their manifests, so the audit caches
 // those results too.
 func (c *contents) check(ctx context.Context, e *entry, audit *objstore.Audit, checked func(bytes int64)) error {
+	var lost error
 	if stored := c.tiered(e.partitionID); stored.Head.HasRecords() {
 		list := fmt.Sprint(stored.ManifestKey(), " from ", stored.Head.Start)
-		if err := audit.Check(list, -1, func() error { return stored.Check(ctx, audit, checked) }); err != nil {
-			return err
+		lost = audit.Check(list, -1, func() error { return stored.Check(ctx, audit, checked) })
+		if lost != nil && !objstore.IsLost(lost) {
+			return lost
 		}
 	}
-	return e.check(ctx, c.store, audit, checked)
+	// Also after a loss, or the next point would build on a corrupt object that the audit has not seen.
+	return cmp.Or(e.check(ctx, c.store, audit, checked), lost)
 }
 
 // checkAll returns lost if the point cannot be restored completely, or err if the check itself failed.

@@ -95,9 +95,10 @@ func (g *Guard) identify(ctx context.Context, img *raftmeta.Image) (named bool, 
 			return false, err
 		}
 	}
-	err := g.o.HasData(ctx, g.Store, img, g.wasHere.Load())
+	wasHere := g.wasHere.Load() || !g.o.Private && state.Of(img, g.o.Name)[keyLocation] == g.Store.String()
+	err := g.o.HasData(ctx, g.Store, img, wasHere)
 	if errors.Is(err, objstore.ErrNotFound) {
-		return false, fmt.Errorf("%w: %s has none of its tiered objects. Check that it is mounted, and that --object-store has not "+
+		return false, fmt.Errorf("%w: %s has none of its objects. Check that it is mounted, and that its location has not "+
 			"changed. If the old store is lost permanently, %s", ErrWrongStore, g.Store, adoptHint)
 	}
 	return false, err
@@ -116,7 +117,12 @@ func (g *Guard) name(ctx context.Context, img *raftmeta.Image, adopt bool) error
 	if _, err := g.identify(ctx, img); err != nil && !adopt { // it may have been unmounted just now
 		return err
 	}
-	return state.Change(ctx, g.o.Meta, g.o.Name, state.Expect(keyStore, state.Of(img, g.o.Name)[keyStore]), state.Set(keyStore, name))
+	before := state.Of(img, g.o.Name)
+	if location := before[keyLocation]; location != "" && location != g.Store.String() {
+		g.o.Logger.Warn("the object store has changed; earlier backups stay in the old one", "old", location, "new", g.String())
+	}
+	return state.Change(ctx, g.o.Meta, g.o.Name,
+		state.Expect(keyStore, before[keyStore]), state.Set(keyStore, name), state.Set(keyLocation, g.Store.String()))
 }
 
 // step lists the claims once and updates the cluster's role.
@@ -129,7 +135,7 @@ func (g *Guard) step(ctx context.Context, adopt bool) (err error) {
 	}
 	err = g.act(ctx, adopt)
 	g.update(func(r *run) { r.err = err })
-	if g.o.HasData != nil && (err == nil || errors.Is(err, ErrWrongStore)) {
+	if g.o.HasData != nil && !g.o.BackupsOnly && (err == nil || errors.Is(err, ErrWrongStore)) {
 		return errors.Join(err, state.SetDoubt(ctx, g.o.Meta, err != nil))
 	}
 	return err

@@ -29,6 +29,7 @@ import (
 // The keys of a Guard's resource.
 const (
 	keyStore      = "store"       // the random name that identifies the store
+	keyLocation   = "location"    // where it was when it got that name
 	keyClaim      = "claim"       // the newest that this cluster has made
 	keyPlace      = "place"       // Options.Place of the node that made it
 	keyRole       = "role"        // empty for the owner
@@ -69,14 +70,16 @@ type Options struct {
 	Store objstore.Store
 	// Private means that the store is inside the data directory, so a copy of the directory has its own store.
 	Private bool
+	// BackupsOnly means that the store has no tiered topics, so replicas need not keep their segments while it is wrong.
+	BackupsOnly bool
 	// Place is "ID:INODE" of this node's log directory. A copy has the same ID and another inode. It may be empty.
 	Place      string
 	Meta       state.Metadata
 	Controller func() bool                // this node is the controller, and ready
 	InUse      func(*raftmeta.Image) bool // nothing is claimed before
 	// HasData fails with objstore.ErrNotFound if the store lacks the objects that the metadata refers to. It identifies a
-	// store that has no name yet, or has lost it. wasHere says that this process has seen the name. If HasData is nil, any
-	// store is accepted.
+	// store that has no name yet, or has lost it. wasHere means that the store at this location had the name. If HasData
+	// is nil, any store is accepted.
 	HasData       func(ctx context.Context, store objstore.Store, img *raftmeta.Image, wasHere bool) error
 	SweepInterval func() time.Duration
 	Logger        *slog.Logger
