@@ -72,8 +72,8 @@ func (s *Service) RemoveSuperUser(ctx context.Context, principal string) (remove
 	return true, nil
 }
 
-// checkSecurity validates a change of the securityKeys: only a super user may make it, it must be for all brokers, and
-// it must leave a super user who could undo it.
+// checkSecurity validates a change of the securityKeys. Only a super user may make the change. It must apply to all
+// brokers, and must leave a super user who could undo it.
 func (s *Service) checkSecurity(
 	img *raftmeta.Image, broker string, change raftmeta.ConfigChange, isSuper func() bool,
 ) error {

@@ -13,7 +13,7 @@ import (
 )
 
 const (
-	// MaxPartitions bounds the partitions of one topic, as Kafka bounds what one request may create.
+	// MaxPartitions limits the partitions of one topic. Kafka has a similar limit for one request.
 	MaxPartitions = 10_000
 	// Default selects the broker's default for the partitions or the replication factor of a NewTopic.
 	Default = -1
@@ -56,7 +56,7 @@ func CheckTopicName(name string) error {
 	return nil
 }
 
-// IsInternal reports whether name is that of one of Kafka's internal topics.
+// IsInternal reports whether name is one of Kafka's internal topics.
 func IsInternal(name string) bool {
 	switch name {
 	case "__consumer_offsets", "__transaction_state", "__share_group_state", "__cluster_metadata":

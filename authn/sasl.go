@@ -111,7 +111,7 @@ func (x *Exchange) identity() identity {
 	switch {
 	case x.steps.Token() != "": // the owner's name can hold any character, and names no tenant
 		return identity{tenant: identify(qualify(x.conn.Tenant, x.steps.Token())).tenant, user: x.steps.User()}
-	case x.mechanism == auth.Bearer: // one issuer serves all tenants, so only its claim selects one
+	case x.mechanism == auth.Bearer: // one issuer serves all tenants, so only the token's claim selects the tenant
 		return identify(x.steps.User())
 	default:
 		return identify(qualify(x.conn.Tenant, x.steps.User()))

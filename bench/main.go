@@ -53,7 +53,7 @@ func bench(ctx context.Context, args []string, stdout, stderr io.Writer) error {
 		return err
 	}
 	var chosen []workload
-	if !o.Security { // it has its own cases
+	if !o.Security { // the security benchmark has its own cases
 		chosen, err = choose(o)
 		if err != nil {
 			return err

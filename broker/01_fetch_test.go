@@ -148,8 +148,8 @@ func TestFetchErrors(t *testing.T) {
 	}
 }
 
-// TestLongPoll parks a fetch at the end of a log and checks that a produce wakes it, and that without one
-// it is answered when its time is up.
+// TestLongPoll parks a fetch at the end of a log. A produce must wake the fetch, and without a produce it must return at
+// its timeout.
 func TestLongPoll(t *testing.T) {
 	n := startNode(t, nil)
 	n.createTopic("t", 1)

@@ -61,7 +61,7 @@ func TestUpdateFeaturesRejections(t *testing.T) {
 	}
 }
 
-// finalized is the feature level that a node tells its clients.
+// finalized returns the feature level that a node reports to clients.
 func (n *testNode) finalized() int16 {
 	n.t.Helper()
 	req := kmsg.NewPtrApiVersionsRequest()

@@ -76,8 +76,7 @@ func handlerFile(t *testing.T, key int16) string {
 	return shortest
 }
 
-// holdGenerated compares the part of a document between its markers with what it should be, or rewrites
-// it with -update.
+// holdGenerated compares the generated part of a document with the expected text. With -update, it rewrites that part.
 func holdGenerated(t *testing.T, path, name, want string) {
 	t.Helper()
 	data, err := os.ReadFile(path)

@@ -53,7 +53,7 @@ func until(t *testing.T, what string, cond func() bool) {
 	testutil.Eventually(t, 20*time.Second, what, cond)
 }
 
-// partitionOn is a partition as a node has it in its metadata.
+// partitionOn returns a partition from a node's metadata.
 func (n *testNode) partitionOn(topic string, number int) *raftmeta.Partition {
 	n.t.Helper()
 	found, ok := n.b.meta.Image().Topic(defaultTenant, topic)

@@ -31,7 +31,7 @@ var specimenConfig = map[string]string{"log.retention.check.interval.ms": "1000"
 // withRealFiles hides the type of the file system, or the node would listen on admin.sock, which stops virtual time.
 func withRealFiles(o *Options) { o.FS = struct{ vfs.OS }{} }
 
-// specimen is a cluster of three that has written every kind of file, and what it has acknowledged.
+// specimen is a three-node cluster that has written every kind of file, and a record of the data that it acknowledged.
 type specimen struct {
 	stopped, killed string // copies of the data directories: after a clean shutdown, and taken while the nodes ran
 	at              time.Time

@@ -276,7 +276,8 @@ func TestEveryKindOfFileIsDocumented(t *testing.T) {
 	}
 }
 
-// TestWrongClockAtStartDeletesNothing: a node that starts a year ahead, and then leads, keeps what is seconds old.
+// TestWrongClockAtStartDeletesNothing starts a node with its clock a year ahead and makes it the leader. It must keep
+// records that are seconds old.
 func TestWrongClockAtStartDeletesNothing(t *testing.T) {
 	for _, role := range []string{"broker", "controller"} {
 		t.Run(role, func(t *testing.T) {

@@ -107,7 +107,7 @@ func TestOnlyTheLeaderCountsLag(t *testing.T) {
 	until(t, "the lag is not at the leader alone", func() bool {
 		series := 0
 		for _, n := range nodes {
-			n.commitAt("g", "t", 0) // one of them coordinates it
+			n.commitAt("g", "t", 0) // one of the nodes coordinates the group
 			series += len(n.lags("records"))
 		}
 		return series == 1 && leader().lags("records")["g,,t"] > 0

@@ -171,7 +171,7 @@ func (n *testNode) holdsTheRelease() {
 	}
 }
 
-// partitionValues is what a consumer gets that reads a partition of this node from its start.
+// partitionValues returns the values that a consumer reads from the start of a partition on this node.
 func (n *testNode) partitionValues(topic string, partition int32) []string {
 	n.t.Helper()
 	return n.valuesAfter(topic, partition, n.b.host.Get(hosting.Key{Topic: n.topicID(topic), Number: partition}).Replica.Offsets().Start)

@@ -49,7 +49,7 @@ func (b *Broker) findRestoreSource(ctx context.Context, id identity) (source res
 	if o.From == "" || !id.clusterID.IsZero() {
 		return source, nil
 	}
-	// With a pledge, the partitions are those of an earlier attempt, which this one continues.
+	// If the node has a pledge, the partitions come from an earlier attempt at this restore, which now continues.
 	entries, _ := b.options.FS.ReadDir(b.logDirPath) // opening the logs reports an error
 	if slices.ContainsFunc(entries, fs.DirEntry.IsDir) && vfs.Missing(b.options.FS, filepath.Join(b.options.DataDir, "pledge")) {
 		return source, fmt.Errorf("restore: %s has partitions: use an empty data directory", b.logDirPath)

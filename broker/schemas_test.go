@@ -39,7 +39,7 @@ func avroOrder(fields string) string {
 	return `{"type":"record","name":"Order","fields":[{"name":"item","type":"string"}` + fields + `]}`
 }
 
-// avroString returns a record of a schema that has one short string, or is one.
+// avroString encodes a short string in Avro. The result also fits a record with one string field.
 func avroString(id int32, text string) string {
 	return string(schemaid.Prefix(id)) + string(rune(2*len(text))) + text
 }

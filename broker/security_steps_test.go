@@ -20,7 +20,7 @@ import (
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
-// team is a program that writes numbers, and one that reads them in a group. Neither may see an error.
+// team is a producer of numbers and a group consumer of them. Neither may see an error.
 type team struct {
 	t             *testing.T
 	written, read atomic.Int64

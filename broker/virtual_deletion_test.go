@@ -74,7 +74,7 @@ func TestVirtualDeletionRemovesTheBytes(t *testing.T) {
 			time.Sleep(time.Duration(round+1) * time.Second)
 		}
 		for _, name := range names {
-			for i := range 20 { // so many that the chunk is not rebuilt for its share of deleted documents
+			for i := range 20 { // enough records that the deleted fraction does not trigger a rebuild of the chunk
 				write(name, fmt.Sprint("stays", i), []byte("zqstays"))
 			}
 		}

@@ -73,8 +73,8 @@ func TestVirtualShortDisk(t *testing.T) {
 	}
 }
 
-// TestVirtualLateReplicaKeepsItsTail: if the only complete replica comes back after the controller has given up on it,
-// it joins the ISR again, and the records that it truncates stay on its disk.
+// TestVirtualLateReplicaKeepsItsTail restarts the only complete replica after the controller has stopped waiting for it.
+// The replica must rejoin the ISR, and keep a copy of the records that it truncates.
 func TestVirtualLateReplicaKeepsItsTail(t *testing.T) {
 	virtually(t, func(t *testing.T, c *virtualCluster) {
 		c.create("u", 1)

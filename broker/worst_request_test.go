@@ -20,7 +20,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/limits/budget"
 )
 
-// startSmallNode runs a node that believes it has 32 MiB, so that its limits are quickly reached.
+// startSmallNode runs a node with a memory limit of 32 MiB, so that tests reach its limits quickly.
 func startSmallNode(t *testing.T, config map[string]string) *testNode {
 	process := budget.OfProcess()
 	process.MemoryBytes = 32 << 20
@@ -103,7 +103,7 @@ func eachList(v reflect.Value, path string, visit func(path string, list reflect
 	}
 }
 
-// rename changes the strings and the partition number of an element, not those of its lists.
+// rename changes the strings and the partition number of an element, but not of its nested lists.
 func rename(v reflect.Value, change func(string) string, partition int) {
 	switch v.Kind() {
 	case reflect.String:

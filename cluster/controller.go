@@ -203,7 +203,7 @@ func (c *controller) heartbeat(req *kmsg.BrokerHeartbeatRequest) *kmsg.BrokerHea
 	return resp
 }
 
-// term is one term as the controller. What it starts ends with it.
+// term is this node's time as the controller in one Raft term. Work that starts in a term ends with it.
 type term struct {
 	c       *controller
 	meta    *raftmeta.Node

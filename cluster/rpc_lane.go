@@ -33,7 +33,7 @@ func (l *lane) close() {
 	l.serving.close()
 }
 
-// lane is the one that a method uses.
+// lane returns the lane that a method uses.
 func (n *Node) lane(m Method) *lane {
 	switch {
 	case m >= MethodOfBroker:

@@ -50,7 +50,7 @@ type reader struct {
 
 	heard time.Time // when its session was last renewed
 	owes  time.Time // deadline for its pending revocation, join or sync; zero if none is pending
-	told  bool      // this coordinator has sent it the partitions that it has now
+	told  bool      // this coordinator has sent the member its current assignment
 
 	claimed claim     // the partitions that it last reported; nil if it has not reported to this coordinator
 	asked   time.Time // when it was last sent partitions, or asked for its own

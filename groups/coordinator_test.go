@@ -195,7 +195,7 @@ func TestQueueIsBounded(t *testing.T) {
 			}
 			return errs
 		}
-		for range maxQueued + 3 { // one that begins the save, and two too many
+		for range maxQueued + 3 { // one commit starts the save, and two exceed the queue
 			r.coordinator().Sync(sync, func(reply SyncReply) { answers <- reply.Err })
 		}
 		if diff := cmp.Diff(map[error]int{kerr.RebalanceInProgress: 2}, tally()); diff != "" {

@@ -60,7 +60,7 @@ const (
 	opDowngrade // saves such a group as a classic one
 )
 
-// operation is one write to the Store on behalf of a group, and what follows from its outcome.
+// operation is one write to the Store for a group, with the actions that depend on its outcome.
 type operation struct {
 	kind        opKind
 	group       *raftmeta.Group              // for opSave and opDowngrade

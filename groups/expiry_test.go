@@ -121,7 +121,7 @@ func TestNothingExpiresInARebalance(t *testing.T) {
 	})
 }
 
-// TestSweepMissesNoCommit lets commits race the removal of what they replace: none may be lost.
+// TestSweepMissesNoCommit races commits against the expiry of the offsets that they replace. No commit may be lost.
 func TestSweepMissesNoCommit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		store := newMemStore()

@@ -173,7 +173,7 @@ type Description struct {
 	Protocol     string
 	Members      []MemberDescription
 	Type         string
-	// Epoch and TargetEpoch are those of a group of ConsumerType, whose Protocol is its assignor.
+	// Epoch and TargetEpoch are set for a group of ConsumerType. Protocol is then the group's assignor.
 	Epoch, TargetEpoch int32
 }
 

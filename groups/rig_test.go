@@ -64,7 +64,7 @@ func (r *rig) start() {
 	synctest.Wait()
 }
 
-// catchUp tells the coordinator which shards its broker owns in what it has applied.
+// catchUp passes the coordinator the shards that its broker owns, according to the applied metadata.
 func (r *rig) catchUp() { r.c.SetShards(ownedBy(r.store.view(), r.broker)) }
 
 func (r *rig) halt() {
@@ -107,7 +107,7 @@ type consumer struct {
 	cancel   context.CancelFunc
 	done     chan struct{}
 
-	mu         sync.Mutex // for other goroutines; c's own reads what it wrote
+	mu         sync.Mutex // for other goroutines; c's own goroutine reads without it
 	id         string
 	generation int32
 	partitions []int32 // assigned; nil while it has no assignment

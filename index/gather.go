@@ -22,8 +22,8 @@ const (
 	// fetchGrace is how long after the deadline reading the records of a page may take.
 	fetchGrace = 2 * time.Second
 
-	// partitionCost is the memory of a target with its replicas and its Shard, and fieldCost that of a field of a
-	// mapping.
+	// partitionCost is the memory of a target with its replicas and its Shard. fieldCost is the memory of one mapped
+	// field.
 	partitionCost = 1024
 	fieldCost     = 400
 )
@@ -46,7 +46,7 @@ type gathering struct {
 	keepValues bool // see Request
 
 	unplanned int64 // the memory in use before the plans
-	misfit    error // why the search fits no topic, if it waits for records that may change that
+	misfit    error // why the search fits no topic; set while it waits for new records that may change that
 }
 
 // newGathering parses a request, and determines which nodes can serve it.

@@ -132,8 +132,8 @@ type Request struct {
 	Who    Principal
 	Topics []string // of the URL: names, patterns with '*', exclusions with '-'. Empty, _all and * are all topics
 	Raw    dsl.Raw
-	// Memory counts what the search holds on this node, its Answer included; the caller releases it after using that.
-	// If it is nil, the count ends with the search.
+	// Memory is charged for the search on this node, including its Answer. The caller releases it after using the
+	// Answer. If Memory is nil, the memory is released when the search ends.
 	Memory *budget.Meter
 	Now    time.Time // what "now" means in dates; zero is the present
 

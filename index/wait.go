@@ -64,8 +64,8 @@ func (g *gathering) wait(ctx context.Context) bool {
 	return true
 }
 
-// settleNeeds fixes the needs that are known, so that records that arrive later do not move them. It reports whether
-// all are; if not, it pauses so that leaders can confirm their high watermarks.
+// settleNeeds freezes the needs that are known, so that later records do not move them. It reports whether all are
+// known. If not, it pauses so that leaders can confirm their high watermarks.
 func (g *gathering) settleNeeds(ctx context.Context) (all bool) {
 	all = true
 	for _, t := range g.targets {

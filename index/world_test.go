@@ -42,7 +42,7 @@ type world struct {
 	broken func(ctx context.Context, from, to int32, body []byte) error // nil: the network works
 }
 
-// node is one broker: it leads its own replica of every partition, which the test gives the same records as the others'.
+// node is one broker. It leads its own replica of every partition, and the test gives all replicas the same records.
 type node struct {
 	w        *world
 	id       int32

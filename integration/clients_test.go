@@ -45,8 +45,8 @@ func rows(t *testing.T) []clientRow {
 	old := fidelity{noHeaders: true, legacy: true}
 	era010 := traits{writes: allCodecs[:4], reads: allCodecs[:4], fidelity: old, readFidelity: old}
 	kcatTraits := traits{writes: allCodecs, reads: allCodecs, fidelity: fidelity{constHeader: true, ownTime: true}}
-	// librdkafka asks a broker for its versions unless it is told that the broker is older than 0.10, when it writes
-	// magic 0, which has no times either.
+	// librdkafka sends ApiVersions unless it is configured for a broker older than 0.10. It then writes magic 0, which
+	// has no timestamps.
 	kcat09 := era010
 	kcat09.fidelity.ownTime, kcat09.readFidelity.ownTime = true, true
 

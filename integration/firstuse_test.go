@@ -43,7 +43,7 @@ func TestTopicOnFirstUse(t *testing.T) {
 	}
 }
 
-// produceUnasked produces one record to a topic that was not created, as a client that asks for its creation.
+// produceUnasked produces one record to a missing topic, with a client that allows automatic topic creation.
 func produceUnasked(ctx context.Context, t *testing.T, addr string) error {
 	t.Helper()
 	cl, err := kgo.NewClient(kgo.SeedBrokers(addr), kgo.AllowAutoTopicCreation(), kgo.UnknownTopicRetries(1))

@@ -39,7 +39,7 @@ func (o *offsetLedger) commits() int {
 	return o.count
 }
 
-// read is one member of the group, until ctx ends. What it reads it commits at once.
+// read consumes as one member of the group until ctx ends, and commits after each poll.
 func (o *offsetLedger) read(ctx context.Context, addr, group string) error {
 	var mu sync.Mutex           // guards next, which the callbacks share with the loop
 	next := map[int32]int64{}   // by assigned partition: the offset that must come next

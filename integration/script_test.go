@@ -25,7 +25,7 @@ type report struct {
 	Detail string
 }
 
-// applyReports fills a row from what its client printed, then reads back what it produced.
+// applyReports fills a row from the client's output, and then reads back the records that the client produced.
 func applyReports(ctx context.Context, r *row, e env, prefix string, out []byte, f fidelity) {
 	for in := bufio.NewScanner(bytes.NewReader(out)); in.Scan(); {
 		var rep report

@@ -100,7 +100,7 @@ func javaTransactor(version, properties string) startTransactor {
 	}
 }
 
-// jar finds one that setup.sh has fetched.
+// jar returns the path of a jar that setup.sh has fetched.
 func jar(t *testing.T, pattern string) string {
 	found, err := filepath.Glob(filepath.Join(cacheDir, "*jars", pattern+".jar"))
 	if len(found) != 1 {

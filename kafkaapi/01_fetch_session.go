@@ -106,7 +106,7 @@ func (s *fetchSessions) open(peer *wire.Session, req *kmsg.FetchRequest) (fetchP
 	return s.planLocked(session, true), 0
 }
 
-// partitionsOf returns how many partitions a request reads besides those that it names.
+// partitionsOf returns how many partitions a request reads in addition to the ones that it names.
 func (s *fetchSessions) partitionsOf(peer *wire.Session, req *kmsg.FetchRequest) int {
 	if req.SessionEpoch <= 0 {
 		return 0

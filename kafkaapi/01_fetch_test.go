@@ -6,7 +6,7 @@ import "testing"
 // again.
 func TestFetchWhoseTimeIsOverIsNotParked(t *testing.T) {
 	op := &fetchOp{state: fetchLooking}
-	op.Interrupt() // during a look
+	op.Interrupt() // while the fetch is checking its partitions
 	if op.park(nil) || op.state != fetchLooking {
 		t.Error("the fetch waits for a deadline that has passed")
 	}

@@ -165,7 +165,7 @@ func (a *API) describeTopic(r *wire.Request, t *raftmeta.Topic) kmsg.MetadataRes
 	return mt
 }
 
-// offlineReplicas are those on brokers that are not active.
+// offlineReplicas returns the replicas on brokers that are not active.
 func (a *API) offlineReplicas(p *raftmeta.Partition) []int32 {
 	offline := []int32{}
 	img := a.meta.Image()

@@ -284,7 +284,7 @@ func (r *Replica) AppendIf(batch []byte, acks Acks, waiter AckWaiter, guard Guar
 	return appended, nil
 }
 
-// logMoved is the log's listener: its durable end or its start rose, or it failed.
+// logMoved is called when the log's durable end or start offset has advanced, or when the log has failed.
 func (r *Replica) logMoved() {
 	r.mu.Lock()
 	woken := r.advanceLocked()

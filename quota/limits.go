@@ -35,8 +35,8 @@ const (
 	Window = 11 * time.Second
 	// burst is how much of its rate an idle client can use at once. Kafka averages over at least this time.
 	burst = 10 * time.Second
-	// maxThrottle bounds a throttle time. Clients wait it out on their side, so it is the longest that a mistyped quota
-	// affects them after it was corrected.
+	// maxThrottle caps a throttle time. Clients wait for that time themselves, so it is also how long a mistyped quota
+	// can affect them after it is corrected.
 	maxThrottle = time.Minute
 	// maxRequestThrottle is Kafka's bound for the quota request_percentage.
 	maxRequestThrottle = time.Second

@@ -256,7 +256,7 @@ func TestAFullTableOfQuotasCanShrinkAtTheNewLevel(t *testing.T) {
 	for i := range quota.Limits {
 		quota.Limits[i].Value = 0
 	}
-	// Below it, the result has to be that of earlier releases.
+	// Below that level, the result must be the same as in earlier releases.
 	for level, want := range map[uint16]error{TransactionLevel: ErrTooManyQuotas, ComparisonLevel: nil} {
 		im.featureLevel = level
 		if err := rejection(t, im, &AlterQuotas{[]Quota{quota}}); err != want {

@@ -36,7 +36,7 @@ func (n *Node) commitEmpty(ctx context.Context) error {
 // by naming a missing topic. A limit of one would let a call to a failed leader delay all others.
 const maxCatchUps = 4
 
-// catchUps lets one entry serve all calls that began before it was sent.
+// catchUps lets one log entry serve all CatchUp calls that began before the entry was sent.
 type catchUps struct {
 	slots chan struct{}
 	calls atomic.Uint64

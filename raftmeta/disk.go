@@ -191,7 +191,7 @@ func (d *diskSpace) reserve(
 
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	im := d.image() // under the lock, so that it has the replicas that are no longer queued
+	im := d.image() // read under the lock, so that the image includes the replicas that have left the queue
 	if replicas > 0 {
 		growth[partitionReplicas] += d.replicas[tenant]
 	}

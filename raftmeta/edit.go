@@ -200,7 +200,7 @@ func (e *edit) removeTopic(t *Topic) {
 	e.dirty.topic(t.ID)
 }
 
-// sumLater notes that a topic was replaced: old is what was there before, nil if nothing.
+// sumLater records that a topic was replaced. old is the previous topic, or nil.
 func (e *edit) sumLater(id uuid.ID, old *Topic) {
 	if _, noted := e.unsummed[id]; !noted {
 		e.unsummed[id] = old

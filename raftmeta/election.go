@@ -15,7 +15,7 @@ import (
 // Kafka's names of the configs on which elections depend.
 const (
 	minInSyncKey = "min.insync.replicas"            // how many replicas an acknowledged record is on
-	uncleanKey   = "unclean.leader.election.enable" // whether one that may lack some can lead if no other can
+	uncleanKey   = "unclean.leader.election.enable" // whether a replica that may lack records can lead if no other replica can
 )
 
 func minInSync(topic, defaults map[string]string, replicas int) int {

@@ -29,7 +29,7 @@ func testContext(t testing.TB) context.Context {
 	return ctx
 }
 
-// aloneOptions are those of a cluster of one whose Fatal fails the test.
+// aloneOptions returns the options of a one-node cluster whose Fatal fails the test.
 func aloneOptions(t testing.TB, dir string) Options {
 	t.Helper()
 	return Options{

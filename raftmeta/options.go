@@ -25,8 +25,8 @@ type Options struct {
 	// Stream carries Raft's RPCs. It is asked to dial HOST:PORT/SERVER-ID and must connect only to that server, since
 	// another one may have the address by now. If it is nil, the server is unreachable and forms a single-node cluster.
 	Stream raft.StreamLayer
-	// Forward reaches the server that leads, for proposals made on this one. Without it they fail with
-	// ErrNotLeader anywhere but on the leader.
+	// Forward sends this server's proposals to the leader. Without it, proposals fail with ErrNotLeader on every server
+	// except the leader.
 	Forward Forward
 	// Bootstrap lists the first voters. It is used only if Dir holds no Raft state yet. Empty waits to
 	// be added by others. For a cluster of one it is this server alone.

@@ -30,7 +30,7 @@ func (*delayingTransport) AppendEntriesPipeline(raft.ServerID, raft.ServerAddres
 	return nil, raft.ErrPipelineReplicationNotSupported
 }
 
-// A paused leader finds old responses in its sockets when it resumes. They must not confirm it.
+// When a paused leader resumes, it finds old responses in its sockets. They must not confirm its leadership.
 func TestAResponseInFlightDoesNotConfirmTheLeader(t *testing.T) {
 	c := newCluster(t)
 	leader := c.leader(t)

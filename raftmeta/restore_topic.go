@@ -7,7 +7,7 @@ import "slices"
 // partitions closed until they are filled.
 type RestoreTopic struct {
 	Topic CreateTopic
-	// LeaderEpoch is the first one of each partition. It is above those of the tiered records.
+	// LeaderEpoch is the first leader epoch of each partition. It is above the epochs of the tiered records.
 	LeaderEpoch int32
 	Tiers       []Tier
 	// Offsets are stored even if their groups have members, because no member has a position in a new topic. Only

@@ -27,7 +27,7 @@ func (p *proposals) proposeInParts(ctx context.Context, cmd Command) (Result, er
 	return result, err
 }
 
-// splitRemoval returns two commands that together do the same as one that removes a list of things.
+// splitRemoval splits a command that removes a list of things into two commands with the same total effect.
 func splitRemoval(cmd Command) (first, second Command, ok bool) {
 	switch x := cmd.(type) {
 	case *AlterACLs:

@@ -244,7 +244,7 @@ func TestLateCommitsDoNotTakeOffsetsBack(t *testing.T) {
 				if _, err := c.leader(t).ApplyEntry(ctx, road.held[i]); err != nil {
 					t.Fatal(err)
 				}
-				if !numbered { // which shows that the entries do arrive, and what they would do
+				if !numbered { // this case shows that the entries do arrive, and that they would take the offsets back
 					want = []int64{10, 15}[i]
 				}
 				c.catchUp(t)

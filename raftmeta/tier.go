@@ -24,7 +24,7 @@ type Tier struct {
 	Verified bool
 }
 
-// TierList names the list of a partition's log objects, or that of its index chunks.
+// TierList names a partition's list of log objects, or its list of index chunks.
 type TierList struct {
 	Seq   uint64 // an object numbered Seq can be committed only by the step to Seq
 	Name  string // empty if there is no list

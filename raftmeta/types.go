@@ -38,7 +38,7 @@ func (t *Topic) Has(partition int32) bool {
 type Partition struct {
 	Replicas       []int32 // in order of preference; during a reassignment, both the old and the new ones
 	Adding         []int32 // those that a reassignment brings in, until all are in sync
-	Removing       []int32 // those that leave when it completes
+	Removing       []int32 // the replicas that leave when the reassignment completes
 	ISR            []int32 // in the order of Replicas
 	ELR            []int32 // eligible leaders outside the ISR: they hold every committed record (KIP-966, replication.md 9.5)
 	LastKnownELR   []int32 // replicas that left the ISR or ELR because they may have lost data; elected only by a recovery (11.4)

@@ -111,7 +111,7 @@ func (c *Coordinator) awaitMarkers(ctx context.Context, t *raftmeta.Transaction)
 func (c *Coordinator) forgetEndings() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	img := c.o.Meta.Image() // under the lock, so that it has every decision that has an ending
+	img := c.o.Meta.Image() // read under the lock, so that the image has the decision of every tracked ending
 	maps.DeleteFunc(c.endings, func(key Key, e *ending) bool { return img.Transaction(key.Tenant, key.ID).IsPast(e.begun) })
 }
 

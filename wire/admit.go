@@ -6,8 +6,8 @@ import "net"
 // reach an overloaded node.
 const localConnections = 16
 
-// admitLocked returns the limit that forbids another connection, if one does. Otherwise it counts c for its address,
-// and may return a connection that the caller must close in its place.
+// admitLocked returns the limit that forbids another connection, if any. Otherwise it counts c for its address. It may
+// then return a connection that c replaces, which the caller must close.
 func (s *Server) admitLocked(c *conn) (refused string, replaced *conn) {
 	_, local := c.session.LocalAddr.(*net.UnixAddr)
 	switch {
@@ -29,8 +29,8 @@ func (s *Server) admitLocked(c *conn) (refused string, replaced *conn) {
 		s.descriptors[c.ip] = held
 		return "", nil
 	}
-	// Connections that never authenticate must not keep out those that would. c takes over the descriptor of the one
-	// that it replaces; see releaseLocked.
+	// Connections that never authenticate must not block clients that would. c takes over the descriptor of the replaced
+	// connection; see releaseLocked.
 	replaced = s.oldestGuestLocked(c.ip)
 	if replaced == nil {
 		return "max_connections", nil

@@ -16,8 +16,8 @@ import (
 	"github.com/chronik-stream/chronik/internal/testkit/testutil"
 )
 
-// arrivingConn is one end of a TLS connection. After the handshake, it collects what is written, and its bytes arrive
-// in pieces: the next one only when a Read waits for it.
+// arrivingConn is one end of a TLS connection. After the handshake, it buffers the written bytes, and delivers the next
+// piece only when a Read is waiting.
 type arrivingConn struct {
 	net.Conn
 	scripted, polling bool

@@ -28,7 +28,7 @@ type metrics struct {
 	apis          [kmsg.MaxKey + 1]apiMetrics // by key; only those that are served are set
 }
 
-// apiMetrics are those of one API key.
+// apiMetrics holds the metrics of one API key.
 type apiMetrics struct {
 	requests             prometheus.Counter
 	queue, handle, reply prometheus.Observer

@@ -174,7 +174,7 @@ func (s *Server) isStopped() bool {
 	return s.stopped
 }
 
-// accept starts a connection, or resets it if it is one too many.
+// accept starts serving a connection, or resets it if a connection limit is reached.
 func (s *Server) accept(nc net.Conn, p *servedPort) {
 	ip := ipOf(nc.RemoteAddr())
 	c := newConn(s, nc, ip, connIDs.Add(1), p)

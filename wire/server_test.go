@@ -200,7 +200,7 @@ func TestIdleConnectionsAreSmall(t *testing.T) {
 
 func memory() int64 {
 	runtime.GC()
-	runtime.GC() // pools keep what they hold for one more cycle
+	runtime.GC() // pools keep their items for one more GC cycle
 	var m runtime.MemStats
 	runtime.ReadMemStats(&m)
 	return int64(m.HeapInuse + m.StackInuse)

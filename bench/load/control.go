@@ -94,7 +94,7 @@ func (c *Control) do(ctx context.Context, req kmsg.Request) (kmsg.Response, erro
 	return resp, resp.ReadFrom(body)
 }
 
-// frame reads one response and returns what follows its correlation id.
+// frame reads one response and returns the bytes after its correlation id.
 func (c *Control) frame() ([]byte, error) {
 	var head [8]byte
 	if _, err := io.ReadFull(c.conn, head[:]); err != nil {

@@ -118,7 +118,7 @@ type produceConn struct {
 	conn    net.Conn
 	first   int      // partition of request 0
 	index   int      // among the connections
-	batches []*Batch // its own copies if it stamps them
+	batches []*Batch // private copies if the producer stamps them
 
 	sent  chan struct{}  // a token for each request; its capacity plus the one that the reader holds is InFlight
 	times []atomic.Int64 // when request n was sent, or should have been, at n modulo the window

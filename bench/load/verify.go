@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// ErrVerify is a topic that does not hold what was acknowledged.
+// ErrVerify means that a topic does not contain the acknowledged records.
 var ErrVerify = errors.New("the topic does not hold what was sent")
 
 // Sample compares a topic's contents with what o's producers sent. The end offsets must equal ends. It also samples the
@@ -79,7 +79,7 @@ func (c *Control) sample(ctx context.Context, o *ProduceOptions, partition int, 
 	return nil
 }
 
-// fetchAt returns what one fetch finds at an offset; it aliases the buffer that the next request uses.
+// fetchAt returns the result of one fetch at an offset. The result aliases a buffer that the next request reuses.
 func (c *Control) fetchAt(ctx context.Context, topic string, partition int, offset int64, maxBytes int) ([]byte, error) {
 	p := kmsg.NewFetchRequestTopicPartition()
 	p.Partition, p.FetchOffset, p.PartitionMaxBytes = int32(partition), offset, int32(maxBytes)

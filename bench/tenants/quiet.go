@@ -158,8 +158,8 @@ func (o *observed) note(what string, err error) {
 	}
 }
 
-// repeat sends a request at an interval until done. A request that takes longer also counts for those that were due
-// meanwhile, or a stall would weigh as little as one slow request.
+// repeat sends a request at an interval until done. A slow request is also counted for each request that was due in the
+// meantime. Otherwise a stall would count as only one slow request.
 func (o *observed) repeat(what string, into *load.Hist, interval time.Duration, done <-chan struct{}, request func() error) {
 	tick := time.NewTicker(interval)
 	defer tick.Stop()

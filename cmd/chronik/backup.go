@@ -102,7 +102,7 @@ func describeRun(r backup.Run) string {
 
 func byteSize(n int64) string { return humanize.IBytes(uint64(n)) }
 
-// storeFlags are those of commands that work with a cluster, or with an object store alone.
+// storeFlags are the flags of commands that work either with a cluster or directly with an object store.
 type storeFlags struct {
 	clientFlags
 	httpOnly

@@ -25,7 +25,7 @@ const (
 	defaultHTTP  = "http://127.0.0.1:6092"
 )
 
-// clientFlags are those of every command that talks to a running node.
+// clientFlags are the flags of every command that talks to a running node.
 type clientFlags struct {
 	BootstrapServer []string `short:"b" default:"127.0.0.1:9092" aliases:"bootstrap-servers,broker-list" help:"Kafka addresses of one or more nodes, or the path of admin.sock in a node's data directory, which needs no authentication." placeholder:"HOST:PORT"`
 	httpFlags
@@ -70,7 +70,7 @@ func (f *clientFlags) connect(a *app, opts ...kgo.Opt) (*kgo.Client, error) {
 
 // reach creates a client and checks that a node responds.
 func (f *clientFlags) reach(a *app, seeds []string, opts []kgo.Opt) (*kgo.Client, error) {
-	// Ping ignores its context while it waits for the first response on a connection, but not that of the client.
+	// While it waits for a connection's first response, Ping ignores its own context, but it obeys the client's.
 	life, end := context.WithCancel(context.Background())
 	giveUp := time.AfterFunc(f.Timeout, end)
 	client, err := kgo.NewClient(append([]kgo.Opt{kgo.WithContext(life)}, opts...)...) // a caller's own context wins

@@ -39,8 +39,8 @@ func (u *unread) endAt(ctx context.Context, adm *kadm.Client, to place) error {
 // recordPlace is where a record is, and its timestamp in ms.
 type recordPlace struct{ offset, time int64 }
 
-// keepLast shortens what is unread to its newest n records, by timestamp across partitions. It returns the offset at
-// which each partition begins now, also those that have none of the records.
+// keepLast limits the unread records to the newest n, by timestamp across partitions. It returns the new start offset of
+// every partition, including partitions with none of those records.
 func (u *unread) keepLast(ctx context.Context, client *kgo.Client, n int) (map[int32]int64, error) {
 	req := kmsg.NewPtrMetadataRequest()
 	req.Topics = []kmsg.MetadataRequestTopic{{Topic: &u.topic}}

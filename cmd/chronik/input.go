@@ -9,7 +9,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/textfile"
 )
 
-// input returns what is left of standard input after the lines that readLine has taken.
+// input returns the rest of standard input, after the lines that readLine has consumed.
 func (a *app) input() io.Reader {
 	if a.lines != nil {
 		return a.lines

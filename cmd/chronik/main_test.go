@@ -42,7 +42,7 @@ func ok(t *testing.T, stdin string, args ...string) string {
 	return r.stdout
 }
 
-// node runs a broker in this process; flags are those that make a command talk to it.
+// node runs a broker in this process. flags holds the flags that point a command at it.
 func node(t *testing.T) (dataDir string, flags []string) {
 	t.Helper()
 	dataDir = t.TempDir()

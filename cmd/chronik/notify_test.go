@@ -46,7 +46,7 @@ func TestNotify(t *testing.T) {
 	const stopping = "STOPPING=1\nSTATUS=stopping\nEXTEND_TIMEOUT_USEC="
 
 	dir := t.TempDir()
-	for range 2 { // an initial voter that found no peers is still one at its next start
+	for range 2 { // a node that found no peers must still be an initial voter at its next start
 		stop := serve(dir, append(founder, "--stop-wait", "0")...)
 		hear("READY=1\nSTATUS=looking")
 		stop()

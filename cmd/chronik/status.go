@@ -84,7 +84,7 @@ type voteState struct {
 	CriticalRacks []string `json:"critical_racks,omitempty"`
 }
 
-// warnings are not troubles, so that they do not hold up a rolling restart, which may be what fixes them.
+// warnings do not fail a health check, so that they do not block a rolling restart, which may be the fix for them.
 func (v *voteState) warnings(brokers []brokerState) (list []string) {
 	if v == nil {
 		return nil

@@ -30,7 +30,7 @@ const (
 	fromCommandLine
 )
 
-// probeWait bounds a look at an address that may be the wrong one.
+// probeWait is the timeout for probing an address that may be wrong.
 const probeWait = 2 * time.Second
 
 // httpCommand is a command that uses the HTTP port. Embed httpOnly or bothPorts to be one.

@@ -11,7 +11,7 @@ import (
 	"github.com/chronik-stream/chronik/integration/fleet"
 )
 
-// addresses are those of a node, as command lines take them.
+// addresses holds a node's addresses in the form that the CLI accepts.
 type addresses struct{ kafka, http, socket string }
 
 func addressedNode(t *testing.T) addresses {

@@ -241,7 +241,7 @@ func offsetOf(listed kadm.ListedOffsets, topic string, partition int32) int64 {
 	return o.Offset
 }
 
-// moveOf shows a reassignment as what is added and what is removed.
+// moveOf formats a reassignment as its added and removed replicas.
 func moveOf(p describedPartition) string {
 	var parts []string
 	for _, id := range p.Adding {

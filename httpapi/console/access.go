@@ -106,7 +106,7 @@ func withPatterns(resp *kmsg.DescribeACLsResponse) any {
 	}{resp, resources}
 }
 
-// why takes the decision from the authorizer itself, and looks for the ACLs that explain it.
+// why asks the authorizer for its decision, and finds the ACLs that explain the decision.
 func (c *Console) why(ctx context.Context, q *request) (any, error) {
 	values := q.URL.Query()
 	operation, badOperation := kmsg.ParseACLOperation(values.Get("operation"))

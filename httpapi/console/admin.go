@@ -35,7 +35,7 @@ var adminAPIs = []adminAPI{
 	{kmsg.AlterPartitionAssignments, 0, changes},
 }
 
-// adminRequest sends one of adminAPIs to this node, or to that of the parameter broker.
+// adminRequest sends one of adminAPIs to this node, or to the node that the parameter broker names.
 func (c *Console) adminRequest(ctx context.Context, q *request) (any, error) {
 	api, err := findAdminAPI(q.PathValue("name"))
 	if err != nil {

@@ -57,7 +57,7 @@ func (r *reader) fetch(ctx context.Context, from, to int64, visit func(*record.R
 	for err == nil && r.downloads(p, from) {
 		p, err = r.request(ctx, from, to)
 	}
-	defer r.q.memory.Sub(r.q.memory.Used() - held) // visit reserves what it keeps
+	defer r.q.memory.Sub(r.q.memory.Used() - held) // visit reserves the memory for any record that it keeps
 	if err != nil || p == nil {
 		return from, err
 	}

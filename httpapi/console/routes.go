@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// route is one of those under /console/api. It has either serve or forward.
+// route is an endpoint under /console/api. Exactly one of serve and forward is set.
 type route struct {
 	pattern string
 	access  access

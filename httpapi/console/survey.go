@@ -72,7 +72,7 @@ func (t tally) add(k key, f figures) {
 	}
 }
 
-// survey returns the sums of all brokers that respond. Its only error is that of memory.
+// survey returns the sums from all brokers that respond. It fails only if it runs out of memory.
 func (c *Console) survey(ctx context.Context, s survey, memory *budget.Meter) (tally, error) {
 	ctx, cancel := context.WithTimeout(ctx, surveyWait)
 	defer cancel()

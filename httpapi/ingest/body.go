@@ -18,7 +18,7 @@ import (
 const (
 	jsonMedia     = "application/json"
 	protobufMedia = "application/x-protobuf"
-	// firstBuffer is the most that a request gets for its Content-Length alone, before it has sent anything.
+	// firstBuffer caps the buffer that is allocated from Content-Length, before any of the body has arrived.
 	firstBuffer = 1 << 20
 	// usualRatio is how much gzip is expected to shrink log lines.
 	usualRatio = 8

@@ -62,7 +62,8 @@ var kinds = map[string]string{
 	"geo_shape": "", "histogram": "", "aggregate_metric_double": "", "dense_vector": "", "{dynamic_type}": "",
 }
 
-// analyzers has ours for Elasticsearch's. The default one finds what its standard analyzer finds.
+// analyzers maps Elasticsearch's analyzers to Chronik's. The default analyzer replaces Elasticsearch's standard
+// analyzer.
 var analyzers = map[string]string{
 	"": "", "standard": "", "default": "", "keyword": "keyword", "simple": "simple", "cjk": "cjk", "arabic": "ar",
 	"danish": "da", "dutch": "nl", "english": "en", "finnish": "fi", "french": "fr", "german": "de", "hindi": "hi",
@@ -165,7 +166,7 @@ func (m *mapper) add(name, kind string) error {
 	checked := entry{name, strings.Replace(kind, bothKind, textKind, 1)}
 	if _, err := schema.ParseFields(formatEntries([]entry{checked})); err != nil || strings.ContainsAny(name, ",:") {
 		if kind != keywordKind && !checked.isAlias() && !strings.Contains(kind, "(") {
-			return nil // its values are searched as what they are
+			return nil // the field's values are searched by their JSON type
 		}
 		return badMapping("field [%.100s] cannot be mapped: its name is reserved, or has a space or one of , : ( ) = # \"", name)
 	}

@@ -116,7 +116,7 @@ func (h *handler) createIndex(ctx context.Context, q *request) (reply, error) {
 	return q.respond(object{"acknowledged": true, "shards_acknowledged": true, "index": name})
 }
 
-// changer checks a request that changes the one topic in its path.
+// changer validates a request that changes the topic in its path.
 func (q *request) changer(parameters ...string) (topicChanger, error) {
 	if err := q.accept(append(parameters, "ignore_unavailable", "allow_no_indices", "expand_wildcards")...); err != nil {
 		return nil, err

@@ -195,7 +195,7 @@ func (a *api) run(q *request, rt *route) (result any, err error) {
 	return result, err
 }
 
-// readBody reserves the body as it arrives, and what it is decoded into.
+// readBody reserves memory for the body as it arrives, and for its decoded form.
 func (q *request) readBody(w http.ResponseWriter) error {
 	const step, copies, elementBytes = 32 << 10, 4, 128
 	_ = http.NewResponseController(w).SetReadDeadline(time.Now().Add(transferTime)) // not every writer has one

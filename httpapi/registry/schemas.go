@@ -73,7 +73,7 @@ func (q *request) getSchemaText() (any, error) {
 	})
 }
 
-// listUses lists what each returns, unless that is nil, for the versions that have the schema.
+// listUses calls each for every version that has the schema, and lists the results that are not nil.
 func (q *request) listUses(each func(*raftmeta.SubjectVersion) any) (any, error) {
 	deleted := q.flag("deleted")
 	return q.withSchema(func(v schemas.View, s *raftmeta.Schema) (any, error) {

@@ -140,7 +140,7 @@ func (w *writer) compositeKey(key any) {
 	w.close('}')
 }
 
-// figure writes a number and, where it has one, its text.
+// figure writes a number, and its formatted text if it has a format.
 func (w *writer) figure(name string, n exec.Number) {
 	w.key(name).float(n.Value)
 	if n.Text != "" {

@@ -230,7 +230,7 @@ func (w *writer) chronik(a *index.Answer) {
 	if a.Search != nil && a.Search.Reading != "" {
 		w.key("reading").string(a.Search.Reading)
 	}
-	if len(a.Unknown) > 0 { // no record has them: they are not searchable, or misspelt
+	if len(a.Unknown) > 0 { // no record has these fields, so they are misspelled or not searchable
 		w.key("unknown_fields").open('[')
 		for _, name := range a.Unknown {
 			w.string(name)

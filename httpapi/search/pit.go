@@ -80,7 +80,7 @@ func (q *request) pitMembers(search []byte) (members, error) {
 	}
 	var body members
 	if json.Unmarshal(search, &body) != nil || body["pit"] == nil {
-		return nil, nil // package dsl reports what is wrong with it
+		return nil, nil // package dsl reports the error
 	}
 	return body, nil
 }

@@ -28,7 +28,7 @@ type refusal struct {
 	status       int
 	kind, reason string
 	line, col    int           // in the body, from 1; 0: nowhere
-	shards       []index.Shard // what was missing, if that is the reason
+	shards       []index.Shard // the missing partitions, if the result was incomplete
 	allow        string        // the header, with 405
 	wait         time.Duration // the header Retry-After, with 429
 }

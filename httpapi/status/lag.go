@@ -41,7 +41,7 @@ var (
 
 type lagKey struct{ tenant, group, topic string }
 
-// topicLag is that of one group in one topic.
+// topicLag is the lag of one group in one topic.
 type topicLag struct {
 	lagKey
 	records int64

@@ -8,7 +8,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/limits/budget"
 )
 
-// makeBuilder gives c a builder that knows the fields of its documents, unless it has one. The caller holds the gate.
+// makeBuilder creates the builder for c, with the fields of c's documents, unless c has one. The caller holds the gate.
 func (c *chunk) makeBuilder() {
 	if c.builder != nil {
 		return

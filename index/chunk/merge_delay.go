@@ -9,8 +9,8 @@ import (
 // merges are wasted, and would take a sixth of the indexing CPU. So each such batch delays Bleve's merges.
 const (
 	backlogDelay = 5 * time.Second // below parkAfter, so that a chunk is merged before it is closed
-	// requestTime lets a request to merge everything reach Bleve before the delay ends. Bleve then serves it before it
-	// plans merges of its own. If it comes too late, that only costs CPU.
+	// requestTime is the time that a request to merge everything has to reach Bleve before the delay ends. Bleve then
+	// serves the request before it plans its own merges. A late request only costs CPU.
 	requestTime = 20 * time.Millisecond
 )
 

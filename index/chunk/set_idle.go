@@ -10,7 +10,7 @@ import (
 // opens it read-only, which needs no write to the disk; the next batch opens it for writing again.
 const (
 	parkAfter = 10 * time.Second
-	// A large chunk that is open read-only stays longer, because closing it drops what searches have cached of it.
+	// A large read-only chunk stays open longer, because closing it drops its search caches.
 	largeDocs      = 10_000
 	parkLargeAfter = 5 * time.Minute
 )

@@ -21,8 +21,8 @@ type Batch struct {
 	Border     bool // a log segment ends at To, so the chunk may end too
 	Backlog    bool // it is a large batch, and more of them follow at once
 
-	// Omitted covers records of [From, To) that the caller could not read within its memory budget. Searches that they
-	// could match are incomplete.
+	// Omitted covers the records in [From, To) that the caller could not read within its memory budget. A search that
+	// could match them is incomplete.
 	Omitted Range
 	// Memory accounts for documents until they are written. A record that can never fit is omitted. If one does not fit
 	// now, Index fails after committing the records before it. nil means no limit.

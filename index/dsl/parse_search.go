@@ -122,7 +122,7 @@ func (b *bodyReader) option(o option) {
 	case "track_total_hits":
 		s.TrackTotalHits = p.trackTotalHits(o)
 	case "timeout":
-		asked := p.duration(o) // if the limit ends the search earlier than that, it is an error
+		asked := p.duration(o) // A timeout above the limit is lowered to the limit. A search that then times out fails.
 		s.Timeout, s.Options.AcceptTimeout = min(asked, p.limits.MaxTimeout), asked <= p.limits.MaxTimeout
 		if s.Timeout == 0 {
 			p.bad(o, "must be more than nothing")

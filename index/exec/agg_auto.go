@@ -36,7 +36,7 @@ func isTooFine(a dsl.AutoDateHistogramAgg, unit, buckets int) bool {
 	return unit < len(autoUnits)-1 && buckets > a.Buckets*slices.Max(autoUnits[unit].runs)
 }
 
-// coarsen merges the buckets of s into those of a unit, if that is larger than its own.
+// coarsen merges the buckets of s into buckets of the given unit, if that is larger than the current unit.
 func (s *state) coarsen(named dsl.NamedAgg, unit int) {
 	if unit <= s.unit {
 		return

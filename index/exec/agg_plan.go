@@ -161,8 +161,8 @@ func (c *compiler) aggField(p *aggPlan, name, path string, missing dsl.Value, ta
 	return nil
 }
 
-// dynamicAggField is aggField for a Dynamic field. The aggregation uses the values that it can, and is rejected only if
-// it can use none of those that are known.
+// dynamicAggField is aggField for a Dynamic field. The aggregation uses the values that have a suitable type. It is
+// rejected only if none of the field's known types is suitable.
 func (c *compiler) dynamicAggField(p *aggPlan, name string, missing dsl.Value, takes func(schema.Kind) bool) error {
 	summary, learned := c.mapping.mapping.Summary(p.field)
 	if learned {

@@ -137,7 +137,7 @@ func wantsZeros(agg dsl.Agg) bool {
 	return is && a.MinDocCount == 0
 }
 
-// anyAgg reports whether test is true for one of aggs, or for one inside them.
+// anyAgg reports whether test is true for any of aggs or their sub-aggregations.
 func anyAgg(aggs []dsl.NamedAgg, test func(dsl.Agg) bool) bool {
 	return slices.ContainsFunc(aggs, func(a dsl.NamedAgg) bool { return test(a.Agg) || anyAgg(a.Aggs, test) })
 }

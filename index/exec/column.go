@@ -161,7 +161,7 @@ func (o *opener) numbers(f schema.Field, reads uint64) (*inverted.Numbers, error
 	if known := o.numeric[name]; known != nil {
 		return known, nil
 	}
-	bytes := 8 * int64(o.docs) // the cache may drop them while this search still has them
+	bytes := 8 * int64(o.docs) // the cache may evict the values while this search still uses them
 	if err := o.limits.Memory.Add(bytes); err != nil {
 		return nil, err
 	}

@@ -141,7 +141,7 @@ func (c *compiler) valuePattern(q dsl.Query) (pattern, error) {
 	return newWildcard(q.(dsl.Wildcard).Pattern, true)
 }
 
-// wordsOfWildcard returns a query on the words of f that every value matches that w matches.
+// wordsOfWildcard returns a query on the words of f. Any value that matches w also matches that query.
 func wordsOfWildcard(f schema.Field, w wildcard) node {
 	var text strings.Builder
 	for _, r := range w.runes {

@@ -116,7 +116,8 @@ func (d *digest) join() {
 // share of the numbers, and an estimate lies within one and a half clusters of its rank: 3 % at compression 100.
 const scaleStep = 1.25 * math.Pi
 
-// stepFrom returns the quantile that is one step of the scale above q. sin and cos are those of the step's angle.
+// stepFrom returns the quantile that is one step of the scale above q. sin and cos are the sine and cosine of the step's
+// angle.
 func stepFrom(q, sin, cos float64) float64 {
 	x := 2*min(q, 1) - 1 // the sine of the angle of q
 	if x >= cos {

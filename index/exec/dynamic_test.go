@@ -255,7 +255,8 @@ func TestLayoutsAgree(t *testing.T) {
 	})
 }
 
-// A search of a field that is not indexed reads only the records that have its words, and none of an indexed one.
+// A search of an unindexed field must read only the records that have its words. A search of an indexed field must read
+// no records.
 func TestRecordsThatDynamicFieldsRead(t *testing.T) {
 	var values []string
 	for i := range 2000 {

@@ -65,7 +65,7 @@ type (
 	textNode struct {
 		field   schema.Field
 		pattern pattern
-		equal   string // the one text that matches, if the pattern is for that alone
+		equal   string // the only text that matches, if the pattern is a literal
 
 		// Values that other nodes of the query cover.
 		noStrings, noLong, noNumbers bool

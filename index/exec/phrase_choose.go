@@ -78,7 +78,7 @@ func leadOf(c *checked) *lead {
 // aim finds the longest text that can score least.
 func (l *lead) aim(least float64) {
 	tooLong := func(length int) bool {
-		most := 0.0 // summed in the order of allOf.score, so that rounding cannot put it below that
+		most := 0.0 // summed in the same order as allOf.score, so that rounding cannot put this bound below the score
 		for _, inner := range l.all.scored {
 			if t := inner.(*termCursor); t != l.termCursor && t.postings.Repeats {
 				most += t.weigh.most()

@@ -109,7 +109,7 @@ func (f *finisher) fits(bytes int) bool {
 	return f.left >= 0
 }
 
-// textBytes returns what the texts of r take, without those of the aggregations inside it.
+// textBytes returns the size of the strings in r, without its sub-aggregations.
 func (r *AggResult) textBytes() int {
 	bytes := len(r.Value.Text)
 	if s := r.Stats; s != nil {
@@ -119,7 +119,7 @@ func (r *AggResult) textBytes() int {
 		bytes += 64 + len(r.Percentiles[i].Text)
 	}
 	for i := range r.Buckets {
-		bytes += 3 * len(r.Buckets[i].KeyText) // a range has it in its bounds, too
+		bytes += 3 * len(r.Buckets[i].KeyText) // a range also stores the text in its bounds
 	}
 	return bytes
 }

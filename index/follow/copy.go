@@ -64,7 +64,7 @@ func (k *Keeper) Copy(ctx context.Context, peers func(Partition) []Peer) {
 	})
 }
 
-// copyNext copies one chunk, if the shard lacks much and a peer has it.
+// copyNext copies one chunk from a peer, if the shard is far behind and a peer has the chunk.
 func (s *Shard) copyNext(ctx context.Context, peers func(Partition) []Peer) (copied bool) {
 	k, p := s.keeper, s.Partition()
 	set := s.index()

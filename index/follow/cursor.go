@@ -133,7 +133,7 @@ func (c *Cursor) local(offset int64) (log.View, error) {
 	return l.ReadCommitted(offset, min(l.HighWatermark(), l.FirstUnstableOffset()), 0) // only the first batch
 }
 
-// singleReads is how many blocks a cursor downloads one by one. After that it is likely to need many more.
+// singleReads is how many blocks a cursor downloads one at a time. A cursor that reads more is likely to need many more.
 const singleReads = 4
 
 // tiered is like local, for a record that the local log no longer has.

@@ -52,7 +52,7 @@ func (s *Shard) checkDisk(n, unpersisted int64) error {
 	if err := disk.Check(n + unpersisted); err != nil {
 		return err
 	}
-	if p := s.Partition(); !p.Replica.Log().AdmitIndex(n, unpersisted) { // last, because it counts what it admits
+	if p := s.Partition(); !p.Replica.Log().AdmitIndex(n, unpersisted) { // checked last, because an admission is counted
 		return disk.Reject(p.Tenant, n)
 	}
 	return nil

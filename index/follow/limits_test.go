@@ -17,8 +17,8 @@ import (
 	"github.com/chronik-stream/chronik/wire/record"
 )
 
-// limitedWorld has a process of 64 MiB, in which one piece of work can hold 12.6 MiB. rejections counts those of all
-// its budgets.
+// limitedWorld has a memory limit of 64 MiB, of which one task can hold 12.6 MiB. rejections counts the rejections of
+// all its budgets.
 func limitedWorld(t *testing.T) (w *world, rejections func() float64) {
 	w, registry := newWorld(t, log.Config{}), prometheus.NewRegistry()
 	w.budget = budget.New(budget.Options{Process: budget.Process{MemoryBytes: 64 << 20}, Registerer: registry})

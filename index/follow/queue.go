@@ -11,8 +11,8 @@ const (
 	// saved is how much unused share is kept for later, enough for a batch of 1,000 records at the default share. With
 	// none, a few records would wait although most of the share is unused. With more, producers would notice the burst.
 	saved = 250 * time.Millisecond
-	// overdraft bounds the burst when many tenants start at once: it is the CPU time that all may owe together, apart
-	// from the one that owes most.
+	// overdraft bounds the burst when many tenants start at once. It is the total CPU time that the tenants may owe, not
+	// counting the largest debtor.
 	overdraft = time.Second
 	// recheck bounds a wait for CPU time, because the share can grow meanwhile.
 	recheck = time.Second

@@ -81,7 +81,7 @@ func (c *Column) Ordinal(doc uint64) (ordinal uint64, single bool) {
 	} else {
 		return 0, len(c.places) == 0
 	}
-	if ordinal == 0 || ordinal > p.Field.Terms { // Terms reports the corruption
+	if ordinal == 0 || ordinal > p.Field.Terms { // if the dictionary is corrupt, the method Terms reports the error
 		return 0, ordinal == 0
 	}
 	return p.before + ordinal, true

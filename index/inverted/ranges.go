@@ -63,7 +63,7 @@ type Range struct {
 	Docs  uint64 // an estimate
 
 	lo         []byte
-	all, parts []rangePart // parts are those that Next has not passed
+	all, parts []rangePart // parts is the suffix of all that Next has not passed yet
 	places     []uint32
 }
 

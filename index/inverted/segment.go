@@ -57,7 +57,7 @@ type Segment struct {
 	plain  Field    // an empty field
 	kept   bool     // it is on disk and long-lived, so searches may cache what they read of it
 
-	loading *loading // nil unless it is one search's view of a Sparse
+	loading *loading // set only in one search's view of a Sparse
 }
 
 // Field is a segment's data for one field.

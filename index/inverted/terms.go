@@ -184,8 +184,8 @@ func (t *Terms) show() {
 	}
 }
 
-// Only returns the document of a term that one document has once, without the cost of a List. The caller checks that
-// the segment has it.
+// Only returns the document of a term that occurs once in a single document, without the cost of a List. The caller
+// checks that the segment has the document.
 func (t *Terms) Only() (doc uint32, ok bool) { return uint32(t.doc), !t.several }
 
 // Documents returns the term's posting list.

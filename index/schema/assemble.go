@@ -81,7 +81,7 @@ func (a *assembly) place(v value, p *plan, count int) {
 	}
 }
 
-// addFields makes the field of a plan, and its second one if it is Ranged.
+// addFields creates the field of a plan, and a second field if the plan is Ranged.
 func (a *assembly) addFields(p *plan, count int) {
 	f := field{name: p.name, options: p.options, analyzer: p.analyzer}
 	end := p.start + count

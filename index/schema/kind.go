@@ -50,7 +50,7 @@ const (
 	HeaderPrefix   = "_header."
 	FieldsField    = "_fields"  // the fields that this document has, for exists queries; see HasField
 	IDField        = "_id"      // OffsetTerm; Bleve stores it
-	IgnoredField   = "_ignored" // a Keyword: the fields with values that are not in the index, as Elasticsearch has it
+	IgnoredField   = "_ignored" // a Keyword that lists the fields with unindexed values, as in Elasticsearch
 
 	eventTimePath = "@timestamp" // always a date, unless it is mapped as another kind
 	rangeSuffix   = "#r"

@@ -16,8 +16,8 @@ const (
 	earlierLayout  = 5 // release 0.1: it also analyzed text differently (Mapping.Earlier)
 )
 
-// Mapping is the fields of a topic's documents: those that its config maps, those that every document
-// has, and those learned from records under search.dynamic and search.headers. It is immutable.
+// Mapping holds the fields of a topic's documents: the configured fields, the built-in fields, and the fields learned
+// from records under search.dynamic and search.headers. It is immutable.
 type Mapping struct {
 	config   Config
 	name     string  // see String

@@ -45,8 +45,8 @@ func (b *Builder) shed() {
 	}
 }
 
-// Within makes x count in memory what it holds of the record that it read last, analysis included. If the Meter has an
-// error after Read, values are missing.
+// Within makes x charge memory for the last record that it read, including the analysis. If the Meter has an error after
+// Read, values are missing.
 func (x *Extractor) Within(memory *budget.Meter) *Extractor {
 	x.builder.memory = memory
 	return x

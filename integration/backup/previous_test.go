@@ -10,7 +10,8 @@ import (
 	"github.com/chronik-stream/chronik/internal/testkit/testutil"
 )
 
-// TestStoreOfThePreviousRelease reads and restores what release 0.3 wrote, and has that release read what this one adds.
+// TestStoreOfThePreviousRelease reads and restores a store that release 0.3 wrote, and has 0.3 read the objects that
+// this release adds.
 func TestStoreOfThePreviousRelease(t *testing.T) {
 	previous, current := os.Getenv("CHRONIK_PREVIOUS"), binary
 	skipUnless(t, previous != "", "store-upgrade-test")

@@ -7,7 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// recordBatch is a batch of one record, as a producer sends it. A producer id of -1 makes it one without sequence.
+// recordBatch returns a batch with one record, as a producer sends it. With a producer id of -1, it has no sequence.
 func recordBatch(value []byte, timestamp, producer int64, epoch int16, sequence int32) []byte {
 	record := kmsg.NewRecord()
 	record.Value = value

@@ -55,7 +55,7 @@ func isolate(at aim, w ways) drawFault {
 		held := f.bites
 		f.bites = func(ctx context.Context) error { return errors.Join(held(ctx), t.noticed(ctx)) }
 		if w == onlyTo {
-			// Nodes that it still reaches have no reason to replace it, other than its missing responses.
+			// The nodes that can still reach the target see only its missing responses.
 			f.bites = held
 		}
 		return f, nil

@@ -50,7 +50,7 @@ func (r *run) judge(ctx context.Context, load *Workload) error {
 	return r.judgeFiles(ctx, h)
 }
 
-// judgeFiles stops the nodes and compares what they hold.
+// judgeFiles stops the nodes and compares their files.
 func (r *run) judgeFiles(ctx context.Context, h *History) error {
 	w := r.world
 	stopping, cancel := context.WithTimeout(ctx, stopDeadline)

@@ -143,7 +143,7 @@ func (w *World) CreateTopics(ctx context.Context) error {
 	})
 }
 
-// DeleteTopics removes what a round has left, those of the admin load included.
+// DeleteTopics deletes the topics of a round, including those of the admin load.
 func (w *World) DeleteTopics(ctx context.Context) error {
 	return w.withAdmin(ctx, func(ctx context.Context, adm *kadm.Client) error {
 		topics, err := adm.ListTopics(ctx)

@@ -26,7 +26,7 @@ const (
 	rereadsEvery = 3 * time.Second // life of the reader that starts over
 )
 
-// Topic is one that the load uses.
+// Topic describes a topic that the load uses.
 type Topic struct {
 	Name       string
 	Partitions int32

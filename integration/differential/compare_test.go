@@ -41,7 +41,7 @@ func normalize(v any) any {
 			switch {
 			case slices.Contains([]string{"_id", "_index", "_score", "max_score"}, key):
 				delete(v, key)
-			case key == "meta" && len(inner.(obj)) == 0: // OpenSearch adds it to an aggregation that it has rewritten
+			case key == "meta" && len(inner.(obj)) == 0: // OpenSearch adds an empty meta to an aggregation that it has rewritten
 				delete(v, key)
 			case key == "_source":
 			case key == "fields": // Chronik always adds the record's own

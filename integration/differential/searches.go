@@ -190,7 +190,7 @@ func (g *generator) pathPattern() string {
 	return pick(g.chooser, path, above, above+".*", above+"*", "*."+parts[len(parts)-1], string([]rune(path)[:1])+"*")
 }
 
-// exactKinds are those that both servers can sort and aggregate in the same way.
+// exactKinds are the kinds that both servers sort and aggregate in the same way.
 var exactKinds = []kind{
 	tagKind, tagKind, proseKind, richKind, foreignKind, integerKind, bigKind, fractionKind, quotedKind, booleanKind,
 	dateKind, logDateKind,
@@ -210,7 +210,7 @@ func (g *generator) field(of ...kind) *field {
 	}
 }
 
-// single is field for one that has at most one value.
+// single is like field, for a field with at most one value.
 func (g *generator) single(of ...kind) *field {
 	for {
 		if f := g.field(of...); !f.multi {

@@ -96,7 +96,7 @@ func (p prometheus) awaitSilence(t *testing.T, pattern string) {
 	p.await(t, fmt.Sprintf(`count(sum_over_time(chronik_ready[3s]) >= 3) == 3 unless on () count_over_time(ALERTS{alertname=~%q}[3s])`, pattern))
 }
 
-// alert is one that is pending or firing.
+// alert is a pending or firing alert.
 type alert struct {
 	State               string
 	Labels, Annotations map[string]string

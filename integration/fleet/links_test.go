@@ -57,7 +57,7 @@ func newWorld(t *testing.T) *world {
 	return w
 }
 
-// echo sends back what it gets. It ends after the links, whose end closes its connections.
+// echo sends back the bytes that it receives. It ends when the links end and close its connections.
 func (w *world) echo(t *testing.T, address string) {
 	t.Helper()
 	listener, err := net.Listen("tcp", address)

@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// Metric returns the value of one series, which is written as /metrics has it.
+// Metric returns the value of one series, named as in /metrics.
 func (n *Node) Metric(ctx context.Context, series string) (float64, error) {
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()

@@ -108,7 +108,7 @@ func operations(calls []call) (all []porcupine.Operation) {
 	return all
 }
 
-// check requires that the history is linearizable, and that it would not be with one wrong response.
+// check requires that the history is linearizable, and that changing one response makes the check fail.
 func (l *callLog) check(t *testing.T) {
 	verdict := func(calls []call) porcupine.CheckResult {
 		return porcupine.CheckOperationsTimeout(writeOnce, operations(calls), time.Minute)

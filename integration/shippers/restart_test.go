@@ -16,8 +16,8 @@ import (
 	"github.com/chronik-stream/chronik/integration/fleet"
 )
 
-// A shipperUnderTest starts a tool, configured as docs/logs.md says, that ships to the topic of its name. It returns a
-// function that hands it one numbered line.
+// A shipperUnderTest starts a tool, configured as in docs/logs.md, that ships to a topic named after the tool. The
+// returned function passes one numbered line to the tool.
 type shipperUnderTest func(r rig) (log func(n int))
 
 // logFile returns the path of a file, and a function that appends a line.

@@ -16,7 +16,7 @@ const (
 	Header = "Chronik-Kafka-Endpoint"
 )
 
-// Link points from one port of a node to its other one.
+// Link gives the address of a node's other port.
 type Link struct {
 	Cluster string // see Fingerprint
 	Address string // that the port listens on; empty if the node has no such port

@@ -27,7 +27,7 @@ type Partition struct {
 	Replicas []int32
 }
 
-// Placer counts what it has placed, so that the partitions of one request do not all land in the same place.
+// Placer counts the replicas that it has placed, so that the partitions of one request are spread over the brokers.
 type Placer struct {
 	sites []*site // that can get replicas, by id
 	byID  map[int32]*site
@@ -148,7 +148,7 @@ func (p *Placer) Resize(replicas []int32, factor int, leader int32, inSync []int
 	return idsOf(p.grow(members, factor))
 }
 
-// Replace returns the broker that should take over a replica from one that is draining, if an active one can.
+// Replace returns an active broker to take over a replica from a draining broker, if there is one.
 func (p *Placer) Replace(replicas []int32, leaving int32) (int32, bool) {
 	staying := slices.DeleteFunc(p.sitesOf(replicas), func(s *site) bool { return s.draining })
 	heir := p.best(staying)

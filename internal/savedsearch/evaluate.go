@@ -22,7 +22,7 @@ import (
 const (
 	// interval is the longest time between two evaluations of a search.
 	interval = time.Minute
-	// tick is how often a node looks for searches that are due: new ones, and those of a node that has failed.
+	// tick is how often a node looks for due searches, which include new ones and those taken over from a failed node.
 	tick = 2 * time.Second
 	// tenantTime is how long the evaluations of one tenant may take on a node in each interval. The rest fail.
 	tenantTime = 20 * time.Second

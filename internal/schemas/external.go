@@ -84,7 +84,7 @@ func (x *external) State() schemaid.State {
 // Refresh has nothing to do: Find asks the registry itself.
 func (x *external) Refresh(context.Context) error { return nil }
 
-// cached returns an entry, and has it looked up again if it is an old miss.
+// cached returns an entry. If the entry is an old miss, it triggers a new lookup.
 func (x *external) cached(ref schemaid.Ref) (_ serde.Entry, ok bool) {
 	if !decodes(x.o.Meta.Image()) {
 		return serde.Entry{}, true

@@ -232,8 +232,8 @@ func (c *candidate) among(v View, versions []*raftmeta.SubjectVersion) *raftmeta
 	return nil
 }
 
-// find returns the version that a request means, or nil. It tries the request as it is, and then with what it would
-// inherit.
+// find returns the version that matches a request, or nil. It tries the request unchanged first, and then with the
+// settings that it would inherit.
 func (r *Registry) find(
 	ctx context.Context, v View, q *Request, versions []*raftmeta.SubjectVersion,
 ) (*raftmeta.SubjectVersion, error) {

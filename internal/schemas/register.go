@@ -143,7 +143,8 @@ func (r *Registry) planNew(ctx context.Context, v View, q *Request, at stage) (r
 	return &raftmeta.RegisterSchema{Seen: v.SubjectRevision(v.Tenant, q.Subject), Schema: c.Schema}, nil
 }
 
-// problems compares a candidate with one version, or if that is nil with those that the subject's level names.
+// problems compares a candidate with one version. If the version is nil, it compares with the versions that the
+// subject's compatibility level selects.
 func (r *Registry) problems(
 	ctx context.Context, v View, subject string, c *candidate, only *raftmeta.SubjectVersion,
 ) (problems []string, _ error) {

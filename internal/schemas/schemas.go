@@ -141,7 +141,7 @@ func (r *Registry) write(
 	}
 	defer leave()
 	for {
-		v := r.view(tenant) // after a rejection it has the entry that caused it
+		v := r.view(tenant) // after a rejection, the view includes the entry that caused it
 		cmd, err := plan(v)
 		if err != nil || cmd == nil {
 			return result, err
@@ -198,7 +198,8 @@ func proposalError(err error) error {
 // turnWait is how long parsing waits for its turn.
 const turnWait = 10 * time.Second
 
-// inTurn runs work that can take much time and memory. A tenant has one turn at a time, which leaves one for others.
+// inTurn runs work that can take much time and memory. A tenant runs one such task at a time, which leaves a slot for
+// other tenants.
 func (r *Registry) inTurn(ctx context.Context, tenant string, work func() error) error {
 	ctx, cancel := context.WithTimeout(ctx, turnWait)
 	defer cancel()

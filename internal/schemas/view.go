@@ -84,7 +84,7 @@ func (v View) Find(ref schemaid.Ref) *raftmeta.Schema {
 	return v.SchemaByGUID(v.Tenant, uuid.ID(ref.GUID))
 }
 
-// Message returns a schema as the REST API has it, with its stored text.
+// Message returns a schema in the form of the REST API, with its stored text.
 func Message(s *raftmeta.Schema) *confluent.Schema {
 	m := &confluent.Schema{
 		ID: s.ID, GUID: schemaid.GUID(s.GUID).String(), Text: s.Text,

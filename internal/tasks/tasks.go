@@ -1,4 +1,5 @@
-// Package tasks lets a node wait for the short-lived work of its requests before it closes what that work uses.
+// Package tasks lets a node wait for the short-lived work of its requests before it closes the resources that the work
+// uses.
 package tasks
 
 import "sync"

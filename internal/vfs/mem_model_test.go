@@ -49,7 +49,7 @@ func (f *fileModel) write(off int, data []byte) {
 func (f *fileModel) truncate(size int) {
 	f.grow(size)
 	f.now = f.now[:size]
-	for i := size; i < len(f.may); i++ { // cut off, then perhaps read again below a later end
+	for i := size; i < len(f.may); i++ { // a truncated byte may read as zero if the file grows again
 		f.may[i] = append(f.may[i], 0)
 	}
 	f.short = min(f.short, size)

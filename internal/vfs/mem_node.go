@@ -81,7 +81,7 @@ const (
 	fileReserve
 )
 
-// fileOp is one change of a file's content. data belongs to it.
+// fileOp is one change of a file's content. It owns data.
 type fileOp struct {
 	kind  fileOpKind
 	state opState
@@ -126,8 +126,8 @@ func (c content) clone() content {
 // space is what the file takes on the disk. Holes count as if they were written.
 func (c content) space() int64 { return max(int64(len(c.data)), c.reserved) }
 
-// nameChange is one atomic change of names that is not durable yet. Its edits are those that no SyncDir
-// has covered; a rename begins with two.
+// nameChange is an atomic change of names that is not durable yet. edits holds the parts that no SyncDir has covered. A
+// rename starts with two.
 type nameChange struct{ edits []nameEdit }
 
 // nameEdit points a name in dir to an inode, or removes it.

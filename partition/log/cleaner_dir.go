@@ -154,7 +154,7 @@ func (c *cleaner) assess(l *Log) ([]sealedSegment, dirtiness, error) {
 	return segments, d, nil
 }
 
-// compact runs one compaction of l when it is its turn, and writes the checkpoint.
+// compact waits for l's turn, runs one compaction of l, and writes the checkpoint.
 func (c *cleaner) compact(ctx context.Context, l *Log) (CleanStats, error) {
 	select {
 	case <-ctx.Done():
@@ -255,8 +255,8 @@ func (c *cleaner) lower(l *Log, end int64) error {
 	return c.writeCheckpoint()
 }
 
-// forget drops logs that are about to be removed from the checkpoint, with one write. If that fails they stay, so that
-// lower tries again and reports it.
+// forget removes logs that are about to be deleted from the checkpoint, with one write. If the write fails, the entries
+// stay, and lower retries and reports the error.
 func (c *cleaner) forget(logs []*Log) {
 	dropped := map[checkpointKey]int64{}
 	c.mu.Lock()

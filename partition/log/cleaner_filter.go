@@ -73,7 +73,7 @@ func (f *batchFilter) expired(b record.Batch) bool {
 
 func (f *batchFilter) applyToRecords(dst []byte, b record.Batch, hold bool) ([]byte, error) {
 	kept, freshTombstone, err := f.judge(b)
-	if err != nil { // its CRC is right, so it was produced like this, and it must not block the rest
+	if err != nil { // the CRC is valid, so the producer wrote the batch like this; it must not block compaction
 		f.stats.RecordsKept += int64(b.Count())
 		return append(dst, b...), nil
 	}

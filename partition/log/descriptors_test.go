@@ -116,7 +116,7 @@ func TestPassingErrorsFailNothing(t *testing.T) {
 	for _, kind := range []vfs.OpKind{vfs.OpOpen, vfs.OpCreate, vfs.OpSyncDir, vfs.OpWrite, vfs.OpTruncate, vfs.OpRename, vfs.OpRemove} {
 		for _, cause := range []error{syscall.EMFILE, syscall.ENFILE, syscall.ENOMEM, syscall.EINTR, syscall.EAGAIN} {
 			if kind == vfs.OpSyncDir && !errors.Is(cause, syscall.EMFILE) && !errors.Is(cause, syscall.ENFILE) {
-				continue // then it is unknown what was synced
+				continue // after a failed sync, it is unknown which writes are durable
 			}
 			w, rng := newTestWorld(t, testConfig())
 			must(t, w.append(rng))

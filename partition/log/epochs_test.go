@@ -14,7 +14,7 @@ import (
 // epochModel is the simplest form of the epoch history: one epoch per offset.
 type epochModel []int32
 
-// endFor finds the largest epoch <= the asked one that has records, and the offset after its last.
+// endFor finds the largest epoch with records that is not above the requested epoch, and its end offset.
 func (m epochModel) endFor(epoch int32, start int64) (int32, int64) {
 	if int64(len(m)) <= start {
 		return -1, -1

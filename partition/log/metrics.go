@@ -10,7 +10,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/vfs"
 )
 
-// metrics are those of one data directory.
+// metrics holds the metrics of one data directory.
 type metrics struct {
 	appends     prometheus.Counter
 	appendBytes prometheus.Counter

@@ -31,7 +31,7 @@ type ProducerInfo struct {
 	TxnStartOffset   int64 // first offset of the open transaction; -1 if none
 }
 
-// seenBatch is what is kept of a batch to recognise it when it is sent again.
+// seenBatch holds the fields of a batch that are needed to recognize a retry.
 type seenBatch struct {
 	lastOffset int64
 	timestamp  int64 // the batch's largest, in ms

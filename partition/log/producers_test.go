@@ -183,7 +183,7 @@ func TestTransactionsHoldBackTheStableOffset(t *testing.T) {
 	must(t, p.update(marker(t, 5, two, record.Marker{Commit: true, CoordinatorEpoch: 1}), testNow))
 	unstable(6, -1)
 
-	// The marker's epoch is that of the next transaction, which starts its sequences again.
+	// The marker has the epoch of the next transaction, whose sequences start at zero again.
 	if _, err := p.check(producedBatch(t, 6, record.Producer{ID: 1, Epoch: 5, Sequence: 2}, 1, true)); !errors.Is(err, ErrOutOfOrderSequence) {
 		t.Errorf("sequence 2 after a marker with a new epoch: %v", err)
 	}

@@ -12,9 +12,10 @@ import (
 	"github.com/chronik-stream/chronik/internal/vfs"
 )
 
-// Compaction purges a tombstone or a transaction marker once its delete horizon has passed. A replica that holds the
-// records before it, and copies that part of the log afterward, never learns that they were deleted or aborted. So a
-// log remembers how far it lacks such batches, and its followers compare that with their own end (replication.md 10.9).
+// Compaction purges a tombstone or a transaction marker once its delete horizon has passed. A follower that has the
+// earlier records, but fetches that range only after the purge, never learns that they were deleted or aborted. So a log
+// stores the offset below which tombstones and markers may be missing, and each follower compares it with its own log
+// end (replication.md 10.9).
 const (
 	purgedFile     = "purged-offset" // in the log's directory; missing means 0
 	maxPurgedBytes = 64

@@ -180,7 +180,8 @@ func (r *recovery) openSegments() ([]*segment, error) {
 	return []*segment{s}, nil
 }
 
-// listFiles reads the directory, after finishing or undoing compactions, and sorts out what it finds.
+// listFiles finishes or undoes compactions, lists the directory, and removes or registers each file that is not a
+// segment.
 func (l *Log) listFiles() ([]string, error) {
 	entries, err := l.dir.fs.ReadDir(l.path)
 	if err != nil {

@@ -144,7 +144,7 @@ func (d *Dir) preallocate(s *segment, f vfs.File, n int64) error {
 // newLogBytes is what the directory and the first files of a partition take.
 const newLogBytes = 32 << 10
 
-// snapshotBytes is an estimate of what a log adds when its recovery point moves to its end.
+// snapshotBytes estimates the bytes that a log writes when its recovery point moves to its end.
 const snapshotBytes = 16 << 10
 
 // maySnapshot reports whether there is room to move a recovery point to the end of its log. That only shortens the next

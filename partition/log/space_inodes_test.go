@@ -81,7 +81,7 @@ func TestABurstOfSmallWritesLeavesTheReserveOfInodes(t *testing.T) {
 	}
 }
 
-// appendFullSegment makes a roll due in a log with tinySegments, unless that is empty.
+// appendFullSegment appends a batch that fills a segment of tinySegments. The log must roll first, unless it is empty.
 func appendFullSegment(t *testing.T, l *Log, p record.Producer) error {
 	_, err := l.Append(producedBatch(t, 0, p, 1, true), AppendOptions{})
 	return err

@@ -188,7 +188,7 @@ func (r Rules) blameTime(e *ProduceError, i int, t int64) {
 	}
 }
 
-// applyToRecords opens b as far as the rules need it, and rebuilds it if it cannot be stored as it is.
+// applyToRecords decodes b as far as the rules require, and rebuilds b if it cannot be stored unchanged.
 func (r Rules) applyToRecords(b Batch) (_ Batch, repaired bool, _ error) {
 	recode := r.recodes(b)
 	if b.Codec() != None && !recode && !r.readsRecords(b) {

@@ -20,8 +20,8 @@ type Record struct {
 	Key       []byte
 	Value     []byte // nil means null, here and in Key
 	Headers   []Header
-	// Attributes are the record's own in a batch, where Kafka defines none. In a message set they are
-	// those of the entry, and for records inside a compressed entry those of that wrapper.
+	// Attributes are the record's own attributes in a batch, where Kafka defines none. In a message set they are the
+	// entry's attributes, or the wrapper's for records inside a compressed entry.
 	Attributes int8
 }
 

@@ -40,7 +40,7 @@ type Turns struct {
 	perTenant int
 	paused    atomic.Int64 // the sum of all pauses, as a Duration
 
-	mu     sync.Mutex              // guards the fields below, and those of tenantTurns; it comes before Pool.mu
+	mu     sync.Mutex              // guards the fields below and those of tenantTurns; lock it before Pool.mu
 	of     map[string]*tenantTurns // only tenants that have a turn or wait for one
 	recent [2]activity             // of two different tenants, the latest first
 }
@@ -50,7 +50,7 @@ type tenantTurns struct {
 	overdue   chan struct{} // turns that no pause follows
 	users     int
 	crowdedAt time.Time
-	used      atomic.Int64 // bytes that no pause has followed yet; work that outlasts its turn adds to the next one
+	used      atomic.Int64 // bytes not yet paid for by a pause; work that outlasts its turn is charged to the next turn
 }
 
 type activity struct {

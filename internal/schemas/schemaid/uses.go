@@ -14,7 +14,7 @@ type Sum uint64
 const (
 	// Missing is the Sum of a Ref that names no schema.
 	Missing Sum = 0
-	// mixed is that of a Ref that has meant two things. No schema has it.
+	// mixed is the fingerprint of a Ref that has referred to two different schemas. No schema has this value.
 	mixed Sum = math.MaxUint64
 )
 

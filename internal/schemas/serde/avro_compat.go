@@ -10,8 +10,8 @@ func (t *avroType) problems(writer language, c *comparison) {
 
 type avroResolution struct {
 	*comparison
-	// assumed has the pairs of records that are being compared, or were compatible. trail lists them in order: what was
-	// concluded from an assumption that fails must be forgotten with it.
+	// assumed holds the pairs of records that are being compared or were found compatible. trail lists them in order, so
+	// that conclusions from a failed assumption can be dropped with it.
 	assumed map[[2]*avroType]bool
 	trail   [][2]*avroType
 	quiet   int // above 0 while branches of a union are tried

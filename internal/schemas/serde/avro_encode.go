@@ -171,7 +171,7 @@ func (e *avroEncoder) block(t *avroType, v *value, path string) error {
 	return nil
 }
 
-// scalar reports whether v fits t. If not, what it wrote is of no use.
+// scalar reports whether v fits t. If not, the caller must discard the output.
 func (e *avroEncoder) scalar(t *avroType, v *value) bool {
 	switch t.kind {
 	case avroNull:

@@ -12,7 +12,7 @@ func (t *avroType) forms(normalize bool) (string, []byte) {
 	return string(out), out
 }
 
-// Resolved returns an Avro schema with the types of its references defined in it, as a generated Java class has it.
+// Resolved returns an Avro schema with the referenced types inlined, as in a generated Java class.
 func (s *Schema) Resolved(normalize bool) string {
 	return string(newAvroPrinter(normalize, true).print(s.language.(*avroType), "").out)
 }

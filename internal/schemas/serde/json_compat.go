@@ -10,7 +10,8 @@ import (
 )
 
 // A reader is compatible if it accepts every document that the writer accepts. So each constraint of the reader must
-// follow from those of the writer. The check is sound and not complete: what it cannot prove is a problem.
+// follow from the writer's constraints. The check is conservative, and reports anything that it cannot prove as a
+// problem.
 
 type subschema = jsonschema.Schema
 
@@ -172,7 +173,7 @@ func (j *jsonComparison) mayAccept(of *jsonSchema, s *subschema, v any) bool {
 	return err == nil || err == errUnsure
 }
 
-// constraints collects those of one subschema.
+// constraints holds the constraints of one subschema.
 type constraints []constraint
 
 func (list *constraints) add(has bool, of typeSet, problem string, follows func(w *subschema) bool) {
@@ -442,8 +443,8 @@ func (j *jsonComparison) propertyOf(s *subschema, name string) []*subschema {
 	return []*subschema{asSchema(s.AdditionalProperties)}
 }
 
-// demandsOn returns the schemas that r may apply to a property, except those of patterns that are not enforced and that
-// the writer has too. Those are compared with each other.
+// demandsOn returns the schemas that r may apply to a property. It omits unenforced patterns that the writer has too,
+// because those are compared with each other.
 func (j *jsonComparison) demandsOn(r *subschema, name string, ofWriter map[string]*subschema) []*subschema {
 	all, unsure := j.matching(r, name)
 	if len(all) == 0 {

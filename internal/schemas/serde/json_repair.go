@@ -84,7 +84,7 @@ func (l *jsonLoader) repair(err error, strict bool) (changed bool) {
 	return changed
 }
 
-// mistakesOf returns the innermost causes. Of alternatives, it takes the one that matched furthest.
+// mistakesOf returns the innermost causes of an error. Among alternatives, it picks the one that matched furthest.
 func mistakesOf(e *jsonschema.ValidationError) (found []*jsonschema.ValidationError) {
 	if len(e.Causes) == 0 {
 		return []*jsonschema.ValidationError{e}

@@ -59,8 +59,8 @@ func parseProto(src Source) (*protoFile, error) {
 	return f, nil
 }
 
-// mainFile returns the file whose messages the indexes of a record select: this one, or if it has no messages the first
-// one that it imports publicly and that has some. It is nil if there is none.
+// mainFile returns the file that a record's message indexes refer to. That is this file if it has messages, and
+// otherwise its first public import that has some. It returns nil if there is none.
 func mainFile(file protoreflect.FileDescriptor, seen map[string]bool) protoreflect.FileDescriptor {
 	if file.Messages().Len() > 0 {
 		return file

@@ -435,7 +435,7 @@ func (w *walker) field(f *protoField, head protoHead, depth int) (err error) {
 	return err
 }
 
-// scalars writes the elements that one entry has, each with a comma after it.
+// scalars writes the elements of one entry, each followed by a comma.
 func (w *walker) scalars(f *protoField, at int32) (err error) {
 	b := w.bytesOf(at)
 	for more := len(b) > 0 || !w.entries[at].packed; more && err == nil; more = len(b) > 0 {

@@ -48,11 +48,11 @@ type protoField struct {
 	enum     map[int32]string // as JSON
 
 	repeated, required bool
-	optional           bool // it has presence, so it is left out unless it is set
+	optional           bool // the field has presence, so it is omitted unless it is set
 }
 
 type protoPlanner struct {
-	messages   map[string]*protoMessage // those that are planned; they may be recursive
+	messages   map[string]*protoMessage // the messages that have a plan; they may be recursive
 	enums      map[protoreflect.FullName]map[int32]string
 	extensions map[protoreflect.FullName][]protoreflect.FieldDescriptor // by the message that they extend
 	implicit   nameSet

@@ -78,7 +78,8 @@ func entryName(m *descriptorpb.DescriptorProto) string {
 	return ""
 }
 
-// sortUninterpreted makes the order of different options irrelevant, as it is for those that were interpreted.
+// sortUninterpreted sorts the uninterpreted options, so that their order is irrelevant, as it is for interpreted
+// options.
 func sortUninterpreted(m protoreflect.Message) {
 	if options, ok := m.Interface().(interface {
 		GetUninterpretedOption() []*descriptorpb.UninterpretedOption
@@ -127,8 +128,8 @@ func defaultJSONName(name string) string {
 	return strings.Join(words, "")
 }
 
-// print declares the entry of a map as a message where it has other messages next to it, so that the text gives them
-// the indexes that they have in the descriptor.
+// print declares a map entry as an explicit message if it has sibling messages, so that the messages get the same
+// indexes in the text as in the descriptor.
 func (f *protoFile) print() (text string, err error) {
 	defer func() { // as in Parse
 		if p := recover(); p != nil {
@@ -142,7 +143,7 @@ func (f *protoFile) print() (text string, err error) {
 			return
 		}
 		for _, n := range m.NestedType {
-			if entryName(n) != "" { // the printer hides what it recognizes as an entry
+			if entryName(n) != "" { // the printer omits a message that it recognizes as a map entry
 				n.Options.MapEntry, changed = nil, true
 				n.Options.UninterpretedOption = append(n.Options.UninterpretedOption, &descriptorpb.UninterpretedOption{
 					Name: []*descriptorpb.UninterpretedOption_NamePart{name}, IdentifierValue: new("true"),

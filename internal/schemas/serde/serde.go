@@ -36,7 +36,7 @@ var ErrTooLarge = errors.New("too large")
 // Source is a schema with everything that it references.
 type Source struct {
 	Type, Text string
-	// References include indirect ones, each after those that it needs.
+	// References include indirect references. Each comes after the references that it needs.
 	References []Reference
 	// Strict also rejects mistakes that do not prevent decoding, such as an invalid name. Other registries accept
 	// those, so only a new registration is strict.

@@ -61,7 +61,7 @@ type Port struct {
 	loaded atomic.Pointer[loaded]
 	turns  chan struct{} // holds one token for each handshake that is using the CPU
 	errors prometheus.Counter
-	others []*Port // those that have this one as Peers
+	others []*Port // the ports that have this port as Peers
 }
 
 // loaded is one consistent version of the files.

@@ -67,7 +67,7 @@ type coordinator struct {
 // distrust limits how much a new point relies on the objects of earlier points.
 type distrust struct {
 	all      bool     // it uploads everything again
-	missing  bool     // it checks that they exist, which costs a listing and a read of each manifest
+	missing  bool     // the new point checks that the objects exist, which costs a listing and a read of each manifest
 	suspects []string // keys that the check reads in full
 }
 
@@ -175,7 +175,7 @@ func (a *attempt) previousCopies(ctx context.Context, without distrust) (map[par
 		return copies, nil
 	}
 	c, err := previous.readCatalog(ctx, a.store)
-	if objstore.IsLost(err) { // it may be another store, or one that was emptied
+	if objstore.IsLost(err) { // the store may have been changed or emptied
 		return copies, nil
 	}
 	var lost map[partitionID]error

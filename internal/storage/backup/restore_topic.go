@@ -47,7 +47,7 @@ type TopicRestore struct {
 	Tenant string    `json:"tenant,omitempty"`
 	Topic  string    `json:"topic"`
 	As     string    `json:"as,omitempty"`    // default Topic
-	Point  string    `json:"point,omitempty"` // default the newest complete one that has the topic
+	Point  string    `json:"point,omitempty"` // default: the newest complete point that has the topic
 	At     time.Time `json:"at,omitzero"`     // that point must not have begun later
 	// The groups whose offsets are restored.
 	Groups    []string          `json:"groups,omitempty"`

@@ -73,7 +73,7 @@ func (n *Node) verificationIsDue(ctx context.Context) bool {
 	return n.o.Now().Sub(timeOf(s[keyVerifyFrom])).Abs() >= interval
 }
 
-// verifyAll repeats a pass that fails. The audits remember what it has read.
+// verifyAll retries a failed pass. The audits remember the objects that were already read.
 func (n *Node) verifyAll(ctx context.Context) {
 	n.setVerifying(Verification{Running: true})
 	defer n.setVerifying(Verification{})

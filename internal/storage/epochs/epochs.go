@@ -48,8 +48,8 @@ func (h History) At(offset int64) int32 {
 	return -1
 }
 
-// End returns the largest epoch that is not above the given one, and where it ends. The last epoch ends at end, and one
-// before the history ends where that begins. h must not be empty.
+// End returns the largest epoch that is not above the given one, and its end offset. For the newest epoch, that is the
+// parameter end. An epoch older than the history ends at the first offset of the history. h must not be empty.
 func (h History) End(epoch int32, end int64) (int32, int64) {
 	n := sort.Search(len(h), func(i int) bool { return h[i].Epoch > epoch })
 	if n < len(h) {

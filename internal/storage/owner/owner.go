@@ -29,7 +29,7 @@ import (
 // The keys of a Guard's resource.
 const (
 	keyStore      = "store"       // the random name that identifies the store
-	keyLocation   = "location"    // where it was when it got that name
+	keyLocation   = "location"    // the store's location when it was named
 	keyClaim      = "claim"       // the newest that this cluster has made
 	keyPlace      = "place"       // Options.Place of the node that made it
 	keyRole       = "role"        // empty for the owner
@@ -101,7 +101,7 @@ type Guard struct {
 type run struct {
 	deletesFrom time.Time // zero until it has made a claim
 	claimed     time.Time
-	confirmed   time.Time // when it last began a step that found it to be the owner
+	confirmed   time.Time // start time of the last step that confirmed the ownership
 	knocked     time.Time
 	err         error // of the last step
 }

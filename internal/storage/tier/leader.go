@@ -55,7 +55,7 @@ type duty func(context.Context) error
 // done records the finished duties that may not have changed the head.
 type done struct {
 	trimmed  int64  // the start for which the manifest is known to list no expired object
-	repaired string // the last loss and start for which it has repaired what it could
+	repaired string // the last loss and start offset for which a repair was attempted
 }
 
 // due returns what the leader has to do next. It makes no request to the store.

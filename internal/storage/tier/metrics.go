@@ -64,7 +64,7 @@ func newMetrics(n *Node) *metrics {
 	return m
 }
 
-// report counts a failure, and logs it unless one of its operation was logged recently.
+// report counts a failure, and logs it unless a failure of the same operation was logged recently.
 func (n *Node) report(operation, message, partition string, err error) {
 	m := n.metrics
 	m.failures.WithLabelValues(operation).Inc()

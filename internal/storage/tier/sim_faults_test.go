@@ -83,7 +83,8 @@ func (w *world) loseObject() {
 	l.hear()
 }
 
-// isNamed reports whether both brokers have seen the store's name, so that they can tell an empty one from it.
+// isNamed reports whether both brokers have seen the store's name, so that they can distinguish the store from an empty
+// directory.
 func (w *world) isNamed() bool {
 	for _, b := range w.brokers {
 		w.locked(b.hear)

@@ -61,7 +61,7 @@ type broker struct {
 	w       *world
 	id      int32
 	replica *partition.Replica
-	img     *raftmeta.Image // what it has heard
+	img     *raftmeta.Image // the metadata that this broker has seen
 	values  []string        // by offset, of its log and before
 	node    *Node
 	stop    func()

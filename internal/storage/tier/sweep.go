@@ -42,7 +42,7 @@ const (
 type Pins struct {
 	// Now is older than any backup that may still be committed.
 	Now *raftmeta.Image
-	// Oldest and Newest are those of the backups that exist, or nil.
+	// Oldest and Newest are the images of the oldest and the newest backup, or nil.
 	Oldest, Newest *raftmeta.Image
 }
 

@@ -42,7 +42,7 @@ func (n *Node) searchTime(
 	if err != nil {
 		return s.best, false, err
 	}
-	s.limit = min(s.limit, l.StartOffset()) // afterward, so that it covers what the log has deleted meanwhile
+	s.limit = min(s.limit, l.StartOffset()) // read afterward, so that the limit covers records that the log has deleted in the meantime
 	s.reader = n.Partition(l.Ident()).waiting(ctx)
 	s.from = s.head.Start
 	if s.head.HasRecords() && s.from < s.limit {

@@ -68,7 +68,7 @@ func (c *Conn) Credentials(ctx context.Context, users ...string) (map[string]Cre
 	return found, failure(resp.ErrorCode, resp.ErrorMessage)
 }
 
-// SetPassword gives a user a password, unless its current credentials show that it has that one.
+// SetPassword sets a user's password, unless the user's credentials already match it.
 func (c *Conn) SetPassword(ctx context.Context, l Login, current Credentials, saltKey []byte) error {
 	req, salt := kmsg.NewPtrAlterUserSCRAMCredentialsRequest(), l.salt(saltKey)
 	for number, newHash := range mechanisms {

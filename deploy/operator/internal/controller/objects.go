@@ -22,7 +22,7 @@ const (
 	userLabel      = "chronik.stream/user"
 )
 
-// owner is a resource that has objects.
+// owner is a custom resource for which the operator creates Kubernetes objects.
 type owner struct {
 	namespace string
 	labels    map[string]string
@@ -63,7 +63,7 @@ type blocked string
 
 func (b blocked) Error() string { return string(b) }
 
-// check fails unless an object is the owner's: it has its labels, and no other controller.
+// check fails unless an object belongs to the owner, which means that it has the owner's labels and no other controller.
 func (o owner) check(object client.Object) error {
 	labels, controller := object.GetLabels(), metav1.GetControllerOf(object)
 	foreign := controller != nil && controller.UID != o.ref.UID
@@ -120,7 +120,7 @@ func (k *kube) listOf(ctx context.Context, c *api.ChronikCluster, list client.Ob
 
 func exists(object client.Object) bool { return object.GetResourceVersion() != "" }
 
-// save lets edit change a loaded object, and creates it or writes what has changed.
+// save calls edit on a loaded object, and then creates the object or writes the changes.
 func (k *kube) save(ctx context.Context, o owner, object client.Object, edit func()) error {
 	if exists(object) {
 		return k.patch(ctx, object, func() { edit(); o.stamp(object) })

@@ -124,7 +124,7 @@ func texts(config map[string]api.Value) map[string]string {
 	return all
 }
 
-// reconcile handles one resource, and returns what it is waiting for.
+// reconcile handles one resource, and returns the condition that the resource is waiting for.
 func (p *topicPass) reconcile(ctx context.Context, r *api.ChronikTopic, manager string, c *api.ChronikCluster) error {
 	finalizes, deleted := plan.Finalizes(r.Spec.OnDelete == "delete", c != nil), r.DeletionTimestamp != nil
 	var err error
@@ -237,7 +237,7 @@ func (p *topicPass) apply(ctx context.Context, r *api.ChronikTopic) error {
 	return p.replicate(ctx, r, topic)
 }
 
-// create records its intent first, so that it still knows the topic as its own after a crash.
+// create records its intent first, so that after a crash the operator still knows that it owns the topic.
 func (p *topicPass) create(ctx context.Context, r *api.ChronikTopic) error {
 	topic := admin.NewTopic{
 		Name: r.TopicName(), Partitions: r.Spec.Partitions, Replicas: r.Spec.Replicas, Config: texts(r.Spec.Config),

@@ -34,7 +34,7 @@ func (l Listener) Static() bool {
 	return l.Type == Internal || l.Type == LoadBalancer && l.Host != ""
 }
 
-// Address returns the address that a node tells its clients, if it is known yet.
+// Address returns a node's advertised address, if it is known yet.
 func (l Listener) Address(node int, e Endpoint) (host string, port int32, known bool) {
 	host, port = strings.ReplaceAll(l.Host, "{node}", strconv.Itoa(node)), cmp.Or(l.AdvertisedPort, l.Port)
 	switch l.Type {

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// TestMutants checks that the simulation catches each seeded bug, and by the rule that it breaks.
+// TestMutants checks that the simulation catches each seeded bug through the rule that the bug breaks.
 func TestMutants(t *testing.T) {
 	defer func() { activeBug = "" }()
 	for bug, want := range map[bug]string{

@@ -34,8 +34,8 @@ func (p *planner) useless(pod Pod) bool {
 	return pod.Stuck && (p.NoQuorum || !slices.ContainsFunc(p.Pods, func(other Pod) bool { return other.Ready }))
 }
 
-// roll restarts outdated pods: first one that is in trouble, because it would keep all others waiting, and the
-// controller last, so that it moves only once.
+// roll restarts outdated pods. An unhealthy pod goes first, because it would block all others. The controller goes last,
+// so that the role moves only once.
 func (p *planner) roll() *Action {
 	if p.Cluster == nil {
 		return nil
