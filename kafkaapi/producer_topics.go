@@ -23,8 +23,12 @@ func (p *Producer) DeleteTopic(ctx context.Context, name string) error {
 }
 
 // SetTopicConfigs sets configs of a topic as IncrementalAlterConfigs does. Without any, it only checks the permission.
-func (p *Producer) SetTopicConfigs(ctx context.Context, name string, configs map[string]string) error {
+// It changes nothing if one of the expected configs has another value by then.
+func (p *Producer) SetTopicConfigs(ctx context.Context, name string, configs, expected map[string]string) error {
 	edit := admin.ConfigEdit{Tenant: p.who.Tenant, Name: name}
+	for key, value := range expected {
+		edit.Change.Ops = append(edit.Change.Ops, raftmeta.ConfigOp{Kind: raftmeta.ConfigExpect, Key: key, Value: value})
+	}
 	var changes []string
 	for _, key := range slices.Sorted(maps.Keys(configs)) {
 		edit.Change.Ops = append(edit.Change.Ops, raftmeta.ConfigOp{Key: key, Value: configs[key]})

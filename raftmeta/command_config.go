@@ -83,6 +83,11 @@ func (x *ConfigChange) Applied(old map[string]string) map[string]string {
 	return cloneStrings(next)
 }
 
+// expects reports whether every ConfigExpect of the change holds for a config.
+func (x *ConfigChange) expects(config map[string]string) bool {
+	return !slices.ContainsFunc(x.Ops, func(op ConfigOp) bool { return op.Kind == ConfigExpect && config[op.Key] != op.Value })
+}
+
 // encodable reports whether a config fits the limits of the encoding. Each command fits, but repeated appends can exceed
 // them. Older releases stop at such a command, so rejecting it cannot make nodes diverge.
 func encodable(config map[string]string) bool {
@@ -96,7 +101,7 @@ func encodable(config map[string]string) bool {
 
 // SetTopicConfig changes a topic's overrides. In the same entry, a change of min.insync.replicas reevaluates the
 // eligible leaders (replication.md 9.5), and a change of unclean.leader.election.enable reevaluates the leaderless
-// partitions.
+// partitions. If a ConfigExpect does not hold, the command succeeds and changes nothing.
 type SetTopicConfig struct {
 	ID     uuid.ID
 	Change ConfigChange
@@ -113,6 +118,9 @@ func (x *SetTopicConfig) apply(e *edit) (Result, error) {
 	t, ok := e.topic(x.ID)
 	if !ok {
 		return Result{}, ErrUnknownTopic
+	}
+	if e.base.featureLevel >= IntegrityLevel && !x.Change.expects(t.Config) { // release 0.3 ignores an expectation here
+		return Result{Topic: t}, nil
 	}
 	next := *t
 	next.Config = x.Change.Applied(t.Config)
@@ -169,10 +177,8 @@ func (x *SetConfig) apply(e *edit) (Result, error) {
 	}
 	key := ConfigKey{x.Type, x.Name, x.Tenant}
 	old := e.config(key)
-	for _, op := range x.Change.Ops {
-		if op.Kind == ConfigExpect && old[op.Key] != op.Value {
-			return Result{}, ErrConfigChanged
-		}
+	if !x.Change.expects(old) {
+		return Result{}, ErrConfigChanged
 	}
 	next := x.Change.Applied(old)
 	if !encodable(next) {

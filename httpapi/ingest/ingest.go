@@ -48,7 +48,7 @@ type Producer interface {
 
 // topicChanger is a Producer that can also change and delete topics.
 type topicChanger interface {
-	SetTopicConfigs(ctx context.Context, name string, configs map[string]string) error
+	SetTopicConfigs(ctx context.Context, name string, configs, expected map[string]string) error
 	DeleteTopic(ctx context.Context, name string) error
 }
 

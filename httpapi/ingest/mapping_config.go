@@ -63,6 +63,8 @@ func (q *request) searchConfigs(entries []entry) (map[string]string, error) {
 	if len(named) <= maxNamed && len(fields) <= maxFieldsBytes {
 		return map[string]string{schema.KeyFields: fields}, nil
 	}
+	// Short paths first, such as source.ip, because only some of the addresses can be named.
+	slices.SortStableFunc(named, func(a, b entry) int { return strings.Count(a.name, ".") - strings.Count(b.name, ".") })
 	keywords := slices.DeleteFunc(slices.Clone(named), func(e entry) bool { return e.kind != keywordKind || isKeyword(patterns, e.name) })
 	for _, length := range []int{maxName, 48, 32, 24, 20, 16, 12, 10, 8, 7, 6, 5, 4, 3, 2, 1, 0} {
 		prefixes := prefixPatterns(keywords, length)
@@ -124,7 +126,7 @@ func (h *handler) putMapping(ctx context.Context, q *request) (reply, error) {
 	if err != nil {
 		return reply{}, err
 	}
-	if err := changer.SetTopicConfigs(ctx, q.index, nil); err != nil {
+	if err := changer.SetTopicConfigs(ctx, q.index, nil, nil); err != nil {
 		return reply{}, err
 	}
 	r := &reading{}
@@ -132,8 +134,8 @@ func (h *handler) putMapping(ctx context.Context, q *request) (reply, error) {
 		return reply{}, err
 	}
 	q.warnOfIgnored(r)
-	// A second round repairs what a concurrent request has overwritten.
-	for range 2 {
+	// A round changes nothing if a concurrent request was committed first. The next round builds on that one.
+	for written := ""; ; {
 		if err := h.Meta.CatchUp(ctx); err != nil {
 			return reply{}, unavailable("the mapping cannot be changed now: %v", err)
 		}
@@ -142,14 +144,18 @@ func (h *handler) putMapping(ctx context.Context, q *request) (reply, error) {
 			return reply{}, noIndex(q.index, "")
 		}
 		configs, err := q.changedConfigs(t, r.fields)
-		if err == nil {
-			err = changer.SetTopicConfigs(ctx, q.index, configs)
-		}
 		if err != nil {
 			return reply{}, err
 		}
+		current := t.Config[schema.KeyFields]
+		if configs == nil || written != "" && written == current {
+			return q.respond(object{"acknowledged": true})
+		}
+		if err := changer.SetTopicConfigs(ctx, q.index, configs, map[string]string{schema.KeyFields: current}); err != nil {
+			return reply{}, err
+		}
+		written = configs[schema.KeyFields]
 	}
-	return q.respond(object{"acknowledged": true})
 }
 
 func (q *request) changedConfigs(t *raftmeta.Topic, fields string) (map[string]string, error) {

@@ -124,7 +124,7 @@ func (w *world) DeleteTopic(ctx context.Context, name string) error {
 	return err
 }
 
-func (w *world) SetTopicConfigs(ctx context.Context, name string, configs map[string]string) error {
+func (w *world) SetTopicConfigs(ctx context.Context, name string, configs, _ map[string]string) error {
 	t, err := w.Topic(ctx, name)
 	for key, value := range configs {
 		_, err = w.Propose(ctx, &raftmeta.SetTopicConfig{ID: t.ID, Change: raftmeta.ConfigChange{Ops: []raftmeta.ConfigOp{{Key: key, Value: value}}}})
