@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/chronik-stream/chronik/index"
+	"github.com/chronik-stream/chronik/index/dsl"
 	"github.com/chronik-stream/chronik/internal/deadline"
 	"github.com/chronik-stream/chronik/raftmeta"
 )
@@ -169,7 +170,26 @@ func (s *Service) count(ctx context.Context, img *raftmeta.Image, tenant string,
 	case slices.Contains(found.Unknown, saved.TimeField):
 		return 0, fmt.Errorf("no record has the time field [%s]", saved.TimeField)
 	}
-	return found.Total, nil
+	window, _ := dsl.ParseDuration(saved.Window) // Save has checked it
+	return found.Total, heldBack(img, tenant, found.Shards, s.o.Now().Add(-window/2))
+}
+
+// heldBack returns an error if a transaction that began before a time is still open in one of the partitions. A search
+// does not see the records after it, and they could leave the window without ever being counted.
+func heldBack(img *raftmeta.Image, tenant string, shards []index.Shard, before time.Time) error {
+	for t := range img.UnfinishedTransactions() {
+		if t.Tenant != tenant || t.BegunAt >= before.UnixMilli() {
+			continue
+		}
+		for _, p := range t.Partitions {
+			topic, ok := img.TopicByID(p.TopicID)
+			if ok && slices.ContainsFunc(shards, func(s index.Shard) bool { return s.Topic == topic.Name }) {
+				return fmt.Errorf("a transaction that has been open for over half the window hides the newest records of topic %s; "+
+					"`chronik txn list` shows it", topic.Name)
+			}
+		}
+	}
+	return nil
 }
 
 // current returns the results that this node has for the present definitions.
