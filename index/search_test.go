@@ -6,6 +6,7 @@ import (
 	"net/url"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/prometheus/client_golang/prometheus/testutil"
 
@@ -70,18 +71,19 @@ func TestRejectionsNameTheirLimit(t *testing.T) {
 	w := newWorld(t, 1)
 	w.topic("logs", "n:long", []int32{1})
 	s := w.nodes[1].searcher
-	for _, body := range []string{`{"from":10000}`, `{"size":20000}`, `{"timeout":"1h"}`, `{"[search.nothing]":1}`,
+	for _, body := range []string{`{"from":10000}`, `{"size":20000}`, `{"[search.nothing]":1}`,
 		`{"sort":"n","search_after":["[search.mine]"]}`} {
 		if _, err := s.Search(t.Context(), request(body)); err == nil {
 			t.Errorf("%s is not refused", body)
 		}
 	}
-	for limit, want := range map[string]float64{"search.max.result.window": 2, "search.max.timeout": 1} {
-		if got := testutil.ToFloat64(s.metrics.rejected.WithLabelValues(limit)); got != want {
-			t.Errorf("%s: counted %v times, not %v", limit, got, want)
-		}
+	if a, err := s.Search(t.Context(), request(`{"timeout":"1h"}`)); err != nil || a.Search.Timeout != time.Minute {
+		t.Errorf("a timeout above search.max.timeout is not lowered to it: %v", err)
 	}
-	if n := testutil.CollectAndCount(s.metrics.rejected); n != 2 {
+	if got := testutil.ToFloat64(s.metrics.rejected.WithLabelValues("search.max.result.window")); got != 2 {
+		t.Errorf("search.max.result.window is counted %v times, not 2", got)
+	}
+	if n := testutil.CollectAndCount(s.metrics.rejected); n != 1 {
 		t.Errorf("%d limits are counted", n)
 	}
 }
