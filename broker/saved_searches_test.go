@@ -1,11 +1,17 @@
 package broker
 
 import (
+	"encoding/json"
+	"errors"
 	"fmt"
 	"net/http"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"testing"
+	"time"
 
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-stream/chronik/raftmeta"
@@ -80,4 +86,51 @@ func TestLagCountsPartitionsWithoutACommittedOffset(t *testing.T) {
 	n.expectConsole("GET groups", "", http.StatusOK, `"lag":4`)
 	n.expectWeb("", "GET /v1/groups/workers", "", http.StatusOK, `"lag": 3`)
 	n.expectWeb("", "GET /metrics", "", http.StatusOK, `chronik_group_lag_records{group="workers",tenant="",topic="jobs"} 4`)
+}
+
+func TestConcurrentMappingsAreAllKept(t *testing.T) {
+	t.Parallel()
+	n := startNode(t, nil)
+	n.expectWeb("", "PUT /logs", "", http.StatusOK, "")
+	var requests sync.WaitGroup
+	for i := range 8 {
+		requests.Go(func() {
+			n.expectWeb("", "PUT /logs/_mapping", fmt.Sprintf(`{"properties":{"f%d":{"type":"keyword"}}}`, i), http.StatusOK, "")
+		})
+	}
+	requests.Wait()
+	if topic, _ := n.b.meta.Image().Topic("", "logs"); strings.Count(topic.Config["search.fields"], ":keyword") != 8 {
+		t.Errorf("search.fields is %s", topic.Config["search.fields"])
+	}
+	var shown struct{ Logs json.RawMessage }
+	if err := json.Unmarshal(n.askAs(http.MethodGet, "/logs/_mapping", "", "").Body.Bytes(), &shown); err != nil {
+		t.Fatal(err)
+	}
+	n.expectWeb("", "PUT /copy", string(shown.Logs), http.StatusOK, "")
+	n.expectWeb("", "GET /copy/_mapping", "", http.StatusOK, `"f7":{"type":"keyword"}`)
+	n.expectWeb("", "PUT /logs/_mapping", `{"_source":{"excludes":["secret"]}}`, http.StatusBadRequest, "cannot be filtered")
+	n.expectWeb("", "DELETE /logs", `{"query":{"term":{"f1":"x"}}}`, http.StatusBadRequest, "takes no body")
+}
+
+func TestSavedSearchFailsBehindAnOldTransaction(t *testing.T) {
+	t.Parallel()
+	var ahead atomic.Int64
+	n := &testNode{t: t, dir: t.TempDir(), options: Options{Now: func() time.Time { return time.Now().Add(time.Duration(ahead.Load())) }}}
+	n.start()
+	n.createTopic("logs", 1, "search.enable", "true")
+	client, err := kgo.NewClient(kgo.SeedBrokers(n.addr), kgo.TransactionalID("open"), kgo.TransactionTimeout(10*time.Minute))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer client.Close()
+	if err := errors.Join(client.BeginTransaction(), client.ProduceSync(t.Context(), &kgo.Record{Topic: "logs"}).FirstErr()); err != nil {
+		t.Fatal(err)
+	}
+	ahead.Store(int64(40 * time.Second))
+	for window, want := range map[string]string{"1m": `"count":null,"error":"a transaction`, "5m": `"count":0`} {
+		n.expectWeb("", "PUT /v1/searches/"+window, `{"topics":["logs"],"window":"`+window+`"}`, http.StatusOK, "")
+		until(t, "the search does not show "+want, func() bool {
+			return strings.Contains(n.askAs(http.MethodGet, "/v1/searches/"+window, "", "").Body.String(), want)
+		})
+	}
 }

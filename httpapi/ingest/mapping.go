@@ -65,7 +65,7 @@ var kinds = map[string]string{
 // analyzers maps Elasticsearch's analyzers to Chronik's. The default analyzer replaces Elasticsearch's standard
 // analyzer.
 var analyzers = map[string]string{
-	"": "", "standard": "", "default": "", "keyword": "keyword", "simple": "simple", "cjk": "cjk", "arabic": "ar",
+	"": "", "standard": "", "default": "", "chronik": "", "keyword": "keyword", "simple": "simple", "cjk": "cjk", "arabic": "ar",
 	"danish": "da", "dutch": "nl", "english": "en", "finnish": "fi", "french": "fr", "german": "de", "hindi": "hi",
 	"hungarian": "hu", "italian": "it", "norwegian": "no", "persian": "fa", "portuguese": "pt", "romanian": "ro",
 	"russian": "ru", "sorani": "ckb", "spanish": "es", "swedish": "sv", "turkish": "tr",
@@ -89,6 +89,11 @@ type property struct {
 
 	DynamicTemplates []map[string]dynamicTemplate `json:"dynamic_templates"`
 	DateFormats      []string                     `json:"dynamic_date_formats"`
+	Source           struct {
+		Includes, Excludes names
+		Enabled            any
+	} `json:"_source"`
+	Value any // of a constant_keyword
 	// Before Elasticsearch 7, a mapping was inside the name of a type.
 	Doc *property `json:"_doc"`
 }
@@ -139,6 +144,9 @@ func (r *reading) readMapping(memory *budget.Meter, text []byte) error {
 		}
 	}
 	root = cmp.Or(root.Doc, root)
+	if len(root.Source.Includes)+len(root.Source.Excludes) > 0 || fmt.Sprint(root.Source.Enabled) == "false" {
+		return badMapping("[_source] cannot be filtered or disabled: Chronik stores and returns whole records")
+	}
 	m := mapper{reading: r}
 	err := m.object("", root)
 	for _, named := range root.DynamicTemplates {
@@ -163,6 +171,9 @@ type mapper struct {
 
 // add checks an entry with the parser of search.fields.
 func (m *mapper) add(name, kind string) error {
+	if name == schema.KeyField || strings.HasPrefix(name, schema.HeaderPrefix) {
+		return nil // GET _mapping lists them, and tools copy that response
+	}
 	checked := entry{name, strings.Replace(kind, bothKind, textKind, 1)}
 	if _, err := schema.ParseFields(formatEntries([]entry{checked})); err != nil || strings.ContainsAny(name, ",:") {
 		if kind != keywordKind && !checked.isAlias() && !strings.Contains(kind, "(") {
@@ -182,6 +193,9 @@ func (m *mapper) object(prefix string, p *property) error {
 		if text := fmt.Sprint(value); text == "false" || text == "strict" {
 			_ = m.ignore(option + ": " + text)
 		}
+	}
+	if p.Value != nil {
+		_ = m.ignore("the value of a constant_keyword")
 	}
 	for _, name := range slices.Sorted(maps.Keys(p.Properties)) {
 		if err := m.field(prefix+name, cmp.Or(p.Properties[name], &property{})); err != nil {

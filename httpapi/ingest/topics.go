@@ -1,6 +1,7 @@
 package ingest
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -88,6 +89,11 @@ func (h *handler) create(
 			q.warning = fmt.Sprintf("lifecycle policy [%s] does not exist, so topic [%s] has the default retention", from.policy, name)
 			h.Logger.Warn("a template names a lifecycle policy that does not exist; the new topic has the default retention",
 				"topic", name, "policy", from.policy)
+		} else if from.policy != "" && t.Config["retention.ms"] == nil {
+			q.warning = fmt.Sprintf("lifecycle policy [%s] has no delete phase with a min_age, but topic [%s] has the default retention",
+				from.policy, name)
+			h.Logger.Warn("a lifecycle policy sets no age for deletion, but the new topic has the default retention",
+				"topic", name, "policy", from.policy)
 		}
 	}
 	return q.producer.CreateTopic(ctx, t)
@@ -135,6 +141,9 @@ func (h *handler) deleteIndex(ctx context.Context, q *request) (reply, error) {
 	changer, err := q.changer()
 	if err != nil {
 		return reply{}, err
+	}
+	if len(bytes.TrimSpace(q.body)) > 0 { // the client probably meant to delete by a query
+		return reply{}, invalid("DELETE of an index takes no body: it deletes all records, and nothing was deleted")
 	}
 	h.fresh.Try(ctx) // another node may just have created the topic
 	switch err := changer.DeleteTopic(ctx, q.index); {
