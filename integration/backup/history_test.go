@@ -106,9 +106,9 @@ func playHistory(t *testing.T, rng *rand.Rand) {
 		default:
 			name := topics[rng.IntN(len(topics))]
 			var records []*kgo.Record
-			for i := range 1 + rng.IntN(40) {
+			for i := rng.IntN(40); i >= 0; i-- {
 				r := &kgo.Record{Topic: name, Key: fmt.Append(nil, rng.IntN(15))}
-				if name[0] != 'c' || rng.IntN(4) > 0 {
+				if name[0] != 'c' || rng.IntN(4) > 0 || i == 0 { // read waits for the last record, and a tombstone can be purged
 					r.Value = fmt.Appendf(nil, "%d %d %x", step, i, rng.Uint64())
 				}
 				records, now[name] = append(records, r), append(slices.Clip(now[name]), [2]string{string(r.Key), string(r.Value)})

@@ -280,7 +280,7 @@ func TestTwoKindsOfCorruptObjects(t *testing.T) {
 	client := s.client()
 	s.produce(client, "logs", 0, 100)
 	s.awaitTiered(client, "logs", 100)
-	s.run("chronik topic alter logs --set segment.ms=1d", "echo local | chronik produce logs", "chronik backup now")
+	s.run("chronik topic alter logs --set local.retention.bytes=1GB", "echo local | chronik produce logs", "chronik backup now")
 	s.fails("chronik backup restore logs --as flat -c remote.storage.enable=false", "must be restored with")
 	corrupt(t, newest(t, filepath.Join(second, "tier"), ".log"))
 	corrupt(t, newest(t, filepath.Join(second, "data"), ".log"))

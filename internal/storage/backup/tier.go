@@ -103,9 +103,6 @@ func (n *Node) secureTiered(ctx context.Context, c *contents, check bool) (map[p
 		}
 		return err
 	})
-	if audit != nil && n.hasOwnStore() { // so that the next round copies them again
-		_, _ = objstore.DeleteAll(ctx, n.o.Store, slices.Collect(maps.Keys(audit.Lost()))) // if this fails, so does that round
-	}
 	return failed, nil
 }
 
@@ -132,9 +129,14 @@ func (n *Node) secure(ctx context.Context, stored tier.Stored, copied string, au
 		return err
 	}
 	err = stored.Check(ctx, audit, ignoreBytes)
-	if objstore.IsLost(err) && !n.hasOwnStore() {
+	if !objstore.IsLost(err) {
+		return err
+	}
+	if !n.hasOwnStore() {
 		return errors.Join(err, n.o.Tier.Inspect(ctx, n.o.Tiered, audit, partitionOf(head)))
 	}
+	// The next round copies the deleted objects again. If the deletion fails, so does that round.
+	_, _ = objstore.DeleteAll(ctx, n.o.Store, slices.Collect(maps.Keys(audit.Lost())))
 	return err
 }
 
