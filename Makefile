@@ -122,8 +122,14 @@ test-modules: # the operator's decisions have no goroutines for the race detecto
 	cd deploy/release && $(TEST) .
 	cd deploy/operator && $(TEST) ./...
 
+.PHONY: test-portable
+test-portable: ## Type-check the macOS build and vet its system calls, and test its fallbacks on Linux
+	$(TEST) -count=1 -run '^TestProgramTypeChecksForMacOS$$' ./internal/testkit/repocheck
+	GOOS=darwin GOARCH=arm64 $(GO) vet ./internal/platform ./internal/vfs
+	$(TEST) -short -tags portable ./internal/platform ./internal/vfs ./internal/localsocket ./wire
+
 test-background: # work that no delay disturbs, in the CPU time that the integration tests leave
-	$$(chrt --idle 0 echo chrt --idle 0 || echo nice -n 19) $(MAKE) lint test-modules fuzz-seeded test-long sim mutants SEEDS=2000
+	$$(chrt --idle 0 echo chrt --idle 0 || echo nice -n 19) $(MAKE) lint test-modules test-portable fuzz-seeded test-long sim mutants SEEDS=2000
 
 hours: test-long
 aside: test-background
@@ -259,11 +265,15 @@ image: build ## Container image from the static binary, without pulling anything
 	mkdir -p bin/data
 	docker build -t chronik:$(VERSION) -t chronik:dev .
 
+.PHONY: images
+images: ## Write bin/images.tar, with chronik:dev and chronik-operator:dev for Linux, for kind or docker load; needs only Go
+	$(GO) run -C deploy/release . -dev -out $(CURDIR)/bin
+
 compose-test: ## Run the compose file in a Docker engine of the test, and restart its nodes under load ROUNDS times (needs root)
 	$(DEPLOYED) -run '^TestCompose$(ONLY)'
 
 .PHONY: dist dist-test kube-test kube-lab
-dist: ## Write archives, deb and rpm packages, images, the Helm chart and checksums into dist: the same bytes for the same commit
+dist: ## Write archives for Linux and macOS, deb and rpm packages, images, the Helm chart and checksums into dist: the same bytes for the same commit
 	rm -rf dist
 	GOTOOLCHAIN=go1.26.12 $(GO) run -C deploy/release .
 

@@ -24,7 +24,7 @@ type Metadata interface {
 	CheckReplicas(tenant string, more int) error
 }
 
-// Options are the dependencies of a Service. All except AwaitReplicas and CheckStore are required.
+// Options are the dependencies of a Service. All except AwaitReplicas, CheckStore and IgnoreCase are required.
 type Options struct {
 	NodeID   int32
 	Meta     Metadata
@@ -37,6 +37,8 @@ type Options struct {
 	LimitReached func(tenant, limit string)
 	// CheckStore returns why the object store cannot hold tiered topics. nil accepts any.
 	CheckStore func(*raftmeta.Image) error
+	// IgnoreCase rejects a topic whose name differs from another only in case, for a file system that cannot hold both.
+	IgnoreCase bool
 	Logger     *slog.Logger
 }
 

@@ -105,7 +105,8 @@ type Batch struct {
 	dryRun  bool
 	charge  func(partitions int) error
 	placer  *placement.Placer
-	planned int // partitions of a dry run
+	planned int      // partitions of a dry run
+	names   []string // of the planned topics, with Options.IgnoreCase
 }
 
 // NewBatch begins a request. A dry run validates, and changes nothing. Otherwise charge is called once for each topic
@@ -159,6 +160,24 @@ func (b *Batch) count(partitions int) error {
 	return nil
 }
 
+// checkCase compares a name with the existing topics, and with the earlier ones of this request.
+func (b *Batch) checkCase(img *raftmeta.Image, name string) error {
+	if !b.s.o.IgnoreCase {
+		return nil
+	}
+	others := slices.Clone(b.names)
+	for t := range img.Topics(b.tenant) {
+		others = append(others, t.Name)
+	}
+	for _, other := range others {
+		if other != name && strings.EqualFold(other, name) {
+			return reject(raftmeta.ErrTopicCollides, "Topic '%s' collides with topic %s, because the broker's file system ignores case", name, other)
+		}
+	}
+	b.names = append(b.names, name)
+	return nil
+}
+
 func (b *Batch) planTopic(t NewTopic) (*raftmeta.CreateTopic, error) {
 	if err := CheckTopicName(t.Name); err != nil {
 		return nil, err
@@ -169,6 +188,9 @@ func (b *Batch) planTopic(t NewTopic) (*raftmeta.CreateTopic, error) {
 	}
 	if other, collides := img.CollidingTopic(b.tenant, t.Name); collides {
 		return nil, reject(raftmeta.ErrTopicCollides, "Topic '%s' collides with existing topic: %s", t.Name, other.Name)
+	}
+	if err := b.checkCase(img, t.Name); err != nil {
+		return nil, err
 	}
 	overrides := map[string]string{}
 	for key, value := range t.Config {

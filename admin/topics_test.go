@@ -70,6 +70,22 @@ func TestCreateTopic(t *testing.T) {
 	}
 }
 
+func TestNamesCollideWhereCaseIsIgnored(t *testing.T) {
+	for ignore, want := range map[bool]error{false: nil, true: raftmeta.ErrTopicCollides} {
+		w := newWorld(t, raftmeta.ComparisonLevel)
+		w.o.IgnoreCase = ignore
+		b := w.NewBatch("", false, free)
+		if _, err := b.PlanTopic(t.Context(), sized("planned", 1, 1)); err != nil {
+			t.Fatal(err)
+		}
+		for _, name := range []string{"A.b", "Planned"} {
+			if _, err := b.PlanTopic(t.Context(), sized(name, 1, 1)); !errors.Is(err, want) {
+				t.Errorf("%s, ignoring case %t: %v", name, ignore, err)
+			}
+		}
+	}
+}
+
 func TestAddPartitions(t *testing.T) {
 	for name, c := range map[string]struct {
 		topic       string

@@ -79,7 +79,7 @@ func (b *Broker) newBackups() *backup.Node {
 		},
 		Admin: admin.New(admin.Options{
 			NodeID: b.nodeID, Meta: b.meta, Settings: b.settings, Reconcile: b.host.CatchUp,
-			LimitReached: b.quotas.Rejected, CheckStore: b.tier.CheckStore, Logger: b.logger,
+			LimitReached: b.quotas.Rejected, CheckStore: b.tier.CheckStore, IgnoreCase: b.logs.IgnoresCase(), Logger: b.logger,
 		}),
 		TenantBytes: func(ctx context.Context, name string) int64 {
 			for _, t := range b.tenants.Tenants(ctx) {

@@ -30,6 +30,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/limits/budget"
 	"github.com/chronik-stream/chronik/internal/loglevel"
 	"github.com/chronik-stream/chronik/internal/placement"
+	"github.com/chronik-stream/chronik/internal/platform"
 	"github.com/chronik-stream/chronik/internal/schemas"
 	"github.com/chronik-stream/chronik/internal/security/audit"
 	"github.com/chronik-stream/chronik/internal/security/principal"
@@ -236,7 +237,7 @@ func newBroker(o Options) (*Broker, error) {
 		o.Logger = slog.New(slog.DiscardHandler)
 	}
 	if o.bootID == "" {
-		o.bootID = kernelBootID()
+		o.bootID = platform.BootID() // without one, every unclean shutdown is treated as a power loss
 	}
 	if o.levels == (raftmeta.Levels{}) {
 		o.levels = raftmeta.SupportedLevels

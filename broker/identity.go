@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
 	"path/filepath"
 	"strconv"
 	"strings"
@@ -125,14 +124,4 @@ func (id identity) save(fsys vfs.FS, dataDir string) error {
 		return fmt.Errorf("write identity of the data directory: %w", err)
 	}
 	return nil
-}
-
-// kernelBootID returns the kernel's boot id, or "" if it is unavailable. Without it, every unclean shutdown is treated
-// as a power loss.
-func kernelBootID() string {
-	data, err := os.ReadFile("/proc/sys/kernel/random/boot_id")
-	if err != nil {
-		return ""
-	}
-	return strings.TrimSpace(string(data))
 }

@@ -131,12 +131,12 @@ func (b *Broker) openPort(o tlsport.Options) (*tlsport.Port, error) {
 const LocalSocket = "admin.sock"
 
 // listenLocally opens the local socket. The node starts even if the socket cannot be created.
-func (b *Broker) listenLocally(ctx context.Context) net.Listener {
+func (b *Broker) listenLocally() net.Listener {
 	if _, real := b.options.FS.(vfs.OS); !real {
 		return nil
 	}
 	path := filepath.Join(b.options.DataDir, LocalSocket)
-	ln, err := localsocket.Listen(ctx, path)
+	ln, err := localsocket.Listen(path)
 	if err != nil {
 		b.logger.Info("cannot create admin.sock; to recover from lost passwords, restart this node without --kafka-auth",
 			"path", path, "err", err)

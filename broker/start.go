@@ -99,7 +99,7 @@ func (b *Broker) run(ctx context.Context, ready func(*Broker)) (err error) {
 	b.health.logs = b.logs
 	work.Go(b.health.settle(background, b.nodeID, b.meta.Image))
 	b.health.serving.Store(true)
-	b.local = b.listenLocally(ctx)
+	b.local = b.listenLocally()
 	if ready != nil {
 		ready(b)
 	}

@@ -150,7 +150,7 @@ func New(life context.Context, o Options) *API {
 	a.admin = admin.New(admin.Options{
 		NodeID: o.NodeID, Meta: o.Meta, Settings: o.Settings,
 		Reconcile:    o.Host.CatchUp,
-		LimitReached: o.Quotas.Rejected, CheckStore: o.Tier.CheckStore, Logger: o.Logger,
+		LimitReached: o.Quotas.Rejected, CheckStore: o.Tier.CheckStore, IgnoreCase: o.Logs.IgnoresCase(), Logger: o.Logger,
 	})
 	a.sessions = newFetchSessions(a.now, func() int { return a.settings.Broker().FetchSessionSlots })
 	a.peerSessions = newFetchSessions(a.now, func() int { return maxPeerSessions })

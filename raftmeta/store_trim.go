@@ -9,6 +9,8 @@ import (
 
 	"github.com/hashicorp/raft"
 	"golang.org/x/sys/unix"
+
+	"github.com/chronik-stream/chronik/internal/platform"
 )
 
 // raft.db is trimmed when it has grown by trimSlack times the limit of the backlog.
@@ -98,8 +100,7 @@ func punchFreePages(name string) (err error) {
 			id++
 		}
 		if id > first {
-			const mode = unix.FALLOC_FL_PUNCH_HOLE | unix.FALLOC_FL_KEEP_SIZE
-			if err := unix.Fallocate(int(f.Fd()), mode, int64(first)*p.pageSize, int64(id-first)*p.pageSize); err != nil {
+			if err := platform.PunchHole(f, int64(first)*p.pageSize, int64(id-first)*p.pageSize); err != nil {
 				return err
 			}
 		}

@@ -2,5 +2,7 @@
 
 package wire
 
-// peerClosed is 0 because other systems report this event without being asked.
-const peerClosed = 0
+import "golang.org/x/sys/unix"
+
+// peerClosed must be requested on macOS, whose poll does not watch a descriptor without events.
+const peerClosed = unix.POLLHUP

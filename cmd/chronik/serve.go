@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"net"
 	"os"
+	"runtime"
 	"strconv"
 	"strings"
 	"syscall"
@@ -132,6 +133,9 @@ func (c *serveCmd) options(a *app) (o broker.Options, err error) {
 	logger := c.logger(a)
 	for _, warning := range a.environmentWarnings(true) {
 		logger.Warn(warning)
+	}
+	if runtime.GOOS == "darwin" {
+		logger.Warn("macOS is supported only for development; if producing is slow, try --set log.flush.mode=os")
 	}
 	if c.KafkaAuth == "required" && c.PeerTLSCert == "" {
 		logger.Warn("clients must authenticate, but any process that reaches the peer port can join as a node and read all "+

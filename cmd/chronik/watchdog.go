@@ -10,6 +10,8 @@ import (
 	"os/exec"
 	"sync"
 	"time"
+
+	"github.com/chronik-stream/chronik/internal/platform"
 )
 
 // A hung process keeps its connections open. The kernel keeps accepting what clients send, and they wait for their own
@@ -56,7 +58,11 @@ func keepWatched(ctx context.Context, limit time.Duration, logger *slog.Logger) 
 
 // beWatched starts a watcher and sends it heartbeats until it exits or ctx ends.
 func beWatched(ctx context.Context, limit time.Duration) error {
-	watcher := exec.CommandContext(ctx, "/proc/self/exe", "watch", "--limit", limit.String()) // the file may have been replaced by a new release
+	program, err := platform.Executable()
+	if err != nil {
+		return err
+	}
+	watcher := exec.CommandContext(ctx, program, "watch", "--limit", limit.String())
 	watcher.Args[0] = os.Args[0]
 	watcher.Stderr = os.Stderr
 	alive, err := watcher.StdinPipe()

@@ -46,7 +46,6 @@ func (r release) commonFiles(chronik string) (files []file, failed error) {
 		return []byte(out)
 	}
 	files = []file{
-		{name: "LICENSE", installed: docDir + "copyright", data: read("LICENSE")},
 		{name: "chronik.yaml", installed: configDir + "chronik.yaml", data: read("deploy/systemd/chronik.yaml")},
 		{name: "chronik.service", installed: "/usr/lib/systemd/system/chronik.service", data: read("deploy/systemd/chronik.service")},
 		{name: "chronik.1.gz", installed: "/usr/share/man/man1/chronik.1.gz", data: gzipped(ask("man", "--date", r.time.Format(time.DateOnly)))},

@@ -65,10 +65,14 @@ func newBlob(mediaType string, data []byte) blob {
 }
 
 // image is the image for one architecture.
-type image struct{ manifest, config, layer blob }
+type image struct {
+	name                    string
+	manifest, config, layer blob
+}
 
 // image holds the program and the licences of files, and for a node an empty /data.
 func (r release) image(arch string, files []file) (i image) {
+	i.name = r.program()
 	var root []file
 	if !r.operator {
 		root = append(root, file{name: "data/", owner: imageUser})
@@ -117,7 +121,12 @@ func (r release) ociArchive(images []image) []byte {
 }
 
 // dockerArchive is for `docker load`, whose older releases know neither the OCI layout nor several architectures.
-func (r release) dockerArchive(i image) []byte {
-	manifest := []map[string]any{{"Config": i.config.name, "Layers": []string{i.layer.name}, "RepoTags": []string{r.program() + ":" + r.tag()}}}
-	return r.tar("", []file{i.config.file, i.layer.file, {name: "manifest.json", data: asJSON(manifest)}})
+func (r release) dockerArchive(tag string, images ...image) []byte {
+	var files []file
+	var manifest []map[string]any
+	for _, i := range images {
+		files = append(files, i.config.file, i.layer.file)
+		manifest = append(manifest, map[string]any{"Config": i.config.name, "Layers": []string{i.layer.name}, "RepoTags": []string{i.name + ":" + tag}})
+	}
+	return r.tar("", append(files, file{name: "manifest.json", data: asJSON(manifest)}))
 }

@@ -13,35 +13,24 @@ const (
 	chartDir    = "deploy/chart"
 )
 
-// addOperator adds the operator's images and SBOMs to the results.
-func (r release) addOperator(results map[string][]byte, arches []string, work string) error {
-	license, err := os.ReadFile(filepath.Join(r.root, "LICENSE"))
-	if err != nil {
-		return err
-	}
-	r.operator, r.root = true, filepath.Join(r.root, operatorDir)
+// ofOperator returns the same release of the operator.
+func (r release) ofOperator() release {
+	r.operator = true
+	return r
+}
+
+// addImages adds the program's images and SBOMs to the results.
+func (r release) addImages(results map[string][]byte, arches []string, work string) error {
 	stem := r.program() + "_" + r.number()
 	var images []image
 	for _, arch := range arches {
-		path, err := r.build(arch, work)
+		files, bom, err := r.programFiles("linux", arch, work)
 		if err != nil {
 			return err
 		}
-		binary, err := os.ReadFile(path)
-		if err != nil {
-			return err
-		}
-		parts, err := r.partsOf(path)
-		if err != nil {
-			return err
-		}
-		name, image := stem+"_linux_"+arch, r.image(arch, []file{
-			{name: r.program(), program: true, data: binary},
-			{name: "THIRD-PARTY-LICENSES", installed: docDir, data: r.notices(parts)},
-			{name: "LICENSE", installed: docDir, data: license},
-		})
+		name, image := stem+"_linux_"+arch, r.image(arch, files)
 		images = append(images, image)
-		results[name+".docker.tar"], results[name+".cdx.json"] = r.dockerArchive(image), r.cycloneDX(binary, parts)
+		results[name+".docker.tar"], results[name+".cdx.json"] = r.dockerArchive(r.tag(), image), bom
 	}
 	results[stem+".oci.tar"] = r.ociArchive(images)
 	return nil

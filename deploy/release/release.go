@@ -20,7 +20,7 @@ type release struct {
 	commit  string
 	time    time.Time // of the commit
 
-	operator bool // the program is the operator, and root its module
+	operator bool // the program is the operator
 }
 
 // program is the name of the binary and of its image.
@@ -81,21 +81,24 @@ func (r release) versionByTags(own, earlier string) string {
 func (r release) number() string { return strings.TrimPrefix(r.version, "v") }
 
 // build compiles the program into dir and returns its path. It overrides the variables that would change the bytes.
-func (r release) build(arch, dir string) (string, error) {
-	path, main := filepath.Join(dir, r.program()+"-"+arch), "./cmd/chronik"
+func (r release) build(system, arch, dir string) (string, error) {
+	path, main := filepath.Join(dir, r.program()+"-"+system+"-"+arch), "./cmd/chronik"
 	if r.operator {
 		main = "."
 	}
 	_, err := r.run([]string{
-		"GOOS=linux", "GOARCH=" + arch, "GOAMD64=v1", "GOARM64=v8.0", "CGO_ENABLED=0", "GOEXPERIMENT=", "GOFIPS140=off", "GOFLAGS=-mod=readonly", "GOWORK=off",
+		"GOOS=" + system, "GOARCH=" + arch, "GOAMD64=v1", "GOARM64=v8.0", "CGO_ENABLED=0", "GOEXPERIMENT=", "GOFIPS140=off", "GOFLAGS=-mod=readonly", "GOWORK=off",
 	}, "go", "build", "-trimpath", "-gcflags=all=-dwarf=false", "-buildvcs=false", "-ldflags", "-s -w -X main.version="+r.version, "-o", path, main)
 	return path, err
 }
 
-// run returns what a program prints in the checkout.
+// run returns what a tool prints in the directory of the program's module.
 func (r release) run(env []string, program string, args ...string) (string, error) {
 	cmd := exec.Command(program, args...)
 	cmd.Dir, cmd.Env, cmd.Stderr = r.root, append(os.Environ(), env...), os.Stderr
+	if r.operator {
+		cmd.Dir = filepath.Join(r.root, operatorDir)
+	}
 	out, err := cmd.Output()
 	if err != nil {
 		return "", fmt.Errorf("%v: %w", cmd, err)

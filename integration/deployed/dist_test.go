@@ -4,6 +4,7 @@ package deployed
 
 import (
 	"debug/buildinfo"
+	"debug/macho"
 	"encoding/json"
 	"os"
 	"os/exec"
@@ -62,10 +63,10 @@ func TestDistArchive(t *testing.T) {
 	inLab(t, func(dir string) {
 		sh(t, `cd "$1"; tar -xf "$2" --strip-components 1; mandoc -T lint -W warning chronik.1.gz
 			for shell in bash fish; do ./chronik completion $shell | cmp - completions/chronik.$shell; done
-			./chronik completion zsh | cmp - completions/_chronik; grep -q 'Apache License' LICENSE`, dir, made(t, runtime.GOARCH+".tar.gz"))
+			./chronik completion zsh | cmp - completions/_chronik; grep -q 'Apache License' LICENSE`, dir, made(t, "linux_"+runtime.GOARCH+".tar.gz"))
 		built, err := buildinfo.ReadFile(filepath.Join(dir, "chronik"))
 		must(t, err)
-		licences, parts := sh(t, `cat "$1"/THIRD-PARTY-LICENSES`, dir), sh(t, `cat "$1"`, made(t, runtime.GOARCH+".cdx.json"))
+		licences, parts := sh(t, `cat "$1"/THIRD-PARTY-LICENSES`, dir), sh(t, `cat "$1"`, made(t, "linux_"+runtime.GOARCH+".cdx.json"))
 		for _, m := range built.Deps {
 			if name := m.Path + "@" + m.Version; !strings.Contains(licences, name) || !strings.Contains(parts, "pkg:golang/"+name) {
 				t.Errorf("%s is missing among the licences or in the list of parts", name)
@@ -74,6 +75,19 @@ func TestDistArchive(t *testing.T) {
 	}, func(dir string) {
 		serves(t, dir, exec.Command("chroot", dir, "/chronik", "serve", "--config", "/chronik.yaml", "--watchdog", "0"))
 	})
+}
+
+// TestDistForMacOS can only read the archives, because no Mac runs the tests.
+func TestDistForMacOS(t *testing.T) {
+	for arch, cpu := range map[string]macho.Cpu{"amd64": macho.CpuAmd64, "arm64": macho.CpuArm64} {
+		dir := t.TempDir()
+		sh(t, `cd "$1"; tar -xf "$2" --strip-components 1; test -x chronik -a -s LICENSE -a -s THIRD-PARTY-LICENSES`,
+			dir, made(t, "darwin_"+arch+".tar.gz"))
+		program, err := macho.Open(filepath.Join(dir, "chronik"))
+		must(t, err)
+		same(t, "CPU", program.Cpu.String(), cpu.String())
+		must(t, program.Close())
+	}
 }
 
 // serves starts a node, and uses it with the program in root.

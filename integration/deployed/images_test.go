@@ -36,7 +36,7 @@ func release(t *testing.T) string {
 		dir, err := os.MkdirTemp("", "chronik-dist")
 		must(t, err)
 		released = dir
-		sh(t, `go run -C "$1"/deploy/release . -arch $2 -out "$3"`, checkout, runtime.GOARCH, dir)
+		sh(t, `go run -C "$1"/deploy/release . -arch $2 -macos "" -out "$3"`, checkout, runtime.GOARCH, dir)
 	}
 	return released
 }
@@ -48,7 +48,7 @@ func prepareImages(t *testing.T, dir string) {
 		CGO_ENABLED=0 go build -tags deployed -o "$1"/bin ./lab/pause
 		cd "$1"; export TEST_LAB=$1
 		bin/push-image pause:lab bin/pause
-		tar -xf dist/chronik_*_$3.tar.gz -C bin --strip-components 1 --wildcards '*/chronik'
+		tar -xf dist/chronik_*_linux_$3.tar.gz -C bin --strip-components 1 --wildcards '*/chronik'
 		for archive in dist/*.oci.tar; do
 			IFS=_ read -r name version <<<"$(basename $archive .oci.tar)"
 			for tag in dev "v${version/+/-}"; do bin/push-image $name:$tag $archive; done

@@ -1,25 +1,27 @@
 // Package localsocket creates and dials a Unix socket that only the owner of its directory can reach. Socket paths are
-// limited to about 100 bytes, so longer ones go through a descriptor of the directory.
+// limited to about 100 bytes, so longer ones go through a short path to the directory.
 package localsocket
 
 import (
 	"context"
 	"errors"
-	"fmt"
 	"io/fs"
 	"net"
 	"os"
 	"path/filepath"
 	"syscall"
 
-	"golang.org/x/sys/unix"
+	"github.com/chronik-stream/chronik/internal/platform"
 )
 
 // longest is the socket path length that every system accepts.
 const longest = 100
 
+// backlog is how many connections may wait to be accepted. The kernel lowers it to its own limit.
+const backlog = 4096
+
 // Listen creates the socket and replaces an existing one. The caller must ensure that no other process uses it.
-func Listen(ctx context.Context, path string) (net.Listener, error) {
+func Listen(path string) (net.Listener, error) {
 	if err := os.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
 	}
@@ -27,17 +29,37 @@ func Listen(ctx context.Context, path string) (net.Listener, error) {
 	if err != nil {
 		return nil, err
 	}
-	config := net.ListenConfig{Control: func(_, _ string, c syscall.RawConn) error {
-		var failed error // the mode is set before the socket becomes visible
-		err := c.Control(func(fd uintptr) { failed = unix.Fchmod(int(fd), 0o600) })
-		return errors.Join(err, failed)
-	}}
-	ln, err := config.Listen(ctx, "unix", short)
+	ln, err := listenPrivately(short)
 	if err != nil {
-		return nil, errors.Join(err, done())
+		return nil, errors.Join(&fs.PathError{Op: "listen", Path: path, Err: err}, done())
 	}
-	ln.(*net.UnixListener).SetUnlinkOnClose(false) // it would unlink the short path, which no longer exists by then
 	return &listener{ln, path}, done()
+}
+
+// listenPrivately sets the socket's mode between bind and listen, when it cannot accept connections yet. Package net has
+// no hook there, and only Linux can set the mode earlier.
+func listenPrivately(path string) (net.Listener, error) {
+	syscall.ForkLock.RLock() // so that no child process inherits the descriptor
+	fd, err := syscall.Socket(syscall.AF_UNIX, syscall.SOCK_STREAM, 0)
+	if err == nil {
+		syscall.CloseOnExec(fd)
+	}
+	syscall.ForkLock.RUnlock()
+	if err != nil {
+		return nil, err
+	}
+	socket := os.NewFile(uintptr(fd), path)
+	defer socket.Close() // the listener has a duplicate
+	if err := syscall.Bind(fd, &syscall.SockaddrUnix{Name: path}); err != nil {
+		return nil, err
+	}
+	if err := os.Chmod(path, 0o600); err != nil {
+		return nil, err
+	}
+	if err := syscall.Listen(fd, backlog); err != nil {
+		return nil, err
+	}
+	return net.FileListener(socket)
 }
 
 type listener struct {
@@ -69,9 +91,6 @@ func shorten(path string) (short string, done func() error, err error) {
 	if len(path) <= longest {
 		return path, func() error { return nil }, nil
 	}
-	dir, err := os.Open(filepath.Dir(path))
-	if err != nil {
-		return "", nil, err
-	}
-	return fmt.Sprintf("/proc/self/fd/%d/%s", dir.Fd(), filepath.Base(path)), dir.Close, nil
+	dir, done, err := platform.ShortPath(filepath.Dir(path))
+	return filepath.Join(dir, filepath.Base(path)), done, err
 }

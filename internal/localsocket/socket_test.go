@@ -17,7 +17,7 @@ func TestSocket(t *testing.T) {
 		if err := os.WriteFile(path, nil, 0o600); err != nil { // of a process that was killed
 			t.Fatal(err)
 		}
-		ln, err := Listen(t.Context(), path)
+		ln, err := Listen(path)
 		if err != nil {
 			t.Fatalf("%s: %v", name, err)
 		}

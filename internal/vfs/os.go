@@ -7,6 +7,8 @@ import (
 	"os"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/chronik-stream/chronik/internal/platform"
 )
 
 // OS is the operating system's file system.
@@ -81,8 +83,8 @@ func (OS) Usage(name string) (Usage, error) {
 // files could take the last inode while the reserve looks untouched. A file system that does not count inodes reports
 // none at all, or more free ones than it has, or, with FUSE, only those in use.
 func usageOf(st *unix.Statfs_t) Usage {
-	u := Usage{Total: int64(st.Blocks) * st.Bsize, Free: int64(st.Bavail) * st.Bsize}
-	if int64(st.Files) <= 0 || st.Ffree > st.Files || st.Ffree == 0 && st.Type == unix.FUSE_SUPER_MAGIC {
+	u := Usage{Total: int64(st.Blocks) * int64(st.Bsize), Free: int64(st.Bavail) * int64(st.Bsize)}
+	if int64(st.Files) <= 0 || st.Ffree > st.Files || st.Ffree == 0 && platform.IsFUSE(st) {
 		return u
 	}
 	u.Inodes, u.FreeInodes = int64(st.Files), int64(st.Ffree)
@@ -106,36 +108,19 @@ func (f osFile) Size() (int64, error) {
 	return st.Size(), nil
 }
 
-func (f osFile) Sync() error {
-	return retryEINTR("fdatasync", f.f.Name(), func() error { return unix.Fdatasync(int(f.f.Fd())) })
-}
+func (f osFile) Sync() error { return platform.SyncData(f.f) }
 
 func (f osFile) Preallocate(size int64) error {
-	err := retryEINTR("fallocate", f.f.Name(), func() error {
-		return unix.Fallocate(int(f.f.Fd()), unix.FALLOC_FL_KEEP_SIZE, 0, size)
-	})
-	if errors.Is(err, unix.EOPNOTSUPP) {
-		return nil
+	if err := platform.Preallocate(f.f, size); !errors.Is(err, errors.ErrUnsupported) {
+		return err
 	}
-	return err
-}
-
-// retryEINTR repeats a call that a signal interrupted before it did anything.
-func retryEINTR(op, name string, call func() error) error {
-	for {
-		switch err := call(); {
-		case err == nil:
-			return nil
-		case !errors.Is(err, unix.EINTR):
-			return &fs.PathError{Op: op, Path: name, Err: err}
-		}
-	}
+	return nil
 }
 
 // StartWriteback asks the kernel to start writing a range of a file to the disk. It is only a hint: it does not wait, so
 // it leaves the error of a failed write to the next Sync.
 func StartWriteback(f File, off, n int64) {
 	if file, ok := f.(OSFile); ok {
-		_ = unix.SyncFileRange(int(file.OS().Fd()), off, n, unix.SYNC_FILE_RANGE_WRITE)
+		platform.StartWriteback(file.OS(), off, n)
 	}
 }

@@ -35,8 +35,8 @@ type DirOptions struct {
 	Registerer prometheus.Registerer // nil leaves metrics unregistered
 	// ClockAhead returns how far Now was ahead of the cluster's time at the start. Retention subtracts it. Nil means 0.
 	ClockAhead func() time.Duration
-	// BootID identifies the current boot of the kernel (/proc/sys/kernel/random/boot_id), or is empty if unknown. Within
-	// one boot, unsynced writes survive a crash of the process.
+	// BootID identifies the current boot of the kernel, or is empty if unknown. Within one boot,
+	// unsynced writes survive a crash of the process.
 	BootID string
 
 	// MaxOpenFiles bounds the open segment files that are not in use; each may come with two index
@@ -115,6 +115,7 @@ type Dir struct {
 	started  time.Time            // the value of now() when the directory was opened
 	elapsed  func() time.Duration // monotonic time since started
 	lock     io.Closer
+	caseless bool // see IgnoresCase
 
 	compactionOverdue atomic.Int64 // a time.Duration; see enforceLag
 

@@ -70,6 +70,9 @@ func OpenDir(o DirOptions) (*Dir, error) {
 }
 
 func (d *Dir) load() error {
+	if err := d.probeCase(); err != nil {
+		return err
+	}
 	_, clean, err := takeCleanShutdown(d.fs, d.path)
 	if err != nil {
 		return err
@@ -297,8 +300,8 @@ func (d *Dir) Open(id Ident, cfg Config) (*Log, error) {
 	key := id.key()
 	d.mu.Lock()
 	_, open := d.logs[key]
-	closed := d.closed
-	if !open && !closed {
+	closed, collision := d.closed, d.checkCaseLocked(key)
+	if !open && !closed && collision == nil {
 		d.logs[key] = nil
 	}
 	found, there := d.found[key]
@@ -308,6 +311,9 @@ func (d *Dir) Open(id Ident, cfg Config) (*Log, error) {
 	}
 	if open {
 		return nil, fmt.Errorf("open log %s: it is open already", id)
+	}
+	if collision != nil {
+		return nil, fmt.Errorf("open log %s: %w", id, collision)
 	}
 	l, err := d.open(id, cfg.withDefaults(), found, there)
 	d.mu.Lock()

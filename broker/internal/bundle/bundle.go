@@ -20,6 +20,7 @@ import (
 	"github.com/prometheus/common/expfmt"
 
 	"github.com/chronik-stream/chronik/internal/deadline"
+	"github.com/chronik-stream/chronik/internal/platform"
 )
 
 // Watch is how long the CPU is profiled. The metrics are read before and after that time.
@@ -54,6 +55,9 @@ func Pack(ctx context.Context, n Node) ([]byte, error) {
 	a.add("heap.pprof", pprof.WriteHeapProfile)
 	a.add("stacks.txt", func(w io.Writer) error { return pprof.Lookup("goroutine").WriteTo(w, 1) }) // 2 would print arguments
 	a.add("log.txt", n.Log.copyTo)
+	if !platform.HasProc {
+		return a.close()
+	}
 	for _, name := range []string{"self/limits", "self/mounts", "self/status", "meminfo", "loadavg", "diskstats", "version"} {
 		a.add("system/"+path.Base(name), func(w io.Writer) error {
 			text, err := os.ReadFile("/proc/" + name)

@@ -8,6 +8,8 @@ import (
 	"runtime/debug"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/chronik-stream/chronik/internal/platform"
 )
 
 // heapPercent is the part of a process's memory that its Go heap may use. The rest is for stacks, socket buffers,
@@ -25,9 +27,8 @@ type Process struct {
 // process's cgroup or a parent, three quarters of RLIMIT_DATA, and what GOMEMLIMIT implies.
 func OfProcess() Process {
 	p := Process{MemoryBytes: math.MaxInt64, CPUs: runtime.NumCPU()}
-	var info unix.Sysinfo_t
-	if unix.Sysinfo(&info) == nil {
-		p.MemoryBytes = int64(info.Totalram) * int64(info.Unit)
+	if size, err := platform.MemoryBytes(); err == nil {
+		p.MemoryBytes = size
 	}
 	// RLIMIT_DATA counts address space, which the heap never returns: large buffers leave gaps of a third of its size.
 	p.MemoryBytes = min(p.MemoryBytes, rlimit(unix.RLIMIT_DATA)/4*3)

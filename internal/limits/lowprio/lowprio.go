@@ -4,7 +4,7 @@ package lowprio
 import (
 	"runtime"
 
-	"golang.org/x/sys/unix"
+	"github.com/chronik-stream/chronik/internal/platform"
 )
 
 // nice is the niceness of background threads. Under contention it gives them about a quarter of a core.
@@ -17,11 +17,7 @@ const nice = 5
 // The goroutine must not hold a lock that requests need for long, because it can be descheduled at any time.
 func Enter() {
 	runtime.LockOSThread()
-	self := unix.Gettid()
-	// The kernel gives 20 minus the nice value, so that it is never negative.
-	if now, err := unix.Getpriority(unix.PRIO_PROCESS, self); err == nil && 20-now < nice &&
-		unix.Setpriority(unix.PRIO_PROCESS, self, nice) == nil {
-		return
+	if !platform.LowerThreadPriority(nice) {
+		runtime.UnlockOSThread()
 	}
-	runtime.UnlockOSThread()
 }

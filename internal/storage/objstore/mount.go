@@ -38,7 +38,7 @@ func deviceOf(path string) (uint64, error) {
 	if err != nil {
 		return 0, err
 	}
-	return info.Sys().(*syscall.Stat_t).Dev, nil
+	return uint64(info.Sys().(*syscall.Stat_t).Dev), nil // an int32 on macOS
 }
 
 func (m *mount) isMounted() bool {
