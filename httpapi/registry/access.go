@@ -1,11 +1,14 @@
 package registry
 
 import (
+	"cmp"
+	"fmt"
 	"strings"
 
 	"github.com/chronik-stream/chronik/auth"
 	"github.com/chronik-stream/chronik/internal/schemas"
 	"github.com/chronik-stream/chronik/internal/schemas/confluent"
+	"github.com/chronik-stream/chronik/internal/security/aclpattern"
 	"github.com/chronik-stream/chronik/raftmeta"
 	"github.com/chronik-stream/chronik/rights"
 )
@@ -28,7 +31,7 @@ func (q *request) denied(o auth.Operation, what string) error {
 // require returns an error, and notes the denial, unless the caller may do something with a subject.
 func (q *request) require(o auth.Operation, subject string) error {
 	if topic := topicOf(subject); !q.who.Scope.Reads(topic) || !q.may.May(o, auth.Topic, topic) {
-		return q.denied(o, "topic "+topic[:min(len(topic), 300)])
+		return q.denied(o, "topic "+aclpattern.Pattern{Name: cmp.Or(fmt.Sprintf("%.1024s", topic), "*")}.AsTopic())
 	}
 	return nil
 }

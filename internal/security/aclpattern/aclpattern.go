@@ -31,7 +31,7 @@ func Parse(text string) Pattern {
 	}
 	name, prefixed := strings.CutSuffix(text, "*")
 	unquoted, err := strconv.Unquote(name)
-	if err == nil && name[0] == '"' && needsQuotes(unquoted) {
+	if err == nil && name[0] == '"' && !plain(unquoted) {
 		name = unquoted
 	}
 	return Pattern{name, prefixed}
@@ -45,16 +45,29 @@ func ParseNew(text string, topic bool) (Pattern, error) {
 	case p == all:
 	case p.Name == "" || strings.Contains(p.Name, "*") && text != p.String():
 		return p, fmt.Errorf("%q would never match: an ACL names one resource, a prefix followed by *, or * for all", text)
-	case topic && !p.CanMatchTopic():
-		return p, fmt.Errorf("%q would never match: topic names contain only letters, digits, '.', '_' and '-'", text)
+	case topic && !p.CanMatchTopic() && text != p.AsTopic():
+		return p, fmt.Errorf("%q would never match: topic names contain only letters, digits, '.', '_' and '-'. "+
+			"If it is a subject of the schema registry, write it with the quotes, as %s", text, p.AsTopic())
 	}
 	return p, nil
 }
 
-// CanMatchTopic reports whether any valid topic name matches.
+// CanMatchTopic reports whether the pattern looks like a topic, or like a subject of the schema registry, which is
+// authorized as a topic and can be a path or a URL. Other patterns were probably meant as lists or as expressions.
 func (p Pattern) CanMatchTopic() bool {
-	const valid = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-"
-	return p == all || strings.Trim(p.Name, valid) == ""
+	return p == all || plain(p.Name)
+}
+
+func plain(name string) bool { return !needsQuotes(name) && !strings.ContainsAny(name, "?,;|^[]{}()'") }
+
+// AsTopic returns the text that ParseNew accepts for a topic.
+func (p Pattern) AsTopic() string {
+	if p.CanMatchTopic() || needsQuotes(p.Name) {
+		return p.String()
+	} else if p.Prefixed {
+		return strconv.Quote(p.Name) + "*"
+	}
+	return strconv.Quote(p.Name)
 }
 
 func (p Pattern) String() string {
@@ -70,5 +83,6 @@ func (p Pattern) String() string {
 
 // needsQuotes reports whether a name has a star, or a character that is invisible or could be taken for an escape.
 func needsQuotes(name string) bool {
-	return strings.ContainsAny(name, "*\\ \ufffd") || strings.ContainsFunc(name, func(r rune) bool { return !strconv.IsPrint(r) })
+	return strings.ContainsAny(name, "*\\ \ufffd") || strings.HasPrefix(name, `"`) ||
+		strings.ContainsFunc(name, func(r rune) bool { return !strconv.IsPrint(r) })
 }

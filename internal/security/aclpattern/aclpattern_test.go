@@ -10,17 +10,21 @@ func TestParseNew(t *testing.T) {
 		Pattern
 		topic, group bool // accepted for these
 	}{
-		`orders`:     {Pattern{"orders", false}, true, true},
-		`orders*`:    {Pattern{"orders", true}, true, true},
-		`*`:          {Pattern{"*", false}, true, true},
-		`my group`:   {Pattern{"my group", false}, false, true},
-		`"my group"`: {Pattern{"my group", false}, false, true},
-		`"orders"`:   {Pattern{`"orders"`, false}, false, true},
-		`"orders*"`:  {Pattern{"orders*", false}, false, true},
-		`"*"*`:       {Pattern{"*", true}, false, true},
-		`*orders`:    {Pattern{"*orders", false}, false, false},
-		`orders**`:   {Pattern{"orders*", true}, false, false},
-		``:           {Pattern{}, false, false},
+		`orders`:            {Pattern{"orders", false}, true, true},
+		`orders*`:           {Pattern{"orders", true}, true, true},
+		`*`:                 {Pattern{"*", false}, true, true},
+		`my group`:          {Pattern{"my group", false}, false, true},
+		`"my group"`:        {Pattern{"my group", false}, true, true},
+		`shop/common.proto`: {Pattern{"shop/common.proto", false}, true, true},
+		`https://a/*`:       {Pattern{"https://a/", true}, true, true},
+		`a,b`:               {Pattern{"a,b", false}, false, true},
+		`"a,b"`:             {Pattern{"a,b", false}, true, true},
+		`"orders"`:          {Pattern{`"orders"`, false}, false, true},
+		`"orders*"`:         {Pattern{"orders*", false}, true, true},
+		`"*"*`:              {Pattern{"*", true}, true, true},
+		`*orders`:           {Pattern{"*orders", false}, false, false},
+		`orders**`:          {Pattern{"orders*", true}, false, false},
+		``:                  {Pattern{}, false, false},
 	} {
 		got, topicErr := ParseNew(text, true)
 		_, groupErr := ParseNew(text, false)
@@ -34,7 +38,7 @@ func TestParseNew(t *testing.T) {
 func TestEveryPatternHasItsOwnText(t *testing.T) {
 	names := []string{""}
 	for i := 0; len(names[i]) < 4; i++ {
-		for _, c := range strings.Split("a*\"\\ \n\xff'`", "") {
+		for _, c := range strings.Split("a*\"\\ \n\xff',`", "") {
 			names = append(names, names[i]+c)
 		}
 	}
@@ -42,6 +46,9 @@ func TestEveryPatternHasItsOwnText(t *testing.T) {
 		for _, p := range []Pattern{{name, false}, {name, true}} {
 			if got := Parse(p.String()); got != p {
 				t.Errorf("%#v is written as %s, which reads as %#v", p, p, got)
+			}
+			if got, err := ParseNew(p.AsTopic(), true); got != p || err != nil {
+				t.Errorf("%#v is written as the topic %s, which reads as %#v, %v", p, p.AsTopic(), got, err)
 			}
 		}
 	}
