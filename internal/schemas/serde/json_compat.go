@@ -5,13 +5,14 @@ import (
 	"maps"
 	"math/big"
 	"slices"
+	"strings"
 
 	"github.com/santhosh-tekuri/jsonschema/v6"
 )
 
 // A reader is compatible if it accepts every document that the writer accepts. So each constraint of the reader must
 // follow from the writer's constraints. The check is conservative, and reports anything that it cannot prove as a
-// problem.
+// problem. The exceptions are changes that Confluent's registry allows: see unchecked, mayBeMissing and addCombinations.
 
 type subschema = jsonschema.Schema
 
@@ -21,8 +22,12 @@ var (
 )
 
 func (s *jsonSchema) problems(writer language, c *comparison) {
+	s.compare(writer.(*jsonSchema), c, true)
+}
+
+func (s *jsonSchema) compare(writer *jsonSchema, c *comparison, exceptions bool) {
 	j := &jsonComparison{
-		comparison: c, reader: s, writer: writer.(*jsonSchema),
+		comparison: c, reader: s, writer: writer, exceptions: exceptions,
 		assumed: map[[2]*subschema]bool{}, refuted: map[[2]*subschema]failure{},
 		split: map[*subschema][]*subschema{},
 	}
@@ -34,6 +39,7 @@ func (s *jsonSchema) problems(writer language, c *comparison) {
 type jsonComparison struct {
 	*comparison
 	reader, writer *jsonSchema // swapped while a "not" or "if" is compared
+	exceptions     bool
 
 	assumed map[[2]*subschema]bool // see avroResolution
 	refuted map[[2]*subschema]failure
@@ -80,13 +86,21 @@ func (j *jsonComparison) equivalent(r, w *subschema) bool {
 	return j.accepts(r, w) && j.acceptedBy(r, w)
 }
 
+// unchecked reports whether w is the other version of r, so that the keywords which Confluent's registry does not compare
+// may differ: if, contains, propertyNames and patternProperties. Any other part of the writer has to imply them.
+func (j *jsonComparison) unchecked(r, w *subschema) bool {
+	inReference := func(s *subschema) bool { return !strings.HasPrefix(s.Location, jsonBase+"#") }
+	return j.exceptions && r.Location != "" && w.Location != "" && fragmentOf(r) == fragmentOf(w) &&
+		inReference(r) == inReference(w)
+}
+
 func (j *jsonComparison) acceptsAll(r, w *subschema) bool {
 	for _, part := range append(slices.Clip(r.AllOf), r.Ref) {
 		if !j.accepts(part, w) {
 			return false
 		}
 	}
-	for _, c := range j.constraintsOf(r) {
+	for _, c := range j.constraintsOf(r, w) {
 		before := j.failure
 		j.reason = ""
 		if !j.implied(w, r, c) {
@@ -184,7 +198,7 @@ func (list *constraints) add(has bool, of typeSet, problem string, follows func(
 
 func never(*subschema) bool { return false }
 
-func (j *jsonComparison) constraintsOf(r *subschema) (list constraints) {
+func (j *jsonComparison) constraintsOf(r, whole *subschema) (list constraints) {
 	list.add(typesOf(r) == 0, allTypes, "the reader accepts nothing here", never)
 	list.add(typesOf(r) != allTypes, allTypes&^typesOf(r), "TYPE_NARROWED: the writer allows another type", never)
 	list.add(valuesOf(r) != nil, allTypes, "ENUM_ARRAY_NARROWED: the writer allows other values",
@@ -192,20 +206,21 @@ func (j *jsonComparison) constraintsOf(r *subschema) (list constraints) {
 			return valuesOf(w) != nil && j.spend(len(valuesOf(w))) &&
 				!slices.ContainsFunc(listOf(w).keys, func(key string) bool { return !listOf(r).set[key] })
 		})
-	list.add(r.UnevaluatedProperties != nil, objectType, "unevaluatedProperties cannot be compared", never)
-	list.add(r.UnevaluatedItems != nil, arrayType, "unevaluatedItems cannot be compared", never)
-	j.addCombinations(&list, r)
+	j.addCombinations(&list, r, referenced(whole))
 	addNumbers(&list, r)
 	list.addCounts(stringType, "Length", r, func(s *subschema) (low, high *int) { return s.MinLength, s.MaxLength })
 	list.add(r.Pattern != nil, stringType, "PATTERN_CHANGED: the writer does not have this pattern",
 		func(w *subschema) bool { return w.Pattern != nil && w.Pattern.String() == r.Pattern.String() })
 	j.addArrays(&list, r)
 	j.addObjects(&list, r)
+	j.addUnevaluated(&list, r)
 	j.spend(len(list))
 	return list
 }
 
-func (j *jsonComparison) addCombinations(list *constraints, r *subschema) {
+// addCombinations lets the alternatives of a oneOf overlap, unless the whole of the writer is a looser kind of choice.
+func (j *jsonComparison) addCombinations(list *constraints, r, whole *subschema) {
+	mayOverlap := j.exceptions && len(whole.AnyOf) < 2 && (whole.Types == nil || len(whole.Types.ToStrings()) < 2)
 	const narrowed = "SUM_TYPE_NARROWED: no alternative of the reader accepts all of one of the writer's"
 	anyOf, oneOf := j.branchesFor(r.AnyOf), j.branchesFor(r.OneOf)
 	list.add(len(r.AnyOf) > 0, allTypes, narrowed, func(w *subschema) bool {
@@ -221,13 +236,15 @@ func (j *jsonComparison) addCombinations(list *constraints, r *subschema) {
 		}
 		return j.byType(w, func(w *subschema) bool {
 			possible := slices.DeleteFunc(oneOf(w), func(branch *subschema) bool { return j.disjoint(branch, w) })
-			return len(possible) == 1 && j.accepts(possible[0], w)
+			return (len(possible) == 1 || mayOverlap) &&
+				slices.ContainsFunc(possible, func(branch *subschema) bool { return j.accepts(branch, w) })
 		})
 	})
 	list.add(r.Not != nil, allTypes, "NOT_TYPE_EXTENDED: the reader excludes more than the writer",
 		func(w *subschema) bool { return w.Not != nil && j.acceptedBy(r.Not, w.Not) })
 	list.add(r.If != nil, allTypes, "the writer does not have this if, then and else", func(w *subschema) bool {
-		return w.If != nil && j.equivalent(r.If, w.If) && j.accepts(r.Then, w.Then) && j.accepts(r.Else, w.Else)
+		return w.If != nil &&
+			(j.unchecked(r, w) || j.equivalent(r.If, w.If) && j.accepts(r.Then, w.Then) && j.accepts(r.Else, w.Else))
 	})
 }
 
@@ -325,14 +342,16 @@ func (j *jsonComparison) addArrays(list *constraints, r *subschema) {
 	least := func(s *subschema) int { return *cmp.Or(s.MinContains, new(1)) }
 	list.add(r.Contains != nil && least(r) > 0, arrayType, "the writer allows fewer items that match contains",
 		func(w *subschema) bool {
-			return w.Contains != nil && least(w) >= least(r) && j.accepts(r.Contains, w.Contains)
+			return j.unchecked(r, w) && (r.MinContains == nil || least(w) >= least(r)) ||
+				w.Contains != nil && least(w) >= least(r) && j.accepts(r.Contains, w.Contains)
 		})
 	list.add(r.MaxContains != nil, arrayType, "the writer allows more items that match contains", func(w *subschema) bool {
-		return w.MaxContains != nil && *w.MaxContains <= *r.MaxContains && j.acceptedBy(r.Contains, w.Contains)
+		return w.MaxContains != nil && *w.MaxContains <= *r.MaxContains &&
+			(j.unchecked(r, w) || j.acceptedBy(r.Contains, w.Contains))
 	})
 	prefix, rest := itemsOf(r)
 	list.add(len(prefix) > 0 || rest != anything, arrayType, "the writer allows other items", func(w *subschema) bool {
-		ownPrefix, ownRest := itemsOf(w)
+		ownPrefix, ownRest := j.itemsAllowedBy(w)
 		at := func(prefix []*subschema, rest *subschema, i int) *subschema {
 			if i < len(prefix) {
 				return prefix[i]
@@ -352,8 +371,9 @@ func (j *jsonComparison) addObjects(list *constraints, r *subschema) {
 	list.addCounts(objectType, "Properties", r,
 		func(s *subschema) (low, high *int) { return s.MinProperties, s.MaxProperties })
 	for _, name := range r.Required {
-		list.add(true, objectType, "REQUIRED_ATTRIBUTE_ADDED: the writer may leave out "+name,
-			func(w *subschema) bool { return j.spend(len(w.Required)/64) && slices.Contains(w.Required, name) })
+		list.add(true, objectType, "REQUIRED_ATTRIBUTE_ADDED: the writer may leave out "+name, func(w *subschema) bool {
+			return j.spend(len(w.Required)/64) && slices.Contains(w.Required, name) || j.mayBeMissing(r, w, name)
+		})
 	}
 	for _, name := range slices.Sorted(maps.Keys(r.Properties)) {
 		const open = "PROPERTY_ADDED_TO_OPEN_CONTENT_MODEL: the writer has no additionalProperties: false, so it allows " +
@@ -364,7 +384,7 @@ func (j *jsonComparison) addObjects(list *constraints, r *subschema) {
 			if own[0] == anything {
 				j.failure = before
 			}
-			return ok
+			return ok || j.addedNextToPatterns(r, w, name)
 		})
 	}
 	list.add(len(r.PatternProperties) > 0 || asSchema(r.AdditionalProperties) != anything, objectType,
@@ -374,7 +394,7 @@ func (j *jsonComparison) addObjects(list *constraints, r *subschema) {
 			return j.acceptsOtherProperties(r, w)
 		})
 	list.add(r.PropertyNames != nil, objectType, "the writer allows other propertyNames",
-		func(w *subschema) bool { return j.accepts(r.PropertyNames, w.PropertyNames) })
+		func(w *subschema) bool { return j.unchecked(r, w) || j.accepts(r.PropertyNames, w.PropertyNames) })
 	dependencies := dependenciesOf(r)
 	for _, name := range slices.Sorted(maps.Keys(dependencies)) {
 		list.add(true, objectType, "DEPENDENCY_ADDED: the writer does not have the dependency of "+name,
@@ -385,10 +405,34 @@ func (j *jsonComparison) addObjects(list *constraints, r *subschema) {
 	}
 }
 
+// mayBeMissing reports whether w need not have a property that r requires. Confluent's registry allows that if the
+// property has a default, or if r does not describe it.
+func (j *jsonComparison) mayBeMissing(r, w *subschema, name string) bool {
+	if own := r.Properties[name]; own != nil {
+		return j.exceptions && (own.Default != nil || referenced(own).Default != nil)
+	}
+	return j.unchecked(r, w)
+}
+
+// addedNextToPatterns reports whether r adds a property that none of the patternProperties of w covers. Confluent's
+// registry treats such an object as closed.
+func (j *jsonComparison) addedNextToPatterns(r, w *subschema, name string) bool {
+	if !j.unchecked(r, w) || len(w.PatternProperties) == 0 || asSchema(w.AdditionalProperties) != anything ||
+		w.UnevaluatedProperties != nil {
+		return false
+	}
+	sure, unsure := j.matching(w, name)
+	return len(sure) == 0 &&
+		!slices.ContainsFunc(unsure, func(p *pattern) bool { return !j.accepts(r.Properties[name], w.PatternProperties[p]) })
+}
+
 // acceptsOtherProperties checks the properties that r does not match by name.
 func (j *jsonComparison) acceptsOtherProperties(r, w *subschema) bool {
 	patterns, ownPatterns := patternsOf(r), patternsOf(w)
 	for name := range w.Properties {
+		if j.unchecked(r, w) && r.Properties[name] != nil {
+			continue
+		}
 		for _, demand := range j.demandsOn(r, name, ownPatterns) {
 			met := func(own *subschema) bool { return j.accepts(demand, own) }
 			if demand != r.Properties[name] && !slices.ContainsFunc(j.propertyOf(w, name), met) {
@@ -397,6 +441,12 @@ func (j *jsonComparison) acceptsOtherProperties(r, w *subschema) bool {
 		}
 	}
 	rest, ownRest := asSchema(r.AdditionalProperties), asSchema(w.AdditionalProperties)
+	if w.AdditionalProperties == nil && w.UnevaluatedProperties != nil && len(j.partsOf(w)) == 1 {
+		ownRest = w.UnevaluatedProperties
+	}
+	if j.unchecked(r, w) {
+		return j.accepts(rest, ownRest)
+	}
 	j.spend(len(patterns) * len(ownPatterns))
 	for text, own := range ownPatterns {
 		if patterns[text] == nil && !j.accepts(rest, own) {
@@ -439,6 +489,8 @@ func (j *jsonComparison) propertyOf(s *subschema, name string) []*subschema {
 		return sure
 	} else if len(unsure) > 0 {
 		return []*subschema{anything}
+	} else if s.UnevaluatedProperties != nil && !j.evaluates(s, name) {
+		return []*subschema{s.UnevaluatedProperties}
 	}
 	return []*subschema{asSchema(s.AdditionalProperties)}
 }

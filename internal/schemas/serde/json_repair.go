@@ -63,6 +63,18 @@ func (l *jsonLoader) repair(err error, strict bool) (changed bool) {
 		})
 		return changed
 	}
+	if remote, ok := errors.AsType[*jsonschema.LoadURLError](err); ok && l.reference(remote.URL).Name == "" {
+		for location, document := range l.documents { // Confluent's registry has downloaded what such a $ref names
+			eachObject(document, func(object map[string]any) {
+				ref, _ := object["$ref"].(string)
+				if strings.HasPrefix(ref, "http") && strings.HasPrefix(ref, remote.URL) && (!strict || location != jsonBase) {
+					delete(object, "$ref")
+					changed = true
+				}
+			})
+		}
+		return changed
+	}
 	invalid, ok := errors.AsType[*jsonschema.SchemaValidationError](err)
 	if !ok {
 		return false

@@ -16,6 +16,7 @@ func TestImportedJSONSchemasMayHaveMistakes(t *testing.T) {
 		{`"items":{"title":1,"type":"string"}`, `["a"]`, `[1]`, false},
 		{`"items":[{"title":1,"type":"string"}]`, `["a"]`, `[1]`, false},
 		{`"properties":{"a":{"required":true,"type":["null","null"]}}`, `{"a":null}`, `{"a":1}`, false},
+		{`"items":{"$ref":"https://example.org/a.json#/x"},"type":"array"`, `[1]`, `1`, false},
 		{`"enum":["a","a"]`, `"a"`, `"b"`, false},
 		{`"minimum":0,"exclusiveMinimum":true`, `1`, `-1`, false},
 		{`"allOf":[{"$ref":"#/x/a b"}],"x":{"a b":{"title":null,"type":"string"}}`, `"a"`, `1`, false},
@@ -99,6 +100,11 @@ func TestJSONCompatibility(t *testing.T) {
 	contains := func(counts string) string {
 		return `{"$schema":"https://json-schema.org/draft/2020-12/schema","contains":` + text + counts + "}"
 	}
+	const a, b = `{"properties":{"a":` + text + "}}", `{"properties":{"b":` + text + "}}"
+	closed := func(keywords string) string {
+		return `{"$schema":"https://json-schema.org/draft/2020-12/schema",` + keywords +
+			`,"unevaluatedProperties":false,"unevaluatedItems":false}`
+	}
 	cases := [][3]string{ // writer, reader, problem
 		{`{"type":["null","string"]}`, `{"oneOf":[` + null + "," + text + "]}", ""},
 		{`{"type":["null","string"],"maxLength":1}`, `{"anyOf":[` + null + `,{"type":"string","maxLength":2}]}`, ""},
@@ -108,10 +114,23 @@ func TestJSONCompatibility(t *testing.T) {
 		{contains(`,"minContains":3`), contains(`,"minContains":2`), ""},
 		{contains(`,"minContains":3,"maxContains":4`), contains(""), ""},
 		{contains(`,"maxContains":3`), contains(`,"maxContains":4`), ""},
-		{contains(`,"minContains":0`), contains(""), "fewer items"},
+		{contains(`,"minContains":0`), contains(`,"minContains":1`), "fewer items"},
 		{contains(`,"maxContains":4`), contains(`,"maxContains":3`), "more items"},
-		{`{` + ahead + `}`, `{"properties":{"x":` + text + `},` + ahead + `}`, "PROPERTY_ADDED"},
+		{`{` + ahead + `}`, `{"properties":{"y":` + null + `},` + ahead + `}`, "#/properties/y"},
+		{`{"allOf":[{"if":` + a + `,"then":` + b + "}]}", `{"allOf":[{"if":` + a + `,"then":` + b + `},{"if":` + b +
+			`,"then":` + a + "}]}", "#/allOf/1"},
 		{`{"properties":{"x":` + null + `},` + ahead + `}`, `{"properties":{"x":` + null + `},` + ahead + `}`, ""},
+		{`{"oneOf":[` + a + "]}", `{"oneOf":[` + a + "," + b + "]}", ""},
+		{`{"oneOf":[` + a + "," + b + "]}", `{"oneOf":[` + b + `,{"type":"object"},` + a + "]}", ""},
+		{a, `{"properties":{"a":{"type":"string","default":""}},"required":["a"]}`, ""},
+		{closed(`"title":"x","allOf":[` + a + "]"), closed(`"title":"y","allOf":[` + a + "]"), ""},
+		{closed(`"allOf":[` + a + "]"), closed(`"allOf":[` + a + "," + b + "]"), ""},
+		{closed(a[1 : len(a)-1]), closed(`"properties":{"a":` + text + `,"b":` + null + "}"), ""},
+		{closed(`"allOf":[` + a + "," + b + "]"), closed(`"allOf":[` + a + "]"), "UNEVALUATED_PROPERTIES"},
+		{closed(`"allOf":[` + a + "]"), closed(`"allOf":[{"properties":{"a":` + null + "}}]"), "a"},
+		{a, closed(a[1 : len(a)-1]), "UNEVALUATED_PROPERTIES"},
+		{closed(`"prefixItems":[{}]`), closed(`"prefixItems":[{},` + text + "]"), ""},
+		{closed(`"allOf":[{"prefixItems":[{},{}]}]`), closed(`"prefixItems":[{}]`), "UNEVALUATED_ITEMS"},
 		{`{"enum":["x"]}`, `{"pattern":"^(?!x)"}`, "PATTERN_CHANGED"},
 		{`{"enum":["a"],"pattern":"^(?!x)"}`, `{"enum":["a","b"],"pattern":"^(?!x)"}`, ""},
 	}
@@ -126,6 +145,33 @@ func TestJSONCompatibility(t *testing.T) {
 		got := strings.Join(mustParse(t, JSON, c[1]).Problems(mustParse(t, JSON, c[0])), "; ")
 		if !strings.Contains(got, c[2]) || c[2] == "" && got != "" {
 			t.Errorf("%s read by %s: %q, want %q", c[0], c[1], got, c[2])
+		}
+	}
+}
+
+// TestChangesThatOnlyConfluentAllows lists changes after which an old document can be invalid.
+func TestChangesThatOnlyConfluentAllows(t *testing.T) {
+	const null, text = `{"type":"null"}`, `{"type":"string"}`
+	const a, prefixed = `"properties":{"a":` + text + "}", `"patternProperties":{"^x-":` + text + "}"
+	for _, c := range [][2]string{ // writer, reader
+		{`"if":` + text + `,"then":{"maxLength":2}`, `"if":` + text + `,"then":{"maxLength":1}`},
+		{`"allOf":[{"if":` + text + `,"then":false}]`, `"allOf":[{"if":` + null + `,"then":false}]`},
+		{`"type":"array"`, `"type":"array","contains":` + text},
+		{`"contains":{},"minContains":0`, `"contains":{}`},
+		{a, a + `,"propertyNames":{"maxLength":3}`},
+		{a, a + "," + prefixed},
+		{a, a + `,"patternProperties":{"a":` + null + "}"},
+		{prefixed + `,"additionalProperties":false`, `"additionalProperties":false`},
+		{prefixed, a + "," + prefixed},
+		{a, a + `,"required":["b"]`},
+		{`"type":"object"`, `"type":"object","required":["b"]`},
+	} {
+		const draft = `{"$schema":"https://json-schema.org/draft/2020-12/schema",`
+		writer, reader := mustParse(t, JSON, draft+c[0]+"}"), mustParse(t, JSON, draft+c[1]+"}")
+		var strict comparison
+		reader.language.(*jsonSchema).compare(writer.language.(*jsonSchema), &strict, false)
+		if problems := reader.Problems(writer); len(problems) > 0 || len(strict.found) == 0 {
+			t.Errorf("%s read by %s: %q, and %q without the exceptions", c[0], c[1], problems, strict.found)
 		}
 	}
 }

@@ -209,7 +209,7 @@ func (v *variation) jsonSchema(depth int) string {
 }
 
 // TestCompatibleJSONSchemasAcceptTheData checks that a document valid under the writer's schema is valid under the
-// reader's, and that each schema is compatible with itself.
+// reader's, apart from the exceptions that Confluent's registry makes, and that each schema is compatible with itself.
 func TestCompatibleJSONSchemasAcceptTheData(t *testing.T) {
 	leaves := strings.Fields(`null 0 1 2 3 1.5 "" "a" "bcd" {} []`)
 	var documents []any
@@ -226,10 +226,11 @@ func TestCompatibleJSONSchemasAcceptTheData(t *testing.T) {
 	for seed := range seeds {
 		pair := pairOf(seed, (*variation).jsonSchema)
 		reader, writer := mustParse(t, JSON, pair[0]), mustParse(t, JSON, pair[1])
-		if problems := reader.Problems(writer); len(problems) > 0 {
-			if pair[0] == pair[1] {
-				t.Fatalf("%s does not read itself: %s", pair[0], problems)
-			}
+		var strict comparison
+		reader.language.(*jsonSchema).compare(writer.language.(*jsonSchema), &strict, false)
+		if problems := reader.Problems(writer); len(problems) > 0 && (pair[0] == pair[1] || len(strict.found) == 0) {
+			t.Fatalf("%s does not read %s: %s", pair[0], pair[1], problems)
+		} else if len(strict.found) > 0 {
 			continue
 		}
 		compatible++

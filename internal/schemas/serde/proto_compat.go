@@ -1,6 +1,10 @@
 package serde
 
-import "google.golang.org/protobuf/reflect/protoreflect"
+import (
+	"strings"
+
+	"google.golang.org/protobuf/reflect/protoreflect"
+)
 
 // problems matches messages by name and fields by number, as Confluent's registry does.
 func (f *protoFile) problems(writer language, c *comparison) {
@@ -9,12 +13,12 @@ func (f *protoFile) problems(writer language, c *comparison) {
 		c.report("package", "PACKAGE_CHANGED: the writer has %q, the reader %q", old.Package(), now.Package())
 		return
 	}
-	protoComparison{c, nameSet{}}.messages(now.Messages(), old.Messages())
+	protoComparison{c, map[[2]protoreflect.FullName]bool{}}.messages(now.Messages(), old.Messages())
 }
 
 type protoComparison struct {
 	*comparison
-	seen nameSet
+	seen map[[2]protoreflect.FullName]bool
 }
 
 func (c protoComparison) messages(readers, writers protoreflect.MessageDescriptors) {
@@ -43,10 +47,11 @@ func fieldsByNumber(m protoreflect.MessageDescriptor) map[protoreflect.FieldNumb
 }
 
 func (c protoComparison) message(reader, writer protoreflect.MessageDescriptor) {
-	if c.seen[writer.FullName()] || !c.spend(1+reader.Fields().Len()+writer.Fields().Len()) {
+	pair := [2]protoreflect.FullName{reader.FullName(), writer.FullName()}
+	if c.seen[pair] || !c.spend(1+reader.Fields().Len()+writer.Fields().Len()) {
 		return
 	}
-	c.seen[writer.FullName()] = true
+	c.seen[pair] = true
 	read, written := fieldsByNumber(reader), fieldsByNumber(writer)
 	kept := map[protoreflect.OneofDescriptor]bool{} // the writer's oneofs that the reader has, under any name
 	for number, old := range written {
@@ -119,14 +124,20 @@ func (c protoComparison) field(reader, writer protoreflect.FieldDescriptor) {
 	case writer.IsMap():
 		c.field(reader.MapKey(), writer.MapKey())
 		c.field(reader.MapValue(), writer.MapValue())
-	case writer.Message() != nil && reader.Message().FullName() != writer.Message().FullName():
+	case writer.Message() != nil && localName(reader.Message()) != localName(writer.Message()):
 		c.report(path, "FIELD_NAMED_TYPE_CHANGED: the writer has %s, the reader %s",
 			describeField(writer), describeField(reader))
 	case writer.Message() != nil:
 		c.message(reader.Message(), writer.Message()) // it may be from a reference
+	case repeated(reader) && !writer.HasOptionalKeyword() && writer.Syntax() == protoreflect.Proto3:
 	case repeated(reader) != repeated(writer) && group != protoreflect.BytesKind:
 		c.report(path, "FIELD_NUMERIC_LABEL_CHANGED: only one of the two is repeated")
 	}
+}
+
+// localName leaves out the package, because a message may move to another one.
+func localName(m protoreflect.MessageDescriptor) string {
+	return strings.TrimPrefix(string(m.FullName()), string(m.ParentFile().Package())+".")
 }
 
 func describeField(f protoreflect.FieldDescriptor) string {
