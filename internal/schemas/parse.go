@@ -1,7 +1,6 @@
 package schemas
 
 import (
-	"bytes"
 	"context"
 	"crypto/md5"
 	"crypto/sha256"
@@ -12,6 +11,7 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/limits/budget"
 	"github.com/chronik-stream/chronik/internal/schemas/confluent"
+	"github.com/chronik-stream/chronik/internal/schemas/schemaid"
 	"github.com/chronik-stream/chronik/internal/schemas/serde"
 	"github.com/chronik-stream/chronik/internal/uuid"
 	"github.com/chronik-stream/chronik/raftmeta"
@@ -108,9 +108,11 @@ type candidate struct {
 	raftmeta.Schema
 	parsed    *serde.Schema
 	normalize bool
+	anyOrder  bool // it also matches a schema whose properties are in another order
+	imported  bool
 
 	annotations
-	canonical, normalized []byte
+	identities map[bool]schemaid.Sum // by whether the order is ignored
 }
 
 // A stage says how far a request's schema is trusted.
@@ -138,6 +140,7 @@ func (r *Registry) candidate(
 		return nil, invalid(errors.New(`the request has no "schema"`))
 	}
 	c := &candidate{normalize: q.Normalize || v.Effective(q.Subject).Normalize == "true"}
+	c.anyOrder, c.imported = c.normalize || q.lookup && s.Language() != serde.Protobuf, s.ID > 0 && !q.lookup
 	c.Tenant, c.Type = v.Tenant, s.Language()
 	s.References = slices.Clone(s.References)
 	for i := range s.References {
@@ -156,13 +159,31 @@ func (r *Registry) candidate(
 	}
 	c.Metadata, c.RuleSet = annotationText(c.metadata), annotationText(c.rules)
 	e, err := r.parse(ctx, v, &s, at == registering, q)
+	if err == nil && e.Err == nil && q.Normalize {
+		e, err = r.withoutEntries(ctx, v, q, s, e)
+	}
 	if err != nil {
 		return nil, err
 	} else if e.Err != nil {
 		return nil, invalid(e.Err)
 	}
 	c.parsed = e.Schema
-	return c, r.inTurn(ctx, v.Tenant, c.identify)
+	return c, r.inTurn(ctx, v.Tenant, func() error { return c.identify(v.FeatureLevel() >= raftmeta.IntegrityLevel) })
+}
+
+// withoutEntries applies serde.Schema.WithoutEntries to the parsed form e of s. A subject's config normalize must not
+// lead here, because the serializer does not know of it and goes on counting the entries.
+func (r *Registry) withoutEntries(
+	ctx context.Context, v View, q *Request, s confluent.Schema, e serde.Entry,
+) (serde.Entry, error) {
+	err := r.inTurn(ctx, v.Tenant, func() error {
+		s.Text, e.Err = e.Schema.WithoutEntries()
+		return nil
+	})
+	if err != nil || e.Err != nil || s.Text == "" {
+		return e, err
+	}
+	return r.parse(ctx, v, &s, false, q)
 }
 
 func versionName(number int32) string {
@@ -181,26 +202,27 @@ func invalid(err error) error {
 	return confluent.Errorf(confluent.InvalidSchema, "Invalid schema: %.1000s", err)
 }
 
-// fingerprints returns those that the candidate would have with some metadata.
-func (c *candidate) fingerprints(metadata string) (exact, normal [sha256.Size]byte) {
+// identify sets the text to store, the fingerprints and the GUID. Until the cluster is upgraded, the fingerprints are
+// those that the previous release computes.
+func (c *candidate) identify(upgraded bool) error {
+	var canonical []byte
+	c.Text, canonical = c.parsed.Forms(c.normalize && c.Type != serde.Protobuf) // whose text stays as it is
+	_, normalized := c.parsed.Forms(true)
+	ordered, unordered := c.parsed.Identity(false), c.parsed.Identity(true)
+	c.identities = map[bool]schemaid.Sum{
+		false: confluent.SumOf(sha256.Sum256(ordered)), true: confluent.SumOf(sha256.Sum256(unordered)),
+	}
+	if c.Type == serde.Protobuf && upgraded {
+		canonical, normalized = ordered, unordered
+	}
 	fingerprint := func(canonical []byte, references []raftmeta.SchemaReference) [sha256.Size]byte {
-		parts := []string{c.Type, string(canonical), metadata, c.RuleSet}
+		parts := []string{c.Type, string(canonical), c.Metadata, c.RuleSet}
 		for _, r := range references {
 			parts = append(parts, r.Name, r.Subject, fmt.Sprint(r.Version))
 		}
 		return digest(parts...)
 	}
-	sorted := slices.SortedFunc(slices.Values(c.References), func(a, b raftmeta.SchemaReference) int {
-		return bytes.Compare([]byte(a.Name), []byte(b.Name))
-	})
-	return fingerprint(c.canonical, c.References), fingerprint(c.normalized, sorted)
-}
-
-// identify sets the text to store, the fingerprints and the GUID.
-func (c *candidate) identify() (err error) {
-	c.Text, c.canonical = c.parsed.Forms(c.normalize && c.Type != serde.Protobuf) // whose text stays as it is
-	_, c.normalized = c.parsed.Forms(true)
-	c.Exact, c.Normal = c.fingerprints(c.Metadata)
+	c.Exact, c.Normal = fingerprint(canonical, c.References), fingerprint(normalized, sortedReferences(c.References))
 	if err := c.setGUID(); err != nil {
 		return invalid(err)
 	}
@@ -220,79 +242,4 @@ func (c *candidate) setGUID() (err error) {
 	}
 	c.GUID = uuid.ID(md5.Sum(c.appendHashed(content)))
 	return err
-}
-
-// among returns the newest of some versions that is exactly the candidate, or nil.
-func (c *candidate) among(v View, versions []*raftmeta.SubjectVersion) *raftmeta.SubjectVersion {
-	for _, one := range slices.Backward(versions) {
-		if s := v.Schema(v.Tenant, one.ID); s.Exact == c.Exact || c.normalize && s.Normal == c.Normal {
-			return one
-		}
-	}
-	return nil
-}
-
-// find returns the version that matches a request, or nil. It tries the request unchanged first, and then with the
-// settings that it would inherit.
-func (r *Registry) find(
-	ctx context.Context, v View, q *Request, versions []*raftmeta.SubjectVersion,
-) (*raftmeta.SubjectVersion, error) {
-	one, err := r.findSchema(ctx, v, q, q.Schema, versions)
-	if one != nil || err != nil {
-		return one, err
-	}
-	s, inherits := v.inherit(q.Subject, q.Schema)
-	if !inherits {
-		return nil, nil
-	}
-	if a, _ := readAnnotations(s.Metadata, nil); absent(q.Schema.Metadata) && a.metadata.version() != "" {
-		s.Metadata = []byte(a.metadata.withVersion("")) // an older version has its own number
-	}
-	return r.findSchema(ctx, v, q, s, versions)
-}
-
-func (r *Registry) findSchema(
-	ctx context.Context, v View, q *Request, s confluent.Schema, versions []*raftmeta.SubjectVersion,
-) (*raftmeta.SubjectVersion, error) {
-	c, err := r.candidate(ctx, v, q, s, looking)
-	if err != nil {
-		return nil, err
-	} else if one := c.among(v, versions); one != nil {
-		return one, nil
-	}
-	for _, one := range slices.Backward(versions) {
-		if same, err := r.equivalent(ctx, v, c, one); err != nil {
-			return nil, err
-		} else if same {
-			return one, nil
-		}
-	}
-	return nil, nil
-}
-
-// equivalent reports whether a version differs from the candidate only by the property confluent:version, or by having
-// references where an Avro candidate has the definitions.
-func (r *Registry) equivalent(
-	ctx context.Context, v View, c *candidate, one *raftmeta.SubjectVersion,
-) (same bool, _ error) {
-	s := v.Schema(v.Tenant, one.ID)
-	inlined := c.Type == serde.Avro && len(c.References) == 0 && len(s.References) > 0
-	if s.Type != c.Type || s.RuleSet != c.RuleSet || s.Metadata == c.Metadata && !inlined {
-		return false, nil
-	} else if s.Metadata != c.Metadata && !c.metadata.matches(storedMetadata(s), one.Version) {
-		return false, nil
-	}
-	if !inlined {
-		exact, normal := c.fingerprints(s.Metadata)
-		return s.Exact == exact || c.normalize && s.Normal == normal, nil
-	}
-	e, err := r.entry(ctx, v, s)
-	if err != nil || e.Err != nil {
-		return false, err
-	}
-	err = r.inTurn(ctx, v.Tenant, func() error {
-		same = e.Schema.Resolved(true) == string(c.normalized)
-		return nil
-	})
-	return same, err
 }

@@ -22,6 +22,8 @@ type Request struct {
 	HeldBytes       int64 // what the request has reserved from the memory budget itself
 	// Check authorizes the request in the view that it is about to be served from.
 	Check func(View) error
+
+	lookup bool // it cannot add a version
 }
 
 // Registered is the version that has a schema.
@@ -93,7 +95,7 @@ func (r *Registry) registered(ctx context.Context, v View, q *Request) (*raftmet
 	if err != nil {
 		return nil, err
 	}
-	return c.among(v, versions), nil
+	return r.among(ctx, v, c, versions)
 }
 
 // planImport keeps the id, the version, the GUID and the text as they are.
@@ -103,7 +105,8 @@ func (r *Registry) planImport(ctx context.Context, v View, q *Request) (raftmeta
 		return nil, confluent.Errorf(confluent.NotPermitted, "Subject %s is not in import mode; leave out the id", q.Subject)
 	case q.Schema.ID <= 0:
 		return nil, confluent.Errorf(confluent.NotPermitted,
-			"Subject %s is not in read-write mode: in IMPORT mode a schema needs an id; "+changeMode, q.Subject)
+			"Subject %s is not in read-write mode: in IMPORT mode a schema needs an id; %s",
+			q.Subject, v.changeMode(q.Subject))
 	}
 	c, err := r.candidate(ctx, v, q, q.Schema, looking)
 	if err != nil {
@@ -119,8 +122,9 @@ func (r *Registry) planImport(ctx context.Context, v View, q *Request) (raftmeta
 	if err != nil {
 		return nil, invalid(err)
 	}
+	err = r.adopt(ctx, v, c)
 	seen := v.SubjectRevision(v.Tenant, q.Subject)
-	return &raftmeta.RegisterSchema{Seen: seen, Version: max(q.Schema.Version, 0), Schema: c.Schema}, nil
+	return &raftmeta.RegisterSchema{Seen: seen, Version: max(q.Schema.Version, 0), Schema: c.Schema}, err
 }
 
 func (r *Registry) planNew(ctx context.Context, v View, q *Request, at stage) (raftmeta.Command, error) {
@@ -140,7 +144,8 @@ func (r *Registry) planNew(ctx context.Context, v View, q *Request, at stage) (r
 			"Schema being registered is incompatible with an earlier schema for subject %q, details: [%s]",
 			q.Subject, strings.Join(problems, "; "))
 	}
-	return &raftmeta.RegisterSchema{Seen: v.SubjectRevision(v.Tenant, q.Subject), Schema: c.Schema}, nil
+	err = r.adopt(ctx, v, c)
+	return &raftmeta.RegisterSchema{Seen: v.SubjectRevision(v.Tenant, q.Subject), Schema: c.Schema}, err
 }
 
 // problems compares a candidate with one version. If the version is nil, it compares with the versions that the
@@ -235,6 +240,7 @@ func (r *Registry) Lookup(ctx context.Context, v View, q Request, deleted bool) 
 	if err != nil {
 		return nil, err
 	}
+	q.lookup = true
 	notFound := confluent.Errorf(confluent.SchemaNotFound, "Schema not found")
 	for _, reference := range q.Schema.References { // this node may not have it yet
 		if _, err := v.Version(reference.Subject, reference.Version, true); err != nil {

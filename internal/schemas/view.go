@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"fmt"
 	"slices"
 	"strings"
 	"unicode"
@@ -134,13 +135,20 @@ func (v View) Effective(subject string) raftmeta.SubjectSettings {
 	}
 }
 
-const changeMode = "change that with PUT /mode, or `chronik schema config [SUBJECT] --mode readwrite`"
+// changeMode names the setting that decides the mode of a subject.
+func (v View) changeMode(subject string) string {
+	if v.Own(subject).Mode == "" || subject == "" || v.Own("").Mode == confluent.ReadOnlyOverride {
+		return "change that with PUT /mode, or `chronik schema config --mode readwrite`"
+	}
+	return fmt.Sprintf("change that with PUT /mode%s, or `chronik schema config --mode readwrite -- '%s'`",
+		confluent.Segment(subject), strings.ReplaceAll(subject, "'", `'\''`))
+}
 
 func (v View) checkWritable(subject string) error {
 	if !slices.Contains([]string{confluent.ReadOnly, confluent.ReadOnlyOverride}, v.Effective(subject).Mode) {
 		return nil
 	} else if subject == "" {
-		return confluent.Errorf(confluent.NotPermitted, "The registry is in read-only mode; "+changeMode)
+		return confluent.Errorf(confluent.NotPermitted, "The registry is in read-only mode; %s", v.changeMode(""))
 	}
-	return confluent.Errorf(confluent.NotPermitted, "Subject %s is in read-only mode; "+changeMode, subject)
+	return confluent.Errorf(confluent.NotPermitted, "Subject %s is in read-only mode; %s", subject, v.changeMode(subject))
 }

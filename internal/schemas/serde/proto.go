@@ -5,6 +5,7 @@ import (
 	"encoding/base64"
 	"errors"
 	"fmt"
+	"iter"
 	"slices"
 	"strings"
 	"sync"
@@ -27,6 +28,7 @@ type protoFile struct {
 	main     protoreflect.FileDescriptor // see mainFile
 	resolver linker.Resolver             // of file and all that it imports
 	messages []*protoMessage             // at the top level of main
+	implicit nameSet                     // see protoLinker
 	printed  func() (string, error)
 }
 
@@ -40,22 +42,23 @@ func parseProto(src Source) (*protoFile, error) {
 			l.texts[r.Name] = r.Text
 		}
 	}
-	l.texts[rootFile], l.names = src.Text, newNameBudget(src)
+	l.texts[rootFile], l.names, l.strict = src.Text, newNameBudget(src), src.Strict
 	file, err := l.link(rootFile)
 	if err != nil {
-		return nil, protoError(err)
+		return nil, cmp.Or(l.missing, protoError(err))
 	}
-	f := &protoFile{text: src.Text, file: file, resolver: l.files.AsResolver()}
+	f := &protoFile{text: src.Text, file: file, resolver: l.files.AsResolver(), implicit: l.implicit}
 	f.main = mainFile(file, map[string]bool{})
 	if f.main == nil {
 		f.main = file
 	}
-	if isDescriptor(src.Text) || strings.Contains(src.Text, "map_entry") { // the compiler validates only syntax trees
+	if isDescriptor(src.Text) || src.Strict && strings.Contains(src.Text, "map_entry") { // the compiler validates only syntax trees
 		if _, err := protodesc.NewFile(protodesc.ToFileDescriptorProto(file), linker.ResolverFromFile(file)); err != nil {
 			return nil, err
 		}
 	}
-	f.messages, f.printed = planProto(f.main, l.files, l.implicit), sync.OnceValues(f.print)
+	f.messages = planProto(f.main, l.files, l.implicit)
+	f.printed = sync.OnceValues(func() (string, error) { return f.print(true) })
 	return f, nil
 }
 
@@ -87,7 +90,19 @@ type protoLinker struct {
 	symbols  linker.Symbols
 	names    nameBudget
 	implicit nameSet // the entry messages of fields that were written as map<>
+	strict   bool
+	missing  error // about the first import that was read as an empty file
 }
+
+// tolerated returns the phrases of the errors that a file may have. References are registered already.
+func (l *protoLinker) tolerated(name string, always ...string) []string {
+	if l.strict && name == rootFile {
+		return always
+	}
+	return slices.Concat(always, toleratedMistakes)
+}
+
+var errNotListed = errors.New("is not listed under references")
 
 // standardFiles has the files under google/protobuf.
 var standardFiles = protocompile.WithStandardImports(protocompile.CompositeResolver{})
@@ -107,7 +122,7 @@ func (l *protoLinker) link(name string) (file linker.File, err error) {
 	} else if standard, missing := standardFiles.FindFileByPath(name); missing == nil {
 		file, err = linker.NewFileRecursive(standard.Desc)
 	} else {
-		err = fmt.Errorf("import %.200q is not listed under references", name)
+		err = fmt.Errorf("import %.200q %w", name, errNotListed)
 	}
 	if err != nil {
 		return nil, err
@@ -124,21 +139,34 @@ func (l *protoLinker) compile(name, text string) (linker.File, error) {
 	var imports linker.Files
 	for _, path := range parsed.FileDescriptorProto().Dependency {
 		imported, err := l.link(path)
+		if errors.Is(err, errNotListed) && l.tolerated(name) != nil { // Confluent's registry skips it too
+			l.missing, l.texts[path] = cmp.Or(l.missing, err), `syntax = "proto3";`
+			delete(l.linked, path)
+			imported, err = l.link(path)
+		}
 		if err != nil {
 			return nil, err
 		}
 		imports = append(imports, imported)
 	}
+	restore := func() {}
+	if l.tolerated(name) != nil {
+		restore = hideEnumValues(parsed.FileDescriptorProto())
+	}
 	file, err := linker.Link(parsed, imports, &l.symbols, ignoring("unknown extension ", "invalid extension: "))
-	if err != nil && !errors.Is(err, reporter.ErrInvalidSource) {
+	if err != nil && (file == nil || !errors.Is(err, reporter.ErrInvalidSource)) {
 		return nil, err
 	}
+	restore()
 	if _, err := options.InterpretOptionsLenient(file); err != nil {
 		return nil, err
 	}
-	err = file.ValidateOptions(reporter.NewHandler(nil), &l.symbols)
+	err = file.ValidateOptions(ignoring(l.tolerated(name)...), &l.symbols)
+	if err != nil && !errors.Is(err, reporter.ErrInvalidSource) {
+		return nil, err
+	}
 	file.RemoveAST()
-	return file, err
+	return file, checkEntries(file.Messages())
 }
 
 // ignoring returns a handler that skips the errors with one of some phrases. If there were no others, the result is
@@ -197,6 +225,10 @@ func (l *protoLinker) readText(name, text string) (parser.Result, error) {
 	if err := checkProtoDepth(text); err != nil {
 		return nil, err
 	}
+	text, err := expandOptionLists(text)
+	if err != nil {
+		return nil, err
+	}
 	tree, err := parser.Parse(name, strings.NewReader(text), reporter.NewHandler(nil))
 	if err != nil {
 		return nil, err
@@ -205,7 +237,8 @@ func (l *protoLinker) readText(name, text string) (parser.Result, error) {
 	if err := l.countNames(unchecked.FileDescriptorProto()); err != nil {
 		return nil, err
 	}
-	result, err := parser.ResultFromAST(tree, true, ignoring("map_entry option should not be set explicitly"))
+	result, err := parser.ResultFromAST(tree, true,
+		ignoring(l.tolerated(name, "map_entry option should not be set explicitly")...))
 	if err != nil && !errors.Is(err, reporter.ErrInvalidSource) {
 		return nil, err
 	}
@@ -215,6 +248,11 @@ func (l *protoLinker) readText(name, text string) (parser.Result, error) {
 		return result, nil
 	}
 	eachMessage(file.MessageType, func(m *descriptorpb.DescriptorProto) {
+		for _, f := range m.Field {
+			if f.Options != nil && file.GetSyntax() == "proto3" {
+				f.Options.UninterpretedOption = slices.DeleteFunc(f.Options.UninterpretedOption, isDefault)
+			}
+		}
 		for i, o := range m.GetOptions().GetUninterpretedOption() {
 			if len(o.Name) == 1 && o.Name[0].GetNamePart() == "map_entry" {
 				m.Options.MapEntry = new(o.GetIdentifierValue() == "true")
@@ -274,18 +312,34 @@ func eachMessage(messages []*descriptorpb.DescriptorProto, visit func(*descripto
 	}
 }
 
-// checkProtoDepth counts brackets outside of strings and comments, before a recursive parser sees them.
-func checkProtoDepth(text string) error {
-	for at, depth := 0, 0; at < len(text); at++ {
-		switch c := text[at]; c {
-		case '/':
-			at += max(commentBytes(text[at:])-1, 0)
-		case '"', '\'':
+// protoSymbols yields the characters of a .proto file that are neither white space nor in a comment, with their
+// positions. Of a string it yields only the opening quote.
+func protoSymbols(text string) iter.Seq2[int, byte] {
+	return func(yield func(int, byte) bool) {
+		for at := 0; at < len(text); at++ {
+			c := text[at]
+			if comment := commentBytes(text[at:]); comment > 0 {
+				at += comment - 1
+				continue
+			} else if c > ' ' && !yield(at, c) {
+				return
+			} else if c != '"' && c != '\'' {
+				continue
+			}
 			for at++; at < len(text) && text[at] != c && text[at] != '\n'; at++ {
 				if text[at] == '\\' {
 					at++
 				}
 			}
+		}
+	}
+}
+
+// checkProtoDepth counts brackets before a recursive parser sees them.
+func checkProtoDepth(text string) error {
+	depth := 0
+	for at, c := range protoSymbols(text) {
+		switch c {
 		case '{', '[', '<':
 			depth++
 			if depth > maxDepth {

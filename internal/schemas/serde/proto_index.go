@@ -15,7 +15,7 @@ import (
 
 // A record names its message by its position among the messages of each level. Clients disagree on whether the entry
 // messages of maps count: they count what they see, in a descriptor or in a text. So a schema numbers the messages that
-// its stored form declares. But a text and its descriptor are one schema, so a client may count the other way.
+// its stored form declares. A client that uses an id which another client has registered may count the other way.
 
 type numbering uint8
 

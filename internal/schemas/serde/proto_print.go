@@ -15,10 +15,13 @@ import (
 	"google.golang.org/protobuf/types/descriptorpb"
 )
 
-// forms stores a schema as it was sent. Its descriptor identifies it, so a .proto file and the descriptor that a
-// serializer sends for it are one schema.
+// forms stores a schema as it was sent.
 func (f *protoFile) forms(normalize bool) (string, []byte) {
-	file := f.descriptor()
+	return f.text, canonicalDescriptor(f.descriptor(), normalize)
+}
+
+// canonicalDescriptor is the same for a .proto file and for the descriptor that a serializer sends. It changes file.
+func canonicalDescriptor(file *descriptorpb.FileDescriptorProto, normalize bool) []byte {
 	file.Name, file.SourceCodeInfo = nil, nil
 	if file.GetSyntax() == "proto2" {
 		file.Syntax = nil
@@ -38,7 +41,7 @@ func (f *protoFile) forms(normalize bool) (string, []byte) {
 	if normalize && len(file.PublicDependency)+len(file.WeakDependency) == 0 { // those go by position
 		slices.Sort(file.Dependency)
 	}
-	return f.text, marshalDescriptor(file)
+	return marshalDescriptor(file)
 }
 
 // sortFields puts oneofs after the other fields, where Java prints them. With normalize, fields go by their numbers,
@@ -105,6 +108,24 @@ func (f *protoFile) descriptor() *descriptorpb.FileDescriptorProto {
 	return file
 }
 
+// served returns a descriptor in which each message has the index that it has in the stored form. A text does not
+// count the entry of a map<>, so that goes after its siblings.
+func (f *protoFile) served() *descriptorpb.FileDescriptorProto {
+	file := f.descriptor()
+	var visit func(scope protoreflect.FullName, messages []*descriptorpb.DescriptorProto)
+	visit = func(scope protoreflect.FullName, messages []*descriptorpb.DescriptorProto) {
+		nameOf := func(m *descriptorpb.DescriptorProto) protoreflect.FullName {
+			return scope.Append(protoreflect.Name(m.GetName()))
+		}
+		moveLast(messages, func(m *descriptorpb.DescriptorProto) bool { return f.implicit[nameOf(m)] })
+		for _, m := range messages {
+			visit(nameOf(m), m.NestedType)
+		}
+	}
+	visit(f.file.Package(), file.MessageType)
+	return file
+}
+
 func marshalDescriptor(file *descriptorpb.FileDescriptorProto) []byte {
 	raw, _ := proto.MarshalOptions{Deterministic: true, AllowPartial: true}.Marshal(file) // only required fields can fail
 	return raw
@@ -128,9 +149,9 @@ func defaultJSONName(name string) string {
 	return strings.Join(words, "")
 }
 
-// print declares a map entry as an explicit message if it has sibling messages, so that the messages get the same
-// indexes in the text as in the descriptor.
-func (f *protoFile) print() (text string, err error) {
+// print writes a .proto file. With keepIndexes it declares a map entry as an explicit message if it has sibling
+// messages, so that the messages get the same indexes in the text as in the descriptor.
+func (f *protoFile) print(keepIndexes bool) (text string, err error) {
 	defer func() { // as in Parse
 		if p := recover(); p != nil {
 			err = fmt.Errorf("the descriptor cannot be printed: %v", p)
@@ -139,7 +160,7 @@ func (f *protoFile) print() (text string, err error) {
 	name := &descriptorpb.UninterpretedOption_NamePart{NamePart: new("map_entry"), IsExtension: new(false)}
 	file, changed := f.descriptor(), false
 	eachMessage(file.MessageType, func(m *descriptorpb.DescriptorProto) {
-		if !slices.ContainsFunc(m.NestedType, func(n *descriptorpb.DescriptorProto) bool { return entryName(n) == "" }) {
+		if !keepIndexes || !slices.ContainsFunc(m.NestedType, func(n *descriptorpb.DescriptorProto) bool { return entryName(n) == "" }) {
 			return
 		}
 		for _, n := range m.NestedType {
@@ -161,6 +182,26 @@ func (f *protoFile) print() (text string, err error) {
 	return (&protoprint.Printer{Compact: true}).PrintProtoToString(printed)
 }
 
+// WithoutEntries returns the .proto file with map<> in place of its explicit map entries, or "" if it has none or is a
+// descriptor. Java's serializer sends such entries as text, and does not count them if it asks for normalization. The
+// serializers that send descriptors count in the same way with and without normalization.
+func (s *Schema) WithoutEntries() (string, error) {
+	f, ok := s.language.(*protoFile)
+	if !ok || isDescriptor(f.text) || !f.declaresEntries(f.file.Messages()) {
+		return "", nil
+	}
+	return f.print(false)
+}
+
+func (f *protoFile) declaresEntries(messages protoreflect.MessageDescriptors) bool {
+	for i := range messages.Len() {
+		if m := messages.Get(i); m.IsMapEntry() && !f.implicit[m.FullName()] || f.declaresEntries(m.Messages()) {
+			return true
+		}
+	}
+	return false
+}
+
 // NeedsFormatting reports whether a stored text differs from what Format returns.
 func NeedsFormatting(schemaType, text string, serialized bool) bool {
 	return schemaType == Protobuf && isDescriptor(text) != serialized
@@ -170,7 +211,7 @@ func NeedsFormatting(schemaType, text string, serialized bool) bool {
 func (s *Schema) Format(serialized bool) (string, error) {
 	f := s.language.(*protoFile)
 	if serialized {
-		return base64.StdEncoding.EncodeToString(marshalDescriptor(f.descriptor())), nil
+		return base64.StdEncoding.EncodeToString(marshalDescriptor(f.served())), nil
 	}
 	return f.printed()
 }

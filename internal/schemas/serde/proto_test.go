@@ -23,6 +23,10 @@ func sameSchema(a, b *Schema, normalize bool) bool {
 	return string(first) == string(second)
 }
 
+func sameIdentity(a, b *Schema, normalize bool) bool {
+	return string(a.Identity(normalize)) == string(b.Identity(normalize))
+}
+
 func TestProtobufOptionsNeedNotResolve(t *testing.T) {
 	for _, text := range []string{ // # is a digit
 		`message M { int32 a = 1 [(confluent.field_meta) = {params: [{key: "scale", value: "#"}]}]; }`,
@@ -39,10 +43,10 @@ func TestProtobufOptionsNeedNotResolve(t *testing.T) {
 			t.Errorf("%s: %v", text, err)
 			continue
 		}
-		if sameSchema(s, mustParse(t, Protobuf, proto3+strings.ReplaceAll(text, "#", "2")), true) {
+		if sameIdentity(s, mustParse(t, Protobuf, proto3+strings.ReplaceAll(text, "#", "2")), true) {
 			t.Errorf("%s: the option is not part of the identity", text)
 		}
-		if d := formatted(t, s, true); !sameSchema(s, d, false) || !sameSchema(s, formatted(t, d, false), false) {
+		if d := formatted(t, s, true); !sameIdentity(s, d, false) || !sameIdentity(s, formatted(t, d, false), false) {
 			t.Errorf("%s: formatting gives another schema", text)
 		}
 	}
@@ -84,10 +88,16 @@ func TestProtobufIdentity(t *testing.T) {
 func TestIndexesNextToAMap(t *testing.T) {
 	text := mustParse(t, Protobuf, proto3+`message O { map<string, string> m = 1;
 		message A { string a = 1; } message B { string b = 1; int32 n = 2; } message C { int32 c = 1; } }`)
-	descriptor := formatted(t, text, true)
+	compiled := marshalDescriptor(text.language.(*protoFile).descriptor()) // as protoc makes it
+	descriptor := mustParse(t, Protobuf, base64.StdEncoding.EncodeToString(compiled))
 	served := formatted(t, descriptor, false)
-	if !sameSchema(text, descriptor, false) || !sameSchema(text, served, false) {
-		t.Error("the three forms are not one schema")
+	withMap, _ := served.WithoutEntries()
+	for _, normalize := range []bool{false, true} {
+		if sameIdentity(text, descriptor, normalize) || !sameIdentity(descriptor, served, normalize) ||
+			!sameIdentity(text, formatted(t, text, true), normalize) ||
+			!sameIdentity(text, mustParse(t, Protobuf, withMap), normalize) {
+			t.Error("the identity does not follow the numbering")
+		}
 	}
 	for _, c := range []struct {
 		index                   byte

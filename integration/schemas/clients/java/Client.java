@@ -2,6 +2,7 @@ import java.util.*;
 import java.util.concurrent.Callable;
 import org.apache.flink.avro.registry.confluent.shaded.io.confluent.kafka.schemaregistry.avro.AvroSchema;
 import org.apache.flink.avro.registry.confluent.shaded.io.confluent.kafka.schemaregistry.client.*;
+import org.apache.flink.avro.registry.confluent.shaded.io.confluent.kafka.schemaregistry.client.rest.RestService;
 import org.apache.flink.avro.registry.confluent.shaded.io.confluent.kafka.schemaregistry.client.rest.entities.*;
 import org.apache.flink.avro.registry.confluent.shaded.io.confluent.kafka.schemaregistry.client.rest.exceptions.*;
 
@@ -55,6 +56,7 @@ public class Client {
     }
     compatibility();
     references();
+    reprints();
     imports();
     deletes();
     System.out.println(checks + " checks passed");
@@ -108,6 +110,24 @@ public class Client {
     check(id, next().getId(subject, visit));
     check(List.of(subject), List.copyOf(next().getAllSubjectsByPrefix("a/")));
     fails(42206, () -> next().deleteSubject(SUBJECT));
+  }
+
+  /** A deserializer parses the schema of an id, prints it again, and looks that up. */
+  static void reprints() throws Exception {
+    int n = 0;
+    for (String field : List.of(
+        "'type':'double','default':1e3", "'type':'float','default':0.10", "'type':'double','default':'1.5'",
+        "'type':'double','default':-0.0", "'type':'double','default':123456789.123456789123", "'type':'long','x':[1E2,2.50]",
+        "'type':{'type':'string'},'doc':'\\u00e9\\/','order':'ascending','aliases':[]", "'type':'int','p':1,'p':2",
+        "'type':'int','aliases':['z','b','z']", "'type':{'size':1,'name':'x.F','type':'fixed','aliases':['G','y.H']}",
+        "'type':{'type':'array','items':'R','doc':'d','default':[]}", "'type':'bytes','default':'\\u00ff'")) {
+      String subject = "reprint-" + n++;
+      String text = ("{'fields':[{" + field + ",'name':'f'}],'name':'R','type':'record'}").replace('\'', '"');
+      int id = new RestService(urls[node % urls.length]).registerSchema(text, subject);
+      check(1, same().getVersion(subject, same().getSchemaById(id)));
+      check(id, same().getId(subject, new AvroSchema(text)));
+      check(id, same().register(subject, new AvroSchema(text)));
+    }
   }
 
   static void imports() throws Exception {
