@@ -252,7 +252,9 @@ func (c *produceCmd) options() ([]kgo.Opt, error) {
 func (c *produceCmd) records(from io.Reader) nextRecord {
 	switch {
 	case c.Input == "csv":
-		return newCSVRecords(textfile.NewReader(from), c.KeyColumn, c.Delimiter, c.NoQuotes).next
+		rows := newCSVRecords(textfile.NewReader(from), c.KeyColumn, c.Delimiter, c.NoQuotes)
+		rows.untyped = c.Schema != ""
+		return rows.next
 	case c.Input == "json":
 		return lineRecords(from, "text", true, parseRecord)
 	}

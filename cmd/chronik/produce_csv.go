@@ -27,6 +27,7 @@ type csvRecords struct {
 	rows      *csv.Reader // reads from in
 	noQuotes  bool        // rows only knows the delimiter
 	skipped   int         // lines that rows has not read
+	untyped   bool        // all cells stay strings, because a schema decides their types
 	keyColumn string
 	columns   []string
 }
@@ -181,7 +182,7 @@ func (c *csvRecords) record(row []string) (*kgo.Record, error) {
 		case i >= len(row) || row[i] == "":
 			value.WriteString("null")
 			continue
-		case plainNumber.MatchString(strings.TrimSpace(row[i])):
+		case !c.untyped && plainNumber.MatchString(strings.TrimSpace(row[i])):
 			value.WriteString(strings.TrimSpace(row[i]))
 		default:
 			write(row[i])

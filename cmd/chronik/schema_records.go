@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"sync"
 
@@ -50,7 +49,9 @@ func newRecordDecoder(registry func() (*confluent.Client, error), required bool)
 		}
 		return client.Find(ctx, ref)
 	}
-	return &recordDecoder{serde.NewDecoder(find, nil), required, map[string]bool{}}
+	decoder := serde.NewDecoder(find, nil)
+	decoder.Exact = true
+	return &recordDecoder{decoder, required, map[string]bool{}}
 }
 
 // decode returns r or a decoded copy, which is valid until the next call. A nil recordDecoder decodes nothing.
@@ -73,6 +74,10 @@ func (d *recordDecoder) decode(a *app, r *kgo.Record) (*kgo.Record, error) {
 	if problem := decoded.Problem; problem != "" && !d.warned[problem] && len(d.warned) < maxWarnings {
 		d.warned[problem] = true
 		a.note("warning", fmt.Sprintf("record %d:%d is not decoded: %s", r.Partition, r.Offset, problem))
+	}
+	if lost := decoded.Lost; lost != "" && !d.warned[lost] {
+		d.warned[lost] = true
+		a.note("warning", fmt.Sprintf("record %d:%d has %s, which are not printed; --raw keeps them", r.Partition, r.Offset, lost))
 	}
 	text := *r
 	text.Key, text.Value = decoded.Key, decoded.Value
@@ -98,11 +103,15 @@ func (c *produceCmd) encoding(a *app) (wrap func(nextRecord) nextRecord, _ error
 	if err != nil {
 		return nil, err
 	}
-	encodeKey, err := newEncoder(a.ctx, registry, c.KeySchema, "", false)
+	ofKey, ofValue := (*serde.Schema).EncodeText, (*serde.Schema).EncodeText
+	if c.Input == "csv" {
+		ofKey, ofValue = (*serde.Schema).EncodeCell, (*serde.Schema).EncodeRow
+	}
+	encodeKey, err := newEncoder(a.ctx, registry, c.KeySchema, "", ofKey)
 	if err != nil {
 		return nil, fmt.Errorf("--key-schema: %w", err)
 	}
-	encodeValue, err := newEncoder(a.ctx, registry, c.Schema, c.Message, c.Input == "csv")
+	encodeValue, err := newEncoder(a.ctx, registry, c.Schema, c.Message, ofValue)
 	if err != nil {
 		return nil, fmt.Errorf("--schema: %w", err)
 	}
@@ -128,20 +137,20 @@ func (c *produceCmd) encoding(a *app) (wrap func(nextRecord) nextRecord, _ error
 	}, nil
 }
 
-// newEncoder returns the encoder for SUBJECT[@VERSION]. Null stays null, and a string needs no quotes. With untyped,
-// the schema decides whether a number in a field is a string.
+// newEncoder returns the encoder for SUBJECT[@VERSION]. Null stays null.
 func newEncoder(
-	ctx context.Context, registry *confluent.Client, given, message string, untyped bool,
+	ctx context.Context, registry *confluent.Client, given, message string,
+	encode func(s *serde.Schema, id int32, text []byte, message string) ([]byte, error),
 ) (func([]byte) ([]byte, error), error) {
 	if given == "" {
 		return func(text []byte) ([]byte, error) { return text, nil }, nil
 	}
 	subject, version := splitVersion(given)
-	var s confluent.Schema
-	if err := registry.Get(ctx, fmt.Sprint(versionsPath(subject), "/", version, "?", confluent.Stored), &s); err != nil {
+	s := new(confluent.Schema)
+	if err := registry.Get(ctx, fmt.Sprint(versionsPath(subject), "/", version, "?", confluent.Stored), s); err != nil {
 		return nil, err
 	}
-	src, _, err := confluent.Resolve(ctx, &s, registry.Version)
+	src, _, err := confluent.Resolve(ctx, s, registry.Version)
 	if err != nil {
 		return nil, err
 	}
@@ -150,16 +159,6 @@ func newEncoder(
 		if text == nil {
 			return nil, nil
 		}
-		if untyped {
-			text = schema.QuoteNumbers(text, message)
-		}
-		encoded, err := schema.Encode(s.ID, text, message)
-		if err != nil {
-			quoted, _ := json.Marshal(string(text)) // a string cannot fail
-			if encoded, failed := schema.Encode(s.ID, quoted, message); failed == nil {
-				return encoded, nil
-			}
-		}
-		return encoded, err
+		return encode(schema, s.ID, text, message)
 	}, err
 }

@@ -1,9 +1,11 @@
 package serde
 
 import (
+	"bytes"
 	"encoding/binary"
 	"errors"
 	"math"
+	"slices"
 	"strconv"
 
 	"github.com/chronik-stream/chronik/internal/schemas/schemaid"
@@ -90,7 +92,12 @@ func (w *walker) avro(t *avroType, depth int) error {
 		if err != nil {
 			return err
 		}
-		return w.avro(t.branches[i], depth)
+		start := len(w.out)
+		err = w.avro(t.branches[i], depth)
+		if err == nil && w.exact && !t.implies(i, w.out[start:]) {
+			w.out = append(slices.Insert(w.out, start, []byte("{"+jsonKey(t.branches[i].String()))...), '}')
+		}
+		return err
 	}
 	switch {
 	case depth == maxDepth:
@@ -110,6 +117,23 @@ func (w *walker) avro(t *avroType, depth int) error {
 	}
 	w.out = closeWith(w.out, '}')
 	return nil
+}
+
+// implies reports whether the encoder chooses a branch of a union for the JSON of its value.
+func (t *avroType) implies(branch int, text []byte) bool {
+	if !slices.ContainsFunc(t.branches, func(other *avroType) bool { // the usual optional value needs no trial
+		return other != t.branches[branch] && other.kind != avroNull ||
+			text[0] == '{' && bytes.HasPrefix(text[1:], []byte(jsonKey(other.String())))
+	}) || string(text) == "null" {
+		return true
+	}
+	var e avroEncoder
+	v, err := parseJSON(string(text), false)
+	if err != nil || v.is(objectValue) && t.branchNamed(v) >= 0 || e.union(t, v, "") != nil {
+		return false
+	}
+	chosen, _ := binary.Varint(e.out)
+	return chosen == int64(branch)
 }
 
 func (w *walker) avroInteger(t *avroType) error {

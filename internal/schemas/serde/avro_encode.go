@@ -83,31 +83,60 @@ func (e *avroEncoder) union(t *avroType, v *value, path string) error {
 		e.long(int64(i))
 		return e.value(t.branches[i], v, path)
 	}
-	var reasons []error
-	for i, branch := range t.branches {
-		if v.kind == objectValue && len(v.members) == 1 && v.members[0].key == branch.String() &&
-			try(i, v.members[0]) == nil {
-			return nil
-		}
+	if i := t.branchNamed(v); i >= 0 && try(i, v.members[0]) == nil {
+		return nil
 	}
+	var reasons []error
+	var fitting, complete []*avroType // complete are those that need no default
+	var encoded []byte
 	for _, i := range t.branchesFor(v) {
-		if err := try(i, v); err == nil {
+		branch, err := t.branches[i], try(i, v)
+		switch {
+		case err == nil && (v.kind != objectValue || e.inDefault > 0):
 			return nil
-		} else if t.branches[i].kind != avroNull {
+		case err == nil:
+			fitting = append(fitting, branch)
+			if len(branch.fields) <= len(v.members) {
+				complete = append(complete, branch)
+			}
+			if len(complete) == 0 || complete[0] == branch {
+				encoded = slices.Clone(e.out[start:])
+			}
+		case branch.kind != avroNull:
 			reasons = append(reasons, err)
 		}
 	}
-	if len(reasons) == 1 {
+	switch {
+	case e.steps > maxSteps:
+		return ErrTooLarge
+	case len(fitting) == 1 || len(complete) == 1:
+		e.out = append(e.out[:start], encoded...)
+		return nil
+	case len(fitting) > 1:
+		return fmt.Errorf("%s: it fits several branches of a union, %.200s; name one, as in {%q:%.60s}",
+			path, fitting, fitting[0], v.append(nil, false))
+	case len(reasons) == 1:
 		return reasons[0]
 	}
 	return fmt.Errorf("%s: %.60s is not a valid %s", path, v.append(nil, false), t.describe())
 }
 
-// branchesFor returns the order in which to try the branches of a union: those that would round v come last.
+// branchNamed returns the branch that the only key of an object names, or -1.
+func (t *avroType) branchNamed(v *value) int {
+	if v.kind != objectValue || len(v.members) != 1 {
+		return -1
+	}
+	return slices.IndexFunc(t.branches, func(branch *avroType) bool { return branch.String() == v.members[0].key })
+}
+
+// branchesFor returns the order in which to try the branches of a union. Those that would round v come after the others,
+// and integer types come last for a number such as 1.0.
 func (t *avroType) branchesFor(v *value) (order []int) {
-	var rounding []int
+	var rounding, integers []int
 	for i, branch := range t.branches {
 		switch {
+		case (branch.kind == avroInt || branch.kind == avroLong) && v.is(numberValue) && strings.ContainsAny(v.text, ".eE"):
+			integers = append(integers, i)
 		case branch.kind == avroDouble && rounds(v, 64):
 			rounding = slices.Insert(rounding, 0, i)
 		case branch.kind == avroFloat && rounds(v, 32):
@@ -116,7 +145,7 @@ func (t *avroType) branchesFor(v *value) (order []int) {
 			order = append(order, i)
 		}
 	}
-	return append(order, rounding...)
+	return slices.Concat(order, rounding, integers)
 }
 
 // rounds reports whether v is a number that would be decoded as another one.
@@ -218,7 +247,13 @@ func (e *avroEncoder) scalar(t *avroType, v *value) bool {
 }
 
 func integerOf(v *value, unit time.Duration) (int64, bool) {
-	if v.kind != stringValue || unit == 0 {
+	if v.kind == numberValue && strings.ContainsAny(v.text, ".eE") {
+		r, ok := new(big.Rat).SetString(v.text)
+		if !ok || !r.IsInt() {
+			return 0, false
+		}
+		return r.Num().Int64(), r.Num().IsInt64()
+	} else if v.kind != stringValue || unit == 0 {
 		n, err := strconv.ParseInt(v.text, 10, 64)
 		return n, err == nil && v.kind == numberValue
 	}

@@ -1,6 +1,7 @@
 package serde
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -30,6 +31,10 @@ type Registry interface {
 
 // Decoder converts records to text. It is for one goroutine and one piece of work, because it remembers lookups.
 type Decoder struct {
+	// Exact is for text that may be encoded again. Wherever EncodeText would otherwise choose another type, the text
+	// names the branch of a union, names the Protobuf message in "@type", or has quotes around a string.
+	Exact bool
+
 	find   Find
 	memory *budget.Meter
 
@@ -60,6 +65,8 @@ type Record struct {
 	KeyDecoded, ValueDecoded bool
 	// Problem says why a key or value that names a schema was not decoded.
 	Problem string
+	// Lost says what the text of an Exact decoder does not show.
+	Lost string
 }
 
 // Decode decodes the key and the value if they name a schema that they match to their last byte. An error is that of
@@ -70,11 +77,15 @@ func (d *Decoder) Decode(ctx context.Context, key, value []byte, h schemaid.Head
 		d.memory.Rewind(0)
 	}
 	var ofKey string
+	d.key.lost, d.value.lost = "", ""
 	r.Key, r.KeyDecoded, ofKey, err = d.part(ctx, &d.key, key, h.Key)
 	if err != nil {
 		return r, err
 	}
 	r.Value, r.ValueDecoded, r.Problem, err = d.part(ctx, &d.value, value, h.Value)
+	if d.Exact {
+		r.Lost = cmp.Or(d.value.lost, d.key.lost)
+	}
 	// Many binary numbers look like a schema id prefix, so a key's problem is reported only if the value has a schema.
 	if r.Problem != "" {
 		r.Problem = "value: " + r.Problem
@@ -103,12 +114,15 @@ func (d *Decoder) part(
 		return data, false, "schema " + ref.String() + " is not in the registry", nil
 	}
 	if mismatch := d.walk(w, e.Schema, &d.frame); mismatch != nil {
+		w.lost = ""
 		return data, false, fmt.Sprintf("it does not match schema %s: %.300s", ref, mismatch), d.memory.Err()
 	}
 	if w.out[0] == '"' {
 		var s string
 		_ = json.Unmarshal(w.out, &s) // a walker writes valid JSON
-		w.out = append(w.out[:0], s...)
+		if !d.Exact || !e.Schema.needsQuotes(s, w.out) {
+			w.out = append(w.out[:0], s...)
+		}
 	}
 	return w.out, true, "", nil
 }
@@ -134,7 +148,7 @@ func (d *Decoder) walk(w *walker, s *Schema, f *schemaid.Frame) error {
 	const growth, copies = 4, 3 // a slice that grows, and Protobuf's entries
 	most := outputLimit(len(f.Payload))
 	for w.limit = min(firstLimit, most); ; {
-		w.out = w.out[:0]
+		w.out, w.exact = w.out[:0], d.Exact
 		err := s.decode(w, f)
 		if err == nil {
 			err = w.room(0)

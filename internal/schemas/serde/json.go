@@ -272,6 +272,12 @@ func (s *jsonSchema) decode(w *walker, f *schemaid.Frame) error {
 	if !json.Valid(f.Payload) {
 		return errNotJSON
 	}
+	if w.exact && bytes.ContainsAny(f.Payload, "\r\n") { // a record is one line
+		out := bytes.NewBuffer(w.out)
+		err := json.Compact(out, f.Payload)
+		w.out = out.Bytes()
+		return err
+	}
 	w.out = append(w.out, bytes.TrimSpace(f.Payload)...)
 	return nil
 }

@@ -48,7 +48,15 @@ func (f *protoFile) decode(w *walker, frame *schemaid.Frame) error {
 	}
 	w.in, w.heads, w.members, w.visited = payload, w.heads[:0], w.members[:0], 0
 	w.entries = append(w.entries[:0], protoEntry{end: int32(len(payload)), next: noEntry})
-	return w.message(m, 0, noEntry, 0)
+	err = w.message(m, 0, noEntry, 0)
+	if err != nil || !w.exact || m == f.messages[0] || m.shape != asObject {
+		return err
+	}
+	if v, err := parseJSON(string(w.out), false); err == nil && rivalOf(m, f.messages, v) != nil {
+		named := append(appendString([]byte(`{"@type":`), string(m.descriptor.FullName())), ',')
+		w.out = closeWith(append(named, w.out[1:len(w.out)-1]...), '}')
+	}
+	return nil
 }
 
 // scan pushes the heads of a message that consists of the chain from first up to stop, and returns where they begin.
@@ -79,6 +87,7 @@ func (w *walker) scanPart(m *protoMessage, heads []protoHead, at, end int) error
 		at = next
 		index, known := m.indexOf(number)
 		if !known {
+			w.lost = "fields that its schema lacks"
 			continue
 		}
 		f := &m.fields[index]

@@ -21,11 +21,42 @@ import (
 // the fields of an Any, a Timestamp, a Duration or a FieldMask. It leaves scalars to protojson.
 func (f *protoFile) encode(dst []byte, v *value, name string) ([]byte, error) {
 	m, indexes := f.messageNamed(name)
+	if own := v.get("@type"); own != nil && m != nil && m.shape == asObject {
+		chosen := m
+		m, indexes = f.messageNamed(cmp.Or(own.text[strings.LastIndexByte(own.text, '/')+1:], "@type"))
+		if m != nil && name != "" && m != chosen {
+			return nil, fmt.Errorf("its @type is %s, not %s", m.descriptor.FullName(), name)
+		}
+		name, v = own.text, withoutType(v)
+	}
 	if m == nil {
 		return nil, fmt.Errorf("%w: %q", errMessageIndex, name)
 	}
 	payload, err := f.marshal(m, v)
+	if err != nil && name == "" {
+		if other := rivalOf(m, f.messages, v); other != nil {
+			err = fmt.Errorf(`%w; for another message, add "@type":%q or choose that message`, err, other.descriptor.FullName())
+		}
+	}
 	return append(appendIndexes(dst, indexes), payload...), err
+}
+
+func withoutType(v *value) *value {
+	members := slices.DeleteFunc(slices.Clone(v.members), func(m *value) bool { return m.key == "@type" })
+	return &value{kind: objectValue, members: members}
+}
+
+// rivalOf returns a message other than m that has all the fields of an object, or nil.
+func rivalOf(m *protoMessage, among []*protoMessage, v *value) *protoMessage {
+	for _, other := range among {
+		lacks := func(member *value) bool { return other.fieldNamed(member.key) == nil }
+		if other != m && !other.mapEntry && v.is(objectValue) && !slices.ContainsFunc(v.members, lacks) {
+			return other
+		} else if nested := rivalOf(m, other.nested, v); nested != nil {
+			return nested
+		}
+	}
+	return nil
 }
 
 // messageNamed is findMessage for a name with or without the package. An empty one stands for the first message.
@@ -162,8 +193,7 @@ func (f *protoFile) encodeAny(m *protoMessage, v *value) ([]byte, error) {
 	if packed == nil {
 		return nil, fmt.Errorf("the schema and its references lack the type %.200q; give type_url, and value in base64", url)
 	}
-	content := &value{kind: objectValue}
-	content.members = slices.DeleteFunc(slices.Clone(v.members), func(m *value) bool { return m.key == "@type" })
+	content := withoutType(v)
 	wrapped := packed.shape != asObject || packed.descriptor.FullName() == "google.protobuf.Empty"
 	if inner := content.get("value"); wrapped && inner != nil && len(content.members) == 1 &&
 		(packed.shape != asDecimal || !inner.is(stringValue)) { // a Decimal has a field of that name

@@ -70,8 +70,10 @@ type language interface {
 	decode(w *walker, f *schemaid.Frame) error
 	encode(dst []byte, v *value, message string) ([]byte, error)
 	recordName(f *schemaid.Frame) string
-	// wantsString reports whether a top-level field takes a string and no number.
-	wantsString(message, field string) bool
+	// allows reports whether a record can be an object, or an array.
+	allows(kind valueKind) bool
+	// takes reports whether a member of an object is valid for the top-level field of its name.
+	takes(message string, member *value) bool
 }
 
 // Parse compiles a schema. An error names the position of the mistake where that is known.
@@ -104,8 +106,8 @@ func Parse(src Source) (_ *Schema, err error) {
 	return s, nil
 }
 
-// Forms returns the text that a registry stores, and a canonical form that is equal for equal schemas. With normalize,
-// the order of properties, imports and Protobuf fields does not matter either.
+// Forms returns the text that a registry stores, and the canonical form that stored fingerprints cover, which must
+// never change. With normalize, the order of properties, imports and Protobuf fields does not matter. See also Identity.
 func (s *Schema) Forms(normalize bool) (text string, canonical []byte) { return s.forms(normalize) }
 
 // Problems lists why s cannot read what was written with writer. It is empty if s can.
@@ -145,14 +147,18 @@ func (c *comparison) report(path, format string, args ...any) {
 func (s *Schema) RecordName(f *schemaid.Frame) string { return s.recordName(f) }
 
 // Encode converts a JSON text to a key or value with the prefix of a schema id. message chooses among the messages of a
-// Protobuf schema; empty is the first.
+// Protobuf schema; empty is the one that the member "@type" names, or else the first.
 func (s *Schema) Encode(id int32, text []byte, message string) ([]byte, error) {
 	v, err := parseJSON(string(text), false)
 	if err != nil {
 		return nil, err
 	}
+	return s.encodeValue(schemaid.Prefix(id), v, message)
+}
+
+func (s *Schema) encodeValue(dst []byte, v *value, message string) ([]byte, error) {
 	if message != "" && s.Type != Protobuf {
 		return nil, errors.New("only a Protobuf schema has messages to choose from")
 	}
-	return s.encode(schemaid.Prefix(id), v, message)
+	return s.encode(dst, v, message)
 }

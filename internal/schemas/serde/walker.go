@@ -17,6 +17,9 @@ type walker struct {
 	limit int // of out, and of what else grows with the record
 	in    []byte
 
+	exact bool   // see Decoder.Exact
+	lost  string // what the JSON does not show
+
 	// Protobuf only; see scan.
 	entries []protoEntry
 	heads   []protoHead
@@ -47,6 +50,9 @@ func (w *walker) string(s []byte) error {
 	const worstEscape = 6
 	if w.room(worstEscape*len(s)) != nil && w.room(escapedBytes(s)) != nil {
 		return errOutput
+	}
+	if w.exact && !utf8.Valid(s) {
+		w.lost = "bytes in a string that are not UTF-8"
 	}
 	// Most strings are short and need no escape, and then one loop is faster than a check and a copy.
 	if out := w.out[len(w.out):cap(w.out)]; len(s) <= 32 && len(out) >= len(s)+2 {
