@@ -38,7 +38,7 @@ type registryFlags struct {
 // registry returns a client of the node's schema registry.
 func (f *clientFlags) registry() *confluent.Client {
 	url := strings.TrimSuffix(f.HTTP, "/") + "/registry"
-	return &confluent.Client{URL: url, Do: f.do, Timeout: f.Timeout, MaxBytes: maxHTTP}
+	return &confluent.Client{URL: url, Do: f.do, Timeout: f.Timeout, MaxBytes: maxHTTP, BuiltIn: true}
 }
 
 // otherRegistry returns a client of the registry at a URL, which may have USER:PASSWORD@.

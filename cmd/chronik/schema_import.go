@@ -18,9 +18,11 @@ import (
 
 // schemaExport is the file that export writes and import reads.
 type schemaExport struct {
-	Schemas []*confluent.Schema         `json:"schemas"`
-	Configs map[string]confluent.Config `json:"configs"` // by subject; "" is the registry
+	Schemas []*confluent.Schema       `json:"schemas"`
+	Configs map[string]map[string]any `json:"configs"`         // by subject; "" is the registry
+	Modes   map[string]string         `json:"modes,omitempty"` // likewise; without READWRITE
 
+	unread  []string        // settings that the source did not return
 	leftOut map[string]bool // subjects of other contexts
 }
 
@@ -57,19 +59,13 @@ func readSubject(a *app, from *confluent.Client, subject string, deleted bool) (
 }
 
 func readRegistry(a *app, from *confluent.Client) (*schemaExport, error) {
-	all := &schemaExport{Schemas: []*confluent.Schema{}, Configs: map[string]confluent.Config{}}
+	all := &schemaExport{Schemas: []*confluent.Schema{}, Configs: map[string]map[string]any{}, Modes: map[string]string{}}
 	var subjects []string
 	if err := from.Get(a.ctx, "/subjects?deleted=true", &subjects); err != nil {
 		return nil, err
 	}
 	for _, subject := range append(slices.DeleteFunc(subjects, all.leavesOut), "") {
-		var config confluent.Config
-		err := from.Get(a.ctx, "/config"+confluent.Segment(subject), &config)
-		if err == nil {
-			all.Configs[subject] = confluent.Config{Compatibility: config.Level, Normalize: config.Normalize}
-		} else if confluent.Is(err, confluent.NoSubjectConfig, confluent.SubjectNotFound) {
-			err = nil
-		}
+		err := all.readSettings(a.ctx, from, subject)
 		var versions []*confluent.Schema
 		if err == nil && subject != "" {
 			versions, err = readSubject(a, from, subject, true)
@@ -79,7 +75,79 @@ func readRegistry(a *app, from *confluent.Client) (*schemaExport, error) {
 		}
 		all.Schemas = append(all.Schemas, versions...)
 	}
+	if !from.BuiltIn {
+		all.readAliases(a.ctx, from)
+	}
 	return all, nil
+}
+
+// readSettings reads the config and the mode of a subject. Some registries have no modes.
+func (all *schemaExport) readSettings(ctx context.Context, from *confluent.Client, subject string) error {
+	var config map[string]any
+	err := from.Get(ctx, "/config"+confluent.Segment(subject), &config)
+	if err != nil && !confluent.Is(err, confluent.NoSubjectConfig, confluent.SubjectNotFound) {
+		return err
+	} else if level := config["compatibilityLevel"]; level != nil {
+		config["compatibility"] = level
+		delete(config, "compatibilityLevel")
+	}
+	if config != nil {
+		all.Configs[subject] = config
+	}
+	var mode confluent.Mode
+	err = from.Get(ctx, "/mode"+confluent.Segment(subject), &mode)
+	if status := confluent.Rejection(err); status == http.StatusUnauthorized || status == http.StatusForbidden ||
+		err != nil && status == 0 && !strings.Contains(err.Error(), http.StatusText(http.StatusNotFound)) {
+		all.unread = append(all.unread, cmp.Or(subject, "the registry"))
+	} else if err == nil && cmp.Or(mode.Mode, confluent.ReadWrite) != confluent.ReadWrite {
+		all.Modes[subject] = mode.Mode
+	}
+	return nil
+}
+
+// readAliases finds the subjects that are only an alias, which the list of subjects lacks. A registry that fails on
+// this request is too old to list them.
+func (all *schemaExport) readAliases(ctx context.Context, from *confluent.Client) {
+	var latest []struct {
+		Subject string
+		Aliases []string
+	}
+	_ = from.Get(ctx, "/schemas?aliases=true&latestOnly=true", &latest)
+	for _, s := range latest {
+		for _, alias := range s.Aliases {
+			if all.Configs[alias] == nil {
+				all.Configs[alias] = map[string]any{"alias": s.Subject}
+			}
+		}
+	}
+}
+
+// dropSettings removes the settings that an import does not copy, and describes them.
+func (all *schemaExport) dropSettings() (dropped []string) {
+	for _, subject := range slices.Sorted(maps.Keys(all.Configs)) {
+		config := all.Configs[subject]
+		for _, name := range slices.Sorted(maps.Keys(config)) {
+			value := config[name]
+			if value != nil && slices.Contains([]string{"compatibility", "compatibilityLevel", "normalize"}, name) {
+				continue
+			}
+			delete(config, name)
+			if value != nil && value != "" && value != false {
+				text, _ := json.Marshal(value) // it was read from JSON
+				dropped = append(dropped, fmt.Sprintf("%s of %s is not supported, and is not imported: %.200s",
+					name, cmp.Or(subject, "the registry"), text))
+			}
+		}
+	}
+	for _, subject := range slices.Sorted(maps.Keys(all.Modes)) {
+		dropped = append(dropped, fmt.Sprintf("the mode %s of %s is not imported; `chronik schema config` sets it with --mode",
+			all.Modes[subject], cmp.Or(subject, "the registry")))
+	}
+	if len(all.unread) > 0 {
+		dropped = append(dropped, fmt.Sprintf("modes are not imported, and the source did not return those of %.1000s",
+			strings.Join(all.unread, ", ")))
+	}
+	return dropped
 }
 
 type schemaExportCmd struct{ registryFlags }
@@ -130,11 +198,15 @@ func (c *schemaImportCmd) Run(a *app) error {
 		return err
 	}
 	all.Schemas = slices.DeleteFunc(all.Schemas, func(s *confluent.Schema) bool { return all.leavesOut(s.Subject) })
-	maps.DeleteFunc(all.Configs, func(subject string, _ confluent.Config) bool { return all.leavesOut(subject) })
+	maps.DeleteFunc(all.Configs, func(subject string, _ map[string]any) bool { return all.leavesOut(subject) })
 	leftOut := slices.Sorted(maps.Keys(all.leftOut))
 	if len(leftOut) > 0 {
 		a.note("warning", fmt.Sprintf("contexts are not supported; left out %s: %.1000s",
 			counted(len(leftOut), "subject"), strings.Join(leftOut, ", ")))
+	}
+	dropped := all.dropSettings()
+	for _, setting := range dropped {
+		a.note("warning", setting)
 	}
 	run := schemaImport{app: a, to: c.registry(), failed: map[confluent.Reference]bool{}}
 	err = inImportMode(a, run.to, func() error { return run.copy(a.ctx, all) })
@@ -149,7 +221,8 @@ func (c *schemaImportCmd) Run(a *app) error {
 		return a.printJSON(struct {
 			Versions int      `json:"versions"`
 			LeftOut  []string `json:"left_out,omitempty"`
-		}{len(all.Schemas), leftOut})
+			Dropped  []string `json:"dropped,omitempty"`
+		}{len(all.Schemas), leftOut, dropped})
 	}
 	_, err = fmt.Fprintf(a.stdout, "Imported and verified %s.\n", counted(len(all.Schemas), "version"))
 	return err
@@ -241,12 +314,13 @@ func (run *schemaImport) conflict(ctx context.Context, s *confluent.Schema) stri
 }
 
 // configure warns before it replaces a compatibility level.
-func (run *schemaImport) configure(ctx context.Context, subject string, config confluent.Config) error {
+func (run *schemaImport) configure(ctx context.Context, subject string, config map[string]any) error {
+	level, _ := config["compatibility"].(string)
 	var old confluent.Config
 	path := "/config" + confluent.Segment(subject)
-	if run.to.Get(ctx, path, &old) == nil && cmp.Or(config.Compatibility, old.Level) != old.Level {
+	if run.to.Get(ctx, path, &old) == nil && cmp.Or(level, old.Level) != old.Level {
 		run.app.note("warning", fmt.Sprintf("the compatibility level of %s changes from %s to %s",
-			cmp.Or(subject, "the registry"), old.Level, config.Compatibility))
+			cmp.Or(subject, "the registry"), old.Level, level))
 	}
 	return run.to.Call(ctx, http.MethodPut, path, config, nil)
 }
@@ -278,7 +352,7 @@ func (run *schemaImport) copy(ctx context.Context, all *schemaExport) error {
 		}
 	}
 	for subject, config := range all.Configs {
-		if config == (confluent.Config{}) {
+		if len(config) == 0 {
 			continue
 		}
 		err := run.configure(ctx, subject, config)

@@ -146,8 +146,8 @@ func newEncoder(
 		return func(text []byte) ([]byte, error) { return text, nil }, nil
 	}
 	subject, version := splitVersion(given)
-	s := new(confluent.Schema)
-	if err := registry.Get(ctx, fmt.Sprint(versionsPath(subject), "/", version, "?", confluent.Stored), s); err != nil {
+	s, err := registry.GetSchema(ctx, fmt.Sprint(versionsPath(subject), "/", version))
+	if err != nil {
 		return nil, err
 	}
 	src, _, err := confluent.Resolve(ctx, s, registry.Version)

@@ -1,6 +1,9 @@
 package main
 
 import (
+	"io"
+	"net/http"
+	"net/http/httptest"
 	"strings"
 	"testing"
 )
@@ -71,6 +74,11 @@ func TestSchemasMoveWithTheirRecords(t *testing.T) {
 	for _, step := range [][3]string{
 		{taken, "schema import -", "id 23 is a schema of good here"},
 		{`{"schemas":[],"configs":{"good":{"compatibility":"NONE"}}}`, "schema import -", "good changes from FULL to NONE"},
+		{`{"schemas":[],"configs":{"good":{"alias":"x"}}}`, "schema import -", `alias of good is not supported`},
+		{`{"schemas":[],"modes":{"good":"READONLY"}}`, "schema import -", "mode READONLY of good is not imported"},
+		{"", "schema config good --mode readonly", "READONLY"},
+		{`"int"`, "schema register good -", "`chronik schema config --mode readwrite -- 'good'`"},
+		{"", "schema config good --mode readwrite", "READWRITE"},
 		{"", "schema delete good", "Deleted"},
 		{partial, "schema import -", "version 1 of good: not copied: it is soft-deleted here"},
 		{"", "schema import localhost:8081", "begins with http://"},
@@ -83,5 +91,50 @@ func TestSchemasMoveWithTheirRecords(t *testing.T) {
 		{export, "schema import -", "--mode readwrite` first"},
 	} {
 		on(second, step[0], step[1], step[2])
+	}
+}
+
+// TestAnotherRegistryGetsOnlyPublicRequests serves exact URLs, so any other parameter fails.
+func TestAnotherRegistryGetsOnlyPublicRequests(t *testing.T) {
+	const version = `{"subject":"t-value","version":1,"id":7,"schema":"\"string\""}`
+	responses := map[string]string{
+		"/subjects?deleted=true":                    `["t-value"]`,
+		"/subjects/t-value/versions":                `[1]`,
+		"/subjects/t-value/versions?deleted=true":   `[1]`,
+		"/subjects/t-value/versions/1?deleted=true": version,
+		"/subjects/t-value/versions/-1":             version,
+		"/schemas/ids/7":                            version,
+		"/schemas?aliases=true&latestOnly=true":     `[{"subject":"t-value","aliases":["old"]}]`,
+		"/config":                                   `{"compatibilityLevel":"FULL","validateFields":false,"defaultRuleSet":{"domainRules":[]}}`,
+		"/config/t-value":                           `{"compatibilityGroup":"major","alias":null}`,
+		"/mode":                                     `{"mode":"READWRITE"}`,
+		"/mode/t-value":                             `{"mode":"READONLY"}`,
+	}
+	other := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if responses[r.RequestURI] == "" {
+			t.Errorf("unexpected request for %s", r.RequestURI)
+		}
+		_, _ = io.WriteString(w, responses[r.RequestURI])
+	}))
+	defer other.Close()
+	_, flags := node(t)
+	for _, step := range []struct {
+		line string
+		want []string
+	}{
+		{"produce t --schema t-value --registry URL", []string{"Produced 1 record"}},
+		{"consume t --decode --registry URL", []string{"tea\n"}},
+		{"schema import URL", []string{
+			"defaultRuleSet of the registry", "compatibilityGroup of t-value", "alias of old", "READONLY of t-value",
+			"Imported and verified 1 version",
+		}},
+		{"schema config", []string{"FULL"}},
+	} {
+		r := command(t, "tea", append(strings.Fields(strings.ReplaceAll(step.line, "URL", other.URL)), flags...)...)
+		for _, want := range step.want {
+			if r.code != 0 || !strings.Contains(r.stdout+r.stderr, want) || strings.Contains(r.stderr, "validateFields") {
+				t.Errorf("chronik %s: want %q, got %s%s", step.line, want, r.stdout, r.stderr)
+			}
+		}
 	}
 }

@@ -112,7 +112,7 @@ func (q *request) marshal(element any) (body []byte, err error) {
 func (q *request) message(v schemas.View, s *raftmeta.Schema, one *raftmeta.SubjectVersion) (*confluent.Schema, error) {
 	const jsonCopies = 3
 	m, err := schemas.Message(s), q.memory.Add(jsonCopies*int64(len(s.Text)+len(s.Metadata)+len(s.RuleSet)))
-	if format := q.param("format"); err == nil && "format="+format != confluent.Stored {
+	if format := q.param("format"); err == nil && format != confluent.Stored {
 		m.Text, err = q.api.o.Schemas.Format(q.ctx, v, s, format)
 	}
 	if grown := len(m.Text) - len(s.Text); err == nil && grown > 0 {

@@ -27,6 +27,7 @@ type Client struct {
 	Do       func(*http.Request) (*http.Response, error)
 	Timeout  time.Duration // of one request
 	MaxBytes int64         // of one response
+	BuiltIn  bool          // the registry is known to be Chronik's, so requests may use more than the public API
 }
 
 // Transport returns a Client.Do for another registry. It follows no redirect, so credentials go only to the given URL.
@@ -127,14 +128,23 @@ func Segment(subject string) string {
 	return "/" + url.PathEscape(subject)
 }
 
-// Stored asks Chronik for a Protobuf schema as it was registered, because printing a descriptor can reorder its nested
-// messages. Other registries ignore it.
-const Stored = "format=stored"
+// Stored is the format in which Chronik returns a Protobuf schema as it was registered. Other registries fail on it.
+const Stored = "stored"
+
+// GetSchema is Get for a schema. The path may have a query.
+func (c *Client) GetSchema(ctx context.Context, path string) (*Schema, error) {
+	if c.BuiltIn && strings.Contains(path, "?") {
+		path += "&format=" + Stored
+	} else if c.BuiltIn {
+		path += "?format=" + Stored
+	}
+	s := new(Schema)
+	return s, c.Get(ctx, path, s)
+}
 
 // Version returns a version of a subject, even a soft-deleted one.
 func (c *Client) Version(ctx context.Context, r Reference) (*Schema, error) {
-	s := new(Schema)
-	return s, c.Get(ctx, fmt.Sprintf("/subjects%s/versions/%d?deleted=true&%s", Segment(r.Subject), r.Version, Stored), s)
+	return c.GetSchema(ctx, fmt.Sprintf("/subjects%s/versions/%d?deleted=true", Segment(r.Subject), r.Version))
 }
 
 // Fetch returns a schema with its references. The Sum is schemaid.Missing only if the registry has said
@@ -144,15 +154,14 @@ func (c *Client) Fetch(ctx context.Context, ref schemaid.Ref) (src serde.Source,
 	if ref.ID == 0 {
 		path = "/schemas/guids/"
 	}
-	var s Schema
-	err = c.Get(ctx, path+ref.String()+"?"+Stored, &s)
+	s, err := c.GetSchema(ctx, path+ref.String())
 	switch {
 	case Is(err, SchemaNotFound), ref.ID == 0 && Is(err, NoRoute): // an older registry without GUIDs
 		return src, schemaid.Missing, nil
 	case err == nil && s.Text == "":
 		return src, 0, fmt.Errorf("%s did not respond like a schema registry: no schema", c.URL)
 	case err == nil:
-		src, _, err = Resolve(ctx, &s, c.Version)
+		src, _, err = Resolve(ctx, s, c.Version)
 	}
 	return src, SumOf(sha256.Sum256(fmt.Append(nil, src))), err
 }
