@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -17,7 +18,7 @@ import (
 type aclCmd struct {
 	Create aclCreateCmd `cmd:"" aliases:"add" help:"Create ACLs that allow or deny operations for a user."`
 	List   aclListCmd   `cmd:"" aliases:"ls,get" help:"List the ACLs."`
-	Delete aclDeleteCmd `cmd:"" aliases:"rm" help:"Delete ACLs."`
+	Delete aclDeleteCmd `cmd:"" aliases:"rm" help:"Delete the ACLs that the same arguments of create have made, or all of a user on a resource."`
 	Why    aclWhyCmd    `cmd:"" help:"Explain whether a user is authorized for an operation, and which ACL decides."`
 }
 
@@ -91,6 +92,17 @@ func (a *app) warnOfOddUser(name string) {
 	a.note("warning", fmt.Sprintf("this applies only to a user named exactly %q; %s", name, why))
 }
 
+func parseOperations(texts []string) (operations []kmsg.ACLOperation, _ error) {
+	for _, text := range texts {
+		operation, err := kmsg.ParseACLOperation(text)
+		if err != nil || operation == kmsg.ACLOperationAny {
+			return nil, wrongUse("unknown operation %q: see `chronik acl create --help`", text)
+		}
+		operations = append(operations, operation)
+	}
+	return operations, nil
+}
+
 type aclCreateCmd struct {
 	clientFlags
 	aclResources
@@ -106,17 +118,17 @@ func (c *aclCreateCmd) Run(a *app) error {
 		return wrongUse("name a resource: --topic, --group, --transactional-id or --cluster")
 	}
 	a.warnOfOddUser(c.Principal)
+	operations, err := parseOperations(c.Operations)
+	if err != nil {
+		return err
+	}
 	req := kmsg.NewPtrCreateACLsRequest()
 	for _, r := range resources {
 		pattern, err := aclpattern.ParseNew(r.text, r.kind == kmsg.ACLResourceTypeTopic)
 		if err != nil {
 			return wrongUse("%w", err)
 		}
-		for _, text := range c.Operations {
-			operation, err := kmsg.ParseACLOperation(text)
-			if err != nil || operation == kmsg.ACLOperationAny {
-				return wrongUse("unknown operation %q: see --help", text)
-			}
+		for _, operation := range operations {
 			acl := kmsg.NewCreateACLsRequestCreation()
 			acl.ResourceType, acl.ResourcePatternType, acl.ResourceName = r.kind, patternType(pattern), pattern.Name
 			acl.Principal, acl.Host, acl.Operation, acl.PermissionType = principalOf(c.Principal), c.Host, operation, kmsg.ACLPermissionTypeAllow
@@ -242,8 +254,11 @@ type aclDeleteCmd struct {
 	clientFlags
 	confirmFlags
 	aclResources
-	Principal string `arg:"" name:"user" complete:"user" help:"User whose ACLs to delete."`
-	All       bool   `help:"Delete the ACLs of the user on all resources, if none is named." env:"-"`
+	Principal  string   `arg:"" name:"user" complete:"user" help:"User whose ACLs to delete."`
+	Operations []string `arg:"" optional:"" name:"operation" help:"Operations, as for create. Default: any operation, whether allowed or denied, from any host."`
+	Deny       bool     `help:"Delete denials. With operations, the default is to delete the ACLs that allow them." env:"-"`
+	Host       string   `help:"Delete the ACLs with this address or network. With operations, the default is *, as for create." placeholder:"ADDRESS" env:"-"`
+	All        bool     `help:"Delete the ACLs of the user on all resources, if none is named." env:"-"`
 }
 
 func (c *aclDeleteCmd) question() string { return "Delete ACLs of " + principalOf(c.Principal) }
@@ -256,16 +271,32 @@ func (c *aclDeleteCmd) Run(a *app) error {
 	if len(resources) == 0 {
 		resources = []aclResource{{kind: kmsg.ACLResourceTypeAny}}
 	}
+	operations, err := parseOperations(c.Operations)
+	if err != nil {
+		return err
+	}
+	permission, host := kmsg.ACLPermissionTypeAllow, new(cmp.Or(c.Host, "*"))
+	if len(operations) == 0 {
+		operations, permission = []kmsg.ACLOperation{kmsg.ACLOperationAny}, kmsg.ACLPermissionTypeAny
+		if c.Host == "" {
+			host = nil
+		}
+	}
+	if c.Deny {
+		permission = kmsg.ACLPermissionTypeDeny
+	}
 	req := kmsg.NewPtrDeleteACLsRequest()
 	for _, r := range resources {
 		f := kmsg.NewDeleteACLsRequestFilter()
 		f.ResourceType, f.ResourcePatternType, f.Principal = r.kind, kmsg.ACLResourcePatternTypeAny, &principal
-		f.Operation, f.PermissionType = kmsg.ACLOperationAny, kmsg.ACLPermissionTypeAny
+		f.PermissionType, f.Host = permission, host
 		if r.kind != kmsg.ACLResourceTypeAny && r.kind != kmsg.ACLResourceTypeCluster {
 			pattern := aclpattern.Parse(r.text)
 			f.ResourcePatternType, f.ResourceName = patternType(pattern), &pattern.Name
 		}
-		req.Filters = append(req.Filters, f)
+		for _, f.Operation = range operations {
+			req.Filters = append(req.Filters, f)
+		}
 	}
 	return c.onCluster(a, func(ctx context.Context, client *kgo.Client) error {
 		if principal != c.Principal && strings.Contains(c.Principal, ":") {
@@ -290,7 +321,7 @@ func (c *aclDeleteCmd) Run(a *app) error {
 		}
 		if deleted == 0 {
 			return fmt.Errorf("no ACL matches, so nothing was deleted. `chronik acl list %s` shows the ACLs: "+
-				"give the name as it is shown there, with its * or its double quotes", c.Principal)
+				"give the name as it is shown there, with its * or its double quotes, and any --deny or --host", c.Principal)
 		}
 		if a.json {
 			return a.printJSON(map[string]int{"deleted": deleted})

@@ -14,12 +14,12 @@ type backupRestoreCmd struct {
 	Topic string `arg:"" help:"Name of the topic in the backup."`
 	clientFlags
 	httpOnly
-	As        string            `help:"Name of the new topic. Default: the same." placeholder:"NAME" env:"-"`
-	Point     string            `help:"ID of the point, from 'chronik backup list'. Default: the newest complete point that has the topic." placeholder:"ID" env:"-"`
-	At        string            `help:"Use the newest point that began by this time, such as 2026-12-20T12:00:00Z." placeholder:"TIME" env:"-"`
-	Group     []string          `help:"Also restore the offsets that this group had committed in the topic. Repeatable." placeholder:"GROUP" sep:"none" env:"-"`
-	AllGroups bool              `help:"Also restore the offsets of all groups." env:"-"`
-	Config    map[string]string `short:"c" complete:"topic-config" help:"Replace a config of the backup, such as retention.ms. Repeatable." placeholder:"KEY=VALUE" env:"-"`
+	As        string   `help:"Name of the new topic. Default: the same." placeholder:"NAME" env:"-"`
+	Point     string   `help:"ID of the point, from 'chronik backup list'. Default: the newest complete point that has the topic." placeholder:"ID" env:"-"`
+	At        string   `help:"Use the newest point that began by this time, such as 2026-12-20T12:00:00Z." placeholder:"TIME" env:"-"`
+	Group     []string `help:"Also restore the offsets that this group had committed in the topic. Repeatable." placeholder:"GROUP" sep:"none" env:"-"`
+	AllGroups bool     `help:"Also restore the offsets of all groups." env:"-"`
+	topicConfigFlags
 
 	tenant string
 }
@@ -32,7 +32,7 @@ func (c *backupRestoreCmd) prepare(a *app, cmd any) error {
 
 func (c *backupRestoreCmd) Run(a *app) (err error) {
 	req := backup.TopicRestore{
-		Tenant: c.tenant, Topic: c.Topic, As: c.As, Point: c.Point, Groups: c.Group, AllGroups: c.AllGroups, Config: c.Config,
+		Tenant: c.tenant, Topic: c.Topic, As: c.As, Point: c.Point, Groups: c.Group, AllGroups: c.AllGroups, Config: a.configNumbers(c.Config),
 	}
 	if c.At != "" {
 		req.At, err = time.Parse(time.RFC3339, c.At)

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"strings"
 	"syscall"
 	"time"
 
@@ -27,11 +28,11 @@ const (
 
 // clientFlags are the flags of every command that talks to a running node.
 type clientFlags struct {
-	BootstrapServer []string `short:"b" default:"127.0.0.1:9092" aliases:"bootstrap-servers,broker-list" help:"Kafka addresses of one or more nodes, or the path of admin.sock in a node's data directory, which needs no authentication." placeholder:"HOST:PORT"`
-	httpFlags
-	Profile string        `help:"Profile with the address and credentials of a cluster. Default: the current profile, unless an address is given." placeholder:"NAME"`
-	Timeout time.Duration `default:"30s" help:"How long to wait for a response."`
-	loginFlags
+	BootstrapServer []string `group:"global" short:"b" default:"127.0.0.1:9092" aliases:"bootstrap-servers,broker-list,brokers" help:"Kafka addresses of one or more nodes, or the path of admin.sock in a node's data directory, which needs no authentication." placeholder:"HOST:PORT"`
+	httpFlags       `group:"global"`
+	Profile         string        `group:"global" help:"Profile with the address and credentials of a cluster. Default: the current profile, unless an address is given." placeholder:"NAME"`
+	Timeout         time.Duration `group:"global" default:"30s" help:"How long to wait for a response."`
+	loginFlags      `group:"global"`
 }
 
 // connect returns a client, or an error that explains why no node responds.
@@ -148,5 +149,33 @@ func detailed(err error, message string) error {
 	if err == nil || message == "" {
 		return err
 	}
-	return errors.New(message)
+	if errors.Is(err, kerr.UnknownTopicOrPartition) && strings.HasPrefix(message, "this server does not host") { // Kafka's words
+		message = "the topic or partition does not exist"
+	}
+	return detailedError{err, message}
 }
+
+type detailedError struct {
+	code    error
+	message string
+}
+
+func (e detailedError) Error() string { return e.message }
+func (e detailedError) Unwrap() error { return e.code }
+
+// topicError names the topic of an error.
+func topicError(topic string, err error) error {
+	if errors.Is(err, kerr.UnknownTopicOrPartition) {
+		return missingTopic(topic)
+	}
+	return fmt.Errorf("topic %s: %w", topic, err)
+}
+
+// missingTopic is the error for the name of a topic that does not exist.
+type missingTopic string
+
+func (name missingTopic) Error() string {
+	return fmt.Sprintf("topic %s does not exist; `chronik topic list` shows the topics", string(name))
+}
+
+func (missingTopic) Unwrap() error { return kerr.UnknownTopicOrPartition }

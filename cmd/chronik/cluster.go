@@ -259,7 +259,7 @@ func namedPartitions(ctx context.Context, adm *kadm.Client, args []string) (kadm
 			return nil, err
 		}
 		if err := described[topic].Err; err != nil {
-			return nil, fmt.Errorf("%s: %w", topic, err)
+			return nil, topicError(topic, err)
 		}
 		for _, p := range described[topic].Partitions.Numbers() {
 			set.Add(topic, p)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -91,11 +92,16 @@ func (c *clusterConfigGetCmd) Run(a *app) error {
 
 type clusterConfigSetCmd struct {
 	brokerConfigFlags
-	Configs []string `arg:"" name:"config" sep:"none" complete:"broker-config" help:"Configs to set." placeholder:"KEY=VALUE"`
+	Configs []string          `arg:"" optional:"" name:"config" sep:"none" complete:"broker-config" help:"Configs to set." placeholder:"KEY=VALUE"`
+	Config  map[string]string `short:"c" aliases:"set" complete:"broker-config" help:"Config to set, as for a topic. Also --set." placeholder:"KEY=VALUE" env:"-"`
 }
 
 func (c *clusterConfigSetCmd) Run(a *app) error {
+	if len(c.Configs)+len(c.Config) == 0 {
+		return wrongUse("nothing to set: give KEY=VALUE")
+	}
 	given := map[string]string{}
+	maps.Copy(given, c.Config)
 	for _, pair := range c.Configs {
 		key, value, ok := strings.Cut(pair, "=")
 		if !ok {

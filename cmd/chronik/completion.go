@@ -81,14 +81,15 @@ func (c *completeCmd) Run(a *app) error {
 // candidates returns the words that can follow the given ones.
 func candidates(ctx context.Context, a *app, before []string, begun string) []string {
 	node, arguments := a.model.Node, 0
+	words, _ := cutGlobalFlags(node, before)
 	var open *kong.Flag // the flag that expects a value
-	for _, word := range before {
+	for _, word := range words {
 		child := childOf(node, word)
 		switch {
 		case open != nil:
 			open = nil
 		case strings.HasPrefix(word, "-"):
-			if flag := flagOf(node, word); flag != nil && !flag.IsBool() {
+			if flag := flagOf(node, word); flag != nil && wordsOfFlag(flag, word) == 2 {
 				open = flag
 			}
 		case child != nil:
@@ -112,17 +113,6 @@ func candidates(ctx context.Context, a *app, before []string, begun string) []st
 		return nil
 	}
 	return valuesOf(ctx, a, value, before)
-}
-
-func flagOf(node *kong.Node, word string) *kong.Flag {
-	for _, group := range node.AllFlags(false) {
-		for _, flag := range group {
-			if word == "--"+flag.Name || flag.Short != 0 && word == "-"+string(flag.Short) {
-				return flag
-			}
-		}
-	}
-	return nil
 }
 
 func flagNames(node *kong.Node) (names []string) {
@@ -190,8 +180,8 @@ func ask(ctx context.Context, a *app, words []string, do func(*kadm.Client)) {
 	var named cli
 	line := []string{"topic", "list"}
 	quiet := &app{ctx: ctx, stdin: strings.NewReader(""), stdout: io.Discard, stderr: io.Discard, given: map[string]bool{}}
-	for _, flag := range []string{"bootstrap-server", "profile"} {
-		if i := slices.Index(words, "--"+flag); i >= 0 && i+1 < len(words) {
+	for word, flag := range map[string]string{"--bootstrap-server": "bootstrap-server", "-b": "bootstrap-server", "--profile": "profile"} {
+		if i := slices.Index(words, word); i >= 0 && i+1 < len(words) {
 			line, quiet.given[flag] = append(line, words[i:i+2]...), true
 		}
 	}

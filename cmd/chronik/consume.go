@@ -27,13 +27,13 @@ type consumeCmd struct {
 	From      string `default:"earliest" help:"earliest, latest, an offset, or a time such as 2026-01-31, '2026-01-31 12:00', yesterday or -1h." env:"-"`
 	To        string `help:"Stop before this offset, or before the first record of each partition with this time or a later one." env:"-"`
 	Tail      int    `help:"Start with the last N records of the topic." placeholder:"N" env:"-"`
-	Partition int32  `default:"-1" help:"Partition to read; -1: all." env:"-"`
+	Partition int32  `short:"p" default:"-1" help:"Partition to read; -1: all." env:"-"`
 	Max       int    `short:"n" aliases:"max-messages" help:"Stop after this many records; 0: no limit." env:"-"`
 	Follow    bool   `short:"f" help:"Wait for new records. Without it, stop at the end the topic has now." env:"-"`
-	Group     string `complete:"group" help:"Consume as a member of this group and commit what was printed." env:"-"`
+	Group     string `short:"g" complete:"group" help:"Consume as a member of this group and commit what was printed." env:"-"`
 	KeyAndAll bool   `name:"verbose" short:"v" help:"Print partition, offset, time and key before each value." env:"-"`
 	Headers   bool   `short:"H" help:"Print the headers before each value." env:"-"`
-	Format    string `help:"Print each record as this layout, such as '%k %v\\n': %t topic, %p partition, %o offset, %d timestamp, %k key, %v value, %h{%k=%v } headers." placeholder:"LAYOUT" env:"-"`
+	Format    string `help:"json, which is the same as --json, or a layout for each record, such as '%k %v\\n': %t topic, %p partition, %o offset, %d timestamp, %k key, %v value, %h{%k=%v } headers." placeholder:"LAYOUT" env:"-"`
 
 	Decode bool `xor:"decode" help:"Print Avro, Protobuf and JSON Schema records as JSON. Default on a terminal, except with --json." env:"-"`
 	Raw    bool `xor:"decode" help:"Do not decode them." env:"-"`
@@ -46,6 +46,9 @@ type consumeCmd struct {
 }
 
 func (c *consumeCmd) check(a *app) (err error) {
+	if strings.EqualFold(c.Format, "json") {
+		a.json, c.Format = true, ""
+	}
 	switch {
 	case c.Tail < 0:
 		return wrongUse("--tail %d: the number of records must be positive", c.Tail)
@@ -57,6 +60,9 @@ func (c *consumeCmd) check(a *app) (err error) {
 		return nil
 	case a.json || c.KeyAndAll || c.Headers:
 		return wrongUse("--format cannot be combined with --json, --verbose or --headers")
+	}
+	if !strings.ContainsAny(c.Format, `%\`) {
+		a.note("--format", fmt.Sprintf("%q is printed literally for each record; give json, or a layout such as '%%v\\n'", c.Format))
 	}
 	c.layout, err = kgo.NewRecordFormatter(c.Format)
 	if err != nil {
@@ -177,7 +183,7 @@ func (c *consumeCmd) consume(
 			return context.Cause(ctx)
 		}
 		if err := fetches.Err(); err != nil && !errors.Is(err, context.DeadlineExceeded) {
-			return err
+			return topicError(c.Topic, err)
 		}
 		took := false // records past the end do not count, because a busy partition must not hide a stalled one
 		for r := range fetches.RecordsAll() {

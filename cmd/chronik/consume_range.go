@@ -18,7 +18,7 @@ func (u *unread) endAt(ctx context.Context, adm *kadm.Client, to place) error {
 		var err error
 		ends, err = ofAll(adm.ListOffsetsAfterMilli(ctx, to.at.UnixMilli(), u.topic))
 		if err != nil {
-			return fmt.Errorf("topic %s: %w", u.topic, err)
+			return topicError(u.topic, err)
 		}
 	}
 	for p, s := range u.left {

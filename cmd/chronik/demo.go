@@ -1,12 +1,14 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"log/slog"
 	"math/rand/v2"
 	"os"
+	"syscall"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -19,11 +21,12 @@ import (
 
 // demoCmd reads no variables: they may be meant for a real cluster.
 type demoCmd struct {
-	KafkaListen string `default:"127.0.0.1:9092" help:"Address for Kafka clients. Port 0 picks a free one. Default: ${default}." placeholder:"HOST:PORT" env:"-"`
-	HTTPListen  string `name:"http-listen" default:"127.0.0.1:6092" help:"Address for the console and searches. Default: ${default}." placeholder:"HOST:PORT" env:"-"`
+	KafkaListen string `help:"Address for Kafka clients. Default: 127.0.0.1:9092, or a free port if that is taken." placeholder:"HOST:PORT" env:"-"`
+	HTTPListen  string `name:"http-listen" help:"Address for the console and searches. Default: 127.0.0.1:6092, or a free port if that is taken." placeholder:"HOST:PORT" env:"-"`
 }
 
 const (
+	demoHTTP   = "127.0.0.1:6092"
 	demoQuery  = "status:failed AND timeout"
 	demoOrders = 2000 // orders that exist when the demo starts
 	demoPace   = 200 * time.Millisecond
@@ -51,8 +54,7 @@ func (c *demoCmd) Run(a *app) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(o.DataDir)) }()
-	ports := serveCmd{KafkaListen: c.KafkaListen, HTTPListen: c.HTTPListen, PeerListen: "127.0.0.1:0"}
-	if err := ports.listen(a, &o); err != nil {
+	if err := c.listen(a, &o); err != nil {
 		return err
 	}
 	running, ctx := errgroup.WithContext(a.ctx)
@@ -65,6 +67,21 @@ func (c *demoCmd) Run(a *app) (err error) {
 		return err
 	}
 	return nil
+}
+
+// listen opens the ports. If one default port is taken it avoids both, so that they do not lead to different clusters.
+func (c *demoCmd) listen(a *app, o *broker.Options) error {
+	const free = "127.0.0.1:0"
+	ports := serveCmd{KafkaListen: cmp.Or(c.KafkaListen, defaultKafka), HTTPListen: cmp.Or(c.HTTPListen, demoHTTP), PeerListen: free}
+	if err := ports.listen(a, o); !errors.Is(err, syscall.EADDRINUSE) {
+		return err
+	}
+	ports.KafkaListen, ports.HTTPListen = cmp.Or(c.KafkaListen, free), cmp.Or(c.HTTPListen, free)
+	if err := ports.listen(a, o); err != nil {
+		return err
+	}
+	_, err := fmt.Fprintf(a.stdout, "A default port is taken, so the demo uses %s for Kafka and %s for HTTP.\n\n", o.Kafka.Addr(), o.HTTP.Addr())
+	return err
 }
 
 // showShop fills the topics, runs searches, and keeps producing orders until ctx ends.
@@ -87,7 +104,11 @@ func showShop(ctx context.Context, a *app, kafka, web string) error {
 	if err := failed.Err(); err != nil {
 		return err
 	}
-	fmt.Fprintf(a.stdout, "The demo has produced %d sample orders and their payments. Some payments failed:\n\n$ chronik search payments '%s' -n 5\n", demoOrders, demoQuery)
+	typed := fmt.Sprintf("chronik search payments '%s' -n 5", demoQuery)
+	if web != demoHTTP {
+		typed += " --http " + web
+	}
+	fmt.Fprintf(a.stdout, "The demo has produced %d sample orders and their payments. Some payments failed:\n\n$ %s\n", demoOrders, typed)
 	search := searchCmd{Topic: "payments", Query: demoQuery, Max: 5, clientFlags: clientFlags{Timeout: 30 * time.Second}}
 	search.HTTP = "http://" + web
 	if err := search.Run(a); err != nil {

@@ -128,7 +128,7 @@ func rejectEmptySelectors(parsed *kong.Context, cmd any) error {
 }
 
 // selectors are the flags that choose what a command acts on.
-var selectors = []string{"tenant", "profile", "topic", "group", "transactional-id", "client-id", "ip"}
+var selectors = []string{"tenant", "profile", "topic", "group", "transactional-id", "client-id", "ip", "host"}
 
 // checkedWriter remembers a failed write, so that no command succeeds whose result, such as a new password, was lost.
 type checkedWriter struct {

@@ -17,7 +17,7 @@ type getCmd struct {
 	Topic     string `arg:"" complete:"topic" help:"Topic to read. It must be searchable."`
 	Key       string `arg:"" help:"Key to look up. Write a key that has a schema as consume --decode prints it."`
 	Hex       bool   `help:"The key is given in hexadecimal digits." env:"-"`
-	Partition *int32 `help:"Look only in this partition." env:"-" placeholder:"N"`
+	Partition *int32 `short:"p" help:"Look only in this partition." env:"-" placeholder:"N"`
 	Before    string `help:"Print the latest record before this time, such as 2026-01-31T12:00:00Z or -1h." env:"-" placeholder:"TIME"`
 }
 

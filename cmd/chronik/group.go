@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"time"
 
@@ -16,9 +15,9 @@ import (
 )
 
 type groupCmd struct {
-	List     groupListCmd     `cmd:"" aliases:"ls,get" help:"List groups."`
+	List     groupListCmd     `cmd:"" aliases:"ls,get" help:"List groups with their lag."`
 	Describe groupDescribeCmd `cmd:"" aliases:"show" help:"Show members, offsets and lag of a group."`
-	Reset    groupResetCmd    `cmd:"" help:"Reset the offsets of an empty group."`
+	Reset    groupResetCmd    `cmd:"" aliases:"seek" help:"Reset the offsets of an empty group."`
 	Delete   groupDeleteCmd   `cmd:"" aliases:"rm" help:"Delete empty groups and their offsets."`
 }
 
@@ -39,20 +38,71 @@ func (c *groupListCmd) Run(a *app) error {
 			State    string `json:"state"`
 			Protocol string `json:"protocol_type"`
 			Type     string `json:"type"`
+			Lag      int64  `json:"lag"` // -1: unknown
 		}
-		lines := []line{}
+		lines, lags := []line{}, totalLags(ctx, a, adm, groups.Groups())
 		for _, g := range groups.Sorted() {
-			lines = append(lines, line{g.Group, g.State, g.ProtocolType, groupType(consumers, g.Group)})
+			lines = append(lines, line{g.Group, g.State, g.ProtocolType, groupType(consumers, g.Group), lags[g.Group]})
 		}
 		if a.json {
 			return a.printJSON(lines)
 		}
-		t := newTable("GROUP", "STATE", "PROTOCOL", "TYPE")
+		t := newTable("GROUP", "STATE", "PROTOCOL", "TYPE", "LAG")
 		for _, l := range lines {
-			t.add(l.Group, l.State, l.Protocol, l.Type)
+			t.add(l.Group, l.State, l.Protocol, l.Type, ifKnown(l.Lag))
 		}
 		return a.printTable(t)
 	})
+}
+
+// lagWait is how long a list of groups waits for the offsets of partitions, which may have no leader.
+const lagWait = 5 * time.Second
+
+// totalLags returns the lag of each group, or -1 unless that of all its partitions is known.
+func totalLags(ctx context.Context, a *app, adm *kadm.Client, groups []string) map[string]int64 {
+	ctx, cancel := context.WithTimeout(ctx, lagWait)
+	defer cancel()
+	described, failed := adm.Lag(ctx, slices.Clone(groups)...) // it overwrites the slice
+	totals := map[string]int64{}
+	for _, name := range groups {
+		group, found := described[name]
+		err := group.Error()
+		for _, l := range group.Lag.Sorted() {
+			totals[name] += lagOf(l)
+			err = cmp.Or(err, l.Err)
+		}
+		if !found || err != nil {
+			totals[name], failed = -1, cmp.Or(failed, err)
+		}
+	}
+	if failed != nil {
+		a.note("warning", fmt.Sprint("the lag of some groups is unknown: ", failed))
+	}
+	return totals
+}
+
+// lagOf returns the lag in one partition, or -1 if it is unknown.
+func lagOf(l kadm.GroupMemberLag) int64 {
+	if l.Err != nil {
+		return -1
+	}
+	return lag.Records(l.Commit.At, max(l.Start.Offset, 0), l.End.Offset)
+}
+
+// ifKnown returns a table's cell for a number that is -1 if it is unknown.
+func ifKnown(n int64) string {
+	if n < 0 {
+		return "-"
+	}
+	return fmt.Sprint(n)
+}
+
+// groupError names the group of an error.
+func groupError(group string, err error) error {
+	if errors.Is(err, kerr.GroupIDNotFound) {
+		return fmt.Errorf("group %s does not exist; `chronik group list` shows the groups", group)
+	}
+	return fmt.Errorf("group %s: %w", group, err)
 }
 
 // consumerGroups lists the groups of the consumer protocol.
@@ -89,21 +139,15 @@ func (c *groupDescribeCmd) Run(a *app) error {
 			return err
 		}
 		group := lags[c.Name]
-		if err := group.Error(); err != nil {
-			return err
-		}
-		if group.State == "Dead" {
-			return fmt.Errorf("group %s does not exist", c.Name)
+		if err := group.Error(); err != nil || group.State == "Dead" {
+			return groupError(c.Name, cmp.Or[error](err, kerr.GroupIDNotFound))
 		}
 		consumers, _ := consumerGroups(ctx, adm) // the group's coordinator has just answered; other brokers need not
 		kind := groupType(consumers, c.Name)
 		group.State = cmp.Or(consumers[c.Name].State, group.State)
 		positions := []groupPosition{}
 		for _, l := range group.Lag.Sorted() {
-			p := groupPosition{Topic: l.Topic, Partition: l.Partition, Offset: l.Commit.At, End: l.End.Offset, Lag: -1}
-			if l.Err == nil {
-				p.Lag = lag.Records(l.Commit.At, max(l.Start.Offset, 0), l.End.Offset)
-			}
+			p := groupPosition{Topic: l.Topic, Partition: l.Partition, Offset: l.Commit.At, End: l.End.Offset, Lag: lagOf(l)}
 			if l.Member != nil {
 				p.Member, p.Host = l.Member.MemberID, l.Member.ClientHost
 			}
@@ -119,83 +163,6 @@ func (c *groupDescribeCmd) Run(a *app) error {
 		}
 		return a.printTable(t)
 	})
-}
-
-type groupResetCmd struct {
-	clientFlags
-	confirmFlags
-	Name      string `arg:"" complete:"group" help:"Name of the group; created if it does not exist."`
-	Topic     string `complete:"topic" help:"Topic whose offsets to reset." env:"-"`
-	AllTopics bool   `help:"Reset the offsets of every topic that the group has committed offsets for." env:"-"`
-	Partition int32  `default:"-1" help:"Partition of --topic; -1: all." env:"-"`
-	To        string `required:"" help:"earliest, latest, an offset, or a time such as 2026-01-31, '2026-01-31 12:00', yesterday or -1h." env:"-"`
-	DryRun    bool   `help:"Show the result without changing anything." env:"-"`
-}
-
-func (c *groupResetCmd) question() string {
-	if c.DryRun {
-		return ""
-	}
-	return fmt.Sprintf("Move the offsets of group %s to %s", c.Name, c.To)
-}
-
-func (c *groupResetCmd) Run(a *app) error {
-	if c.AllTopics == (c.Topic != "") || c.AllTopics && c.Partition >= 0 {
-		return wrongUse("give either --topic, optionally with --partition, or --all-topics")
-	}
-	if _, err := readPlace(c.To, time.Now()); err != nil {
-		return wrongUse("--to %w", err)
-	}
-	return c.admin(a, func(ctx context.Context, adm *kadm.Client) error {
-		offsets, err := c.targets(ctx, a, adm)
-		if err != nil {
-			return err
-		}
-		positions := []groupPosition{}
-		for _, t := range offsets.Sorted() {
-			positions = append(positions, groupPosition{Topic: t.Topic, Partition: t.Partition, Offset: t.At, End: -1, Lag: -1})
-		}
-		if !c.DryRun {
-			committed, err := adm.CommitOffsets(ctx, c.Name, offsets)
-			if err := errors.Join(err, committed.Error()); errors.Is(err, kerr.UnknownMemberID) || errors.Is(err, kerr.RebalanceInProgress) {
-				return fmt.Errorf("%w: offsets can be moved only while the group has no members", err)
-			} else if err != nil {
-				return fmt.Errorf("group %s: %w", c.Name, err)
-			}
-		}
-		if a.json {
-			return a.printJSON(map[string]any{"group": c.Name, "dry_run": c.DryRun, "offsets": positions})
-		}
-		t := newTable("TOPIC", "PARTITION", "NEW OFFSET")
-		for _, p := range positions {
-			t.add(p.Topic, p.Partition, p.Offset)
-		}
-		return a.printTable(t)
-	})
-}
-
-// targets returns the offsets that --to selects.
-func (c *groupResetCmd) targets(ctx context.Context, a *app, adm *kadm.Client) (kadm.Offsets, error) {
-	topics := []string{c.Topic}
-	if c.AllTopics {
-		committed, err := adm.FetchOffsets(ctx, c.Name)
-		if err := errors.Join(err, committed.Error()); err != nil {
-			return nil, fmt.Errorf("group %s: %w", c.Name, err)
-		}
-		topics = slices.Sorted(maps.Keys(committed))
-		if len(topics) == 0 {
-			return nil, fmt.Errorf("group %s has no committed offsets: name a topic with --topic", c.Name)
-		}
-	}
-	all, now := kadm.Offsets{}, time.Now()
-	for _, topic := range topics {
-		offsets, err := resolvePlace(ctx, a, adm, placeRequest{"--to", c.To, topic, c.Partition, now})
-		if err != nil {
-			return nil, err
-		}
-		maps.Copy(all, offsets)
-	}
-	return all, nil
 }
 
 type groupDeleteCmd struct {
@@ -218,7 +185,7 @@ func (c *groupDeleteCmd) Run(a *app) error {
 		done := []string{}
 		for _, r := range deleted.Sorted() {
 			if r.Err != nil {
-				failed = append(failed, fmt.Errorf("%s: %w", r.Group, r.Err))
+				failed = append(failed, groupError(r.Group, r.Err))
 				continue
 			}
 			done = append(done, r.Group)

@@ -34,34 +34,34 @@ type cli struct {
 	JSON        bool        `name:"json" help:"Machine-readable output."`
 	VersionFlag versionFlag `name:"version" help:"Print the version." env:"-"`
 
-	Serve       serveCmd       `cmd:"" help:"Run a node."`
-	Demo        demoCmd        `cmd:"" help:"Start a temporary node with sample data to search."`
-	Status      statusCmd      `cmd:"" help:"Show the health of the cluster."`
-	Health      healthCmd      `cmd:"" help:"Health check: exit with 0 if the node serves clients."`
-	Topic       topicCmd       `cmd:"" aliases:"topics" help:"Create, list, describe, alter and delete topics."`
-	Produce     produceCmd     `cmd:"" help:"Produce records from standard input or a file."`
-	Consume     consumeCmd     `cmd:"" help:"Print the records of a topic."`
-	Search      searchCmd      `cmd:"" help:"Search the records of a searchable topic."`
-	Get         getCmd         `cmd:"" help:"Print the latest record with a key."`
-	SavedSearch savedSearchCmd `cmd:"" aliases:"saved-searches" help:"Save searches, and count their matches for alerts."`
-	Schema      schemaCmd      `cmd:"" aliases:"schemas" help:"Manage the Avro, Protobuf and JSON schemas of the schema registry."`
-	Group       groupCmd       `cmd:"" aliases:"groups" help:"List, describe, reset and delete consumer groups."`
-	Txn         txnCmd         `cmd:"" aliases:"txns,transaction,transactions" help:"List, describe and abort transactions."`
-	User        userCmd        `cmd:"" aliases:"users" help:"Manage users and their passwords."`
-	Key         keyCmd         `cmd:"" aliases:"keys" help:"Create, list and delete API keys for the HTTP port."`
-	ACL         aclCmd         `cmd:"" name:"acl" aliases:"acls" help:"Manage ACLs (authorization)."`
-	Quota       quotaCmd       `cmd:"" aliases:"quotas" help:"Manage rate limits for users, client ids and IP addresses."`
-	Tenant      tenantCmd      `cmd:"" aliases:"tenants" help:"Create, limit, suspend and delete tenants."`
-	Security    securityCmd    `cmd:"" help:"Show or set whether ACLs are enforced."`
-	Cluster     clusterCmd     `cmd:"" help:"Manage brokers, reassignments, elections, configs and upgrades."`
-	Backup      backupCmd      `cmd:"" aliases:"backups" help:"Make, list and verify backups. To restore one, see serve --restore."`
-	Profile     profileCmd     `cmd:"" aliases:"profiles" help:"Save the addresses and credentials of clusters, and switch between them."`
-	Log         logCmd         `cmd:"" help:"Inspect segment files; change log levels."`
-	Debug       debugCmd       `cmd:"" help:"Collect diagnostics for a bug report."`
-	Version     versionCmd     `cmd:"" help:"Print the version."`
+	Serve       serveCmd       `cmd:"" section:"Run a node" help:"Run a node."`
+	Demo        demoCmd        `cmd:"" section:"Run a node" help:"Start a temporary node with sample data to search."`
+	Status      statusCmd      `cmd:"" section:"Operations" help:"Show the health of the cluster."`
+	Health      healthCmd      `cmd:"" section:"Operations" help:"Health check: exit with 0 if the node serves clients."`
+	Topic       topicCmd       `cmd:"" section:"Topics and clients" aliases:"topics" help:"Create, list, describe, alter and delete topics."`
+	Produce     produceCmd     `cmd:"" section:"Records" help:"Produce records from standard input or a file."`
+	Consume     consumeCmd     `cmd:"" section:"Records" help:"Print the records of a topic."`
+	Search      searchCmd      `cmd:"" section:"Records" help:"Search the records of a searchable topic."`
+	Get         getCmd         `cmd:"" section:"Records" help:"Print the latest record with a key."`
+	SavedSearch savedSearchCmd `cmd:"" section:"Records" aliases:"saved-searches" help:"Save searches, and count their matches for alerts."`
+	Schema      schemaCmd      `cmd:"" section:"Topics and clients" aliases:"schemas" help:"Manage the Avro, Protobuf and JSON schemas of the schema registry."`
+	Group       groupCmd       `cmd:"" section:"Topics and clients" aliases:"groups" help:"List, describe, reset and delete consumer groups."`
+	Txn         txnCmd         `cmd:"" section:"Topics and clients" aliases:"txns,transaction,transactions" help:"List, describe and abort transactions."`
+	User        userCmd        `cmd:"" section:"Access control" aliases:"users" help:"Manage users and their passwords."`
+	Key         keyCmd         `cmd:"" section:"Access control" aliases:"keys" help:"Create, list and delete API keys for the HTTP port."`
+	ACL         aclCmd         `cmd:"" section:"Access control" name:"acl" aliases:"acls" help:"Manage ACLs (authorization)."`
+	Quota       quotaCmd       `cmd:"" section:"Access control" aliases:"quotas" help:"Manage rate limits for users, client ids and IP addresses."`
+	Tenant      tenantCmd      `cmd:"" section:"Access control" aliases:"tenants" help:"Create, limit, suspend and delete tenants."`
+	Security    securityCmd    `cmd:"" section:"Access control" help:"Show or set whether ACLs are enforced."`
+	Cluster     clusterCmd     `cmd:"" section:"Operations" help:"Manage brokers, reassignments, elections, configs and upgrades."`
+	Backup      backupCmd      `cmd:"" section:"Operations" aliases:"backups" help:"Make, list and verify backups. To restore one, see serve --restore."`
+	Profile     profileCmd     `cmd:"" section:"This program" aliases:"profiles" help:"Save the addresses and credentials of clusters, and switch between them."`
+	Log         logCmd         `cmd:"" section:"Operations" help:"Inspect segment files; change log levels."`
+	Debug       debugCmd       `cmd:"" section:"Operations" help:"Collect diagnostics for a bug report."`
+	Version     versionCmd     `cmd:"" section:"This program" help:"Print the version."`
 	Watch       watchCmd       `cmd:"" hidden:"" help:"Kill the parent process when it hangs. Started by serve --watchdog."`
-	Completion  completionCmd  `cmd:"" help:"Print a completion script for a shell."`
-	Man         manCmd         `cmd:"" help:"Print the manual page, for man -l -."`
+	Completion  completionCmd  `cmd:"" section:"This program" help:"Print a completion script for a shell."`
+	Man         manCmd         `cmd:"" section:"This program" help:"Print the manual page, for man -l -."`
 	Complete    completeCmd    `cmd:"" hidden:"" help:"Print what may come next. Called by completion scripts."`
 }
 
@@ -107,7 +107,8 @@ func run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.
 	}()
 	var c cli
 	parser := newParser(&c, stdout, stderr, onlyCommand(args)...)
-	parsed, err := parser.Parse(translateSyntax(parser.Model, args))
+	args = translateSyntax(parser.Model, args)
+	parsed, err := parser.Parse(args)
 	a := &app{ctx: ctx, stdin: stdin, stdout: stdout, stderr: stderr, json: c.JSON || slices.Contains(args, "--json"), model: parser.Model}
 	if err == nil {
 		if parsed.Selected().Name != "serve" { // serve logs these warnings instead
@@ -124,7 +125,7 @@ func run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.
 // onlyCommand leaves the other commands out of the parser if the first argument names one. Describing all of them takes
 // more time than the rest of a command's start, and some megabytes.
 func onlyCommand(args []string) []kong.Option {
-	if len(args) == 0 || args[0] == "man" || args[0] == "complete" { // these describe the others
+	if len(args) == 0 || args[0] == "man" || args[0] == "complete" || args[0] == "get" { // these describe the others, or may be their verb
 		return nil
 	}
 	var others []string
@@ -154,6 +155,7 @@ func newParser(c *cli, stdout, stderr io.Writer, more ...kong.Option) *kong.Kong
 		kong.Writers(stdout, stderr),
 		kong.WithHyphenPrefixedParameters(true), // --from -1h
 		kong.Exit(func(code int) { panic(exit{code}) }),
+		kong.Help(printHelp),
 		kong.ConfigureHelp(kong.HelpOptions{Compact: true, WrapUpperBound: 100}),
 	)...)
 	if err != nil {

@@ -24,6 +24,9 @@ func (c *manCmd) Run(a *app) error {
 			name, flags = " "+n.Name+name, append(flags, n.Flags...)
 		}
 		fmt.Fprintf(&page, ".SS %s\n%s\n", roff("chronik"+name), roff(command.Help+" "+command.Detail))
+		for _, line := range examplesOf(command) {
+			fmt.Fprintf(&page, ".IP\n%s\n", roff(line))
+		}
 		for _, arg := range command.Positional {
 			fmt.Fprintf(&page, ".TP\n\\fI%s\\fR\n%s\n", roff(arg.Summary()), roff(arg.Help))
 		}

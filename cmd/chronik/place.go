@@ -25,7 +25,7 @@ const placeForms = "want earliest, latest, an offset, or a time such as 2026-12-
 func readPlace(text string, now time.Time) (place, error) {
 	p := place{offset: -1}
 	switch word := strings.ToLower(strings.TrimSpace(text)); word {
-	case "earliest", "beginning":
+	case "earliest", "beginning", "start":
 		p.earliest = true
 		return p, nil
 	case "latest", "end":

@@ -30,11 +30,14 @@ type produceCmd struct {
 	NoQuotes     bool     `help:"Quotation marks in a CSV file are ordinary characters, as in most TSV files." env:"-"`
 	Tombstones   bool     `short:"Z" aliases:"tombstone" help:"Produce a tombstone (a null value) where the value is empty." env:"-"`
 	Header       []string `short:"H" sep:"none" help:"Header of every record, repeatable." placeholder:"KEY=VALUE" env:"-"`
-	Partition    int32    `default:"-1" help:"Partition to produce to; -1: by key, or spread." env:"-"`
+	Partition    int32    `short:"p" default:"-1" help:"Partition to produce to; -1: by key, or spread." env:"-"`
 	Acks         string   `default:"all" enum:"all,1,0" help:"all, 1 or 0." env:"-"`
-	Compression  string   `default:"none" enum:"none,gzip,snappy,lz4,zstd" help:"none, gzip, snappy, lz4 or zstd." env:"-"`
-	Input        string   `default:"text" enum:"text,bytes,whole,json,csv" help:"text: one record per line, in UTF-8 or UTF-16. bytes: lines that end with a line feed, unchanged. whole: the whole input as one record. json: the output of consume --json. csv: rows as JSON objects, with the header row as keys; the default for a .csv or .tsv file." env:"-"`
+	Compression  string   `short:"z" default:"none" enum:"none,gzip,snappy,lz4,zstd" help:"none, gzip, snappy, lz4 or zstd." env:"-"`
+	Input        string   `default:"text" enum:"text,bytes,whole,json,csv" help:"text: one record per line, in UTF-8 or UTF-16. bytes: lines that end with a line feed, unchanged. whole: the whole input as one record. json: records with their keys, from consume --json, search --json or the console's export. csv: rows as JSON objects, with the header row as keys. Default: csv for a .csv or .tsv file, each element of a JSON array, each indented JSON object, or else text." placeholder:"FORM" env:"-"`
 	encodeFlags
+
+	detectJSON bool                      `kong:"-"`
+	shape      atomic.Pointer[jsonShape] `kong:"-"` // set by the reader of the input, unless that is divided by lines
 }
 
 func (c *produceCmd) readsStdin() bool { return c.File == "" || c.File == "-" }
@@ -46,6 +49,8 @@ func (c *produceCmd) Run(a *app) error {
 	if c.Delimiter == "tab" || c.Delimiter == `\t` || c.Delimiter == "" && c.Input == "csv" && strings.EqualFold(filepath.Ext(c.File), ".tsv") {
 		c.Delimiter = "\t"
 	}
+	typed := c.readsStdin() && hasTerminal(a.stdin) // each line is sent at once
+	c.detectJSON = !typed && (c.Input == "json" || !a.given["input"] && c.KeySeparator == "")
 	options, err := c.options()
 	if err != nil {
 		return err
@@ -83,6 +88,9 @@ func (c *produceCmd) Run(a *app) error {
 	}
 	if a.json {
 		return a.printJSON(map[string]any{"topic": c.Topic, "records": sent.records})
+	}
+	if shape := c.shape.Load(); shape != nil && c.Input == "text" {
+		fmt.Fprintf(a.stderr, "The input was read as %s. --input text makes a record of each line, and --input whole of everything.\n", *shape)
 	}
 	if sent.odd != "" && c.Input == "text" && c.Schema == "" {
 		fmt.Fprintln(a.stderr, sent.odd)
@@ -208,6 +216,12 @@ func (c *produceCmd) explained(err error, sent *ledger) error {
 	if c.Input == "csv" {
 		state += " The input must start with the header row again."
 	}
+	if c.shape.Load() != nil {
+		state += " Each JSON value or array element counts as one line."
+	}
+	if errors.Is(err, kerr.UnknownTopicOrPartition) {
+		err = fmt.Errorf("topic %s does not exist, and the broker did not create it; run `chronik topic create %[1]s`", c.Topic)
+	}
 	return fmt.Errorf("%w\n%s", err, state)
 }
 
@@ -250,15 +264,42 @@ func (c *produceCmd) options() ([]kgo.Opt, error) {
 
 // records returns the reader for --input. Blank lines are records only where a line is nothing but a value.
 func (c *produceCmd) records(from io.Reader) nextRecord {
-	switch {
-	case c.Input == "csv":
-		rows := newCSVRecords(textfile.NewReader(from), c.KeyColumn, c.Delimiter, c.NoQuotes)
+	if c.Input != "bytes" && c.Input != "whole" {
+		from = textfile.NewReader(from)
+	}
+	parse, skipBlank := c.splitLine, c.KeySeparator != "" || c.Schema != "" && !c.Tombstones
+	switch c.Input {
+	case "csv":
+		rows := newCSVRecords(from, c.KeyColumn, c.Delimiter, c.NoQuotes)
 		rows.untyped = c.Schema != ""
 		return rows.next
-	case c.Input == "json":
-		return lineRecords(from, "text", true, parseRecord)
+	case "json":
+		parse, skipBlank = parseRecord, true
 	}
-	return lineRecords(from, c.Input, c.KeySeparator != "" || c.Schema != "" && !c.Tombstones, c.splitLine)
+	if !c.detectJSON {
+		return lineRecords(from, c.Input, skipBlank, parse)
+	}
+	shape, from, err := shapeOf(from, c.splits)
+	switch {
+	case err != nil:
+		return func() (*kgo.Record, int, error) { return nil, 0, err }
+	case shape == byLines:
+		return lineRecords(from, c.Input, skipBlank, parse)
+	}
+	c.shape.Store(&shape)
+	return jsonRecords(from, shape, parse)
+}
+
+// splits decides whether an input of one line, which is an array, is a list of records rather than the value of one.
+func (c *produceCmd) splits(array []byte) bool {
+	ext := strings.ToLower(filepath.Ext(c.File))
+	switch {
+	case c.Input == "json":
+		return true
+	case c.Schema != "" || ext == ".jsonl" || ext == ".ndjson": // the schema may be that of an array
+		return false
+	}
+	return ext == ".json" || arrayOfObject.Match(array)
 }
 
 func (c *produceCmd) splitLine(line []byte) (*kgo.Record, error) {

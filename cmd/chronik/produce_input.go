@@ -7,13 +7,12 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"regexp"
 	"sync"
 	"unicode/utf8"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
-
-	"github.com/chronik-stream/chronik/internal/textfile"
 )
 
 // maxLine bounds a record of standard input.
@@ -52,12 +51,10 @@ func readInput(open func() nextRecord) <-chan inputRecord {
 	return records
 }
 
-// lineRecords makes a record of each line. kind is text, bytes or whole.
+// lineRecords makes a record of each line. kind is the value of --input.
 func lineRecords(r io.Reader, kind string, skipBlank bool, parse func(line []byte) (*kgo.Record, error)) nextRecord {
 	split := bufio.ScanLines // a carriage return in front of the line feed belongs to the end of the line
 	switch kind {
-	case "text":
-		r = textfile.NewReader(r)
 	case "bytes":
 		split = scanBytes
 	case "whole":
@@ -141,10 +138,15 @@ func (l *ledger) add(line int, value []byte) func(*kgo.Record, error) {
 	}
 }
 
-// oddity describes content that suggests a wrong file encoding. The bytes are still stored unchanged, because they may
-// be intended.
+// exportedRecord matches the start of what consume --json, search --json and the console's export write.
+var exportedRecord = regexp.MustCompile(`^\{"topic":"[\w.-]+","partition":\d+,"offset":\d+,`)
+
+// oddity describes content that suggests a wrong file encoding or --input. The bytes are still stored unchanged,
+// because they may be intended.
 func oddity(line int, value []byte) string {
 	switch {
+	case line == 1 && exportedRecord.Match(value):
+		return "The lines look like exported records, and each is stored whole, as a value. To restore their keys and values, add --input json."
 	case !utf8.Valid(value) || bytes.IndexByte(value, 0) >= 0:
 		return fmt.Sprintf("Line %d is not UTF-8 text, and its bytes are stored as they are. To store text, save or convert it as UTF-8 first.", line)
 	case bytes.IndexByte(value, '\r') >= 0:

@@ -42,9 +42,15 @@ func printable(r *kgo.Record) printedRecord {
 	return p
 }
 
-// parseRecord reads one line of consume --json. The partition is -1 if the line has none.
+// parseRecord reads one line of consume --json, search --json or the console's export. The last two have a source in
+// place of the value. The partition is -1 if the line has none.
 func parseRecord(line []byte) (*kgo.Record, error) {
-	var p printedRecord
+	var p struct {
+		printedRecord
+		Source             json.RawMessage
+		Wrapped, Undecoded string
+		Time               json.RawMessage
+	}
 	in := json.NewDecoder(bytes.NewReader(line))
 	in.DisallowUnknownFields()
 	err := in.Decode(&p)
@@ -53,7 +59,11 @@ func parseRecord(line []byte) (*kgo.Record, error) {
 		err = errors.New("more than one JSON value")
 	case err == nil && !utf8.Valid(line):
 		err = errors.New("invalid UTF-8")
-	case err == nil && p.Key == nil && p.Value == nil && !bytes.Contains(line, []byte(`"value"`)):
+	case err == nil && p.Source != nil && (p.Value != nil || p.Topic == ""):
+		err = errors.New("it has a source, but is not an exported record")
+	case err == nil && p.Source == nil && (p.Wrapped+p.Undecoded != "" || p.Time != nil):
+		err = errors.New("it has fields of an exported record, but no source")
+	case err == nil && p.Source == nil && p.Key == nil && p.Value == nil && !bytes.Contains(line, []byte(`"value"`)):
 		err = errors.New("neither key nor value")
 	}
 	if err != nil {
@@ -64,6 +74,9 @@ func parseRecord(line []byte) (*kgo.Record, error) {
 		r.Partition = *p.Partition
 	}
 	r.Key, r.Value, err = decodePair(p.Key, p.Value, p.Base64)
+	if err == nil && p.Source != nil {
+		r.Value, err = unwrapSource(p.Source, p.Wrapped)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -80,6 +93,32 @@ func parseRecord(line []byte) (*kgo.Record, error) {
 		r.Headers = append(r.Headers, kgo.RecordHeader{Key: string(key), Value: value})
 	}
 	return r, nil
+}
+
+// unwrapSource returns the value of a search hit, whose source wraps everything except a JSON object.
+func unwrapSource(source json.RawMessage, wrapped string) ([]byte, error) {
+	var wrapper struct {
+		Value  json.RawMessage `json:"value"`
+		Binary []byte          `json:"value_base64"`
+	}
+	if wrapped == "" {
+		return source, nil
+	}
+	if err := json.Unmarshal(source, &wrapper); err != nil {
+		return nil, fmt.Errorf("source: %w", err)
+	}
+	var text string
+	switch {
+	case wrapped == "tombstone":
+		return nil, nil
+	case wrapped == "binary" && wrapper.Binary != nil:
+		return wrapper.Binary, nil
+	case wrapped == "json" && wrapper.Value != nil:
+		return wrapper.Value, nil
+	case wrapped == "text" && json.Unmarshal(wrapper.Value, &text) == nil:
+		return []byte(text), nil
+	}
+	return nil, fmt.Errorf("the source does not wrap a value of the kind %q", wrapped)
 }
 
 // sourcePartitioner keeps the records of one partition together and in order: a record goes to the partition that it

@@ -275,24 +275,16 @@ func (l *foundLine) keyText() string {
 
 // valueText returns the value as it was produced. The API wraps everything except JSON objects.
 func (l *foundLine) valueText() string {
-	var wrapper struct {
-		Value  json.RawMessage `json:"value"`
-		Binary []byte          `json:"value_base64"`
-	}
-	if l.Wrapped == "" || json.Unmarshal(l.Source, &wrapper) != nil {
+	value, err := unwrapSource(l.Source, l.Wrapped)
+	switch {
+	case err != nil:
 		return printableText(string(l.Source))
-	}
-	var text string
-	switch l.Wrapped {
-	case "tombstone":
+	case l.Wrapped == "tombstone":
 		return "(tombstone)"
-	case "binary":
-		return "0x" + hex.EncodeToString(wrapper.Binary)
-	case "text":
-		_ = json.Unmarshal(wrapper.Value, &text) // the API wraps it as a string
-		return printableText(text)
+	case l.Wrapped == "binary":
+		return "0x" + hex.EncodeToString(value)
 	}
-	return printableText(string(wrapper.Value))
+	return printableText(string(value))
 }
 
 // printableText keeps a record on one line and escapes terminal control sequences.

@@ -10,6 +10,7 @@ import (
 	"io"
 	"net/http"
 	"net/url"
+	"regexp"
 	"strconv"
 	"strings"
 	"time"
@@ -150,6 +151,8 @@ func (f *httpFlags) send(ctx context.Context, wait time.Duration, method, path s
 	return nil
 }
 
+var noSuchIndex = regexp.MustCompile(`^no such index \[(.*)\]$`)
+
 // refusedBy parses an error response. A starting node responds with plain text.
 func refusedBy(node string, resp *http.Response, answer []byte) error {
 	refused := &refusedError{status: resp.StatusCode, body: answer, reason: fmt.Sprintf("%s: %s", node, resp.Status)}
@@ -164,6 +167,9 @@ func refusedBy(node string, resp *http.Response, answer []byte) error {
 	default:
 		_ = json.Unmarshal(said.Error, &refused.reason) // on failure, only the status is reported
 	}
+	if topic := noSuchIndex.FindStringSubmatch(refused.reason); topic != nil {
+		refused.reason = missingTopic(topic[1]).Error()
+	}
 	return refused
 }
 
@@ -175,7 +181,7 @@ func (f *httpFlags) explained(ctx context.Context, wait time.Duration, topic str
 	}
 	var found struct{ Searchable bool }
 	if f.get(ctx, wait, "/v1/topics/"+url.PathEscape(topic), &found) != nil || found.Searchable {
-		return fmt.Errorf("%w\n`chronik topic list` shows the existing topics", err)
+		return err
 	}
 	return fmt.Errorf("topic %s is not searchable yet. To index its existing and new records, run:\n\n  chronik topic alter %s --set search.enable=true", topic, topic)
 }

@@ -27,7 +27,7 @@ func eventually(t *testing.T, want string, args ...string) {
 func TestSearchCommand(t *testing.T) {
 	_, flags := node(t)
 	with := func(args ...string) []string { return append(args, flags...) }
-	if r := command(t, "", "search", "logs", "disk"); r.code != 1 || !strings.Contains(r.stderr, "no such index [logs]\n`chronik topic list` shows") {
+	if r := command(t, "", "search", "logs", "disk"); r.code != 1 || !strings.Contains(r.stderr, "topic logs does not exist; `chronik topic list` shows") {
 		t.Errorf("no such topic: %+v", r)
 	}
 	ok(t, "", with("topic", "create", "logs")...)

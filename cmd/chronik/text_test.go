@@ -13,7 +13,6 @@ import (
 	"unicode/utf16"
 
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/chronik-stream/chronik/internal/textfile"
 )
@@ -64,8 +63,7 @@ func TestBytesBelongToTheirOwner(t *testing.T) {
 }
 
 func allLines(r io.Reader, kind string) (all []string, err error) {
-	asItIs := func(line []byte) (*kgo.Record, error) { return &kgo.Record{Value: line}, nil }
-	for in := range readInput(func() nextRecord { return lineRecords(r, kind, false, asItIs) }) {
+	for in := range readInput(func() nextRecord { return (&produceCmd{Input: kind}).records(r) }) {
 		if in.err != nil {
 			return all, in.err
 		}

@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/chronik-stream/chronik/internal/deadline"
 	"github.com/chronik-stream/chronik/internal/uuid"
 )
 
@@ -21,18 +22,24 @@ type topicCmd struct {
 	Create        topicCreateCmd        `cmd:"" help:"Create a topic."`
 	List          topicListCmd          `cmd:"" aliases:"ls,get" help:"List topics."`
 	Describe      topicDescribeCmd      `cmd:"" aliases:"show" help:"Show partitions, offsets and configs of a topic."`
-	Alter         topicAlterCmd         `cmd:"" help:"Change configs, add partitions or change the replication factor."`
+	Alter         topicAlterCmd         `cmd:"" aliases:"alter-config" help:"Change configs, add partitions or change the replication factor."`
 	DeleteRecords topicDeleteRecordsCmd `cmd:"" aliases:"trim-prefix" help:"Delete the oldest records of a topic."`
 	Erase         topicEraseCmd         `cmd:"" help:"Delete a key from a compacted topic, and print when its values will be gone from all disks."`
 	Delete        topicDeleteCmd        `cmd:"" aliases:"rm" help:"Delete topics and all their records."`
 }
 
+// topicConfigFlags are the same for every command that sets the configs of a topic.
+type topicConfigFlags struct {
+	Config map[string]string `short:"c" aliases:"set,topic-config" complete:"topic-config" help:"Topic config to set, repeatable. Also --set." placeholder:"KEY=VALUE" env:"-"`
+}
+
 type topicCreateCmd struct {
 	clientFlags
-	Name              string            `arg:"" complete:"new-topic" help:"Name of the topic."`
-	Partitions        int32             `default:"-1" help:"Number of partitions; -1: num.partitions of the broker." env:"-"`
-	ReplicationFactor int16             `default:"-1" help:"Replicas of each partition; -1: the broker's default." env:"-"`
-	Config            map[string]string `short:"c" complete:"topic-config" help:"Topic config, repeatable." placeholder:"KEY=VALUE" env:"-"`
+	Name              string `arg:"" complete:"new-topic" help:"Name of the topic."`
+	Partitions        int32  `short:"p" default:"-1" help:"Number of partitions; -1: num.partitions of the broker." env:"-"`
+	ReplicationFactor int16  `short:"r" aliases:"replicas" default:"-1" help:"Replicas of each partition; -1: the broker's default." env:"-"`
+	topicConfigFlags
+	IfNotExists bool `help:"Succeed if the topic exists, and leave it as it is." env:"-"`
 }
 
 func (c *topicCreateCmd) Run(a *app) error {
@@ -41,16 +48,37 @@ func (c *topicCreateCmd) Run(a *app) error {
 		for k, v := range a.configNumbers(c.Config) {
 			configs[k] = &v
 		}
-		created, err := adm.CreateTopic(ctx, c.Partitions, c.ReplicationFactor, configs, c.Name)
-		if err := detailed(err, created.ErrMessage); err != nil {
+		topic, err := adm.CreateTopic(ctx, c.Partitions, c.ReplicationFactor, configs, c.Name)
+		exists := c.IfNotExists && errors.Is(err, kerr.TopicAlreadyExists)
+		switch {
+		case exists && a.json:
+			topic, err = existingTopic(ctx, adm, c.Name)
+		case exists:
+			_, err = fmt.Fprintf(a.stdout, "Topic %s already exists, and was not changed.\n", c.Name)
+			return err
+		}
+		if err := detailed(err, topic.ErrMessage); err != nil {
 			return err
 		}
 		if a.json {
-			return a.printJSON(map[string]any{"name": c.Name, "id": uuid.ID(created.ID), "partitions": created.NumPartitions, "replication_factor": created.ReplicationFactor})
+			return a.printJSON(map[string]any{
+				"name": c.Name, "id": uuid.ID(topic.ID), "partitions": topic.NumPartitions, "replication_factor": topic.ReplicationFactor, "created": !exists,
+			})
 		}
-		_, err = fmt.Fprintf(a.stdout, "Created topic %s with %s.\n", c.Name, counted(int(created.NumPartitions), "partition"))
+		_, err = fmt.Fprintf(a.stdout, "Created topic %s with %s.\n", c.Name, counted(int(topic.NumPartitions), "partition"))
 		return err
 	})
+}
+
+// existingTopic describes a topic as its creation did. If another client has just created it, a broker may not know it yet.
+func existingTopic(ctx context.Context, adm *kadm.Client, name string) (kadm.CreateTopicResponse, error) {
+	for {
+		topics, err := adm.ListTopics(ctx, name)
+		t := topics[name]
+		if !errors.Is(t.Err, kerr.UnknownTopicOrPartition) || deadline.Sleep(ctx, pollPause) != nil {
+			return kadm.CreateTopicResponse{ID: t.ID, NumPartitions: int32(len(t.Partitions)), ReplicationFactor: int16(t.Partitions.NumReplicas())}, cmp.Or(err, t.Err)
+		}
+	}
 }
 
 type topicListCmd struct{ clientFlags }
@@ -116,7 +144,7 @@ func (c *topicDescribeCmd) Run(a *app) error {
 		}
 		topic := topics[c.Name]
 		if topic.Err != nil {
-			return topic.Err
+			return topicError(c.Name, topic.Err)
 		}
 		parts, err := c.partitions(ctx, client, adm, topic)
 		if err != nil {
@@ -299,11 +327,11 @@ func configLine(overrides map[string]string) string {
 type topicAlterCmd struct {
 	clientFlags
 	confirmFlags
-	Name              string            `arg:"" complete:"topic" help:"Name of the topic."`
-	Set               map[string]string `complete:"topic-config" help:"Config to set, repeatable." placeholder:"KEY=VALUE" env:"-"`
-	Delete            []string          `help:"Config to reset to its default, repeatable." placeholder:"KEY" env:"-"`
-	Partitions        int32             `help:"New number of partitions; it can only rise." env:"-"`
-	ReplicationFactor int               `help:"New number of replicas of each partition." env:"-"`
+	Name string `arg:"" complete:"topic" help:"Name of the topic."`
+	topicConfigFlags
+	Delete            []string `help:"Config to reset to its default, repeatable." placeholder:"KEY" env:"-"`
+	Partitions        int32    `short:"p" help:"New number of partitions; it can only rise." env:"-"`
+	ReplicationFactor int      `short:"r" aliases:"replicas" help:"New number of replicas of each partition." env:"-"`
 }
 
 func (c *topicAlterCmd) question() string {
@@ -321,12 +349,12 @@ func (c *topicAlterCmd) question() string {
 }
 
 func (c *topicAlterCmd) Run(a *app) error {
-	if len(c.Set)+len(c.Delete) == 0 && c.Partitions == 0 && c.ReplicationFactor == 0 {
-		return wrongUse("nothing to change: give --set, --delete, --partitions or --replication-factor")
+	if len(c.Config)+len(c.Delete) == 0 && c.Partitions == 0 && c.ReplicationFactor == 0 {
+		return wrongUse("nothing to change: give --config, --delete, --partitions or --replication-factor")
 	}
 	return c.admin(a, func(ctx context.Context, adm *kadm.Client) error {
 		var changes []kadm.AlterConfig
-		for k, v := range a.configNumbers(c.Set) {
+		for k, v := range a.configNumbers(c.Config) {
 			changes = append(changes, kadm.AlterConfig{Op: kadm.SetConfig, Name: k, Value: &v})
 		}
 		for _, k := range c.Delete {
@@ -339,7 +367,7 @@ func (c *topicAlterCmd) Run(a *app) error {
 			}
 			for _, r := range altered {
 				if err := detailed(r.Err, r.ErrMessage); err != nil {
-					return err
+					return topicError(c.Name, err)
 				}
 			}
 		}
@@ -350,7 +378,7 @@ func (c *topicAlterCmd) Run(a *app) error {
 			}
 			for _, r := range updated {
 				if err := detailed(r.Err, r.ErrMessage); err != nil {
-					return err
+					return topicError(c.Name, err)
 				}
 			}
 		}
@@ -387,7 +415,7 @@ func (c *topicDeleteCmd) Run(a *app) error {
 		done := []string{}
 		for _, r := range deleted.Sorted() {
 			if err := detailed(r.Err, r.ErrMessage); err != nil {
-				failed = append(failed, fmt.Errorf("%s: %w", r.Topic, err))
+				failed = append(failed, topicError(r.Topic, err))
 				continue
 			}
 			done = append(done, r.Topic)

@@ -101,7 +101,7 @@ func (c *topicEraseCmd) awaitStable(a *app, client *kgo.Client) error {
 	admin := kadm.NewClient(client)
 	ends, err := admin.ListEndOffsets(ctx, c.Name)
 	if err := cmp.Or(err, ends.Error()); err != nil {
-		return fmt.Errorf("topic %s: %w", c.Name, err)
+		return topicError(c.Name, err)
 	}
 	for held := []int32(nil); ; {
 		stable, err := admin.ListCommittedOffsets(ctx, c.Name)
@@ -109,7 +109,7 @@ func (c *topicEraseCmd) awaitStable(a *app, client *kgo.Client) error {
 			return fmt.Errorf("an open transaction hides the newest records of partition %d, so nothing was written. Repeat the "+
 				"command when it has ended; `chronik txn list` shows it", slices.Min(held))
 		} else if err := cmp.Or(err, stable.Error()); err != nil {
-			return fmt.Errorf("topic %s: %w", c.Name, err)
+			return topicError(c.Name, err)
 		}
 		held = nil
 		ends.Each(func(end kadm.ListedOffset) {

@@ -14,7 +14,7 @@ type topicDeleteRecordsCmd struct {
 	confirmFlags
 	Name      string `arg:"" complete:"topic" help:"Name of the topic."`
 	Before    string `required:"" help:"Delete the records before this position: latest (all), an offset, or a time such as 2026-01-31 or -7d." env:"-"`
-	Partition int32  `default:"-1" help:"Partition to delete from; -1: all." env:"-"`
+	Partition int32  `short:"p" default:"-1" help:"Partition to delete from; -1: all." env:"-"`
 	DryRun    bool   `help:"Show the new start offsets without deleting." env:"-"`
 }
 
@@ -91,7 +91,7 @@ func resolvePlace(ctx context.Context, a *app, adm *kadm.Client, q placeRequest)
 		listed, err = ofAll(adm.ListEndOffsets(ctx, q.topic))
 	}
 	if err != nil {
-		return nil, fmt.Errorf("topic %s: %w", q.topic, err)
+		return nil, topicError(q.topic, err)
 	}
 	if _, ok := listed.Lookup(q.topic, q.partition); !ok && q.partition >= 0 {
 		return nil, fmt.Errorf("topic %s has no partition %d, only 0 to %d", q.topic, q.partition, len(listed[q.topic])-1)

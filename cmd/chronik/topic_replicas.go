@@ -17,7 +17,7 @@ func (f *clientFlags) setReplicationFactor(ctx context.Context, a *app, adm *kad
 		err = meta.Topics[name].Err
 	}
 	if err != nil {
-		return fmt.Errorf("topic %s: %w", name, err)
+		return topicError(name, err)
 	}
 	if factor < 1 || factor > len(meta.Brokers) {
 		return fmt.Errorf("replication factor %d: it must be from 1 to %d, the number of brokers that are up", factor, len(meta.Brokers))

@@ -42,7 +42,7 @@ func (u *unread) begin(ctx context.Context, adm *kadm.Client, only int32, from p
 	}
 	ends, err := ofAll(adm.ListEndOffsets(ctx, u.topic))
 	if err != nil {
-		return fmt.Errorf("topic %s: %w", u.topic, err)
+		return topicError(u.topic, err)
 	}
 	if _, ok := ends.Lookup(u.topic, only); !ok && only >= 0 {
 		return fmt.Errorf("topic %s has no partition %d, only 0 to %d", u.topic, only, len(ends[u.topic])-1)
@@ -55,7 +55,7 @@ func (u *unread) begin(ctx context.Context, adm *kadm.Client, only int32, from p
 		firsts, err = ofAll(adm.ListOffsetsAfterMilli(ctx, from.at.UnixMilli(), u.topic))
 	}
 	if err != nil {
-		return fmt.Errorf("topic %s: %w", u.topic, err)
+		return topicError(u.topic, err)
 	}
 	u.left, u.ends = map[int32]stretch{}, map[int32]int64{}
 	furthest := int64(0)

@@ -1,0 +1,143 @@
+package main
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/alecthomas/kong"
+)
+
+// translateSyntax rewrites the syntax of other tools into this program's: `-b HOST topic list --format json` (rpk),
+// `help topic` (git), `get topics` (kubectl) and `consume --topic orders --from-beginning` (Kafka). A command line that is
+// valid as it is keeps its meaning.
+func translateSyntax(app *kong.Application, args []string) []string {
+	args, global := cutGlobalFlags(app.Node, args)
+	if len(args) > 0 && args[0] == "help" {
+		args = append(args[1:], "--help")
+	}
+	if verbComesFirst(app.Node, args) {
+		args[0], args[1] = args[1], args[0]
+	}
+	node, depth := app.Node, 0
+	for depth < len(args) && childOf(node, args[depth]) != nil {
+		node = childOf(node, args[depth])
+		depth++
+	}
+	if len(node.Children) > 0 { // there is no command, so only help or an error follows, which the flags must not hide
+		return append(slices.DeleteFunc(global, func(flag []string) bool { return flagOf(node, flag[0]) == nil }).words(), args...)
+	}
+	return slices.Concat(args[:depth], translateFlags(node, append(global.words(), args[depth:]...)))
+}
+
+// typedFlags are flags as they were typed, each with its value.
+type typedFlags [][]string
+
+func (f typedFlags) words() []string { return slices.Concat(f...) }
+
+// cutGlobalFlags takes out the global flags that come before the last word of the command.
+func cutGlobalFlags(node *kong.Node, args []string) (rest []string, global typedFlags) {
+	for len(args) > 0 && len(node.Children) > 0 {
+		if child := childOf(node, args[0]); child != nil {
+			node, rest, args = child, append(rest, args[0]), args[1:]
+			continue
+		}
+		n := 0
+		for _, leaf := range node.Leaves(false) {
+			if flag := flagOf(leaf, args[0]); flag != nil && isGlobal(leaf, flag) {
+				n = wordsOfFlag(flag, args[0])
+			}
+		}
+		if n == 0 || n > len(args) {
+			break
+		}
+		global, args = append(global, args[:n]), args[n:]
+	}
+	return append(rest, args...), global
+}
+
+// isGlobal reports whether a flag of a command is one of the program's own, or of clientFlags.
+func isGlobal(command *kong.Node, flag *kong.Flag) bool {
+	return flag.Group != nil || !slices.Contains(command.Flags, flag)
+}
+
+// verbComesFirst reports whether the first two words are a command in reverse order. As get is also a command itself, it
+// is a verb only if the other words fit: `get users` lists the users, and `get users u1` looks up a key.
+func verbComesFirst(root *kong.Node, args []string) bool {
+	if len(args) < 2 || childOf(root, args[1]) == nil {
+		return false
+	}
+	command := childOf(childOf(root, args[1]), args[0])
+	if command == nil || args[0] != "get" {
+		return command != nil && childOf(root, args[0]) == nil
+	}
+	arguments, words := 0, translateFlags(command, args[2:])
+	for i := 0; i < len(words); i++ {
+		switch flag := flagOf(command, words[i]); {
+		case words[i] == "--":
+			return arguments+len(words[i+1:]) <= len(command.Positional)
+		case flag != nil:
+			i += wordsOfFlag(flag, words[i]) - 1
+		case strings.HasPrefix(words[i], "-"):
+			return false
+		default:
+			arguments++
+		}
+	}
+	return arguments <= len(command.Positional)
+}
+
+// translateFlags rewrites the flags that a command does not have. It leaves the values of its own flags alone.
+func translateFlags(command *kong.Node, args []string) (out []string) {
+	takesTopic := len(command.Positional) > 0 && strings.HasSuffix(command.Positional[0].Tag.Get("complete"), "topic")
+	for len(args) > 0 && args[0] != "--" {
+		name, value, joined := strings.Cut(args[0], "=")
+		n := 1
+		if !joined && len(args) > 1 {
+			value, n = args[1], 2
+		}
+		switch flag := flagOf(command, args[0]); {
+		case flag != nil:
+			n = min(wordsOfFlag(flag, args[0]), len(args))
+			out = append(out, args[:n]...)
+		case name == "--topic" && takesTopic && value != "":
+			out = append([]string{value}, out...)
+		case name == "--format" && strings.EqualFold(value, "json"):
+			out = append(out, "--json")
+		case args[0] == "--from-beginning" && command.Name == "consume": // that is the default
+			n = 1
+		default:
+			out, n = append(out, args[0]), 1
+		}
+		args = args[n:]
+	}
+	return append(out, args...)
+}
+
+func childOf(node *kong.Node, name string) *kong.Node {
+	for _, child := range node.Children {
+		if child.Name == name || slices.Contains(child.Aliases, name) {
+			return child
+		}
+	}
+	return nil
+}
+
+// flagOf returns the flag of a command that a word such as --user, --user=alice, -b or -bHOST gives, or nil.
+func flagOf(node *kong.Node, word string) *kong.Flag {
+	name, _, _ := strings.Cut(word, "=")
+	name, long := strings.CutPrefix(name, "--")
+	for _, flag := range slices.Concat(node.AllFlags(false)...) {
+		if long && (name == flag.Name || slices.Contains(flag.Aliases, name)) || flag.Short != 0 && strings.HasPrefix(word, "-"+string(flag.Short)) {
+			return flag
+		}
+	}
+	return nil
+}
+
+// wordsOfFlag returns 2 if the value of a flag is the word after this one, and otherwise 1.
+func wordsOfFlag(flag *kong.Flag, word string) int {
+	if flag.IsBool() || strings.Contains(word, "=") || !strings.HasPrefix(word, "--") && len(word) > 2 {
+		return 1
+	}
+	return 2
+}
