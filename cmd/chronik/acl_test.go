@@ -76,7 +76,7 @@ func TestConsoleAndCLIReadPatternsAlike(t *testing.T) {
 		}
 	}
 	ann, bob := ok(t, "", append([]string{"acl", "list", "ann"}, flags...)...), ok(t, "", append([]string{"acl", "list", "bob"}, flags...)...)
-	if strings.ReplaceAll(ann, "ann", "bob") != bob || strings.Count(bob, "User:bob") != 3 {
+	if strings.ReplaceAll(ann, "ann", "bob") != bob || strings.Count(bob, "User:bob") != 4 { // in quotes, secret* names a schema subject
 		t.Errorf("from the CLI:\n%sfrom the console:\n%s", ann, bob)
 	}
 }
