@@ -165,10 +165,15 @@ func (e detailedError) Unwrap() error { return e.code }
 
 // topicError names the topic of an error.
 func topicError(topic string, err error) error {
+	return ifMissing(topic, fmt.Errorf("topic %s: %w", topic, err))
+}
+
+// ifMissing says in plain words that a topic does not exist, and returns other errors as they are.
+func ifMissing(topic string, err error) error {
 	if errors.Is(err, kerr.UnknownTopicOrPartition) {
 		return missingTopic(topic)
 	}
-	return fmt.Errorf("topic %s: %w", topic, err)
+	return err
 }
 
 // missingTopic is the error for the name of a topic that does not exist.

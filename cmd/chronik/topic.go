@@ -367,7 +367,7 @@ func (c *topicAlterCmd) Run(a *app) error {
 			}
 			for _, r := range altered {
 				if err := detailed(r.Err, r.ErrMessage); err != nil {
-					return topicError(c.Name, err)
+					return ifMissing(c.Name, err)
 				}
 			}
 		}
@@ -378,7 +378,7 @@ func (c *topicAlterCmd) Run(a *app) error {
 			}
 			for _, r := range updated {
 				if err := detailed(r.Err, r.ErrMessage); err != nil {
-					return topicError(c.Name, err)
+					return ifMissing(c.Name, err)
 				}
 			}
 		}
