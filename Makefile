@@ -198,7 +198,7 @@ differential: ## Compare 10,000 generated searches with a real OpenSearch, which
 
 .PHONY: schema-test
 schema-test: export CHRONIK_SCHEMAS = 1
-schema-test: ## The schema registry against Confluent's serializers and Avro's Java library, which it installs, and under faults
+schema-test: ## The schema registry against Confluent's clients, Avro's Java library and Wire, which it installs, and under faults
 	./integration/schemas/setup.sh
 	CHRONIK_AVRO_JARS=$(CURDIR)/.cache/schemas/jars $(TEST) -count=1 -v -p 1 -timeout 20m -bench . ./internal/schemas/serde ./internal/schemas ./integration/schemas
 

@@ -12,17 +12,18 @@ import (
 
 const proto3 = `syntax = "proto3"; package shop; `
 
-// layouts are Protobuf schemas that Wire prints in another order or spelling.
+// layouts are Protobuf schemas that Wire prints in another order or spelling. None has a list as the value of an
+// option, because Wire parses such a list but fails to print it.
 var layouts = []string{
 	proto3 + `message O { message L { string s = 1; } repeated L l = 1; map<string, L> m = 2; message K {} }`,
 	proto3 + `message O { oneof o { bool a = 3; } enum E { A = 0; } optional E e = 2; reserved 9, 5 to 7; reserved "x";
 		option deprecated = true; map<int32, E> z = 4; map<int32, E> y = 1; }`,
 	proto3 + `service S { rpc A(M) returns (stream M) {} rpc B(stream M) returns (M) { option deprecated = true; }; }
-		enum E { Z = 0; N = -0x1; } message M {}`,
+		enum E { Z = 0; N = -1; H = 0x10; } message M {}`,
 	proto3 + `import public "google/type/date.proto"; import "google/type/money.proto"; option java_package = 'a' "b";
 		message M { google.type.Money m = 1 [json_name = "x", deprecated = true]; }`,
-	proto3 + `import "confluent/meta.proto"; message M { option (confluent.message_meta).tags = ["A"];
-		string a = 1 [(confluent.field_meta).tags = ["PII", "X"], (confluent.field_meta).doc = "é\n\"q\""];
+	proto3 + `import "confluent/meta.proto"; message M { option (confluent.message_meta).tags = "A";
+		string a = 1 [(confluent.field_meta).tags = "PII", (confluent.field_meta).doc = "é\n\"q\""];
 		string b = 2 [(confluent.field_meta) = {tags: "A" params {key: "k" value: "v"} tags: "B"}]; }`,
 	proto3 + `message M { int32 a = 1 [(v.rules).int32 = {gt: 0 in: [1, 2]}, (x) = {a {b: C} a {b: D} s: 'q'; f: -1.50}]; }
 		service S { rpc G(M) returns (M) { option (google.api.http) = {get: "/a" more {get: "/b"}}; } }`,
