@@ -88,7 +88,7 @@ func (d *recordDecoder) decode(a *app, r *kgo.Record) (*kgo.Record, error) {
 type encodeFlags struct {
 	Schema    string `aliases:"value-schema" help:"Encode each value, given as JSON, with a registered schema, such as orders-value. Default version: the latest." placeholder:"SUBJECT[@VERSION]" env:"-"`
 	KeySchema string `help:"The same for keys." placeholder:"SUBJECT[@VERSION]" env:"-"`
-	Message   string `help:"Protobuf message of --schema. Default: its first." placeholder:"NAME" env:"-"`
+	Message   string `help:"Protobuf message of --schema. Default: its first, or the one that the input names or fits." placeholder:"NAME" env:"-"`
 	externalFlags
 }
 

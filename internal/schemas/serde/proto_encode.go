@@ -32,12 +32,14 @@ func (f *protoFile) encode(dst []byte, v *value, name string) ([]byte, error) {
 	if m == nil {
 		return nil, fmt.Errorf("%w: %q", errMessageIndex, name)
 	}
-	payload, err := f.marshal(m, v)
-	if err != nil && name == "" {
-		if other := rivalOf(m, f.messages, v); other != nil {
-			err = fmt.Errorf(`%w; for another message, add "@type":%q or choose that message`, err, other.descriptor.FullName())
+	if name == "" && m.shape == asObject && !m.hasFieldsOf(v) { // the decoder omits @type if only one message has them
+		if other := rivalOf(m, f.messages, v); other != nil && rivalOf(other, f.messages, v) != nil {
+			return nil, fmt.Errorf(`its fields fit several messages; name one, as in "@type":%q`, other.descriptor.FullName())
+		} else if other != nil {
+			m, indexes = f.messageNamed(string(other.descriptor.FullName()))
 		}
 	}
+	payload, err := f.marshal(m, v)
 	return append(appendIndexes(dst, indexes), payload...), err
 }
 
@@ -46,11 +48,14 @@ func withoutType(v *value) *value {
 	return &value{kind: objectValue, members: members}
 }
 
+func (m *protoMessage) hasFieldsOf(v *value) bool {
+	return v.is(objectValue) && !slices.ContainsFunc(v.members, func(member *value) bool { return m.fieldNamed(member.key) == nil })
+}
+
 // rivalOf returns a message other than m that has all the fields of an object, or nil.
 func rivalOf(m *protoMessage, among []*protoMessage, v *value) *protoMessage {
 	for _, other := range among {
-		lacks := func(member *value) bool { return other.fieldNamed(member.key) == nil }
-		if other != m && !other.mapEntry && v.is(objectValue) && !slices.ContainsFunc(v.members, lacks) {
+		if other != m && !other.mapEntry && other.hasFieldsOf(v) {
 			return other
 		} else if nested := rivalOf(m, other.nested, v); nested != nil {
 			return nested

@@ -53,6 +53,7 @@ func TestCopyingKeepsTheType(t *testing.T) {
 		{JSON, `{}`, `"a"`, `a`},
 		{Protobuf, messages, "\x00\x08\x07", `{"id":7}`},
 		{Protobuf, messages, "\x02\x02\x08\x07", `{"@type":"p.B","id":7}`},
+		{Protobuf, messages + "message C { bool c = 1; }", "\x02\x04\x08\x01", `{"c":true}`},
 		{Protobuf, messages, "\x04\x00\x00", `{"@type":"p.A.N"}`},
 	} {
 		value := append(schemaid.Prefix(1), c[2]...)
@@ -66,7 +67,7 @@ func TestCopyingKeepsTheType(t *testing.T) {
 		{JSON, `{"required":["a"]}`, `{"b":1}`, "missing"},
 		{JSON, `{"required":["a"]}`, `{"a":1`, "invalid JSON"},
 		{Protobuf, messages, `{"@type":"p.C"}`, "no such message"},
-		{Protobuf, messages + "message C { bool c = 1; }", `{"c":true}`, `"@type":"p.C"`},
+		{Protobuf, messages + "message C { bool c = 1; } message D { bool c = 1; }", `{"c":true}`, `"@type":"p.C"`},
 	} {
 		if _, err := mustParse(t, c[0], c[1]).EncodeText(1, []byte(c[2]), ""); err == nil || !strings.Contains(err.Error(), c[3]) {
 			t.Errorf("%s as %s: %v, want %s", c[2], c[1], err, c[3])
