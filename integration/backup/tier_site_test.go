@@ -82,8 +82,11 @@ func listOffset(s *site, client *kgo.Client, topic string, ts int64) kmsg.ListOf
 	req, p := kmsg.NewPtrListOffsetsRequest(), kmsg.NewListOffsetsRequestTopicPartition()
 	p.Timestamp, req.Topics = ts, []kmsg.ListOffsetsRequestTopic{{Topic: topic}}
 	req.Topics[0].Partitions = append(req.Topics[0].Partitions, p)
-	resp, err := req.RequestWith(s.bounded(), client)
-	testutil.Must(s.t, err)
+	var resp *kmsg.ListOffsetsResponse
+	s.eventually(func() (err error) { // the node that the client asks may not know a new topic yet
+		resp, err = req.RequestWith(s.bounded(), client)
+		return err
+	})
 	return resp.Topics[0].Partitions[0]
 }
 
