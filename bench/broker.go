@@ -32,6 +32,8 @@ type product struct {
 	cluster  func(member, []member) []string // returns the arguments for one node of a cluster
 	// replicates returns the address from which a cluster node serves replication.
 	replicates func(member) string
+	// idlePartitions is the size of a topic that stays empty beside every workload.
+	idlePartitions int
 }
 
 func chronik(bin string) product {
@@ -49,7 +51,9 @@ func (p product) with(settings []string) product {
 			p.settings = append(slices.Clip(p.settings), s)
 		}
 	}
-	p.name += " with " + strings.Join(settings, ", ")
+	if len(settings) > 0 {
+		p.name += " with " + strings.Join(settings, ", ")
+	}
 	return p
 }
 
@@ -73,8 +77,11 @@ func newBroker(p product, mode flushMode, parent string, pin bool, at member, mo
 	b := &broker{product: p, dir: dir, pin: pin}
 	b.spec = fleet.Spec{
 		Program: []string{p.bin}, DataDir: filepath.Join(dir, "data"), Kafka: at.kafka, Peer: at.peer, Gossip: at.gossip,
-		Settings: append([]string{p.modes[mode], "log.segment.delete.delay.ms=100"}, p.settings...), // so one run's data is gone before the next
+		Settings: append([]string{"log.segment.delete.delay.ms=100"}, p.settings...), // so one run's data is gone before the next
 		Flags:    append([]string{"--log-level", "warn"}, more...),
+	}
+	if mode != flushDefault {
+		b.spec.Settings = slices.Insert(b.spec.Settings, 0, p.modes[mode])
 	}
 	return b, nil
 }

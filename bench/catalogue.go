@@ -110,6 +110,11 @@ func catalogue() []workload {
 	add(workload{ID: "T1", Cluster: true, Case: "3 brokers, 3 replicas: end to end, 100k msg/s in batches of 100, acks=all"}, live, flushSync)
 	add(workload{ID: "T1", Cluster: true, Case: "3 brokers, 3 replicas: end to end, 100k msg/s in batches of 100, acks=all, for 5 minutes", Long: 5 * time.Minute, Alone: true,
 		OwnBars: map[string]bar.Bar{throughput: {Value: 99_900, AtLeast: true}, p99: {Value: 50}}}, live, flushSync)
+	for _, e := range []endToEndCase{{rate: 10_000, perBatch: 10, valueBytes: 200}, {rate: 200, perBatch: 1, valueBytes: 200}} {
+		add(workload{ID: "Q1", Cluster: true, Case: fmt.Sprintf("3 brokers, 3 replicas: end to end, %d msg/s of 200 B in batches of %d, acks=all", e.rate, e.perBatch),
+			Bars: ratioBars(brokerCPU, 0.45, 0.3)}, e, flushDefault)
+	}
+	add(workload{ID: "Q1", Cluster: true, Case: "3 brokers, 3 replicas: 12 partitions, no clients"}, quietCase{}, flushDefault)
 	for _, delay := range []time.Duration{0, time.Millisecond, 5 * time.Millisecond} {
 		for _, inFlight := range []int{1, 5} {
 			pipelined := produceCase{valueBytes: 100, batchBytes: 16 << 10, acks: -1, partitions: 12, connections: 1, inFlight: inFlight}
@@ -170,6 +175,7 @@ func choose(o options) ([]workload, error) {
 			len(o.Only) == 0 && o.Quick && !o.paired() && !w.Quick,
 			len(o.Only) == 0 && o.Quick && o.paired() && !w.Main,
 			len(o.Modes) > 0 && o.Broker == "" && !slices.Contains(o.Modes, w.Flush),
+			o.Idle > 0 && w.Fresh,
 			o.Broker != "" && w.Owned:
 			return true
 		}
@@ -181,7 +187,7 @@ func choose(o options) ([]workload, error) {
 	if o.Broker != "" {
 		kept = withoutModes(kept)
 	}
-	if len(o.Try) > 0 {
+	if o.besideChronik() {
 		for i := range kept { // the bars are for ratios to Kafka
 			kept[i].Alone, kept[i].Bars, kept[i].OwnBars = false, nil, nil
 		}

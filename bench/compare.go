@@ -104,6 +104,9 @@ func (c *contender) keep(ctx context.Context, w *workload) (Target, error) {
 	}
 	c.kept[w.kind()] = t
 	_, err = t.Start(ctx)
+	if err == nil && c.idlePartitions > 0 {
+		err = createIdlePartitions(ctx, t, c.idlePartitions)
+	}
 	if err != nil {
 		return nil, errors.Join(err, c.forget(w))
 	}

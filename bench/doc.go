@@ -19,6 +19,7 @@
 //	R1  startup: on an empty directory, and after kill -9
 //	N1  idle connections
 //	T1  a cluster of three with three replicas
+//	Q1  such a cluster with default settings, under a light load and idle
 //	S1  memory at a steady rate
 //	I1  idle partitions and waiting consumers
 //	P4  a cluster of three whose members are several milliseconds apart

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"flag"
@@ -26,6 +27,8 @@ type options struct {
 	Pin      bool
 	Kafka    bool
 	Security bool
+	Beside   string   // another Chronik binary to compare with
+	Idle     int      // idle partitions to compare with none
 	Try      []string // broker configs and environment variables, KEY=VALUE
 	Only     []string
 	Case     string // a substring of case names
@@ -88,9 +91,11 @@ func bench(ctx context.Context, args []string, stdout, stderr io.Writer) error {
 		}
 		r.Beside = "Kafka"
 		r.Comparisons, err = newMatch(o, stderr, chronik(o.Bin), rivals...).runAll(ctx, chosen)
-	case len(o.Try) > 0:
-		r.Beside = "without it"
-		r.Comparisons, err = newMatch(o, stderr, chronik(o.Bin).with(o.Try), chronik(o.Bin)).runAll(ctx, chosen)
+	case o.paired():
+		ours := chronik(o.Bin).with(o.Try)
+		ours.idlePartitions = o.Idle
+		r.Beside = cmp.Or(o.Beside, "without it")
+		r.Comparisons, err = newMatch(o, stderr, ours, chronik(cmp.Or(o.Beside, o.Bin))).runAll(ctx, chosen)
 	default:
 		r.Rows = (&lab{o: o, newTarget: o.newTarget, log: stderr}).runAll(ctx, chosen)
 	}
@@ -160,10 +165,12 @@ func parse(args []string, stderr io.Writer) (options, error) {
 	f.BoolVar(&o.Kafka, "kafka", false, "measure Apache Kafka "+kafkaVersion+" too, which Maven fetches, and print the ratios")
 	f.BoolVar(&o.Security, "security", false, "measure only what ACLs, quotas and TLS cost, in some 3 minutes; with --kafka, also TLS beside Kafka.\n--pairs, --window, --only and --case narrow it down")
 	f.StringVar(&try, "try", "", "compare Chronik with these broker configs, and environment variables in capitals, to Chronik without,\nfor example `log.segment.bytes=134217728,GOGC=100`.\nWith CHRONIK_TLS_CERT and CHRONIK_TLS_KEY the load speaks TLS, too")
-	f.IntVar(&o.Pairs, "pairs", 0, "with --kafka or --try, how often both are measured one after the other; default 5, 2 with --quick")
+	f.StringVar(&o.Beside, "beside", "", "compare with another Chronik `binary`, such as that of the last release")
+	f.IntVar(&o.Idle, "idle-partitions", 0, "compare Chronik with this many idle partitions to Chronik without them")
+	f.IntVar(&o.Pairs, "pairs", 0, "in a comparison, how often both are measured one after the other; default 5, 2 with --quick")
 	f.StringVar(&only, "only", "", "run these workloads only, for example `P1,L1`; with all their cases")
 	f.StringVar(&o.Case, "case", "", "run only cases with this `text` in their name, as --list prints it")
-	f.StringVar(&modes, "modes", "", "run these flush modes only, `os,sync`")
+	f.StringVar(&modes, "modes", "", "run these flush modes only, `os,sync,default`")
 	f.IntVar(&o.Attempts, "attempts", 1, "how often an experiment is tried while others use more than a tenth of the CPU")
 	f.DurationVar(&o.Window, "window", 0, "how long each experiment is measured; default 10s, 4s with --quick, and minutes for the long ones")
 	f.DurationVar(&o.Warmup, "warmup", 0, "how long it runs before that; default 3s, 1s with --quick")
@@ -186,7 +193,10 @@ func parse(args []string, stderr io.Writer) (options, error) {
 }
 
 // paired reports whether each experiment is a comparison.
-func (o *options) paired() bool { return o.Kafka || len(o.Try) > 0 }
+func (o *options) paired() bool { return o.Kafka || o.besideChronik() }
+
+// besideChronik reports whether Chronik is compared with another version or configuration of itself.
+func (o *options) besideChronik() bool { return len(o.Try) > 0 || o.Beside != "" || o.Idle > 0 }
 
 func split(list string) []string {
 	return strings.FieldsFunc(list, func(r rune) bool { return r == ',' || r == ' ' })
@@ -239,13 +249,13 @@ func (o *options) validate(rest []string) error {
 		errs = append(errs, errors.New("--pin is for a broker that bench starts"))
 	}
 	if o.Broker != "" && o.paired() {
-		errs = append(errs, errors.New("--kafka and --try are for a broker that bench starts"))
+		errs = append(errs, errors.New("a comparison needs brokers that bench starts: leave out --broker"))
 	}
-	if o.Security && (len(o.Try) > 0 || o.Broker != "" || o.JSON != "" || o.Pairs < 2) {
-		errs = append(errs, errors.New("--security needs 2 pairs at least, and goes without --try, --broker and --json"))
+	if o.Security && (o.besideChronik() || o.Broker != "" || o.JSON != "" || o.Pairs < 2) {
+		errs = append(errs, errors.New("--security needs 2 pairs at least, and goes without --try, --beside, --idle-partitions, --broker and --json"))
 	}
-	if o.Kafka && len(o.Try) > 0 {
-		errs = append(errs, errors.New("--kafka and --try exclude each other"))
+	if o.Kafka && o.besideChronik() {
+		errs = append(errs, errors.New("--kafka cannot be combined with --try, --beside or --idle-partitions"))
 	}
 	for _, s := range o.Try {
 		if !strings.Contains(s, "=") {
@@ -262,8 +272,8 @@ func (o *options) validate(rest []string) error {
 		errs = append(errs, errors.New("--window must be at least 100ms, --warmup and the sizes not negative"))
 	}
 	for _, m := range o.Modes {
-		if m != flushOS && m != flushSync {
-			errs = append(errs, fmt.Errorf("--modes: %q is neither os nor sync", m))
+		if m != flushOS && m != flushSync && m != flushDefault {
+			errs = append(errs, fmt.Errorf("--modes: %q is not os, sync or default", m))
 		}
 	}
 	return errors.Join(errs...)

@@ -10,9 +10,11 @@ import (
 type flushMode string
 
 const (
-	flushOS   flushMode = "os"    // in the page cache
-	flushSync flushMode = "sync"  // on the disk
-	flushAsIs flushMode = "as is" // for a broker that bench did not start
+	flushOS   flushMode = "os"   // in the page cache
+	flushSync flushMode = "sync" // on the disk
+	// flushDefault leaves each product its own default: Chronik syncs, and Kafka does not.
+	flushDefault flushMode = "default"
+	flushAsIs    flushMode = "as is" // for a broker that bench did not start
 )
 
 // Target is a broker under measurement, or a cluster: processes on this machine, with their data. It is used from one

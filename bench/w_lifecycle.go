@@ -214,16 +214,12 @@ func (c waitingCase) run(ctx context.Context, l *lab, t Target, w *workload) ([]
 	if err != nil {
 		return nil, err
 	}
-	s := stream{failed: [2]<-chan struct{}{consumer.Failed()}}
-	err = s.pause(ctx, l.o.Warmup)
-	before, beforeErr := host.ReadUsage(t.PIDs()...)
-	err = errors.Join(err, beforeErr, s.pause(ctx, l.o.Window))
-	after, afterErr := host.ReadUsage(t.PIDs()...)
+	share, err := l.idleShare(ctx, t, stream{failed: [2]<-chan struct{}{consumer.Failed()}})
 	_, stopErr := consumer.StopAt([]int64{0})
-	if err := errors.Join(err, afterErr, stopErr, deleteTopic(ctx, t, many), deleteTopic(ctx, t, one)); err != nil {
+	if err := errors.Join(err, stopErr, deleteTopic(ctx, t, many), deleteTopic(ctx, t, one)); err != nil {
 		return nil, err
 	}
-	return []Row{factRow(w, []Fact{{idleShare, (after.Broker - before.Broker).Seconds() / after.At.Sub(before.At).Seconds() * 100, "%"}})}, nil
+	return []Row{factRow(w, []Fact{share})}, nil
 }
 
 // greetAll asks every connection for the versions served and the topics, as a client does first.
