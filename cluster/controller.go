@@ -35,8 +35,7 @@ type controller struct {
 }
 
 const (
-	// leadPoll is how often a node checks whether it leads the Raft group, and how often a busy controller checks for
-	// due work.
+	// leadPoll is how often a busy controller checks for due work.
 	leadPoll = 20 * time.Millisecond
 	// barrierTimeout bounds the wait of a new leader for its own log.
 	barrierTimeout = 10 * time.Second
@@ -50,19 +49,28 @@ func (c *controller) init(n *Node) { c.n, c.wake, c.started = n, make(chan struc
 
 // watch runs the controller whenever this server leads, until ctx ends.
 func (c *controller) watch(ctx context.Context) error {
-	ticker := time.NewTicker(leadPoll)
-	defer ticker.Stop()
+	meta := c.n.metadata()
+	changed, stop := meta.WatchLeader()
+	defer stop()
 	var followed predecessor
+	following := false
 	for {
-		meta := c.n.metadata()
-		if leader, known := meta.Leader(); meta.IsLeader() {
+		leader, known := meta.Leader()
+		if following { // the library keeps the last contact until another leader or a candidate appears
+			followed.heard = c.n.o.Now().Add(leadPoll - time.Since(meta.LastContact()))
+		}
+		following = known && leader.ID != meta.ServerID()
+		if following {
+			followed.broker = brokerOf(leader.ID)
+		}
+		var retry <-chan time.Time
+		if meta.IsLeader() {
 			c.lead(ctx, meta, meta.Term(), followed)
-			followed = predecessor{}
-		} else if known && leader.ID != meta.ServerID() {
-			followed = predecessor{brokerOf(leader.ID), c.n.o.Now().Add(leadPoll - time.Since(meta.LastContact()))}
+			followed, retry = predecessor{}, time.After(leadPoll)
 		}
 		select {
-		case <-ticker.C:
+		case <-changed:
+		case <-retry:
 		case <-ctx.Done():
 			return ctx.Err()
 		}

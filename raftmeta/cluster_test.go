@@ -178,7 +178,7 @@ func commits(t *testing.T, on *Node, n int) time.Duration {
 // commit from the response instead. It waits for the leader only if the entry arrives long after the response.
 func TestProposerHearsOfTheCommitAtOnce(t *testing.T) {
 	const late = 500 * time.Millisecond
-	_, followers := forwarding(t, func(o *Options) { o.commitTimeout = late })
+	_, followers := forwarding(t, func(o *Options) { o.announceAfter = late })
 	for id, n := range followers {
 		if took := commits(t, n, 10); took > 5*late {
 			t.Errorf("10 commits on %s took %v", id, took)

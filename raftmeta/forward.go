@@ -172,7 +172,7 @@ func (n *Node) awaitEntry(index uint64) (there bool) {
 	return true
 }
 
-// tell notifies the local Raft library that an entry is committed, 10 to 20 ms before the leader would (CommitTimeout).
+// tell notifies the local Raft library that an entry is committed, 10 ms before the leader would announce it.
 // It sends the same message as the leader, with the entry's term, so the library ignores it if its log has a different
 // entry there.
 //

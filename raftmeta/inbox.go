@@ -29,6 +29,7 @@ type inbox struct {
 	raft     atomic.Pointer[raft.Raft] // nil while the library starts
 
 	confirmed confirmations
+	announcer announcer
 
 	closing sync.Once
 	closed  chan struct{}
@@ -156,12 +157,16 @@ func (in *inbox) AppendEntries(
 	if response.Term == request.Term {
 		in.confirmed.add(id, sent)
 	}
+	if response.Success {
+		in.announceLater(id, target, request)
+	}
 	return nil
 }
 
 // Close is called by the library's shutdown.
 func (in *inbox) Close() error {
 	in.closing.Do(func() { close(in.closed) })
+	in.announcer.stop()
 	in.running.Wait()
 	return in.transport.Close()
 }

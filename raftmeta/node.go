@@ -123,6 +123,7 @@ func (n *Node) startRaft(o *Options, disk *diskSpace) error {
 	compact := newCompactor(o.logBytes, o.TrailingLogs, disk)
 	base := &logBase{SnapshotStore: snapshots, log: n.store}
 	n.inbox = newInbox(n.transport, base)
+	n.inbox.announcer.after = o.announceAfter
 	n.machine = &fsm{feed: n.feed, metrics: n.metrics, fatal: o.Fatal, recent: n.outcomes, compact: compact, base: base}
 	err = contained(func() (err error) {
 		n.raft, err = raft.NewRaft(config, n.machine, n.store, n.store, base, n.inbox)
@@ -313,13 +314,8 @@ func (n *Node) await(ctx context.Context, question func() raft.Future) error {
 // Ready waits until the group has a leader, and if it is this node, until everything of earlier terms is
 // applied here (replication.md 4.4).
 func (n *Node) Ready(ctx context.Context) error {
-	news := make(chan raft.Observation, 1)
-	observer := raft.NewObserver(news, false, func(o *raft.Observation) bool {
-		_, ok := o.Data.(raft.LeaderObservation)
-		return ok
-	})
-	n.raft.RegisterObserver(observer)
-	defer n.raft.DeregisterObserver(observer)
+	news, stop := n.WatchLeader()
+	defer stop()
 	for {
 		switch _, leader := n.raft.LeaderWithID(); {
 		case n.IsLeader():
@@ -337,6 +333,22 @@ func (n *Node) Ready(ctx context.Context) error {
 			return fmt.Errorf("wait for a Raft leader: %w", ctx.Err())
 		}
 	}
+}
+
+// WatchLeader returns a channel that receives a value after the leader has changed, until stop is called.
+func (n *Node) WatchLeader() (changed <-chan struct{}, stop func()) {
+	news := make(chan struct{}, 1)
+	observer := raft.NewObserver(nil, false, func(o *raft.Observation) bool {
+		if _, ok := o.Data.(raft.LeaderObservation); ok {
+			select {
+			case news <- struct{}{}:
+			default:
+			}
+		}
+		return false
+	})
+	n.raft.RegisterObserver(observer)
+	return news, func() { n.raft.DeregisterObserver(observer) }
 }
 
 // IsLeader reports whether this node leads the Raft group, as far as it knows.

@@ -31,7 +31,7 @@ type Options struct {
 	// Bootstrap lists the first voters. It is used only if Dir holds no Raft state yet. Empty waits to
 	// be added by others. For a cluster of one it is this server alone.
 	Bootstrap []Server
-	// Timeouts are the election timeouts. The default is 400 ms with a lease of 250 ms, or 20 ms without Stream. See
+	// Timeouts are the election timeouts. The default is 400 ms with a lease of 300 ms, or 20 ms without Stream. See
 	// also AloneTimeouts.
 	Timeouts Timeouts
 	// SnapshotThreshold is how many entries make a snapshot due. Smaller ones make restarts faster and
@@ -61,7 +61,7 @@ type Options struct {
 
 	diskUsage func() (vfs.Usage, error) // for tests; default is the usage of Dir
 
-	commitTimeout time.Duration // for tests; default 10 ms
+	announceAfter time.Duration // for tests; default 10 ms
 }
 
 // Server is a member of the Raft group.
@@ -79,7 +79,7 @@ type Timeouts struct {
 
 // AloneTimeouts are for a server that is the only voter, and so has no competing candidates.
 var AloneTimeouts = Timeouts{Heartbeat: 20 * time.Millisecond, Election: 20 * time.Millisecond, Lease: 20 * time.Millisecond}
-var clusterTimeouts = Timeouts{Heartbeat: 400 * time.Millisecond, Election: 400 * time.Millisecond, Lease: 250 * time.Millisecond}
+var clusterTimeouts = Timeouts{Heartbeat: 400 * time.Millisecond, Election: 400 * time.Millisecond, Lease: 300 * time.Millisecond}
 
 // Validate reports all mistakes at once.
 func (o *Options) Validate() error {
@@ -142,8 +142,8 @@ func (o Options) withDefaults() Options {
 	if o.inFlight == 0 {
 		o.inFlight = maxInFlight
 	}
-	if o.commitTimeout == 0 {
-		o.commitTimeout = 10 * time.Millisecond
+	if o.announceAfter == 0 {
+		o.announceAfter = 10 * time.Millisecond
 	}
 	return o
 }
@@ -155,10 +155,9 @@ func (o *Options) raftConfig() *raft.Config {
 	c.HeartbeatTimeout = o.Timeouts.Heartbeat
 	c.ElectionTimeout = o.Timeouts.Election
 	c.LeaderLeaseTimeout = o.Timeouts.Lease
-	// Followers learn of a commit with the next entry, or else after one to two CommitTimeouts. A new partition leader
-	// cannot serve until then. A shorter timeout is faster, but sends more messages while idle; the library's default is
-	// 50 ms. A follower learns of its own proposals sooner (Node.tell).
-	c.CommitTimeout = o.commitTimeout
+	// The library sends an empty request this often, even while idle. That only retries after a failure here, because
+	// the inbox announces commits.
+	c.CommitTimeout = max(o.Timeouts.Heartbeat/2, o.announceAfter)
 	c.MaxAppendEntries = 512
 	// Proposals are already queued and coalesced before they reach the library. Its own buffer would only hold entries
 	// that never get a response when it shuts down.

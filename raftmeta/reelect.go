@@ -13,7 +13,7 @@ const (
 )
 
 // reelect runs until Close. When this node has lost its lease but a quorum still follows it, it starts the next election
-// at once. The library would wait for a follower's timeout, so a pause of 250 ms would cost a second without a leader
+// at once. The library would wait for a follower's timeout, so a pause of 300 ms would cost a second without a leader
 // (replication.md 4.10).
 func (in *inbox) reelect(config *raft.Config) {
 	r := in.raft.Load()
