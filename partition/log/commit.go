@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -15,6 +16,12 @@ import (
 const (
 	directSyncs   = 2  // up to this many logs are synced sequentially, because parallel syncs would gain nothing
 	parallelSyncs = 16 // for 100 dirty files, this is twice as fast as syncing them sequentially
+
+	// A sync of the journal, which is overwritten in place, costs less than one of a growing segment. So even a small
+	// group writes tails of up to smallTail bytes to the journal. It does so only after journalAfter such groups, because
+	// a node that is hardly used should not create the journal's files.
+	smallTail    = 32 << 10
+	journalAfter = 256
 )
 
 // commitQueue collects the logs that need a sync for the next group commit. It fills while the previous commit runs.
@@ -22,6 +29,8 @@ const (
 type commitQueue struct {
 	wake chan struct{} // capacity 1
 	due  *deadline.Queue
+
+	small atomic.Int64 // counts the groups of up to directSyncs logs
 
 	mu      sync.Mutex // guards the fields below and commitState of every log
 	pending []*Log
@@ -41,18 +50,20 @@ func newCommitQueue() *commitQueue {
 	return &commitQueue{wake: make(chan struct{}, 1), due: deadline.New(), unsynced: map[string]int{}}
 }
 
-// add queues a log for the next commit.
+// add queues a log, and starts a commit.
 func (q *commitQueue) add(l *Log) {
+	q.enqueue(l)
+	q.signal()
+}
+
+// enqueue queues a log for the next commit.
+func (q *commitQueue) enqueue(l *Log) {
 	q.mu.Lock()
-	queued := l.commit.queued
-	if !queued {
+	defer q.mu.Unlock()
+	if !l.commit.queued {
 		l.commit.queued = true
 		q.pending = append(q.pending, l)
 		q.unsynced[l.id.Tenant]++
-	}
-	q.mu.Unlock()
-	if !queued {
-		q.signal()
 	}
 }
 
@@ -151,24 +162,34 @@ func (d *Dir) runCommits(ctx context.Context) {
 	}
 }
 
-// commit makes a group of logs durable and notifies their listeners. A large group shares one sync of the journal. Other
-// logs are synced individually, and each is notified as soon as its own sync ends, so a slow file does not delay the
-// rest of its group.
+// Commit starts the group commit that an append with CallerCommits has left to its caller.
+func (l *Log) Commit() {
+	if l.DurableOffset() < l.EndOffset() {
+		l.dir.commits.signal()
+	}
+}
+
+// commit makes a group of logs durable and notifies their listeners. As many as possible share one sync of the journal.
+// The others are synced individually, and each is notified as soon as its own sync ends, so a slow file does not delay
+// the rest of its group.
 func (d *Dir) commit(logs []*Log) {
 	started, all := time.Now(), len(logs)
 	d.syncing.Store(&started)
 	defer d.syncing.Store(nil)
 	defer d.commits.finish(logs)
 	d.writeback.committed(&started, logs)
-	for len(logs) > directSyncs {
-		n := d.journal.commit(logs)
+	journal := func(longestTail int64) (progress bool) {
+		n := d.journal.commit(logs, longestTail)
 		for _, l := range logs[:n] {
 			l.notify()
 		}
 		logs = logs[n:]
-		if n == 0 {
-			break
-		}
+		return n > 0
+	}
+	if 0 < all && all <= directSyncs && d.commits.small.Add(1) > journalAfter {
+		journal(smallTail)
+	}
+	for len(logs) > directSyncs && journal(maxJournalRecord) {
 	}
 	d.syncEach(logs)
 	if all > 0 {
