@@ -27,7 +27,7 @@ func TestVirtualPartition(t *testing.T) {
 					}
 					c.create("u", leader)
 					c.mustProduce("u", nil, time.Second, "0")
-					time.Sleep(100 * time.Millisecond) // the followers' next fetches wait at the leader
+					time.Sleep(200 * time.Millisecond) // the followers have the high watermark, and their next fetches wait at the leader
 					c.cutOff(c.node(leader), test.from, test.to)
 					cut := time.Now()
 					if at, err := c.produce(leader, "u", nil, 500*time.Millisecond, "alone"); err != errKafka(kerr.RequestTimedOut.Code) {
@@ -115,6 +115,50 @@ func TestVirtualLag(t *testing.T) {
 			t.Errorf("node %d leads, the leader was never gone", got)
 		}
 		c.expect("u", numbers(3))
+	})
+}
+
+// TestVirtualIdlePartitionKeepsItsISR checks that the first record after a long pause gives a follower the usual time to
+// fetch it, although the fetches of its stream have skipped that partition (I57).
+func TestVirtualIdlePartitionKeepsItsISR(t *testing.T) {
+	virtually(t, func(t *testing.T, c *virtualCluster) {
+		controller := c.controller()
+		leader, follower := controller%3+1, (controller+1)%3+1
+		c.create("idle", leader)
+		c.create("busy", leader)
+		for range 30 {
+			c.mustProduce("busy", nil, time.Second, "0")
+			time.Sleep(400 * time.Millisecond)
+		}
+		c.between(c.node(leader), c.node(follower), false, false)
+		if _, err := c.produce(leader, "idle", nil, 7*time.Second, "0"); err != errKafka(kerr.RequestTimedOut.Code) {
+			t.Errorf("the produce request did not wait for the follower: %v", err)
+		}
+		if isr := c.node(leader).partition("idle", 0).ISR; len(isr) != 3 {
+			t.Errorf("the ISR is %v", isr)
+		}
+		c.net.heal()
+		c.settled("idle", 20*time.Second)
+	})
+}
+
+// TestVirtualCommitsAreAnnounced checks that followers of the metadata log apply an entry that no other entry follows,
+// without waiting for the Raft library's slow timer.
+func TestVirtualCommitsAreAnnounced(t *testing.T) {
+	virtually(t, func(t *testing.T, c *virtualCluster) {
+		controller := c.controller()
+		for i := range 5 {
+			topic := string(rune('a' + i))
+			c.create(topic, controller)
+			time.Sleep(time.Second)
+			c.must(controller, deletion(topic), 6)
+			time.Sleep(40 * time.Millisecond)
+			for _, n := range c.nodes {
+				if n.partition(topic, 0) != nil {
+					t.Errorf("node %d still knows the topic %s", n.id, topic)
+				}
+			}
+		}
 	})
 }
 

@@ -37,7 +37,9 @@ type leaderSource struct {
 	session      int32 // 0 for none
 	sessionEpoch int32 // epoch of the session's next fetch
 	told         map[Key]partition.FetchPosition
-	index        map[Key]int // position of each partition in the current fetch
+	index        map[Key]int      // position of each partition in wants
+	wants        []partition.Want // of the previous fetch; nil if the next one has to compare all partitions
+	answered     []int            // the positions in wants of the previous response's partitions
 }
 
 func newLeaderSource(f *fetchers, key streamKey) *leaderSource {
@@ -148,9 +150,10 @@ func (s *leaderSource) close() {
 	s.forget()
 }
 
-// forget drops the session, so the next fetch lists all partitions.
+// forget drops the session, so the next fetch lists all partitions. It still names the session, which makes the leader
+// drop it too.
 func (s *leaderSource) forget() {
-	s.session, s.sessionEpoch = 0, 0
+	s.sessionEpoch, s.wants = 0, nil
 	clear(s.told)
 }
 
@@ -163,14 +166,14 @@ func (s *leaderSource) request(wants []partition.Want, wait time.Duration, pause
 	req.MaxWaitMillis, req.MinBytes = int32(wait.Milliseconds()), 1
 	req.MaxBytes = c.ReplicaFetchResponseMaxBytes
 	req.SessionID, req.SessionEpoch = s.session, s.sessionEpoch
-	clear(s.index)
+	changed := s.answered
+	if len(wants) == 0 || len(wants) != len(s.wants) || &wants[0] != &s.wants[0] || paused {
+		changed = s.reindex(wants, paused)
+		req.ForgottenTopics = s.forgotten()
+	}
 	topics := map[uuid.ID]int{}
-	for i := range wants {
+	for _, i := range changed {
 		key := keyOf(wants[i].Replica)
-		if paused && s.throttled(key) {
-			continue
-		}
-		s.index[key] = i
 		if told, ok := s.told[key]; ok && told == wants[i].FetchPosition {
 			continue
 		}
@@ -188,8 +191,24 @@ func (s *leaderSource) request(wants []partition.Want, wait time.Duration, pause
 		p.LastFetchedEpoch, p.LogStartOffset, p.PartitionMaxBytes = int32(wants[i].LastEpoch), wants[i].Start, c.ReplicaFetchMaxBytes
 		req.Topics[at].Partitions = append(req.Topics[at].Partitions, p)
 	}
-	req.ForgottenTopics = s.forgotten()
 	return req
+}
+
+// reindex takes over a new list of partitions, and returns the positions of those to fetch.
+func (s *leaderSource) reindex(wants []partition.Want, paused bool) []int {
+	s.wants = wants
+	if paused {
+		s.wants = nil
+	}
+	clear(s.index)
+	fetched := make([]int, 0, len(wants))
+	for i := range wants {
+		if key := keyOf(wants[i].Replica); !paused || !s.throttled(key) {
+			s.index[key] = i
+			fetched = append(fetched, i)
+		}
+	}
+	return fetched
 }
 
 // forgotten lists the partitions that are in the session but no longer wanted.
@@ -213,6 +232,7 @@ func (s *leaderSource) forgotten() (list []kmsg.FetchRequestForgottenTopic) {
 
 func (s *leaderSource) unpack(answer *kmsg.FetchResponse, wants []partition.Want) []partition.Got {
 	var list []partition.Got
+	s.answered = s.answered[:0]
 	for i := range answer.Topics {
 		t := &answer.Topics[i]
 		for j := range t.Partitions {
@@ -221,7 +241,7 @@ func (s *leaderSource) unpack(answer *kmsg.FetchResponse, wants []partition.Want
 			if !ok {
 				continue
 			}
-			list = append(list, got(at, &wants[at], p))
+			list, s.answered = append(list, got(at, &wants[at], p)), append(s.answered, at)
 			if p.ErrorCode != 0 || p.DivergingEpoch.EndOffset >= 0 {
 				s.told[Key{uuid.ID(t.TopicID), p.Partition}] = sayAgain
 			}

@@ -15,7 +15,7 @@ import (
 // (replication.md 10.1), and one for replicas that are catching up, so that those do not delay acknowledgments. Only the
 // reconciler assigns replicas, and a stream ends when it has none.
 //
-// A fetch costs both brokers some work for every partition of its stream, even an idle one. So a tenant has at most
+// A round of a stream takes as long as all its partitions with new records together. So a tenant has at most
 // mainReplicas in the first stream. The rest use a third stream, where they do not slow down small tenants.
 type fetchers struct {
 	self

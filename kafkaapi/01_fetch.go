@@ -40,10 +40,13 @@ func (a *API) fetch(r *wire.Request) {
 	a.startFetch(r, a.sessions, limits, nil)
 }
 
-// tellCommitted is how long a follower's fetch waits for records when only the high watermark has changed. The
-// watermark's advance released acks, so those producers are about to send their next batch. If the fetch returned
-// immediately, that batch would have to wait a full round trip for the follower's next fetch.
-const tellCommitted = time.Millisecond
+// How long a follower's fetch waits for records when only the high watermark or the log start offset has changed. The
+// watermark's advance released acks, so those producers are about to send their next batch, which the same response can
+// carry. The wait is short only where a reader on the follower, or a deletion, depends on the change.
+const (
+	tellPromptly = time.Millisecond
+	tellLazily   = 100 * time.Millisecond
+)
 
 // startFetch serves a consumer, or with follower the replicas of another broker.
 func (a *API) startFetch(r *wire.Request, sessions *fetchSessions, limits *quota.Limits, follower *follower) {
@@ -81,8 +84,8 @@ type fetchOp struct {
 
 	mu      sync.Mutex // guards the fields below
 	state   fetchState
-	ending  bool // the wait is over: the next read responds with whatever it finds
-	hasty   bool // the wait was shortened to tellCommitted
+	ending  bool          // the wait is over: the next read responds with whatever it finds
+	hasty   time.Duration // what the wait was shortened to, or 0
 	timer   *deadline.Entry
 	unwatch func() bool          // cancels the watch on the connection; may be nil
 	parked  []*hosting.Partition // where Wake is registered
@@ -138,8 +141,8 @@ func (op *fetchOp) run() {
 
 // complete reports whether the result of a read should be sent as the response.
 func (op *fetchOp) complete(found []fetchedPartition) bool {
-	bytes, readable := 0, false
-	moved := false // no records for a follower, but the high watermark or log start offset changed
+	bytes, readable := 0, op.plan.hasIdle
+	tellWithin := maxFetchWait
 	for i := range found {
 		f := &found[i]
 		if f.err != nil && op.follower == nil && waitsBeside(f.err) {
@@ -149,7 +152,7 @@ func (op *fetchOp) complete(found []fetchedPartition) bool {
 		if f.err != nil || f.result.Diverging != nil || f.preferred >= 0 || op.passes(f) {
 			return op.done()
 		}
-		moved = moved || op.follower != nil && (f.result.Offsets.HighWatermark > f.want.toldHW || f.result.Offsets.Start > f.want.toldStart)
+		tellWithin = min(tellWithin, op.tellWithin(f))
 		bytes += f.result.View.Size()
 	}
 	op.mu.Lock()
@@ -162,10 +165,25 @@ func (op *fetchOp) complete(found []fetchedPartition) bool {
 	if enough || ending {
 		return op.done()
 	}
-	if moved {
-		op.hasten()
+	if tellWithin < maxFetchWait {
+		op.hasten(tellWithin)
 	}
 	return false
+}
+
+// tellWithin returns how soon a follower must learn of a partition's offsets, even without records.
+func (op *fetchOp) tellWithin(f *fetchedPartition) time.Duration {
+	switch offsets := &f.result.Offsets; {
+	case op.follower == nil:
+		return maxFetchWait
+	case offsets.Start > f.want.toldStart:
+		return tellPromptly
+	case offsets.HighWatermark <= f.want.toldHW:
+		return maxFetchWait
+	case f.host.Config().Searchable || op.api.settings.Broker().RackAwareFetch:
+		return tellPromptly
+	}
+	return tellLazily
 }
 
 // waitsBeside reports whether a partition's error should not end the wait for the other partitions. With these errors
@@ -180,16 +198,20 @@ func waitsBeside(err error) bool {
 	return false
 }
 
-// hasten shortens the wait to tellCommitted.
-func (op *fetchOp) hasten() {
+// hasten shortens the wait, unless it is already as short.
+func (op *fetchOp) hasten(wait time.Duration) {
 	op.mu.Lock()
 	defer op.mu.Unlock()
-	if op.hasty {
+	if op.hasty != 0 && op.hasty <= wait {
 		return
 	}
-	op.hasty = true
+	op.hasty = wait
+	at, latest := op.api.now().Add(wait), op.r.Received.Add(op.maxWait(nil))
+	if at.After(latest) {
+		at = latest
+	}
 	op.api.polls.Stop(op.timer)
-	op.timer = op.api.polls.At(op.api.now().Add(tellCommitted), op.Interrupt)
+	op.timer = op.api.polls.At(at, op.Interrupt)
 }
 
 // abandon ends a request whose connection is gone.
@@ -218,6 +240,7 @@ func (op *fetchOp) done() bool {
 		h.Replica.Forget(op)
 	}
 	op.parked = nil
+	op.plan.watchIdle(nil)
 	op.watchDownloadsLocked(nil)
 	return true
 }
@@ -251,15 +274,23 @@ func (op *fetchOp) park(found []fetchedPartition) bool {
 		if found[i].err != nil {
 			continue
 		}
-		h := found[i].host
-		op.parked = append(op.parked, h)
-		offsets := &found[i].result.Offsets
-		if !h.Replica.WakeAbove(offsets.HighWatermark, op) || op.follower != nil && !h.Replica.WakeFollower(*offsets, op) {
+		op.parked = append(op.parked, found[i].host)
+		if !op.watch(&found[i], op) {
 			op.state = fetchLooking
 			return false
 		}
 	}
+	if !op.plan.watchIdle(op) {
+		op.state = fetchLooking
+		return false
+	}
 	return true
+}
+
+// watch registers w to be woken when a partition differs from what was read. It returns false if it already does.
+func (op *fetchOp) watch(f *fetchedPartition, w partition.Waker) bool {
+	replica, seen := f.host.Replica, f.result.Offsets
+	return replica.WakeAbove(seen.HighWatermark, w) && (op.follower == nil || replica.WakeFollower(seen, w))
 }
 
 // Wake implements partition.Waker.
@@ -297,6 +328,7 @@ func (op *fetchOp) look() []fetchedPartition {
 	if op.req.Version < firstFetchWithMarkers && op.api.memory != nil {
 		budget.bytes = min(budget.bytes, int(op.api.memory.Largest()/conversionShare))
 	}
+	op.plan.addWoken()
 	found := make([]fetchedPartition, len(op.plan.wanted))
 	for i := range found {
 		f := &found[i]
@@ -423,13 +455,16 @@ func (op *fetchOp) answer(found []fetchedPartition) {
 			f.result.View.Release()
 			continue
 		}
-		out.producers, f.err = op.producersFor(f)
-		if f.err != nil { // only now, because it may read a segment
+		var err error
+		out.producers, err = op.producersFor(f) // only now, because it may read a segment
+		if err != nil {
+			f.err = err
 			out = op.outcome(f)
 			op.plan.skip(f.want, out)
 		}
 		enc.add(f.want.topic, out)
 	}
+	op.idle(found)
 	op.api.metrics.fetched(op.r.Session.Tenant, enc.recordBytes)
 	if op.limits != nil {
 		op.limits.Take(raftmeta.ConsumerByteRate, float64(enc.recordBytes), time.Now())
@@ -545,6 +580,8 @@ type wantedPartition struct {
 
 	// The offsets that the session last sent to the client for this partition.
 	toldHW, toldStart int64
+
+	inSession *sessionPartition // nil without a session
 }
 
 func wanted(topic topicRef, p *kmsg.FetchRequestTopicPartition, version int16) wantedPartition {

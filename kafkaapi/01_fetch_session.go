@@ -2,6 +2,7 @@ package kafkaapi
 
 import (
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"time"
 
@@ -23,29 +24,39 @@ type fetchSessions struct {
 	now    func() time.Time
 	slots  func() int   // max.incremental.fetch.session.cache.slots
 	memory *budget.Pool // nil for no limit
+	// refresh is how long an idle partition may go without being read; see 01_fetch_idle.go.
+	refresh func() time.Duration
 
-	mu   sync.Mutex // guards the fields below and every session
-	byID map[int32]*fetchSession
+	mu      sync.Mutex // guards the fields below; taken before the lock of a session
+	byID    map[int32]*fetchSession
+	removed []*sessionPartition // those that unlock still has to unregister
 }
 
 const (
 	minSessionIdle = 2 * time.Minute
 	// sessionPartitionBytes is a session's memory per partition, excluding the topic name.
-	sessionPartitionBytes = 256
+	sessionPartitionBytes = 352
 	// fetchedBytes is a request's memory for each partition that it reads.
 	fetchedBytes = 768
 )
 
 type fetchSession struct {
-	id        int32
-	owner     fetchOwner
-	epoch     int32 // of the next request
-	usesIDs   bool  // whether topics are named by id; it cannot change (KIP-516)
+	id      int32
+	owner   fetchOwner
+	usesIDs bool // whether topics are named by id; it cannot change (KIP-516)
+
+	// These are guarded by fetchSessions.mu.
 	lastUsed  time.Time
-	order     []*wantedPartition
-	partition map[sessionKey]*wantedPartition
+	partition map[sessionKey]*sessionPartition
 	bytes     int64              // current size of its partitions
 	memory    budget.Reservation // covers the peak size, because a map does not shrink
+
+	mu        sync.Mutex          // guards the fields below and the partitions; never held while a replica is locked
+	epoch     int32               // of the next request; changed only with both locks
+	order     []*sessionPartition // all of them, the one that is refreshed next first
+	refreshed time.Time           // how far the refreshing has come
+	active    []*sessionPartition // those that are not idle
+	waiting   *fetchOp            // the newest request, once it has parked
 }
 
 // fetchOwner identifies the client that may continue a session.
@@ -63,30 +74,39 @@ type fetchPlan struct {
 	wanted      []*wantedPartition
 	sessionID   int32
 	incremental bool
-	sessions    *fetchSessions
 	session     *fetchSession
+	epoch       int32 // of the session while this is its newest request
+	hasIdle     bool  // the session has more partitions, which are idle
 }
 
-func newFetchSessions(now func() time.Time, slots func() int) *fetchSessions {
-	return &fetchSessions{now: now, slots: slots, byID: map[int32]*fetchSession{}}
+func newFetchSessions(now func() time.Time, slots func() int, refresh func() time.Duration) *fetchSessions {
+	return &fetchSessions{now: now, slots: slots, refresh: refresh, byID: map[int32]*fetchSession{}}
+}
+
+// unlock releases mu, and then unregisters the removed partitions from their replicas, whose locks are held during appends.
+func (s *fetchSessions) unlock() {
+	removed := s.removed
+	s.removed = nil
+	s.mu.Unlock()
+	for _, p := range removed {
+		p.unwatch()
+	}
 }
 
 // open determines what req asks to read. A nonzero code is the whole response.
 func (s *fetchSessions) open(peer *wire.Session, req *kmsg.FetchRequest) (fetchPlan, int16) {
+	named := fullFetch(req)
+	s.mu.Lock()
+	defer s.unlock()
 	if req.Version < 7 || req.SessionEpoch <= 0 {
-		full := fullFetch(req)
-		s.mu.Lock()
-		defer s.mu.Unlock()
 		if req.SessionID != 0 {
 			s.dropLocked(peer, req.SessionID)
 		}
-		if req.Version < 7 || req.SessionEpoch < 0 || len(full) == 0 {
-			return fetchPlan{wanted: full}, 0
+		if req.Version < 7 || req.SessionEpoch < 0 || len(named) == 0 {
+			return fetchPlan{wanted: named}, 0
 		}
-		return s.createLocked(peer, req, full), 0
+		return s.createLocked(peer, req, named), 0
 	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
 	session := s.byID[req.SessionID]
 	switch {
 	case session == nil || session.owner != fetcherOf(peer):
@@ -96,17 +116,28 @@ func (s *fetchSessions) open(peer *wire.Session, req *kmsg.FetchRequest) (fetchP
 	case session.usesIDs != (req.Version >= firstFetchWithIDs):
 		return fetchPlan{}, kerr.FetchSessionTopicIDError.Code
 	}
-	session.epoch = nextEpoch(session.epoch)
-	session.lastUsed = s.now()
-	session.update(req)
+	plan := s.updateLocked(session, req, named)
 	if session.memory.Grow(session.bytes-session.memory.Size()) != nil {
 		s.removeLocked(session)
 		return fetchPlan{}, kerr.FetchSessionIDNotFound.Code
 	}
-	return s.planLocked(session, true), 0
+	return plan, 0
 }
 
-// partitionsOf returns how many partitions a request reads in addition to the ones that it names.
+// updateLocked applies an incremental request to its session.
+func (s *fetchSessions) updateLocked(session *fetchSession, req *kmsg.FetchRequest, named []*wantedPartition) fetchPlan {
+	session.mu.Lock()
+	defer session.mu.Unlock()
+	session.epoch, session.lastUsed, session.waiting = nextEpoch(session.epoch), s.now(), nil
+	s.removed = append(s.removed, session.forget(req)...)
+	for _, w := range named {
+		session.put(w)
+	}
+	session.refresh(session.lastUsed, s.refresh())
+	return session.plan(true)
+}
+
+// partitionsOf returns how many partitions a request may read in addition to the ones that it names.
 func (s *fetchSessions) partitionsOf(peer *wire.Session, req *kmsg.FetchRequest) int {
 	if req.SessionEpoch <= 0 {
 		return 0
@@ -114,7 +145,7 @@ func (s *fetchSessions) partitionsOf(peer *wire.Session, req *kmsg.FetchRequest)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if session := s.byID[req.SessionID]; session != nil && session.owner == fetcherOf(peer) {
-		return len(session.order)
+		return len(session.partition)
 	}
 	return 0
 }
@@ -158,6 +189,12 @@ func (s *fetchSessions) dropLocked(peer *wire.Session, id int32) {
 func (s *fetchSessions) removeLocked(session *fetchSession) {
 	delete(s.byID, session.id)
 	session.memory.Release()
+	session.mu.Lock()
+	defer session.mu.Unlock()
+	for _, p := range session.order {
+		p.removed = true
+	}
+	s.removed = append(s.removed, session.order...)
 }
 
 // createLocked opens a session if there is room, and plans a full fetch either way.
@@ -166,7 +203,7 @@ func (s *fetchSessions) createLocked(peer *wire.Session, req *kmsg.FetchRequest,
 		return fetchPlan{wanted: full}
 	}
 	session := &fetchSession{
-		owner: fetcherOf(peer), epoch: 1, usesIDs: req.Version >= firstFetchWithIDs, lastUsed: s.now(),
+		owner: fetcherOf(peer), epoch: 1, usesIDs: req.Version >= firstFetchWithIDs, lastUsed: s.now(), refreshed: s.now(),
 	}
 	var bytes int64
 	for _, w := range full {
@@ -175,7 +212,7 @@ func (s *fetchSessions) createLocked(peer *wire.Session, req *kmsg.FetchRequest,
 	if !s.reserveLocked(session, bytes) { // checked first, because a client without a session asks for one with every fetch
 		return fetchPlan{wanted: full}
 	}
-	session.partition = map[sessionKey]*wantedPartition{}
+	session.partition = map[sessionKey]*sessionPartition{}
 	for session.id == 0 || s.byID[session.id] != nil {
 		session.id = rand.Int32N(1<<31 - 1)
 	}
@@ -184,7 +221,7 @@ func (s *fetchSessions) createLocked(peer *wire.Session, req *kmsg.FetchRequest,
 	}
 	session.memory.Shrink(bytes - session.bytes) // for partitions that were named twice
 	s.byID[session.id] = session
-	return s.planLocked(session, false)
+	return session.plan(false) // no other goroutine knows the session yet
 }
 
 // reserveLocked reserves memory for a new session, evicting idle ones if necessary.
@@ -218,73 +255,71 @@ func (s *fetchSessions) makeRoomLocked() bool {
 	return true
 }
 
-// planLocked copies the session's partitions, because the logs are read without the lock. Each request starts one
-// partition further on, so that the first partitions cannot fill every response.
-func (s *fetchSessions) planLocked(session *fetchSession, incremental bool) fetchPlan {
-	wanted := make([]wantedPartition, len(session.order))
+// plan copies the active partitions, because the logs are read without the lock. Each request starts one partition
+// further on, so that the first partitions cannot fill every response. The caller holds the session's lock.
+func (f *fetchSession) plan(incremental bool) fetchPlan {
+	wanted := make([]wantedPartition, len(f.active))
 	for i := range wanted {
-		wanted[i] = *session.order[(i+int(session.epoch-1))%len(wanted)]
+		wanted[i] = f.active[(i+int(f.epoch-1))%len(wanted)].wantedPartition
 	}
-	return fetchPlan{wanted: pointersTo(wanted), sessionID: session.id, incremental: incremental, sessions: s, session: session}
+	return fetchPlan{
+		wanted: pointersTo(wanted), sessionID: f.id, incremental: incremental, session: f, epoch: f.epoch,
+		hasIdle: len(f.active) < len(f.order),
+	}
 }
 
-// put adds a partition or updates its fetch parameters.
+// put adds a partition or updates its fetch parameters. The caller holds both locks.
 func (f *fetchSession) put(w *wantedPartition) {
 	key := sessionKey{w.topic, w.number}
-	if known := f.partition[key]; known != nil {
+	known := f.partition[key]
+	if known == nil {
+		known = &sessionPartition{session: f}
+		f.partition[key] = known
+		f.order = append(f.order, known)
+		f.bytes += key.bytes()
+	} else {
+		w.topic = known.topic                     // reuse the string that the key already holds
 		if w.CurrentEpoch == known.CurrentEpoch { // a follower drops a response that arrives after the epoch has changed
 			w.toldHW, w.toldStart = known.toldHW, known.toldStart
 		}
-		w.topic = known.topic // reuse the string that the key already holds
-		*known = *w
-		return
 	}
-	own := *w // copied, because w would keep its whole request in memory
-	f.partition[key] = &own
-	f.order = append(f.order, &own)
-	f.bytes += key.bytes()
+	w.inSession = known
+	known.wantedPartition = *w // copied, because w would keep its whole request in memory
+	known.activate()
 }
 
 func (k sessionKey) bytes() int64 { return sessionPartitionBytes + int64(len(k.topic.name)) }
 
-func (f *fetchSession) update(req *kmsg.FetchRequest) {
+// forget removes and returns the partitions that req lists as forgotten. The caller holds both locks.
+func (f *fetchSession) forget(req *kmsg.FetchRequest) (removed []*sessionPartition) {
 	for i := range req.ForgottenTopics {
 		t := &req.ForgottenTopics[i]
 		for _, number := range t.Partitions {
 			key := sessionKey{refOf(t.Topic, t.TopicID, req.Version >= firstFetchWithIDs), number}
-			if f.partition[key] != nil {
+			if p := f.partition[key]; p != nil {
 				delete(f.partition, key)
 				f.bytes -= key.bytes()
+				p.removed = true
+				removed = append(removed, p)
 			}
 		}
 	}
-	if len(f.partition) < len(f.order) {
-		kept := f.order[:0]
-		for _, w := range f.order {
-			if f.partition[sessionKey{w.topic, w.number}] == w {
-				kept = append(kept, w)
-			}
-		}
-		clear(f.order[len(kept):])
-		f.order = kept
+	if len(removed) > 0 {
+		isRemoved := func(p *sessionPartition) bool { return p.removed }
+		f.order, f.active = slices.DeleteFunc(f.order, isRemoved), slices.DeleteFunc(f.active, isRemoved)
 	}
-	for _, w := range fullFetch(req) {
-		f.put(w)
-	}
+	return removed
 }
 
 // skip reports whether out can be omitted from the response because the client already has its contents. Otherwise it
 // records that out was sent.
 func (p *fetchPlan) skip(w *wantedPartition, out fetchOutcome) bool {
-	if p.session == nil {
-		return false
-	}
-	p.sessions.mu.Lock()
-	defer p.sessions.mu.Unlock()
-	known := p.session.partition[sessionKey{w.topic, w.number}]
+	known := w.inSession
 	if known == nil {
 		return false
 	}
+	p.session.mu.Lock()
+	defer p.session.mu.Unlock()
 	news := out.recordBytes() > 0 || out.code != 0 || out.diverging != nil ||
 		out.offsets.HighWatermark != known.toldHW || out.offsets.Start != known.toldStart
 	if p.incremental && !news {

@@ -24,7 +24,7 @@ func TestASessionRepeatsOffsetsThatAFollowerHasIgnored(t *testing.T) {
 		"new leader epoch": {leaderEpoch: 1, repeats: true},
 	} {
 		t.Run(name, func(t *testing.T) {
-			sessions := newFetchSessions(time.Now, func() int { return 1 })
+			sessions := newFetchSessions(time.Now, func() int { return 1 }, func() time.Duration { return time.Hour })
 			req := &kmsg.FetchRequest{Version: 12}
 			responds := func(leaderEpoch int32, out fetchOutcome) bool {
 				req.Topics = []kmsg.FetchRequestTopic{{

@@ -152,8 +152,8 @@ func New(life context.Context, o Options) *API {
 		Reconcile:    o.Host.CatchUp,
 		LimitReached: o.Quotas.Rejected, CheckStore: o.Tier.CheckStore, IgnoreCase: o.Logs.IgnoresCase(), Logger: o.Logger,
 	})
-	a.sessions = newFetchSessions(a.now, func() int { return a.settings.Broker().FetchSessionSlots })
-	a.peerSessions = newFetchSessions(a.now, func() int { return maxPeerSessions })
+	a.sessions = newFetchSessions(a.now, func() int { return a.settings.Broker().FetchSessionSlots }, a.idleRefresh)
+	a.peerSessions = newFetchSessions(a.now, func() int { return maxPeerSessions }, a.idleRefresh)
 	a.schemas = o.Schemas
 	if o.Budget != nil {
 		a.memory = o.Budget.Memory

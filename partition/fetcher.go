@@ -5,9 +5,9 @@ import (
 	"errors"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 
-	"github.com/chronik-stream/chronik/partition/core"
 	"github.com/chronik-stream/chronik/partition/log"
 )
 
@@ -16,6 +16,8 @@ type Source interface {
 	// Fetch requests all of wants, and waits at most wait for data. Results refer to wants by index, and partitions
 	// without changes may be omitted. The batches are valid until the next call. A canceled Fetch leaves no request
 	// pending.
+	//
+	// If wants is the same slice as in the previous call, only the partitions of the previous result have new positions.
 	Fetch(ctx context.Context, wants []Want, wait time.Duration) ([]Got, error)
 }
 
@@ -39,6 +41,7 @@ const (
 	reportAfter    = 2 * time.Second        // an error that lasts this long is logged
 	retrySource    = 50 * time.Millisecond  // after a fetch that failed as a whole
 	gatherChanges  = 2 * time.Millisecond   // how long new assignments are collected before the current fetch is interrupted
+	gatherEvery    = 2 * time.Second        // how often the positions of idle partitions are read again
 )
 
 // Fetcher replicates the partitions that one broker leads (replication.md 10.1). It has one fetch in flight, and makes
@@ -47,15 +50,42 @@ type Fetcher struct {
 	source Source
 	logger *slog.Logger
 
-	mu       sync.Mutex // guards assigned
+	mu       sync.Mutex // guards the fields below
 	assigned map[*Replica]*followed
+	cancel   context.CancelFunc // of the fetch in flight, or nil
 
-	news chan struct{} // signaled when there may be something new to fetch
+	changed   atomic.Bool // the partitions to fetch may differ from those last gathered
+	armed     atomic.Bool // interrupt is about to be called
+	interrupt *time.Timer // calls interruptForMore
+	news      signal      // there may be something new to fetch
+	durable   signal      // more of a log is durable
+}
+
+// signal is a Waker for which one goroutine waits.
+type signal chan struct{}
+
+func (s signal) Wake() {
+	select {
+	case s <- struct{}{}:
+	default:
+	}
+}
+
+// wait returns after a Wake, after the timeout, or when ctx ends.
+func (s signal) wait(ctx context.Context, timeout time.Duration) {
+	timer := time.NewTimer(timeout)
+	defer timer.Stop()
+	select {
+	case <-ctx.Done():
+	case <-timer.C:
+	case <-s:
+	}
 }
 
 // followed is one partition of a fetcher.
 type followed struct {
 	name    string
+	wanted  bool // it was among the partitions last gathered
 	retryAt time.Time
 	since   time.Time // when it began to fail, zero while it does not
 	failing string    // the error last logged
@@ -63,7 +93,10 @@ type followed struct {
 
 // NewFetcher makes a fetcher, which works while Run runs.
 func NewFetcher(source Source, logger *slog.Logger) *Fetcher {
-	return &Fetcher{source: source, logger: logger, assigned: map[*Replica]*followed{}, news: make(chan struct{}, 1)}
+	f := &Fetcher{source: source, logger: logger, assigned: map[*Replica]*followed{}, news: make(signal, 1), durable: make(signal, 1)}
+	f.interrupt = time.AfterFunc(time.Hour, f.interruptForMore)
+	f.interrupt.Stop()
+	return f
 }
 
 // Add starts or restarts fetching for a follower. name is used in log messages.
@@ -80,6 +113,7 @@ func (f *Fetcher) Remove(r *Replica) {
 	f.mu.Lock()
 	delete(f.assigned, r)
 	f.mu.Unlock()
+	f.changed.Store(true)
 }
 
 // Len is how many partitions are assigned.
@@ -91,25 +125,31 @@ func (f *Fetcher) Len() int {
 
 // Wake implements Waker: something was assigned or became durable.
 func (f *Fetcher) Wake() {
-	select {
-	case f.news <- struct{}{}:
-	default:
-	}
+	f.changed.Store(true)
+	f.news.Wake()
+	f.interruptSoon()
 }
 
-// Run fetches until ctx ends.
+// Run fetches until ctx ends. Between changes of the set of partitions, a round costs nothing for the idle ones.
 func (f *Fetcher) Run(ctx context.Context) {
+	defer f.interrupt.Stop()
+	var wants []Want
+	var gathered, retryAt time.Time
 	for ctx.Err() == nil {
-		wants, wait := f.gather(time.Now())
+		now := time.Now()
+		if changed := f.changed.Swap(false); changed || !now.Before(retryAt) || now.Sub(gathered) >= gatherEvery {
+			wants, retryAt = f.gather(now)
+			gathered = now
+		}
 		if len(wants) == 0 {
-			f.pause(ctx, wait)
+			f.news.wait(ctx, retryAt.Sub(now))
 			continue
 		}
-		got, cut, err := f.fetch(ctx, wants, wait)
+		got, cut, err := f.fetch(ctx, wants, retryAt.Sub(now))
 		if err != nil {
 			if !cut {
 				f.logger.Debug("a fetch from a leader has failed", "partitions", len(wants), "err", err)
-				f.pause(ctx, retrySource)
+				f.news.wait(ctx, retrySource)
 			}
 			continue
 		}
@@ -117,91 +157,89 @@ func (f *Fetcher) Run(ctx context.Context) {
 			f.take(wants[got[i].Index].Replica, &got[i])
 		}
 		f.waitDurable(ctx, wants, got)
+		f.advance(wants, got)
 	}
 }
 
-// gather lists the partitions that can be fetched now. wait is the time until the next retry, so that a long poll does
-// not delay a partition whose leader was not ready.
-func (f *Fetcher) gather(now time.Time) (wants []Want, wait time.Duration) {
+// gather lists the partitions that can be fetched now. retryAt is when the next of the others is due, so that a long
+// poll does not delay a partition whose leader was not ready.
+func (f *Fetcher) gather(now time.Time) (wants []Want, retryAt time.Time) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	wait = time.Minute
+	wait := time.Minute
+	wants = make([]Want, 0, len(f.assigned))
 	for r, state := range f.assigned {
+		state.wanted = false
 		if left := state.retryAt.Sub(now); left > 0 {
 			wait = min(wait, left)
 			continue
 		}
 		if position, ok := r.fetchPosition(f); ok {
-			wants = append(wants, Want{r, position})
+			wants, state.wanted = append(wants, Want{r, position}), true
 		} else {
 			wait = min(wait, retryPartition)
 		}
 	}
-	return wants, wait
+	return wants, now.Add(wait)
 }
 
-func (f *Fetcher) pause(ctx context.Context, wait time.Duration) {
-	timer := time.NewTimer(wait)
-	defer timer.Stop()
-	select {
-	case <-ctx.Done():
-	case <-timer.C:
-	case <-f.news:
+// advance updates the positions of the partitions that were in a response.
+func (f *Fetcher) advance(wants []Want, got []Got) {
+	for i := range got {
+		want := &wants[got[i].Index]
+		position, ok := want.Replica.fetchPosition(f)
+		if !ok || position.Epoch != want.Epoch { // in another epoch it may have another leader
+			f.changed.Store(true)
+			continue
+		}
+		want.FetchPosition = position
 	}
 }
 
-// fetch sends one fetch, and interrupts it if more partitions become ready, so that a new follower need not wait for the
-// long poll. It reports whether it was interrupted.
+// fetch sends one fetch, and reports whether it was interrupted.
 func (f *Fetcher) fetch(ctx context.Context, wants []Want, wait time.Duration) (got []Got, cut bool, err error) {
 	bounded, cancel := context.WithCancel(ctx)
 	defer cancel()
-	done := make(chan struct{})
-	var watching sync.WaitGroup
-	watching.Go(func() { f.watch(bounded, cancel, done, wants) })
+	f.setCancel(cancel)
+	defer f.setCancel(nil)
+	if f.changed.Load() {
+		f.interruptSoon()
+	}
 	got, err = f.source.Fetch(bounded, wants, wait)
-	close(done)
-	watching.Wait()
 	return got, bounded.Err() != nil, err
 }
 
-func (f *Fetcher) watch(ctx context.Context, cancel context.CancelFunc, done <-chan struct{}, fetching []Want) {
-	for {
-		select {
-		case <-done:
-			return
-		case <-ctx.Done():
-			return
-		case <-f.news:
-		}
-		if !f.hasMore(fetching) {
-			continue
-		}
-		timer := time.NewTimer(gatherChanges)
-		select {
-		case <-done:
-			timer.Stop()
-			f.Wake()
-			return
-		case <-timer.C:
-			cancel()
-			return
-		}
+func (f *Fetcher) setCancel(cancel context.CancelFunc) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.cancel = cancel
+}
+
+func (f *Fetcher) interruptSoon() {
+	if armed := f.armed.Swap(true); !armed {
+		f.interrupt.Reset(gatherChanges)
 	}
 }
 
-// hasMore reports whether a fetchable partition is missing from the current fetch, or has a new leader epoch.
-func (f *Fetcher) hasMore(fetching []Want) bool {
-	wants, _ := f.gather(time.Now())
-	asked := make(map[*Replica]core.LeaderEpoch, len(fetching))
-	for i := range fetching {
-		asked[fetching[i].Replica] = fetching[i].Epoch
+// interruptForMore cancels the fetch in flight if it lacks a partition that can be fetched, so that a new follower need
+// not wait for the long poll.
+func (f *Fetcher) interruptForMore() {
+	f.armed.Store(false)
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.cancel == nil {
+		return
 	}
-	for i := range wants {
-		if epoch, ok := asked[wants[i].Replica]; !ok || epoch != wants[i].Epoch {
-			return true
+	now := time.Now()
+	for r, state := range f.assigned {
+		if state.wanted || state.retryAt.After(now) {
+			continue
+		}
+		if _, ok := r.fetchPosition(f); ok {
+			f.cancel()
+			return
 		}
 	}
-	return false
 }
 
 // take applies one partition's result to its replica.
@@ -214,7 +252,7 @@ func (f *Fetcher) take(r *Replica, got *Got) {
 			f.logger.Warn("restarting a replica at the leader's log start offset, because retention has passed its end", "log", r.log.Ident().String(), "start", got.Start, "had", got.From)
 		}
 	case err == nil:
-		err = r.Replicate(got.Answer)
+		err = r.replicate(got.Answer, log.AppendOptions{Replicated: true, CallerCommits: true})
 	}
 	f.note(r, err)
 }
@@ -233,6 +271,7 @@ func (f *Fetcher) note(r *Replica, err error) {
 		state.failing, state.since = "", time.Time{}
 		return
 	}
+	f.changed.Store(true)
 	if state.since.IsZero() {
 		state.since = now
 		f.logger.Debug("copying a partition has failed", "log", state.name, "err", err)
@@ -252,12 +291,14 @@ func (f *Fetcher) note(r *Replica, err error) {
 // syncs them all.
 func (f *Fetcher) waitDurable(ctx context.Context, wants []Want, got []Got) {
 	for i := range got {
+		if len(got[i].Batches) > 0 {
+			wants[got[i].Index].Replica.log.Commit()
+		}
+	}
+	for i := range got {
 		r := wants[got[i].Index].Replica
-		for len(got[i].Batches) > 0 && r.waitDurable(f) {
-			f.pause(ctx, time.Second)
-			if ctx.Err() != nil {
-				return
-			}
+		for len(got[i].Batches) > 0 && r.waitDurable(f.durable) && ctx.Err() == nil {
+			f.durable.wait(ctx, time.Second)
 		}
 	}
 }

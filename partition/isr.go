@@ -162,10 +162,10 @@ func (r *Replica) acceptFetch(q *FollowerRead) (ReadResult, error) {
 	joins := r.core.Leader().MayJoin(q.Replica)
 	result := ReadResult{Offsets: r.localOffsetsLocked()}
 	r.mu.Unlock()
+	wake(woken)
 	for _, e := range acked {
 		e.waiter.Acked(e.appended, nil)
 	}
-	wake(woken)
 	if joins {
 		r.isrDue()
 	}

@@ -303,14 +303,15 @@ func (r *Replica) logMoved() {
 		r.start = start
 	}
 	r.mu.Unlock()
+	wake(woken)
 	for _, e := range acked {
 		e.waiter.Acked(e.appended, reason)
 	}
-	wake(woken)
 }
 
 // advanceLocked raises the high watermark as far as the maximal ISR allows. After releasing the lock, the caller must
-// wake the returned wakers and complete the requests from core's TakeAcked.
+// wake the returned wakers, and then complete the requests from core's TakeAcked. In that order, a fetch that follows an
+// acknowledgment does not skip the partition as idle.
 func (r *Replica) advanceLocked() (woken []Waker) {
 	if !r.core.Advance() {
 		return nil

@@ -27,7 +27,8 @@ type TopicConfig struct {
 	Retention      time.Duration // NoLimit: forever
 	RetentionBytes int64         // per partition; negative: no limit
 
-	Tier TierConfig
+	Tier       TierConfig
+	Searchable bool // search.enable
 
 	SegmentBytes int64
 	//lint:ignore ST1011 the key is segment.ms; SegmentBytes stands beside it
@@ -76,6 +77,7 @@ func (r *Resolved) Topic() TopicConfig {
 		Retention:              r.Millis("retention.ms"),
 		RetentionBytes:         r.value("retention.bytes").i,
 		Tier:                   r.tier(),
+		Searchable:             r.value("search.enable").b,
 		SegmentBytes:           r.value("segment.bytes").i,
 		SegmentMs:              r.Millis("segment.ms"),
 		SegmentJitter:          r.Millis("segment.jitter.ms"),

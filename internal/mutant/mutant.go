@@ -24,6 +24,7 @@ const (
 	JoinOldBrokerEpoch       Bug = "join-old-broker-epoch"       // 9.1 (e): an earlier run of the broker had caught up
 	AdoptOwnProposal         Bug = "adopt-own-proposal"          // 9.4: the response is treated as the committed entry
 	RefusalForgets           Bug = "refusal-forgets"             // 9.4: a rejected proposal is forgotten, although a duplicate may still be accepted
+	IdleNotRefreshed         Bug = "idle-not-refreshed"          // 10.1, I57: fetches skip an idle partition for longer than a follower may lag
 	NoTruncation             Bug = "no-truncation"               // 10.3
 	TruncateToHW             Bug = "truncate-to-hw"              // KIP-101: by high watermark, not by epoch
 	StaleEpochFetch          Bug = "stale-epoch-fetch"           // 10.2: a fetch of an older epoch is served and counted
@@ -56,7 +57,7 @@ const (
 var All = []Bug{
 	AckBeforeHW, AckInAnotherEpoch, HWIgnoresFollowers, HWFromCommittedISR, ShrinkCountsAtOnce, HWBelowMin,
 	OldRunFetch, HWKnownAtOnce, AppendBelowMin, HWFalls, JoinBelowHW, JoinBelowEpochStart, JoinWithoutFetch,
-	JoinOldBrokerEpoch, AdoptOwnProposal, RefusalForgets, NoTruncation, TruncateToHW, StaleEpochFetch,
+	JoinOldBrokerEpoch, AdoptOwnProposal, RefusalForgets, IdleNotRefreshed, NoTruncation, TruncateToHW, StaleEpochFetch,
 	NoDivergenceCheck, DivergenceMovesState, HWBeforeTruncation, StaleAnswerAppended, FollowerHWPastEnd, EarlierLeaderCompares,
 	ElectOutsideISR, ElectKeepsEpoch, ELRKeepsSuspect, LostPartCounts, ELRForgotten, AlterIgnoresEpoch, AlterAdmitsFenced, FenceKeepsISR,
 	ReassignDropsEarly, ShardEpochNotChecked, CrashIsVerified, ComparisonSkipsAbsent, LongestLogWins,

@@ -232,6 +232,16 @@ func (f *follower) lags(end int64, now time.Time, lag time.Duration) bool {
 	return f.end != end && now.Sub(f.caughtUp) > lag
 }
 
+// IdleRefresh is how long a leader may skip a partition in the fetches of a follower that is at the log end. lag is the
+// time after which a follower leaves the ISR. The next record puts that follower behind, and then the last fetch that
+// was not skipped must show that it had caught up recently (replication.md 10.1).
+func IdleRefresh(lag time.Duration) time.Duration {
+	if mutant.On(mutant.IdleNotRefreshed) {
+		return time.Hour
+	}
+	return min(2*time.Second, lag/5)
+}
+
 // mayJoin checks a follower against the rules of replication.md 9.1. epoch and active describe its broker in the
 // metadata.
 func (l *Leader) mayJoin(id int32, epoch BrokerEpoch, active bool) bool {

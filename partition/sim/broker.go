@@ -48,9 +48,10 @@ type replica struct {
 	log     *diskLog
 	core    *core.Replica[*pending]
 	sent    *proposal
-	witness []witness // the last fetch of each follower
-	lastHW  int64     // to check that the high watermark never falls
-	floor   int64     // the highest high watermark of earlier epochs when this one began
+	witness []witness   // the last fetch of each follower
+	idle    []idleFetch // by follower
+	lastHW  int64       // to check that the high watermark never falls
+	floor   int64       // the highest high watermark of earlier epochs when this one began
 }
 
 // pending is a produce request that waits for its ack.
@@ -65,6 +66,7 @@ type witness struct {
 	fetched     bool
 	end         int64
 	brokerEpoch core.BrokerEpoch
+	atEnd       time.Duration // when a fetch last arrived at the log end, even one that was skipped as idle; or 0
 }
 
 func (w *world) newBroker(id int32) *broker {
@@ -271,7 +273,7 @@ func (r *replica) lead(view core.View) {
 	r.log.purge.Below = min(r.log.purge.Below, r.log.EndOffset())
 	r.log.startEpoch(view.LeaderEpoch)
 	r.core.Lead(r.b.id, view, w.clock())
-	r.witness = make([]witness, w.plan.brokers+1)
+	r.witness, r.idle = make([]witness, w.plan.brokers+1), make([]idleFetch, w.plan.brokers+1)
 	w.note(noteLead, int(r.b.id), r.part.index, int(view.LeaderEpoch), int(r.log.EndOffset()), int(r.core.HighWatermark()))
 	w.checkLead(r)
 	r.moved()

@@ -209,6 +209,13 @@ func (w *world) checkFetch(r *replica, from int32, brokerEpoch core.BrokerEpoch,
 func (w *world) checkProposal(r *replica, change core.Change) {
 	w.stats.ISRChanges++
 	l := r.core.Leader()
+	for _, id := range l.View().ISR {
+		stays := slices.ContainsFunc(change.ISR, func(m core.Member) bool { return m.ID == id })
+		if atEnd := r.witness[id].atEnd; !stays && atEnd > 0 && !l.View().Recovering {
+			w.must(w.now-atEnd > w.plan.lag*4/5, "I57", "b%d proposes b%d out of the isr of p%d, which fetched at the log end %v ago",
+				r.b.id, id, r.part.index, w.now-atEnd)
+		}
+	}
 	for _, m := range change.ISR {
 		if m.ID == r.b.id || slices.Contains(l.View().ISR, m.ID) {
 			continue

@@ -56,6 +56,11 @@ func (b *broker) serveFetch(from int32, brokerEpoch core.BrokerEpoch, pt *part, 
 	if err != nil {
 		return got{err: err}
 	}
+	if r.skipsIdle(from, brokerEpoch, at) {
+		w.stats.IdleSkips++
+		r.witness[from].atEnd = w.now
+		return got{base: at.From, hw: r.core.HighWatermark(), start: r.log.StartOffset(), purge: r.log.purge}
+	}
 	if known, ok := b.image().Broker(from); ok && brokerEpoch < core.BrokerEpoch(known.Epoch) && !mutant.On(mutant.OldRunFetch) {
 		return got{err: errStaleBroker}
 	}
@@ -74,8 +79,13 @@ func (b *broker) serveFetch(from int32, brokerEpoch core.BrokerEpoch, pt *part, 
 		return answer
 	}
 	w.checkFetch(r, from, brokerEpoch, at)
-	r.witness[from] = witness{true, at.From, brokerEpoch}
+	seen := &r.witness[from]
+	seen.fetched, seen.end, seen.brokerEpoch = true, at.From, brokerEpoch
 	r.moved()
+	if at.From == r.log.EndOffset() {
+		seen.atEnd = w.now
+		r.idle[from] = idleFetch{r.idleState(brokerEpoch, at), w.now}
+	}
 	answer.hw = r.core.HighWatermark()
 	n := min(r.log.EndOffset(), at.From+int64(1+w.rnd.IntN(fetchBytes)))
 	answer.records = slices.Clone(r.log.records[at.From:n])
@@ -88,6 +98,32 @@ func (b *broker) serveFetch(from int32, brokerEpoch core.BrokerEpoch, pt *part, 
 		r.proposeISR()
 	}
 	return answer
+}
+
+// idleFetch is the last fetch that left a follower at the log end, as a leader's fetch session remembers it.
+type idleFetch struct {
+	idleState
+	read time.Duration
+}
+
+// idleState holds everything whose change makes an idle partition active.
+type idleState struct {
+	position       core.FetchPosition
+	brokerEpoch    core.BrokerEpoch // a restarted follower has a new session
+	start, hw, end int64
+}
+
+func (r *replica) idleState(brokerEpoch core.BrokerEpoch, at core.FetchPosition) idleState {
+	return idleState{at, brokerEpoch, r.log.StartOffset(), r.core.HighWatermark(), r.log.EndOffset()}
+}
+
+// skipsIdle reports whether a fetch leaves this partition unread (replication.md 10.1).
+func (r *replica) skipsIdle(from int32, brokerEpoch core.BrokerEpoch, at core.FetchPosition) bool {
+	if r.core.Leader() == nil {
+		return false
+	}
+	w, last := r.b.w, &r.idle[from]
+	return last.idleState == r.idleState(brokerEpoch, at) && w.now < last.read+core.IdleRefresh(w.plan.lag)
 }
 
 // followerEnd returns the log end offset that a leader has recorded for a follower.

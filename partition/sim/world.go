@@ -21,7 +21,7 @@ type Result struct {
 // Stats counts the events of a run, so that a test can check its coverage.
 type Stats struct {
 	Elections, ISRChanges, Crashes, Losses, Truncations, Acked, Read, Resent, Moves, Unclean int
-	Comparisons, Rebuilds, Rollbacks                                                         int
+	Comparisons, Rebuilds, Rollbacks, IdleSkips                                              int
 }
 
 // world is one run. Everything in it happens in one goroutine, one event after the other.
@@ -268,4 +268,5 @@ func (s *Stats) add(other *Stats) {
 	s.Comparisons += other.Comparisons
 	s.Rebuilds += other.Rebuilds
 	s.Rollbacks += other.Rollbacks
+	s.IdleSkips += other.IdleSkips
 }
