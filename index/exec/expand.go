@@ -152,15 +152,16 @@ func (o *opener) anyMatching(f schema.Field, p pattern) (cursor, error) {
 	if err != nil {
 		return nil, err
 	}
-	accept := func(term []byte) bool { return p.score(string(term)) > 0 }
+	accept := matcherOf(p)
 	if _, is := p.(prefixPattern); is {
 		accept = nil
 	}
-	return o.termsIn(f, schema.Interval{Lo: p.start(), End: p.start() + "\xff"}, accept)
+	return o.termsIn(f, schema.Interval{Lo: p.start(), End: p.start() + "\xff"}, accept, exactLiteral(p))
 }
 
 // termsIn opens the documents with a term in an interval that passes accept, which may be nil. They score 1.
-func (o *opener) termsIn(f schema.Field, i schema.Interval, accept func(term []byte) bool) (cursor, error) {
+// Every term that passes contains text.
+func (o *opener) termsIn(f schema.Field, i schema.Interval, accept func(term []byte) bool, text []byte) (cursor, error) {
 	if o.direct == nil {
 		c, err := o.listedTerms(f, i, accept)
 		return c, o.tooMany(err, f, "a pattern")
@@ -172,7 +173,7 @@ func (o *opener) termsIn(f schema.Field, i schema.Interval, accept func(term []b
 			c, err = o.newSet()
 		}
 		if err == nil && some.Terms > 0 {
-			err = o.mark(s, c)
+			err = o.mark(s, text, c)
 		}
 		if err != nil {
 			return nil, err
@@ -185,9 +186,9 @@ func (o *opener) termsIn(f schema.Field, i schema.Interval, accept func(term []b
 }
 
 // mark adds the documents of some terms to c.
-func (o *opener) mark(s termSpan, c *setCursor) error {
+func (o *opener) mark(s termSpan, text []byte, c *setCursor) error {
 	seen := 0
-	docs, err := o.direct.Mark(s.field, []byte(s.Lo), []byte(s.End), func(term []byte) (bool, error) {
+	docs, err := o.direct.MarkContaining(s.field, []byte(s.Lo), []byte(s.End), text, func(term []byte) (bool, error) {
 		seen++
 		if seen%checkEvery == 0 && o.ctx.Err() != nil {
 			return false, o.ctx.Err()
@@ -335,7 +336,7 @@ func (o *opener) termRange(n rangeNode) (cursor, error) {
 			return &rangeCursor{docs: docs}, err
 		}
 	}
-	return o.termsIn(n.field, n.interval, nil)
+	return o.termsIn(n.field, n.interval, nil, nil)
 }
 
 // scan opens n by looking at the values of all documents that have the field.

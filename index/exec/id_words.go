@@ -1,7 +1,6 @@
 package exec
 
 import (
-	"bytes"
 	"cmp"
 	"slices"
 
@@ -99,13 +98,13 @@ type termSpan struct {
 func (o *opener) termSpans(f schema.Field, i schema.Interval, accept func(term []byte) bool) []termSpan {
 	all := []termSpan{{field: f.IndexName(), Interval: i, accept: accept}}
 	for _, source := range o.made.IDSources(f) {
-		prefix, within := []byte(source.Prefix), schema.Interval{Lo: source.Prefix + i.Lo, End: source.Prefix + i.End}
+		skip, within := len(source.Prefix), schema.Interval{Lo: source.Prefix + i.Lo, End: source.Prefix + i.End}
 		if i.End == "" {
 			within.End += "\xff"
 		}
 		all = append(all, termSpan{source.Name, within, func(term []byte) bool {
-			word := bytes.TrimPrefix(term, prefix)
-			return schema.IsID(word) && (accept == nil || accept(word))
+			word := term[skip:] // every term in the interval has the prefix
+			return (accept == nil || accept(word)) && schema.IsID(word)
 		}, source.Prefix})
 	}
 	return all
@@ -113,8 +112,7 @@ func (o *opener) termSpans(f schema.Field, i schema.Interval, accept func(term [
 
 // matchingIDs adds to terms the ids that p matches in the other fields of f.
 func (o *opener) matchingIDs(terms []string, f schema.Field, p pattern) ([]string, error) {
-	accept := func(term []byte) bool { return p.score(string(term)) > 0 }
-	for _, s := range o.termSpans(f, schema.Interval{Lo: p.start(), End: p.start() + "\xff"}, accept)[1:] {
+	for _, s := range o.termSpans(f, schema.Interval{Lo: p.start(), End: p.start() + "\xff"}, matcherOf(p))[1:] {
 		ids, err := o.listTerms(s)
 		if err != nil {
 			return nil, err

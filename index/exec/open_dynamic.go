@@ -164,10 +164,17 @@ func (o *opener) text(n textNode) (cursor, error) {
 		if n.noStrings && schema.IsStrings(r) {
 			continue
 		}
+		var contained []byte
+		if schema.IsStrings(r) { // the terms of numbers are not their text
+			contained = exactLiteral(n.pattern)
+		}
 		c, err := o.termsIn(n.field, r, func(term []byte) bool {
+			if text, is := schema.StringOf(term); is {
+				return n.takes(term, borrowed(text))
+			}
 			text, ok := schema.Spelling(term)
 			return ok && n.takes(term, text)
-		})
+		}, contained)
 		if err != nil {
 			return nil, err
 		}

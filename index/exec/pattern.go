@@ -13,7 +13,7 @@ import (
 
 // pattern matches a set of terms.
 type pattern interface {
-	// score returns a term's score, or 0 if it does not match.
+	// score returns a term's score, or 0 if it does not match. It does not keep term.
 	score(term string) float64
 
 	// candidates lists the matching terms of a dictionary, and possibly others.
@@ -93,15 +93,16 @@ func beginning(r index.IndexReader, field, prefix string) (index.FieldDict, erro
 
 // expression is a regular expression that must match a whole term. Go's regexp takes linear time.
 type expression struct {
-	re     *regexp.Regexp
-	prefix string // the prefix of all matching terms
+	re      *regexp.Regexp
+	prefix  string // the prefix of all matching terms
+	literal literal
 }
 
 func newExpression(text string) (pattern, error) {
 	alone, err := regexp.Compile(text) // compile it alone first, so that an extra parenthesis cannot close ours
 	if err == nil {
 		prefix, _ := alone.LiteralPrefix()
-		e := expression{prefix: prefix}
+		e := expression{prefix: prefix, literal: literalOfRegexp(text)}
 		e.re, err = regexp.Compile(`^(?s:` + text + `)$`)
 		if err == nil {
 			return e, nil
@@ -110,7 +111,9 @@ func newExpression(text string) (pattern, error) {
 	return nil, refusef(dsl.IllegalArgument, "failed to parse regexp [%s]: %v", text, err)
 }
 
-func (e expression) score(term string) float64 { return oneIf(e.re.MatchString(term)) }
+func (e expression) score(term string) float64 {
+	return oneIf(e.literal.mayBeIn(term) && e.re.MatchString(term))
+}
 
 func (e expression) anchored() bool { return e.prefix != "" }
 
@@ -122,9 +125,10 @@ func (e expression) candidates(r index.IndexReader, field string) (index.FieldDi
 
 // wildcard is a pattern with * and ?.
 type wildcard struct {
-	runes  []rune
-	fold   bool   // ASCII letters match in any case
-	prefix string // the prefix of all matching terms
+	runes   []rune
+	fold    bool   // ASCII letters match in any case
+	prefix  string // the prefix of all matching terms
+	literal literal
 }
 
 const (
@@ -133,7 +137,7 @@ const (
 )
 
 func newWildcardOf(runes []rune, fold bool) pattern {
-	w := wildcard{runes: runes, fold: fold}
+	w := wildcard{runes: runes, fold: fold, literal: longestLiteral(runes, fold)}
 	for _, c := range runes {
 		if c < 0 || fold && isLetter(c) {
 			break
@@ -196,9 +200,13 @@ func (w wildcard) candidates(r index.IndexReader, field string) (index.FieldDict
 	return beginning(r, field, w.prefix)
 }
 
-// score matches term in one pass. On a mismatch it backtracks only to the last '*', which then consumes one more
-// character.
 func (w wildcard) score(term string) float64 {
+	return oneIf(w.literal.mayBeIn(term) && w.matches(term))
+}
+
+// matches reads term in one pass. On a mismatch it backtracks only to the last '*', which then consumes one more
+// character.
+func (w *wildcard) matches(term string) bool {
 	at, in := 0, 0 // in runes, in term
 	star, from := -1, 0
 	for in < len(term) {
@@ -212,7 +220,7 @@ func (w wildcard) score(term string) float64 {
 			at, in = at+1, in+size
 			continue
 		case star < 0:
-			return 0
+			return false
 		}
 		_, size = utf8.DecodeRuneInString(term[from:])
 		from += size
@@ -221,10 +229,10 @@ func (w wildcard) score(term string) float64 {
 	for at < len(w.runes) && w.runes[at] == anyText {
 		at++
 	}
-	return oneIf(at == len(w.runes))
+	return at == len(w.runes)
 }
 
-func (w wildcard) same(wanted, c rune) bool {
+func (w *wildcard) same(wanted, c rune) bool {
 	return wanted == c || wanted == anyRune || w.fold && wanted >= 0 && foldRune(wanted) == foldRune(c)
 }
 

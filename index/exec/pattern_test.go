@@ -30,6 +30,9 @@ func TestPatternsMatchTerms(t *testing.T) {
 		{lucene, `\d{2,3}[^a-c\]]`, false, []string{"12x", "123d"}, []string{"1x", "12a", "12]"}},
 		{lucene, "^a$", false, []string{"^a$"}, []string{"a"}},
 		{lucene, "ab?", true, []string{"AB", "a"}, []string{"abb"}},
+		{newWildcard, "*a\uFFFDb*", false, []string{"a\xffb", "a\uFFFDb"}, []string{"ab"}},
+		{lucene, ".*disk.*", true, []string{"a DISK", "di\u017f\u212a"}, []string{"dis"}},
+		{lucene, ".*été", true, []string{"l'ÉTÉ"}, []string{"ete"}},
 		{lucene, "", false, []string{""}, []string{"a"}},
 	} {
 		p, err := c.make(c.text, c.fold)
@@ -68,6 +71,28 @@ func TestWildcardsAreNotSlow(t *testing.T) {
 	if took := time.Since(start); took > 5*time.Second {
 		t.Error(took)
 	}
+}
+
+// The test for a pattern's literal never rejects a term that the pattern matches.
+func TestLiteralIsInEveryMatch(t *testing.T) {
+	text := func(pieces ...string) *rapid.Generator[string] {
+		return rapid.Map(rapid.SliceOfN(rapid.SampledFrom(pieces), 0, 4), func(s []string) string { return strings.Join(s, "") })
+	}
+	letters := []string{"a", "A", "k", "\u212a", "é", "É", "\uFFFD", "\xff", "_"}
+	patterns := text(append(letters, "*", "?", ".", ".*", "|", "(a|k)", "[aA]", "a{0}")...)
+	rapid.Check(t, func(t *rapid.T) {
+		source, fold := patterns.Draw(t, "pattern"), rapid.Bool().Draw(t, "fold")
+		glob, _ := newWildcard(source, fold)
+		re, _ := lucene(source, fold)
+		for _, term := range rapid.SliceOfN(text(letters...), 200, 200).Draw(t, "terms") {
+			if w := glob.(wildcard); w.matches(term) != (w.score(term) == 1) {
+				t.Fatalf("the literal %v of the wildcard rejects %q", w.literal, term)
+			}
+			if e, valid := re.(expression); valid && e.re.MatchString(term) != (e.score(term) == 1) {
+				t.Fatalf("the literal %v of the expression rejects %q", e.literal, term)
+			}
+		}
+	})
 }
 
 func TestWildcardsAgreeWithGlob(t *testing.T) {

@@ -93,6 +93,7 @@ func readCorrupt(t *testing.T, whole []byte, at uint32, bytes []byte) {
 		if visited > len(data) {
 			t.Fatal("a dictionary does not end")
 		}
+		_, _ = s.MarkContaining(field, nil, nil, []byte("x"), nil, make([]uint64, s.Docs()/64+1))
 		_, _ = inverted.NewBudget(1<<20).Numbers(s, field, s.Docs(), schema.LongOf)
 		c := s.Column(field)
 		for doc := range s.Docs() {

@@ -5,31 +5,42 @@ import (
 	"encoding/binary"
 	"math/bits"
 	"slices"
+	"strings"
 )
 
 // Mark sets a bit in marks for each document that has a term of a field in [lo, end), and returns their approximate
 // number. An empty end is unbounded. If accept is not nil, it filters the terms, and its error ends the walk. The cost
 // is linear in the terms and their documents, so their number is not limited.
 func (s *Snapshot) Mark(field string, lo, end []byte, accept func(term []byte) (bool, error), marks []uint64) (uint64, error) {
-	count := uint64(0)
-	for i := range s.parts {
-		p := &s.parts[i]
-		f := p.Field(field)
-		if f == nil {
-			continue
-		}
-		terms, ok, err := f.From(lo)
-		for ; ok && (len(end) == 0 || bytes.Compare(terms.Term, end) < 0); ok, err = terms.Next() {
+	return s.MarkContaining(field, lo, end, nil, accept, marks)
+}
+
+// MarkContaining is like Mark, if accept takes only terms that contain text. It then need not read most blocks of the
+// dictionary.
+func (s *Snapshot) MarkContaining(
+	field string, lo, end, text []byte, accept func(term []byte) (bool, error), marks []uint64,
+) (count uint64, err error) {
+	r, err := s.Range(field, lo, end)
+	if err != nil {
+		return 0, err
+	}
+	verbatim := storedVerbatim(text)
+	for _, p := range r.all {
+		terms, ok, err := p.field.From(lo)
+		for ; ok && terms.Place < p.high; ok, err = terms.Next() {
+			wanted := true
 			if accept != nil {
-				if wanted, err := accept(terms.Term); err != nil {
-					return 0, err
-				} else if !wanted {
-					continue
-				}
+				wanted, err = accept(terms.Term)
 			}
-			count += terms.Docs
-			if err := p.mark(terms.Documents(), marks); err != nil {
+			if wanted && err == nil {
+				count += terms.Docs
+				err = p.mark(terms.Documents(), marks)
+			}
+			if err != nil {
 				return 0, err
+			}
+			for terms.left == 0 && terms.Place+1 < p.high && !p.field.blockHas((terms.Place+1)/BlockTerms, verbatim) {
+				terms.Place += BlockTerms
 			}
 		}
 		if err != nil {
@@ -37,6 +48,31 @@ func (s *Snapshot) Mark(field string, lo, end []byte, accept func(term []byte) (
 		}
 	}
 	return count, nil
+}
+
+// storedVerbatim returns the distinct bytes of text that a dictionary never packs. Terms take bytes only from the
+// previous term of their block, so a block has all of these if one of its terms contains text.
+func storedVerbatim(text []byte) (verbatim []byte) {
+	for _, c := range text {
+		if strings.IndexByte("0123456789abcdef", c) < 0 && !slices.Contains(verbatim, c) {
+			verbatim = append(verbatim, c)
+		}
+	}
+	return verbatim
+}
+
+// blockHas reports whether a block of the dictionary has all of some bytes. It is true for a corrupt block, so that the
+// caller reads it and fails.
+func (f *Field) blockHas(block uint64, all []byte) bool {
+	if len(all) == 0 {
+		return true
+	}
+	if f.sparse != nil {
+		f.needBlock(block)
+	}
+	from, end := f.blockSpan(block)
+	return from >= end || end > len(f.dictionary) ||
+		!slices.ContainsFunc(all, func(c byte) bool { return bytes.IndexByte(f.dictionary[from:end], c) < 0 })
 }
 
 func (p *part) mark(l List, marks []uint64) error {

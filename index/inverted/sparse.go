@@ -165,11 +165,8 @@ func (f *Field) loadValues() {
 func (f *Field) needBlock(block uint64) {
 	entry := f.at.blocks + blockEntry*int(block)
 	f.need(entry, min(entry+2*blockEntry, f.at.lengths))
-	end := len(f.dictionary)
-	if block+1 < f.blockCount() {
-		end = int(f.blockAt(block + 1))
-	}
-	f.need(f.at.dictionary+int(f.blockAt(block)), f.at.dictionary+end)
+	from, end := f.blockSpan(block)
+	f.need(f.at.dictionary+from, f.at.dictionary+end)
 }
 
 // needAround loads the blocks [low, high) between two samples. Those before begin with a lesser term, and those after

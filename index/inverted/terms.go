@@ -122,6 +122,15 @@ func (f *Field) blockAt(block uint64) uint32 {
 	return binary.LittleEndian.Uint32(f.blocks[blockEntry*block:])
 }
 
+// blockSpan returns where a block begins and ends in the dictionary.
+func (f *Field) blockSpan(block uint64) (from, end int) {
+	end = len(f.dictionary)
+	if block+1 < f.blockCount() {
+		end = int(f.blockAt(block + 1))
+	}
+	return int(f.blockAt(block)), end
+}
+
 // open reads the first term of a block.
 func (t *Terms) open(block uint64) {
 	t.written = append(append(t.written[:0], t.field.prefix...), t.seekBlock(block)...)
