@@ -147,6 +147,8 @@ func oddity(line int, value []byte) string {
 	switch {
 	case line == 1 && exportedRecord.Match(value):
 		return "The lines look like exported records, and each is stored whole, as a value. To restore their keys and values, add --input json."
+	case string(value) == "[":
+		return fmt.Sprintf("Line %d looks like the start of a JSON array, but each line is stored as a record. An array is split only if the input has nothing else, such as comments.", line)
 	case !utf8.Valid(value) || bytes.IndexByte(value, 0) >= 0:
 		return fmt.Sprintf("Line %d is not UTF-8 text, and its bytes are stored as they are. To store text, save or convert it as UTF-8 first.", line)
 	case bytes.IndexByte(value, '\r') >= 0:

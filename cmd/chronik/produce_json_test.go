@@ -123,6 +123,9 @@ func TestProduceReadsExports(t *testing.T) {
 	if r := command(t, `{"key":"k","source":{"app":"shop"}}`, "produce", "new", "--input", "json"); r.code != 1 {
 		t.Errorf("an event with a field named source: %+v", r)
 	}
+	if r := command(t, "// exported\n[\n{}\n]", "produce", "lines"); !strings.Contains(r.stderr, "Line 2 looks like the start of a JSON array") {
+		t.Errorf("an array after a comment: %+v", r)
+	}
 	if r := command(t, "[\n{}\n]", "produce", "lines", "--input", "text"); !strings.Contains(r.stderr, "Produced 3 records") {
 		t.Errorf("--input text: %+v", r)
 	}
