@@ -1,4 +1,5 @@
-# The images are REGISTRY/chronik:TAG and REGISTRY/chronik-operator:TAG.
+# The images are REGISTRY/chronik:TAG and REGISTRY/chronik-operator:TAG. In a checkout, the defaults name the images of
+# `make images`. In a published release, they name its own.
 registry: ""
 tag: "" # default: the chart's appVersion
 
@@ -10,6 +11,7 @@ cluster: {}
 
 operator:
   enabled: true # one operator serves all clusters of its namespaces
+  clusterRoles: true # to read the zones of hosts, and to add the resources to the roles admin, edit and view
   image: "" # overrides registry and tag
   namespaces: [] # to watch besides the release's own; the chart creates a Role in each
   resources:

@@ -60,6 +60,14 @@ const auditPolicy = `---
 {apiVersion: audit.k8s.io/v1, kind: Policy, omitStages: [RequestReceived],
   rules: [{level: Metadata, userGroups: ["system:serviceaccounts"]}]}`
 
+// featureGates has Kubernetes copy the zones of hosts to pods in the tests that need that, and in no others. Plain manifests
+// have no operator to do it, and an operator that is killed or stopped would restart pods whose zone came late.
+func featureGates(t *testing.T) string {
+	name := t.Name()
+	copies := !strings.HasPrefix(name, "TestKubeOperator") || name == "TestKubeOperatorKilled" || name == "TestKubeOperatorStopped"
+	return fmt.Sprint("--feature-gates PodTopologyLabelsAdmission=", copies)
+}
+
 // startControlPlane starts Kubernetes with RBAC, and with a namespace that admits only restricted pods.
 func startControlPlane(t *testing.T) *api {
 	authority := testca.Authority(t, "kubernetes")
@@ -78,7 +86,7 @@ func startControlPlane(t *testing.T) *api {
 		--service-account-issuer lab --service-account-key-file kube.pem --service-account-signing-key-file kube.key
 		--kubelet-client-certificate kube.pem --kubelet-client-key kube.key --kubelet-preferred-address-types InternalIP
 		--enable-admission-plugins OwnerReferencesPermissionEnforcement
-		--audit-policy-file audit.yaml --audit-log-path audit.log --feature-gates PodTopologyLabelsAdmission=true`)
+		--audit-policy-file audit.yaml --audit-log-path audit.log ` + featureGates(t))
 	sh(t, `kubectl config set-cluster lab --server $1 --certificate-authority apiserver.crt
 		kubectl config set-credentials admin --client-certificate kube.pem --client-key kube.key
 		kubectl config set-context lab --cluster lab --user admin --namespace $2; kubectl config use-context lab`,

@@ -44,7 +44,7 @@ func release(t *testing.T) string {
 // prepareImages fills the lab's registry with the release's images, under their version and as dev, and a pause image.
 // It puts the release into dist, and its program into bin.
 func prepareImages(t *testing.T, dir string) {
-	sh(t, `mkdir "$1"/bin; cp lab/*.sh lab/push-image "$1"/bin; cp -r "$2" "$1"/dist
+	sh(t, `mkdir "$1"/bin; cp lab/*.sh lab/push-image lab/kind "$1"/bin; cp -r "$2" "$1"/dist
 		CGO_ENABLED=0 go build -tags deployed -o "$1"/bin ./lab/pause
 		cd "$1"; export TEST_LAB=$1
 		bin/push-image pause:lab bin/pause

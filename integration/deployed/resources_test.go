@@ -5,6 +5,7 @@ package deployed
 import (
 	"fmt"
 	"os"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -26,7 +27,12 @@ func TestKubeOperatorValidation(t *testing.T) {
 	onKubernetes(t, 0, func(*kube) {
 		sh(t, `helm lint --strict `+chart+`; helm show crds `+chart+` | `+apply+`-f -; kubectl wait crd --all --for condition=Established
 			helm template chronik `+chart+` --namespace $1 --set 'operator.namespaces={default}' | `+apply+`--dry-run=server -f -`, namespace)
-		refused(t, `helm install chronik `+chart+` --set clustr.nodes=3`, "clustr")
+		for typo, value := range map[string]string{
+			"clustr": "clustr.nodes", "nodse": "cluster.nodse", "szie": "cluster.storage.szie", "prot": "cluster.listeners[0].prot",
+			"limts": "operator.resources.limts.cpu", "efect": "cluster.pod.tolerations[0].efect",
+		} {
+			refused(t, `helm template chronik `+chart+` --set '`+value+`=3'`, typo)
+		}
 		refused(t, `helm install chronik `+chart+` --set cluster.nodes=2`, "two nodes survive no failure")
 
 		sh(t, `helm install second `+chart+` --set operator.enabled=false --set 'cluster.config.num\.partitons=6'
@@ -36,11 +42,13 @@ func TestKubeOperatorValidation(t *testing.T) {
 			helm template second `+chart+` --set-json 'cluster.restore={}' | grep 'restore: {}'`)
 		sh(t, `helm upgrade --install chronik `+chart+` --set createCluster=false`)
 		refused(t, `helm install third `+chart, "operator.enabled=false")
+		checkRoles(t)
 
 		cluster := func(name, spec string) string { return resource("Cluster", name, "image: chronik, "+spec) }
 		topic := func(name, spec string) string { return resource("Topic", name, "cluster: old, "+spec) }
 		user := func(name, spec string) string { return resource("User", name, "cluster: old, "+spec) }
 		sh(t, apply+`-f - <<<"$1"`, cluster("old", "")+topic("old", "partitions: 6")+user("old", ""))
+		sh(t, `kubectl patch chronikcluster/old --subresource status --type merge -p 'status: {clusterID: started}'`)
 		for _, invalid := range [][2]string{
 			{resource("Cluster", "new", "nodes: 3"), "spec.image: Required value"},
 			{cluster("a.b", ""), "lowercase letters, digits and hyphens"},
@@ -75,15 +83,75 @@ func TestKubeOperatorValidation(t *testing.T) {
 	})
 }
 
-// TestKubeOperatorFirstSteps runs the first commands of docs/kubernetes.md, and checks that the result is secure.
-func TestKubeOperatorFirstSteps(t *testing.T) {
+// checkRoles checks what the built-in roles allow in a namespace, and that its administrator can install the chart there.
+func checkRoles(t *testing.T) {
+	sh(t, `for role in admin edit view; do kubectl create rolebinding $role --clusterrole $role --user $role; done`)
+	for _, user := range []string{"admin", "edit"} {
+		await(t, `kubectl create --as $1 --dry-run=server -f - <<<"$2"`, user,
+			resource("Topic", "a", "cluster: a")+resource("User", "a", "cluster: a")+resource("Cluster", "a", "image: a"))
+	}
+	await(t, `kubectl get chronik --as view`)
+	for _, request := range []string{"create chroniktopics --as view", "create chroniktopics --as admin -n default"} {
+		same(t, request, sh(t, `kubectl auth can-i $1 || true`, request), "no")
+	}
+	sh(t, `helm install another `+chart+` --namespace default --set createCluster=false`) // the ClusterRoles do not collide
+	same(t, "ClusterRoles with operator.clusterRoles=false",
+		sh(t, `helm template chronik `+chart+` --set operator.clusterRoles=false | { grep -c ClusterRole || true; }`), "0")
+}
+
+// TestKubeOperatorRacks runs on a Kubernetes that does not copy the zones of hosts to pods.
+func TestKubeOperatorRacks(t *testing.T) {
+	scenario(t, 3, func(o *operated, t *testing.T) {
+		const racks = `chronik cluster brokers | grep -o 'zone-.' | sort -u | wc -l`
+		same(t, "racks", sh(t, racks), "3")
+		same(t, "containers that stopped", fmt.Sprint(o.cleanExits(t)), "0")
+
+		sh(t, `kubectl scale deployment/chronik-operator --replicas 0; kubectl wait pod --for delete --timeout 1m `+operatorPods+`
+			kubectl delete pod chronik-0`)
+		awaitPods(t)
+		same(t, "racks after a restart without the operator", sh(t, racks), "2")
+		before := podIDs(t)
+		sh(t, `kubectl scale deployment/chronik-operator --replicas 1`)
+		await(t, `[ $(`+racks+`) = 3 ]`)
+		awaitPods(t)
+		same(t, "pods that the operator replaced", replacedPods(t, before), "1")
+	})
+}
+
+// TestKubeOperatorNeverStarted shrinks a cluster whose pods do not fit on the only host, and then lets it grow.
+func TestKubeOperatorNeverStarted(t *testing.T) {
 	withOperator(t, 1, func(o *operated) {
-		commands := sh(t, "sed -n '/^```sh/,/^```$/{/^```$/q; /^```/!p}' docs/kubernetes.md")
-		if count := strings.Count(commands, "\n") + 1; count > 5 {
-			t.Errorf("the page needs %d commands:\n%s", count, commands)
-		}
+		const upgrade = `helm upgrade chronik ` + chart + ` --reset-then-reuse-values `
+		sh(t, `helm install chronik `+chart+` --set cluster.pod.spread=required`)
+		awaitStatus(t, ".waitingFor", "cannot be scheduled")
+		await(t, `kubectl get pods `+brokerPods+` | grep Running`)
+		sh(t, upgrade+`--set cluster.nodes=1,cluster.pod.spread=preferred; `+ready)
+		o.connect(t, "chronik-admin")
+		sh(t, `echo hello | chronik produce t`)
+
+		sh(t, upgrade+`--set cluster.nodes=3; `+ready)
+		same(t, "brokers", sh(t, `chronik cluster brokers | grep -c active`), "3")
+		same(t, "records", sh(t, `chronik consume t`), "hello")
+		refused(t, upgrade+`--set cluster.nodes=1`, "cannot shrink below 3 nodes")
+	})
+}
+
+// TestKubeOperatorFirstSteps runs the first two blocks of commands of docs/kubernetes.md, and checks that the result is
+// secure. lab/kind stands in for kind. The lab has no network, so `make images` runs before it starts.
+func TestKubeOperatorFirstSteps(t *testing.T) {
+	page, err := os.ReadFile(inCheckout(t, "docs/kubernetes.md"))
+	must(t, err)
+	blocks := regexp.MustCompile("(?ms)^```sh\n(.*?)^```$").FindAllStringSubmatch(string(page), 2)
+	build, install, _ := strings.Cut(blocks[0][1], "\n")
+	if count := strings.Count(blocks[0][1], "\n"); count > 5 {
+		t.Errorf("the page needs %d commands", count)
+	}
+	buildImages := func(t *testing.T, dir string) { // the hosts cannot pull them instead
+		sh(t, `cd "$1"; `+build+`; cp bin/images.tar "$2"/bin; rm "$2"/registry/tags/chronik*`, checkout, dir)
+	}
+	withOperator(t, 1, func(o *operated) {
 		began := time.Now()
-		out := sh(t, `CHART=$(echo `+chart+`) REGISTRY=ghcr.io/example; `+commands)
+		out := sh(t, install+blocks[1][1])
 		t.Logf("the commands took %v", time.Since(began).Round(time.Second))
 		if !strings.Contains(out, "blue kettle") {
 			t.Errorf("the search did not find the record:\n%s", out)
@@ -93,18 +161,19 @@ func TestKubeOperatorFirstSteps(t *testing.T) {
 		o.connect(t, "chronik-admin")
 		const anonymous = `env -u CHRONIK_USER -u CHRONIK_PASSWORD chronik `
 		refused(t, anonymous+`topic list`, "SASL")
-		refused(t, anonymous+`search orders kettle`, "ANONYMOUS may not read")
+		refused(t, anonymous+`search orders kettle`, "needs authentication")
 		sh(t, `chronik search orders kettle | grep blue`)
 
 		for _, request := range []string{
 			"get secrets -n default", "create pods", "create pods --subresource exec", "create rolebindings", "delete persistentvolumes -A",
+			"patch nodes -A",
 		} {
 			same(t, "may the operator "+request, sh(t, `kubectl auth can-i $1 --as system:serviceaccount:$2:chronik-operator || true`,
 				request, namespace), "no")
 		}
 		o.checkUsers(t)
 		o.checkMistakes(t)
-	})
+	}, buildImages)
 }
 
 // checkMistakes checks that the operator reports an unreadable namespace, a name that is taken, and a deleted CA.

@@ -28,6 +28,9 @@ spec:
           x-kubernetes-validations:
             - rule: self.metadata.name.size() <= 40 && self.metadata.name.matches('^[a-z]([-a-z0-9]*[a-z0-9])?$')
               message: the name must have at most 40 lowercase letters, digits and hyphens, and begin with a letter
+            - rule: self.spec.nodes >= 3 || oldSelf.spec.nodes < 3 || !oldSelf.?status.?clusterID.hasValue()
+              fieldPath: .spec.nodes
+              message: a cluster that has started cannot shrink below 3 nodes
             # A larger size can be taken back as long as no volume has it.
             - rule: >-
                 !quantity(self.spec.storage.size).isLessThan(quantity(oldSelf.spec.storage.size)) ||
@@ -63,7 +66,6 @@ spec:
                   maximum: 100
                   x-kubernetes-validations:
                     - {rule: self != 2, message: 'must be 1, or at least 3: two nodes survive no failure'}
-                    - {rule: self >= 3 || oldSelf < 3, message: a cluster cannot shrink below 3 nodes}
                 storage:
                   type: object
                   default: {}

@@ -28,7 +28,8 @@ rules:
     resources: [chronikclusters/status, chroniktopics/status, chronikusers/status]
     verbs: [update]
   - {apiGroups: [apps], resources: [statefulsets], verbs: [get, list, watch, create, patch, delete]}
-  - {apiGroups: [""], resources: [pods], verbs: [list, watch, delete]} # broken pods, which the budget would protect
+  - {apiGroups: [""], resources: [pods], verbs: [get, list, watch, patch]} # the label with the zone
+  - {apiGroups: [""], resources: [pods], verbs: [delete]} # broken pods, which the budget would protect
   - {apiGroups: [""], resources: [pods/eviction], verbs: [create]}
   - {apiGroups: [""], resources: [persistentvolumeclaims], verbs: [get, list, watch, patch, delete]}
   - {apiGroups: [""], resources: [services], verbs: [get, list, watch, create, patch, delete]}

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"encoding/json"
 	"maps"
 	"os"
@@ -98,6 +99,48 @@ func jsonFields(goType reflect.Type) map[string]reflect.Type {
 		}
 	}
 	return fields
+}
+
+// valuesNode is a part of the chart's values schema. The schema true, which allows any value, leaves it empty.
+type valuesNode struct {
+	Ref                     string `json:"$ref"`
+	Properties, Definitions map[string]valuesNode
+	AdditionalProperties    *bool
+	Items                   *valuesNode
+}
+
+// TestChartKnowsTheNamesOfTheSpec keeps the chart from rejecting a new field, and from accepting a misspelled one.
+func TestChartKnowsTheNamesOfTheSpec(t *testing.T) {
+	text, err := os.ReadFile("../../../chart/values.schema.json")
+	if err != nil {
+		t.Fatal(err)
+	}
+	var root valuesNode
+	if err := json.Unmarshal([]byte(strings.ReplaceAll(string(text), ": true", ": {}")), &root); err != nil {
+		t.Fatal(err)
+	}
+	var check func(path string, goType reflect.Type, s valuesNode)
+	check = func(path string, goType reflect.Type, s valuesNode) {
+		if name, ok := strings.CutPrefix(s.Ref, "#/definitions/"); ok {
+			s = root.Definitions[name]
+		}
+		switch name, kind := goType.Name(), goType.Kind(); {
+		case kind == reflect.Pointer:
+			check(path, goType.Elem(), s)
+		case kind == reflect.Slice:
+			check(path+"[]", goType.Elem(), *cmp.Or(s.Items, new(valuesNode)))
+		case kind == reflect.Struct && name != "Quantity" && name != "Duration":
+			fields := jsonFields(goType)
+			a, b := slices.Sorted(maps.Keys(fields)), slices.Sorted(maps.Keys(s.Properties))
+			if !slices.Equal(a, b) || s.AdditionalProperties == nil {
+				t.Errorf("%s has %v in Go; the chart has %v, and must allow no others", path, a, b)
+			}
+			for name, field := range fields {
+				check(path+"."+name, field, s.Properties[name])
+			}
+		}
+	}
+	check("cluster", reflect.TypeFor[ClusterSpec](), root.Properties["cluster"])
 }
 
 func TestValueTakesLargeIntegersAndStrings(t *testing.T) {

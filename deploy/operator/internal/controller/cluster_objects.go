@@ -128,6 +128,9 @@ func (p *pass) ensureNetwork(ctx context.Context) error {
 
 // ensureConfigMap keeps what pods read at their start or while they run, and so changes without a restart.
 func (p *pass) ensureConfigMap(ctx context.Context) error {
+	if p.observed.StartsOver() { // a pod that has yet to stop must not form a cluster by itself
+		return nil
+	}
 	// Once the cluster exists, nodes on empty volumes must join it, never form or restore another.
 	data := map[string]string{bootstrapVariable: "1"}
 	if !p.observed.Formed {

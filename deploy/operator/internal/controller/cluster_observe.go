@@ -142,12 +142,15 @@ func problem(pod *corev1.Pod) string {
 	if c := condition(pod, corev1.PodScheduled); c.Status == corev1.ConditionFalse {
 		return "it cannot be scheduled: " + c.Message
 	}
-	c := container(pod)
+	c, logs := container(pod), pod.Name
+	if inits := pod.Status.InitContainerStatuses; len(inits) > 0 && condition(pod, corev1.PodInitialized).Status != corev1.ConditionTrue {
+		c, logs = inits[0], logs+" -c "+inits[0].Name // it has the same image, and so fails first if that is wrong
+	}
 	if exit := cmp.Or(c.State.Terminated, c.LastTerminationState.Terminated); exit != nil && c.State.Running == nil {
-		return fmt.Sprintf("it exited with code %d (%s); see kubectl logs %s", exit.ExitCode, exit.Reason, pod.Name)
+		return fmt.Sprintf("it exited with code %d (%s); see kubectl logs %s", exit.ExitCode, exit.Reason, logs)
 	}
 	switch waiting := c.State.Waiting; {
-	case waiting == nil, waiting.Reason == "ContainerCreating":
+	case waiting == nil, waiting.Reason == "ContainerCreating", waiting.Reason == "PodInitializing":
 		return ""
 	case strings.Contains(waiting.Reason, "Image"):
 		return "image " + c.Image + " cannot be pulled"
@@ -171,6 +174,7 @@ func (p *pass) observeCluster(ctx context.Context) (err error) {
 		o.Unreachable, o.NoQuorum = err.Error(), errors.Is(err, errNoController)
 		return nil
 	}
+	p.markMissedZones()
 	unready := slices.ContainsFunc(o.Pods, func(pod plan.Pod) bool { return !pod.Ready })
 	if o.Formed || !unready && len(o.Pods) >= p.replicas() {
 		if was := p.c.Status.ClusterID; was != "" && was != o.Cluster.ID {

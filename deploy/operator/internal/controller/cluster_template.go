@@ -49,10 +49,11 @@ func setSpec(c *api.ChronikCluster, template corev1.PodTemplateSpec) appsv1.Stat
 // podTemplate depends on the number of nodes only through replicated, so scaling restarts nothing. Any change of its
 // result, also by a new release of the operator, restarts every cluster.
 func podTemplate(c *api.ChronikCluster, replicated bool) corev1.PodTemplateSpec {
-	pod := &c.Spec.Pod
+	pod, node := &c.Spec.Pod, nodeContainer(c, replicated)
 	t := corev1.PodTemplateSpec{
 		ObjectMeta: metav1.ObjectMeta{
-			Labels: merged(pod.Labels, clusterOwner(c).labels), Annotations: merged(pod.Annotations),
+			Labels:      merged(pod.Labels, clusterOwner(c).labels),
+			Annotations: merged(map[string]string{"kubectl.kubernetes.io/default-container": containerName}, pod.Annotations),
 		},
 		Spec: corev1.PodSpec{
 			TerminationGracePeriodSeconds: new(pod.TerminationGracePeriodSeconds),
@@ -65,7 +66,7 @@ func podTemplate(c *api.ChronikCluster, replicated bool) corev1.PodTemplateSpec 
 				FSGroupChangePolicy: new(corev1.FSGroupChangeOnRootMismatch), // or each start walks over all segments
 				SeccompProfile:      &corev1.SeccompProfile{Type: corev1.SeccompProfileTypeRuntimeDefault},
 			},
-			Containers: []corev1.Container{nodeContainer(c, replicated)},
+			InitContainers: []corev1.Container{zoneContainer(node)}, Containers: []corev1.Container{node},
 		},
 	}
 	for _, name := range pod.ImagePullSecrets {

@@ -1,6 +1,6 @@
 // Package controller connects package plan to Kubernetes and to the brokers. It has three reconcilers: for a cluster,
 // for its topics, and for its users. All three are keyed by the cluster, so a pass over 1,000 topics costs a few
-// requests, and nothing is ever looked up outside the cluster's namespace.
+// requests, and nothing is ever looked up outside the cluster's namespace. A fourth gives each pod its host's zone.
 //
 // A pass compares before it writes, so an idle operator only reads. It changes no object that lacks its labels or has
 // another controller.
@@ -128,6 +128,7 @@ func (k *kube) register(m manager.Manager) error {
 		return []reconcile.Request{{NamespacedName: client.ObjectKey{Namespace: o.GetNamespace(), Name: name}}}
 	})
 	specChanged := builder.WithPredicates(predicate.GenerationChangedPredicate{})
+	lacksZone := predicate.NewPredicateFuncs(func(pod client.Object) bool { return zoneOf(pod) == "" })
 
 	clusters := builder.ControllerManagedBy(m).Named("cluster").Watches(&api.ChronikCluster{}, toCluster, specChanged)
 	for _, kind := range []client.Object{
@@ -137,6 +138,9 @@ func (k *kube) register(m manager.Manager) error {
 	}
 	return errors.Join(
 		clusters.Complete(reconcile.Func(k.reconcileCluster)),
+		builder.ControllerManagedBy(m).Named("zones").
+			For(&corev1.Pod{}, builder.OnlyMetadata, builder.WithPredicates(lacksZone)).
+			Complete(reconcile.Func(k.reconcileZone)),
 		builder.ControllerManagedBy(m).Named("topics").
 			Watches(&api.ChronikTopic{}, toCluster, specChanged).
 			Watches(&api.ChronikCluster{}, toCluster, specChanged).

@@ -193,7 +193,7 @@ func TestOwnersRejectForeignObjects(t *testing.T) {
 func TestTemplateIsStable(t *testing.T) {
 	c := sampleCluster()
 	hash := func() string { return podTemplate(c, true).Annotations[templateAnnotation] }
-	const want = "ec23d949c88fa9dd"
+	const want = "3dd01134ff950bc5"
 	c.Spec.Nodes, c.Spec.Volumes, c.Spec.Upgrade, c.Spec.TLS.CAGeneration = 5, "delete", "auto", 2
 	c.Spec.Config = map[string]api.Value{minInSyncKey: "3"}
 	if got := hash(); got != want {
@@ -302,6 +302,21 @@ func TestDeletionOlderThanTheClusterKeepsTheTopic(t *testing.T) {
 		r.DeletionTimestamp = new(metav1.Unix(at, 0))
 		if err := p.delete(t.Context(), r, c); (err != nil) != applies {
 			t.Errorf("deleted at %d: %v", at, err)
+		}
+	}
+}
+
+func TestWrongImageIsReportedFromTheInitContainer(t *testing.T) {
+	waits := func(name, reason string) []corev1.ContainerStatus {
+		state := corev1.ContainerState{Waiting: &corev1.ContainerStateWaiting{Reason: reason}}
+		return []corev1.ContainerStatus{{Name: name, Image: "wrong", State: state}}
+	}
+	for reason, want := range map[string]string{"ErrImagePull": "image wrong cannot be pulled", "PodInitializing": ""} {
+		pod := &corev1.Pod{Status: corev1.PodStatus{
+			InitContainerStatuses: waits("zone", reason), ContainerStatuses: waits(containerName, "PodInitializing"),
+		}}
+		if got := problem(pod); got != want {
+			t.Errorf("%s: got %q, want %q", reason, got, want)
 		}
 	}
 }

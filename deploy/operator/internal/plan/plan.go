@@ -16,6 +16,7 @@ type planner struct {
 // steps are in order of urgency. Each returns nil if its work is done, and checks for itself that its action is safe.
 // So a step that waits does not hold up a later one, which may be the repair that it is waiting for.
 var steps = []func(*planner) *Action{
+	(*planner).startOver,
 	(*planner).replaceBroken,
 	(*planner).growVolumes,
 	(*planner).grow,

@@ -5,10 +5,25 @@ import (
 	"slices"
 )
 
+const startingOver = "all pods to stop, so that fewer can form the cluster"
+
+// startOver stops all pods of a cluster that has never formed and now wants fewer founders, because each pod waits for
+// the number that it started with. grow then starts them again. The volumes are kept, so if the cluster did form
+// unnoticed, it returns with its earlier number of nodes.
+func (p *planner) startOver() *Action {
+	ready := slices.ContainsFunc(p.Pods, func(pod Pod) bool { return pod.Ready })
+	if p.Formed || p.Cluster != nil || ready || p.Set.Replicas <= p.want.Founders() {
+		return nil
+	}
+	return Action{Kind: Scale}.until(Creating, startingOver)
+}
+
 // grow adds pods: new ones, and those that were scaled away without the operator while they were still needed.
 func (p *planner) grow() *Action {
 	replicas := p.nodes
 	switch {
+	case p.StartsOver():
+		return wait(Creating, startingOver)
 	case !p.Formed:
 		replicas = p.want.Founders()
 	case p.Cluster != nil:

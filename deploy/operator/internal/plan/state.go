@@ -237,6 +237,11 @@ func (o *Observed) Broker(node int) (latest *Broker) {
 	return latest
 }
 
+// StartsOver reports whether the pods of a cluster that never formed are stopping, to start again with fewer founders.
+func (o *Observed) StartsOver() bool {
+	return !o.Formed && o.Set != nil && o.Set.Replicas == 0 && len(o.Pods) > 0
+}
+
 // Size is the number of nodes that the cluster has, determined without the StatefulSet.
 func (o *Observed) Size() (nodes int) {
 	for _, p := range o.Pods {
