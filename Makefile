@@ -272,10 +272,18 @@ images: ## Write bin/images.tar, with chronik:dev and chronik-operator:dev for L
 compose-test: ## Run the compose file in a Docker engine of the test, and restart its nodes under load ROUNDS times (needs root)
 	$(DEPLOYED) -run '^TestCompose$(ONLY)'
 
+.PHONY: testcontainers lint-workflows
+testcontainers: ## Run the Testcontainers examples for Go, Java and Python in a Docker engine of the test (needs root)
+	$(DEPLOYED) -run '^TestContainers$$'
+
+lint-workflows: ## Check the GitHub Actions workflow with actionlint and shellcheck, which micromamba installs
+	test -x .cache/actionlint/bin/actionlint || micromamba create -y -q -p $(CURDIR)/.cache/actionlint -c conda-forge actionlint shellcheck
+	.cache/actionlint/bin/actionlint -shellcheck .cache/actionlint/bin/shellcheck
+
 .PHONY: dist dist-test kube-test kube-lab
 dist: ## Write archives for Linux and macOS, deb and rpm packages, images, the Helm chart and checksums into dist: the same bytes for the same commit
 	rm -rf dist
-	GOTOOLCHAIN=go1.26.12 $(GO) run -C deploy/release .
+	GOTOOLCHAIN=go1.26.12 $(GO) run -C deploy/release . -registry '$(IMAGE_REGISTRY)'
 
 DEPLOYED = $(TEST) -count=1 -v -timeout 0 -tags deployed ./integration/deployed $(ROUNDS:%=-rounds %)
 

@@ -24,6 +24,9 @@ func TestExamples(t *testing.T) {
 	for _, page := range pages {
 		dir := filepath.Dir(page)
 		t.Run(filepath.Base(dir), func(t *testing.T) {
+			if filepath.Base(dir) == "testcontainers" {
+				t.Skip("needs a Docker engine: make testcontainers")
+			}
 			steps, commands := exampleSteps(t, page)
 			if strings.Count(commands, "\n") > 10 {
 				t.Errorf("more than ten commands:\n%s", commands)

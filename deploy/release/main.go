@@ -31,6 +31,7 @@ func main() {
 	version := flag.String("version", "", "such as v1.2.3; default: the commit's tag, or else its pseudo-version")
 	arches := flag.String("arch", "amd64,arm64", "architectures for Linux, by Go's names")
 	macs := flag.String("macos", "amd64,arm64", "architectures for macOS; may be empty")
+	registry := flag.String("registry", "", "where the images will be published, such as example.org/team; the chart's default")
 	dev := flag.Bool("dev", false, "write only images.tar, with both images for this machine's architecture, tagged dev")
 	flag.Parse()
 	log.SetFlags(0)
@@ -38,6 +39,7 @@ func main() {
 	if err != nil {
 		log.Fatal(err)
 	}
+	r.registry = *registry
 	work, err := os.MkdirTemp("", "chronik-release")
 	if err != nil {
 		log.Fatal(err)

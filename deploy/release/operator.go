@@ -36,9 +36,15 @@ func (r release) addImages(results map[string][]byte, arches []string, work stri
 	return nil
 }
 
-// chart returns what `helm package` would, with the release's version and time.
+// chart returns what `helm package` would, with the release's version, registry and time.
 func (r release) chart() ([]byte, error) {
-	const placeholder = "# `make dist` replaces these two.\nversion: 0.0.0-dev\nappVersion: dev\n"
+	edits := map[string][2]string{
+		"Chart.yaml": {
+			"# `make dist` replaces these two.\nversion: 0.0.0-dev\nappVersion: dev\n",
+			fmt.Sprintf("version: %s\nappVersion: %s\n", r.number(), r.tag()),
+		},
+		"values.yaml": {"\nregistry: \"\"\n", fmt.Sprintf("\nregistry: %q\n", r.registry)},
+	}
 	var files []file
 	dir := os.DirFS(filepath.Join(r.root, chartDir))
 	err := fs.WalkDir(dir, ".", func(name string, entry fs.DirEntry, err error) error {
@@ -46,11 +52,11 @@ func (r release) chart() ([]byte, error) {
 			return err
 		}
 		data, err := fs.ReadFile(dir, name)
-		if err == nil && name == "Chart.yaml" {
-			if !bytes.Contains(data, []byte(placeholder)) {
-				return fmt.Errorf("%s/Chart.yaml lacks %q", chartDir, placeholder)
+		if edit, ok := edits[name]; ok && err == nil {
+			if !bytes.Contains(data, []byte(edit[0])) {
+				return fmt.Errorf("%s/%s lacks %q", chartDir, name, edit[0])
 			}
-			data = bytes.Replace(data, []byte(placeholder), fmt.Appendf(nil, "version: %s\nappVersion: %s\n", r.number(), r.tag()), 1)
+			data = bytes.Replace(data, []byte(edit[0]), []byte(edit[1]), 1)
 		}
 		files = append(files, file{name: name, data: data})
 		return err

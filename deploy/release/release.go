@@ -20,7 +20,8 @@ type release struct {
 	commit  string
 	time    time.Time // of the commit
 
-	operator bool // the program is the operator
+	registry string // of the images that the chart names; may be empty
+	operator bool   // the program is the operator
 }
 
 // program is the name of the binary and of its image.

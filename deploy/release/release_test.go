@@ -2,7 +2,9 @@ package main
 
 import (
 	"bytes"
+	"compress/gzip"
 	"fmt"
+	"io"
 	"maps"
 	"os"
 	"strings"
@@ -57,6 +59,25 @@ func TestPackingDependsOnNoTimeFolderOrUmask(t *testing.T) {
 			}
 		}
 	})
+}
+
+func TestChartNamesThePublishedImages(t *testing.T) {
+	published := sample
+	published.registry = "example.org/team"
+	chart, err := published.chart()
+	if err != nil {
+		t.Fatal(err)
+	}
+	unzipped, err := gzip.NewReader(bytes.NewReader(chart))
+	if err != nil {
+		t.Fatal(err)
+	}
+	text, err := io.ReadAll(unzipped)
+	for _, want := range []string{`registry: "example.org/team"`, "appVersion: v1.2.3"} {
+		if err != nil || !bytes.Contains(text, []byte(want)) {
+			t.Errorf("the chart lacks %s (%v)", want, err)
+		}
+	}
 }
 
 func TestModuleWithoutLicence(t *testing.T) {

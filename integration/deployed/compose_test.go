@@ -73,7 +73,7 @@ func composed(t *testing.T, engineFlags []string, test func()) {
 		sh(t, `mkdir -p "$2"/image/bin/data; cp "$1" "$2"/image/bin/chronik; cp "$3" "$2"/image`, binary, dir, inCheckout(t, "Dockerfile"))
 	}, func(dir string) {
 		defer showLogs(t, dir)
-		startEngine(t, dir, engineFlags)
+		startEngine(t, dir, append(engineFlags, "--bridge=none"))
 		t.Setenv("PATH", filepath.Join(dir, "image", "bin")+":"+os.Getenv("PATH"))
 		t.Setenv("COMPOSE_FILE", inCheckout(t, "deploy/compose/docker-compose.yml"))
 		t.Setenv("CHRONIK_BOOTSTRAP_SERVER", strings.Join(published, ","))
@@ -102,7 +102,7 @@ func startEngine(t *testing.T, dir string, flags []string) {
 		for c in $first; do mkdir ${c#name=}; mount -t cgroup -o $c cgroup ${c#name=}; done
 		[[ $first ]] || mount -t cgroup2 none /sys/fs/cgroup`)
 	group := "chronik-test." + filepath.Base(filepath.Dir(dir))
-	engine := exec.Command("dockerd", "--data-root", filepath.Join(dir, "docker"), "--storage-driver", "vfs", "--bridge", "none",
+	engine := exec.Command("dockerd", "--data-root", filepath.Join(dir, "docker"), "--storage-driver", "vfs",
 		"--exec-opt", "native.cgroupdriver=cgroupfs", "--cgroup-parent", "/"+group)
 	engine.Args = append(engine.Args, flags...)
 	must(t, start(engine, filepath.Join(dir, "dockerd.log")))

@@ -2,6 +2,6 @@
 // control plane.
 //
 // The tests take minutes, root, and programs that nothing else needs. So they have the build tag deployed, and `make
-// dist-test`, `make kube-test` and `make compose-test` run them. Their servers live in namespaces of the test, which are
-// isolated from the machine's network and end with it.
+// dist-test`, `make kube-test`, `make compose-test` and `make testcontainers` run them. Their servers live in namespaces of the
+// test, which are isolated from the machine's network and end with it.
 package deployed
