@@ -36,6 +36,8 @@ jobs:
     permissions:
       contents: write
       packages: write
+    env:
+      REGISTRY_HOST: ${{ vars.REGISTRY_HOST }}
     steps:
       - uses: actions/checkout@v5
         with:
@@ -47,7 +49,8 @@ jobs:
           cache: false # a release is built from the source alone
       - name: Name the registry and the version
         run: |
-          echo "IMAGE_REGISTRY=ghcr.io/${GITHUB_REPOSITORY_OWNER,,}" >>"$GITHUB_ENV"
+          : "${REGISTRY_HOST:?set this repository variable to the host of the container registry}"
+          echo "IMAGE_REGISTRY=$REGISTRY_HOST/${GITHUB_REPOSITORY_OWNER,,}" >>"$GITHUB_ENV"
           echo "NUMBER=${GITHUB_REF_NAME#v}" >>"$GITHUB_ENV"
       - run: make dist IMAGE_REGISTRY="$IMAGE_REGISTRY"
       - name: Check that the files are intact and have the tag's version
@@ -59,8 +62,8 @@ jobs:
         env:
           TOKEN: ${{ github.token }}
         run: |
-          skopeo login ghcr.io --username "$GITHUB_ACTOR" --password-stdin <<<"$TOKEN"
-          helm registry login ghcr.io --username "$GITHUB_ACTOR" --password-stdin <<<"$TOKEN"
+          skopeo login "$REGISTRY_HOST" --username "$GITHUB_ACTOR" --password-stdin <<<"$TOKEN"
+          helm registry login "$REGISTRY_HOST" --username "$GITHUB_ACTOR" --password-stdin <<<"$TOKEN"
       - name: Publish the images, and then the chart that names them
         working-directory: dist
         run: |
