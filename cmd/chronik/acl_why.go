@@ -175,7 +175,11 @@ func (c *aclWhyCmd) remedy(q *question) string {
 	to := "--cluster"
 	if q.kind != auth.Cluster {
 		flag := strings.ReplaceAll(strings.ToLower(q.kind.String()), "_", "-")
-		to = fmt.Sprintf("--%s %s", flag, shellQuoted(aclpattern.Pattern{Name: q.name}.String()))
+		name := aclpattern.Pattern{Name: q.name}.String()
+		if q.kind == auth.Topic {
+			name = aclpattern.Pattern{Name: q.name}.AsTopic()
+		}
+		to = fmt.Sprintf("--%s %s", flag, shellQuoted(name))
 	}
 	return fmt.Sprintf("%s %s %s", shellQuoted(strings.TrimPrefix(q.principal, "User:")), strings.ToLower(q.operation.String()), to)
 }
