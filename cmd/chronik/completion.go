@@ -59,8 +59,8 @@ type completeCmd struct {
 	Words []string `arg:"" optional:""`
 }
 
-// answerTab is how long tab completion waits for a node.
-const answerTab = time.Second
+// answerTab is how long tab completion waits for a node. Tests raise it, because the race detector is slow.
+var answerTab = time.Second
 
 func (c *completeCmd) Run(a *app) error {
 	words := c.Words

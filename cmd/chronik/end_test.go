@@ -21,6 +21,7 @@ import (
 
 // TestMain lets a test start this program as a process of its own.
 func TestMain(m *testing.M) {
+	answerTab = 5 * time.Second
 	if os.Getenv("TEST_AS_CHRONIK") != "" {
 		main()
 	}
