@@ -40,6 +40,7 @@ func (c *chunk) fill(b *Batch, st *state, done *Indexed) (_ *index.Batch, n int,
 	if c.format == newest {
 		p.direct = invert.NewBatch()
 		defer p.direct.Release()
+		p.direct.Compatible = c.set.opt.Compatible()
 	}
 	if st.Fields == nil {
 		st.Fields = map[string]schema.FieldCount{}

@@ -1,13 +1,19 @@
 package chunk
 
 import (
+	"encoding/binary"
+	"os"
+	"path/filepath"
 	"slices"
+	"sync/atomic"
 	"testing"
 
 	"github.com/blevesearch/bleve/v2/index/scorch"
 	zap "github.com/blevesearch/zapx/v17"
 
 	"github.com/chronik-stream/chronik/index/invert"
+	"github.com/chronik-stream/chronik/index/inverted"
+	"github.com/chronik-stream/chronik/internal/testkit/testutil"
 )
 
 // An index with segments in Bleve's own format, as release 0.1 wrote them, serves searches while it is rebuilt.
@@ -55,6 +61,43 @@ func TestOlderSegmentsAnswerUntilTheyAreBuiltAgain(t *testing.T) {
 		}
 	}
 	l.check(t, s)
+}
+
+// Release 0.3 can read every segment that is written or merged before the cluster is upgraded, and the upgrade rebuilds
+// nothing.
+func TestSegmentsAreCompatibleUntilTheUpgrade(t *testing.T) {
+	var upgraded atomic.Bool
+	o, l := testOptions(t, t.TempDir()), &modelLog{end: 350, border: 100}
+	o.Compatible = func() bool { return !upgraded.Load() }
+	s := open(t, o)
+	defer closeSet(t, s)
+	versions := func() map[uint32]bool {
+		l.catchUp(t, s)
+		sealAll(t, s)
+		testutil.Must(t, s.Flush(t.Context()))
+		l.check(t, s)
+		paths, err := filepath.Glob(filepath.Join(o.Dir, "*", indexName, "*"+segmentSuffix))
+		testutil.Must(t, err)
+		found := map[uint32]bool{}
+		for _, path := range paths {
+			if s, err := os.ReadFile(path); err == nil && len(s) > 8 { // Bleve may be merging
+				found[binary.LittleEndian.Uint32(s[len(s)-8:])] = true
+			}
+		}
+		return found
+	}
+	if found := versions(); !found[inverted.FooterVersion] || found[inverted.SharingVersion] {
+		t.Errorf("before the upgrade, the segments have the versions %v", found)
+	}
+	layout := s.Layout()
+	upgraded.Store(true)
+	l.end = 600
+	if found := versions(); !found[inverted.FooterVersion] || !found[inverted.SharingVersion] {
+		t.Errorf("after the upgrade, the segments have the versions %v", found)
+	}
+	if stale := s.Stale(); len(stale) > 0 || s.Layout() != layout {
+		t.Errorf("the upgrade changed the layout, or made %v stale", stale)
+	}
 }
 
 // A large batch is written in pieces, each of them atomically.

@@ -14,7 +14,8 @@ import (
 const (
 	// mergeTenant holds the memory of merges, which Bleve starts on its own.
 	mergeTenant = "(index merges)"
-	// A merge holds the dictionary of one field, which is smaller than its input, and some numbers for each document.
+	// A merge holds the dictionary of one field and the posting lists that can be shared, which together are about as
+	// large as its input at most, and some numbers for each document.
 	mergeDocBytes = 64
 	// mergeRetry is how often a merge that waits for disk space checks again.
 	mergeRetry = time.Second

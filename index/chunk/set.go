@@ -49,6 +49,9 @@ type Options struct {
 	Now     func() time.Time
 	// Schemas detects chunks that are stale because their records would now be decoded differently. It may be nil.
 	Schemas schemaid.Registry
+	// Compatible reports whether release 0.3 may still get to read new segments: as another replica, from tiered storage,
+	// or after a rollback. They then have its format. nil means never.
+	Compatible func() bool
 
 	// A chunk ends at the end of a log segment once it has RollDocs documents or RollBytes of input, and at MaxDocs in
 	// any case. Smaller chunks make queries slower, and larger ones cost more to rebuild. Default 64k, 64 MiB, 1M.
@@ -85,6 +88,9 @@ func (o *Options) setDefaults() {
 	}
 	if o.Now == nil {
 		o.Now = time.Now
+	}
+	if o.Compatible == nil {
+		o.Compatible = func() bool { return false }
 	}
 	if o.AtStep == nil {
 		o.AtStep = func(string) {}

@@ -37,7 +37,26 @@ func TestValuesOfOneRecordAreCheap(t *testing.T) {
 	}
 }
 
-// Neighbours in the log are neighbors in the index.
+// A span id has 8 bytes of entropy, and its digits are packed although they are not the only terms of their field.
+func TestHexIDsArePacked(t *testing.T) {
+	const records = 2000
+	o := testOptions(t, t.TempDir())
+	o.MaxDocs, o.Config = records, schema.DefaultConfig()
+	s, b := open(t, o), Batch{To: records}
+	for offset := range b.To {
+		value := fmt.Appendf(nil, `{"span":"%016x"}`, uint64(offset)*0x9e3779b97f4a7c15)
+		b.Records = append(b.Records, schema.Record{Offset: offset, Timestamp: schema.NoTimestamp, Value: value})
+	}
+	mustIndex(t, s, b)
+	sealAll(t, s)
+	for name, file := range s.row[0].files {
+		if each := float64(file.Bytes) / records; name != boltName && each > 16 {
+			t.Errorf("an id takes %.1f bytes", each)
+		}
+	}
+}
+
+// Neighbors in the log are neighbors in the index.
 func TestDocumentsOfABatchAreInOrder(t *testing.T) {
 	s := open(t, testOptions(t, t.TempDir()))
 	l := &modelLog{end: 25}

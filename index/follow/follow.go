@@ -60,6 +60,8 @@ type Options struct {
 	Schemas func(tenant string) serde.Registry
 	// Tier has the records and chunks of tiered partitions. It may be nil.
 	Tier *tier.Node
+	// Compatible is chunk.Options.Compatible.
+	Compatible func() bool
 
 	upkeepEvery time.Duration             // default 1 s
 	copyFrom    int64                     // an index that lacks more records than this tries to copy chunks; default batchDocs

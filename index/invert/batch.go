@@ -13,6 +13,9 @@ import (
 
 // Batch builds one segment from terms, without a Bleve document for each record. One goroutine uses it.
 type Batch struct {
+	// Compatible makes Document write a segment that release 0.3 can read, which is larger.
+	Compatible bool
+
 	b      *builder
 	number uint64
 }
@@ -21,7 +24,7 @@ type Batch struct {
 var batches atomic.Uint64
 
 // NewBatch returns an empty Batch. The caller releases it.
-func NewBatch() *Batch { return &Batch{takeBuilder(), batches.Add(1)} }
+func NewBatch() *Batch { return &Batch{b: takeBuilder(), number: batches.Add(1)} }
 
 // Release frees the Batch for reuse. The result of Document stays valid.
 func (b *Batch) Release() { b.b.release() }
@@ -69,7 +72,7 @@ func (b *Batch) Document() (index.Document, error) {
 		return nil, nil
 	}
 	first := document.NewDocument(inverted.ID(int64(b.b.ids[0])))
-	segment, err := b.b.write()
+	segment, err := b.b.write(b.Compatible)
 	return &carrier{first, segment}, err
 }
 

@@ -36,7 +36,10 @@ func (d *dictionary) reset(f *file, flags inverted.Flags, lengths []uint32) {
 	}
 }
 
-const short = 15 // see package inverted
+const (
+	short       = 15 // see package inverted
+	leastPacked = 10 // fewer hex digits save too little for the time that unpacking them takes
+)
 
 // add writes the next term, and the documents that have it.
 func (d *dictionary) add(term []byte, l *list) {
@@ -73,20 +76,32 @@ func (d *dictionary) addStored(term []byte, l *list) {
 		d.doc = doc
 		return
 	}
-	d.write(l)
-	d.out = binary.AppendUvarint(d.out, uint64(d.file.at()-d.start-at))
+	d.encode(l)
+	shared := d.write(len(l.docs) > inverted.BlockDocs)
+	size := uint64(d.file.at() - d.start - at)
+	if d.file.lists.enabled() {
+		size <<= 1
+	}
+	if shared {
+		size |= 1
+	}
+	d.out = binary.AppendUvarint(d.out, size)
 }
 
 // addDifference writes how a term differs from the previous one.
 func (d *dictionary) addDifference(term []byte) {
 	shared := sharedPrefix(d.last, term)
 	rest := term[shared:]
-	d.out = append(d.out, byte(min(shared, short)<<4|min(len(rest), short)))
+	length := min(len(rest), short)
+	if length >= leastPacked && d.flags&inverted.Spliced != 0 && isHex(rest[len(rest)%2:]) {
+		length = short // the rest of a 16-digit id, which is packed like a long one
+	}
+	d.out = append(d.out, byte(min(shared, short)<<4|length))
 	if shared >= short {
 		d.out = binary.AppendUvarint(d.out, uint64(shared-short))
 	}
 	switch {
-	case len(rest) < short:
+	case length < short:
 	case d.flags&inverted.Spliced != 0:
 		d.addSpliced(rest, d.last[shared:])
 		return
@@ -143,8 +158,8 @@ func sharedSuffix(a, b []byte) (n int) {
 	return n
 }
 
-// write writes the documents: the heads of all blocks, and then the blocks.
-func (d *dictionary) write(l *list) {
+// encode puts the heads of the blocks of l into d.heads, and their data into d.bodies.
+func (d *dictionary) encode(l *list) {
 	long := len(l.docs) > inverted.BlockDocs
 	d.heads, d.bodies = d.heads[:0], d.bodies[:0]
 	last, from := ^uint32(0), 0
@@ -173,10 +188,24 @@ func (d *dictionary) write(l *list) {
 			d.bodies, from = append(d.bodies, l.places[from:end]...), end
 		}
 	}
-	if long {
-		d.file.out = binary.AppendUvarint(d.file.out, uint64(len(d.heads)))
+}
+
+// write writes the list that was encoded, and reports whether it refers to the data of an earlier one.
+func (d *dictionary) write(long bool) (shared bool) {
+	f := d.file
+	at, shared := f.lists.find(d.bodies)
+	if shared {
+		f.out = binary.AppendUvarint(binary.AppendUvarint(f.out, uint64(at)), uint64(len(d.bodies)))
 	}
-	d.file.out = append(append(d.file.out, d.heads...), d.bodies...)
+	if long {
+		f.out = binary.AppendUvarint(f.out, uint64(len(d.heads)))
+	}
+	f.out = append(f.out, d.heads...)
+	if !shared {
+		f.lists.add(d.bodies, f.at())
+		f.out = append(f.out, d.bodies...)
+	}
+	return shared
 }
 
 // writeDocs writes the documents of a block, which follow before, and returns the width for its head. A block of a long

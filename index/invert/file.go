@@ -18,6 +18,7 @@ type file struct {
 	count  int       // of fields
 	sizes  []byte    // of one field
 	err    error     // of the first write that failed
+	lists  sharedLists
 }
 
 // flushBytes is the buffer size of a file that has a writer.
@@ -104,7 +105,11 @@ func (f *file) finish(ids []uint64) error {
 	f.out = append(f.out, f.fields...)
 	f.out = binary.LittleEndian.AppendUint32(f.out, uint32(docs))
 	f.out = binary.LittleEndian.AppendUint64(f.out, uint64(directory))
-	f.out = binary.LittleEndian.AppendUint32(f.out, inverted.FooterVersion)
+	version := uint32(inverted.FooterVersion)
+	if f.lists.enabled() {
+		version = inverted.SharingVersion
+	}
+	f.out = binary.LittleEndian.AppendUint32(f.out, version)
 	f.out = binary.BigEndian.AppendUint32(f.out, crc32.Update(f.sum, crc32.IEEETable, f.out))
 	return f.flush(0)
 }

@@ -25,7 +25,9 @@ type Field interface {
 }
 
 // Segment makes a segment of docs, at least one, in ascending order of their ids.
-func Segment(docs []index.Document) (*inverted.Memory, error) {
+func Segment(docs []index.Document) (*inverted.Memory, error) { return segmentOf(docs, false) }
+
+func segmentOf(docs []index.Document, compatible bool) (*inverted.Memory, error) {
 	b := takeBuilder()
 	defer b.release()
 	for i, doc := range docs {
@@ -33,7 +35,7 @@ func Segment(docs []index.Document) (*inverted.Memory, error) {
 			return nil, err
 		}
 	}
-	return b.write()
+	return b.write(compatible)
 }
 
 // idle caches the most recently used builder and its memory. A sync.Pool alone would hold one for each P, at about 30 MB

@@ -24,6 +24,10 @@ var errNothing = errors.New("all documents of the segments are dropped")
 // It returns segment.ErrClosed soon after closed is closed.
 func Merge(segments []*inverted.Segment, drops []*roaring.Bitmap, to io.Writer, closed <-chan struct{}) (numbers [][]uint64, size uint64, err error) {
 	m := &merger{closed: closed, file: file{to: to}}
+	return m.run(segments, drops)
+}
+
+func (m *merger) run(segments []*inverted.Segment, drops []*roaring.Bitmap) (numbers [][]uint64, size uint64, err error) {
 	numbers = make([][]uint64, len(segments))
 	docs := 0
 	for i, s := range segments {
@@ -40,6 +44,7 @@ func Merge(segments []*inverted.Segment, drops []*roaring.Bitmap, to io.Writer, 
 	if len(m.ids) == 0 {
 		return nil, 0, errNothing
 	}
+	m.file.lists = newSharedLists(len(m.ids), m.compatible)
 	for _, name := range m.names() {
 		if err := m.field(name); err != nil {
 			return nil, 0, err
@@ -53,6 +58,8 @@ type merger struct {
 	parts  []*mergePart // by the id of the first document
 	ids    []uint64     // of all documents that stay
 	closed <-chan struct{}
+
+	compatible bool // see Batch.Compatible
 
 	file       file
 	dictionary dictionary

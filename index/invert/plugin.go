@@ -30,6 +30,15 @@ const AdmitKey = "chronik.admit"
 // segment.ErrClosed. done is called when the merge has ended.
 type Admit func(segments []segment.Segment, closed <-chan struct{}) (done func(), err error)
 
+// CompatibleKey is the key of a func() bool in the segmentConfig of an index. While that returns true, new segments are
+// written as under Batch.Compatible.
+const CompatibleKey = "chronik.compatible"
+
+func isCompatible(config map[string]any) bool {
+	compatible, set := config[CompatibleKey].(func() bool)
+	return set && compatible()
+}
+
 func (Plugin) Type() string    { return "chronik" }
 func (Plugin) Version() uint32 { return inverted.Version }
 
@@ -38,14 +47,14 @@ func (p Plugin) New(docs []index.Document) (segment.Segment, uint64, error) {
 }
 
 // NewUsing builds a segment from documents, sorted by offset. Bleve passes them in random map order.
-func (Plugin) NewUsing(docs []index.Document, _ map[string]any) (segment.Segment, uint64, error) {
+func (Plugin) NewUsing(docs []index.Document, config map[string]any) (segment.Segment, uint64, error) {
 	if len(docs) == 1 {
 		if c, is := docs[0].(*carrier); is {
 			return c.segment, uint64(c.segment.Size()), nil
 		}
 	}
 	slices.SortFunc(docs, func(a, b index.Document) int { return cmp.Compare(a.ID(), b.ID()) })
-	s, err := Segment(docs)
+	s, err := segmentOf(docs, isCompatible(config))
 	if err != nil {
 		return nil, 0, err
 	}
@@ -94,7 +103,8 @@ func (Plugin) MergeUsing(segments []segment.Segment, drops []*roaring.Bitmap, pa
 			_ = os.Remove(path) // the earlier error is more useful
 		}
 	}()
-	numbers, size, err = Merge(insides, drops, f, closed)
+	m := &merger{closed: closed, file: file{to: f}, compatible: isCompatible(config)}
+	numbers, size, err = m.run(insides, drops)
 	if err != nil {
 		return nil, 0, err
 	}

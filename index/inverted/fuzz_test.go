@@ -93,13 +93,13 @@ func readCorrupt(t *testing.T, whole []byte, at uint32, bytes []byte) {
 		if visited > len(data) {
 			t.Fatal("a dictionary does not end")
 		}
-		_, _ = s.MarkContaining(field, nil, nil, []byte("x"), nil, make([]uint64, s.Docs()/64+1))
 		_, _ = inverted.NewBudget(1<<20).Numbers(s, field, s.Docs(), schema.LongOf)
 		c := s.Column(field)
 		for doc := range s.Docs() {
 			_, _ = c.Terms(doc)
 		}
 	}
+	_, _ = s.MarkContaining("n", nil, nil, []byte("x"), nil, make([]uint64, s.Docs()/64+1))
 	var merged counter
 	_, _, _ = invert.Merge([]*inverted.Segment{segment}, nil, &merged, nil)
 	if int(merged) > 100*len(data) {

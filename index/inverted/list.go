@@ -26,8 +26,9 @@ type List struct {
 	one     bool // there is only doc
 	doc     uint32
 	long    bool   // it has several blocks
+	shared  bool   // data does not follow the heads
 	before  int64  // the document before the remaining ones
-	heads   source // the heads of the remaining blocks; a single block directly follows its head
+	heads   source // the heads of the remaining blocks
 	data    []byte // the blocks that follow
 
 	freqs    []byte // of the block that Next read
@@ -71,7 +72,7 @@ func (l *List) head() (h head) {
 	if l.field.Flags&HasPlaces != 0 {
 		h.placeBytes = l.heads.number()
 	}
-	if !l.long {
+	if !l.long && !l.shared {
 		l.data = l.heads.data
 	}
 	size := uint64(len(l.data))

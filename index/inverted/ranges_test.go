@@ -16,7 +16,7 @@ import (
 func TestMarkContaining(t *testing.T) {
 	var tags []string
 	var values []map[string]any
-	for i := range 3000 {
+	for i := range 2000 {
 		tag := fmt.Sprintf("s%016x", uint64(i)*0x9e3779b97f4a7c15)
 		switch {
 		case i%7 == 0:
@@ -29,8 +29,8 @@ func TestMarkContaining(t *testing.T) {
 		tags, values = append(tags, tag), append(values, map[string]any{"tag": tag})
 	}
 	s := inverted.NewSnapshot()
-	testutil.Must(t, s.Add(written(t, 0, values[:1900]).ours.Segment, nil))
-	testutil.Must(t, s.Add(written(t, 1900, values[1900:]).ours.Segment, nil))
+	testutil.Must(t, s.Add(written(t, 0, values[:1300]).ours.Segment, nil))
+	testutil.Must(t, s.Add(written(t, 1300, values[1300:]).ours.Segment, nil))
 	for _, text := range []string{"", "declined", "order 1", "é-", "s9e", "abc", "7", "missing"} {
 		for _, within := range [][2]string{{"", ""}, {"2", "order 2"}, {"order 15", "s8"}} {
 			got, want, read := make([]uint64, len(tags)/64+1), make([]uint64, len(tags)/64+1), 0

@@ -11,10 +11,12 @@ import (
 const (
 	// Version is the format version in Bleve and in a chunk's manifest.
 	Version = 1
-	// FooterVersion is the version in the footer of new segments. Release 0.2 wrote Version there. It cannot read
-	// Spliced dictionaries, Bounded lists, Prefixed fields or bitmaps, so it rejects a new segment and reindexes its
-	// records.
+	// FooterVersion is the version in the footer of segments that release 0.3 can read. Release 0.2 wrote Version there.
+	// It cannot read Spliced dictionaries, Bounded lists, Prefixed fields or bitmaps, so it rejects such a segment and
+	// reindexes its records.
 	FooterVersion = 2
+	// SharingVersion is the version in the footer of segments in which terms can share the data of a posting list.
+	SharingVersion = 3
 	// MaxDocs is how many documents a segment may have.
 	MaxDocs = 1<<31 - 1
 	// BlockTerms is how many terms a block of a dictionary has.
@@ -57,6 +59,8 @@ type Segment struct {
 	plain  Field    // an empty field
 	kept   bool     // it is on disk and long-lived, so searches may cache what they read of it
 
+	sharing bool // it has SharingVersion
+
 	loading *loading // set only in one search's view of a Sparse
 }
 
@@ -77,6 +81,8 @@ type Field struct {
 	at         sections
 	source     string // see Source
 	prefix     []byte
+	segment    []byte // all of it, because a shared list's data can be in any field
+	sharedBit  uint64 // 1 if the lowest bit of a list's size says whether it is shared, and else 0
 
 	sparse *sparseField // nil if all of the segment can be read
 }
@@ -107,10 +113,11 @@ func openDirectory(data []byte) (*Segment, error) {
 	s := &Segment{data: data, docs: binary.LittleEndian.Uint32(footer)}
 	directory := binary.LittleEndian.Uint64(footer[4:])
 	version := binary.LittleEndian.Uint32(footer[12:])
-	if version != Version && version != FooterVersion || directory > uint64(len(data)-footerSize) ||
+	if version < Version || version > SharingVersion || directory > uint64(len(data)-footerSize) ||
 		s.docs == 0 || s.docs > MaxDocs {
 		return nil, ErrFormat
 	}
+	s.sharing = version == SharingVersion
 	in := source{data: data[directory : len(data)-footerSize]}
 	s.first = int64(in.number())
 	size := in.number()
@@ -169,7 +176,10 @@ func (s *Segment) readField(in *source) (*Field, error) {
 		return nil, ErrFormat
 	}
 	rest := source{data: s.data[at:]}
-	f.lists, f.kept = rest.data, new(keptField)
+	f.lists, f.kept, f.segment = rest.data, new(keptField), s.data
+	if s.sharing {
+		f.sharedBit = 1
+	}
 	section := func(begin *int, size uint64) []byte {
 		*begin = len(s.data) - len(rest.data)
 		return rest.take(size)

@@ -24,6 +24,7 @@ type Terms struct {
 
 	repeats bool   // a document may have the term several times
 	several bool   // the term has a posting list, because it has several documents, a frequency above 1, or positions
+	shared  bool   // the data of that list belongs to an earlier term
 	doc     int64  // the last document that was the only one with its term
 	list    uint64 // the position of the term's posting list
 	next    uint64 // the position of the next term's posting list
@@ -93,7 +94,8 @@ func (t *Terms) Next() (ok bool, err error) {
 	t.Docs, t.repeats = count>>1, count&1 != 0
 	t.several = count != 2
 	if t.several {
-		t.next += step
+		t.next += step >> (t.field.sharedBit & 1)
+		t.shared = step&t.field.sharedBit != 0
 	} else {
 		t.doc += int64(step>>1) ^ -int64(step&1)
 	}
@@ -207,13 +209,31 @@ func (t *Terms) Documents() List {
 	}
 	t.field.need(t.field.at.lists+int(t.list), t.field.at.lists+int(t.next))
 	l.heads.data = t.field.lists[t.list:]
-	l.long = t.Docs > BlockDocs
+	l.long, l.shared = t.Docs > BlockDocs, t.shared
+	var data []byte
+	if l.shared {
+		data = t.field.sharedData(&l.heads)
+	}
 	if l.long {
 		rest := l.heads
 		l.heads.data = rest.take(rest.number())
 		l.heads.bad, l.data = rest.bad, rest.data
 	}
+	if l.shared {
+		l.data = data
+	}
 	return l
+}
+
+// sharedData reads the reference at the start of a shared list, and returns the segment from its data on.
+func (f *Field) sharedData(in *source) []byte {
+	at, size := in.number(), in.number()
+	if end := uint64(len(f.segment)); at > end || size > end-at {
+		*in = source{bad: true}
+		return nil
+	}
+	f.need(int(at), int(at+size))
+	return f.segment[at:]
 }
 
 // Find returns the documents that have a term. ok reports whether there are any.
