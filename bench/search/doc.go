@@ -19,6 +19,9 @@
 //	opensearch the same log lines through _bulk into OpenSearch and Chronik, with default mappings: CPU for indexing
 //	           and searching, memory and disk. Both must return the same counts. micromamba installs OpenSearch, unless
 //	           $CHRONIK_OPENSEARCH names an installation
+//	logs       log lines with ids through _bulk into one node: CPU for indexing, index bytes, and CPU for each kind of
+//	           search, substrings included. With --beside, it alternates with another Chronik binary, which must return
+//	           the same hits and scores, and reports the median ratio of the pairs
 //
 // The corpora come from integration/corpus. Each row shows how busy other processes kept the machine. CPU costs
 // depend least on that.

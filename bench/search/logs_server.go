@@ -97,20 +97,27 @@ func (s *logServer) load(ctx context.Context, index string, lines int) (input in
 	for g := newLogLines(lines); g.next < lines; {
 		body = body[:0]
 		for range min(bulkLines, lines-g.next) {
-			body = append(body, "{\"create\":{}}\n"...)
+			body = append(body, createAction...)
 			start := len(body)
 			body = append(g.appendNext(body), '\n')
 			input += int64(len(body) - start)
 		}
-		text, err := s.call(ctx, http.MethodPost, "/"+index+"/_bulk", body)
-		if err != nil {
+		if err := s.bulk(ctx, index, body); err != nil {
 			return 0, err
-		}
-		if head := text[:min(len(text), 500)]; !bytes.Contains(head, []byte(`"errors":false`)) {
-			return 0, fmt.Errorf("_bulk rejected lines: %s", head)
 		}
 	}
 	return input, nil
+}
+
+const createAction = "{\"create\":{}}\n"
+
+// bulk sends one request, all of whose lines must be accepted.
+func (s *logServer) bulk(ctx context.Context, index string, body []byte) error {
+	text, err := s.call(ctx, http.MethodPost, "/"+index+"/_bulk", body)
+	if head := text[:min(len(text), 500)]; err == nil && !bytes.Contains(head, []byte(`"errors":false`)) {
+		err = fmt.Errorf("_bulk rejected lines: %s", head)
+	}
+	return err
 }
 
 // call returns the body of a successful response. It is valid until the next call.

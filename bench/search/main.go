@@ -28,6 +28,10 @@ type options struct {
 	Large  int // records in the topic for measuring freshness during sealing
 	Lines  int // log lines for the comparison with OpenSearch
 	Window time.Duration
+
+	Workload int    // log lines of the part logs
+	Rounds   int    // how often that part runs each binary
+	Beside   string // the binary that it compares Bin with; may be empty
 }
 
 // part is a group of measurements that can run separately, on its own cluster.
@@ -39,7 +43,7 @@ type part struct {
 var parts = []part{
 	{"fresh", measureFreshness}, {"sealing", measureSealing}, {"cost", measureCost}, {"produce", measureProduce},
 	{"latency", measureLatency}, {"relevance", measureRelevance}, {"storm", measureStorm}, {"peer", measurePeer},
-	{"opensearch", measureOpenSearch},
+	{"opensearch", measureOpenSearch}, {"logs", measureWorkload},
 }
 
 func partNames() []string {
@@ -115,6 +119,9 @@ func parse(args []string, stderr io.Writer) (options, error) {
 	f.IntVar(&o.Docs, "docs", 600_000, "documents that the latencies are measured on; half of them cost is measured with")
 	f.IntVar(&o.Large, "large", 5_000_000, "records of the topic whose index is sealed while new ones are looked for")
 	f.IntVar(&o.Lines, "lines", 3_000_000, "log lines that Chronik and OpenSearch are compared on")
+	f.IntVar(&o.Workload, "workload", 200_000, "log lines of the part logs")
+	f.IntVar(&o.Rounds, "rounds", 5, "how often the part logs runs; it reports the median")
+	f.StringVar(&o.Beside, "beside", "", "another Chronik `binary`, with which the part logs alternates")
 	f.DurationVar(&o.Window, "window", 20*time.Second, "how long a stream is measured")
 	if err := f.Parse(args); err != nil {
 		return o, err
@@ -131,8 +138,8 @@ func parse(args []string, stderr io.Writer) (options, error) {
 	if o.Rate < perRequest || o.Docs < 1000 || o.Window < time.Second {
 		return o, fmt.Errorf("--rate must be at least %d, --docs 1000 and --window 1s", perRequest)
 	}
-	if o.Lines < 10_000 {
-		return o, errors.New("--lines must be at least 10000")
+	if o.Lines < 10_000 || o.Workload < 10_000 || o.Rounds < 1 {
+		return o, errors.New("--lines and --workload must be at least 10000, and --rounds 1")
 	}
 	return o, nil
 }

@@ -63,19 +63,28 @@ func (b *bench) compareCosts(to string, ours, other logCosts, bars costBars) {
 }
 
 func (b *bench) chronikCosts(ctx context.Context, lines int) (_ logCosts, err error) {
-	l, err := b.newLab(ctx, 1, wholeMachine, "search.yield.ms=10000") // like OpenSearch, it does not back off
+	l, s, err := b.newLogLab(ctx)
 	if err != nil {
 		return logCosts{}, err
 	}
 	defer func() { err = errors.Join(err, l.close()) }()
+	return s.measure(ctx, lines)
+}
+
+// newLogLab starts a node with an empty topic for log lines.
+func (b *bench) newLogLab(ctx context.Context) (*lab, *logServer, error) {
+	l, err := b.newLab(ctx, 1, wholeMachine, "search.yield.ms=10000") // like OpenSearch, it does not back off
+	if err != nil {
+		return nil, nil, err
+	}
 	config := map[string]string{"search.enable": "true", "flush.mode": "sync"}
 	if err := l.createTopic(ctx, logsIndex, 1, config); err != nil {
-		return logCosts{}, err
+		return nil, nil, errors.Join(err, l.close())
 	}
 	node := l.fleet.Node(1)
 	s := &logServer{url: "http://" + node.HTTP, dataDir: node.DataDir, pid: node.Process().PID()}
 	s.settle = func(ctx context.Context, lines int) error { return l.awaitIndexed(ctx, logsIndex, lines) }
-	return s.measure(ctx, lines)
+	return l, s, nil
 }
 
 func (b *bench) openSearchCosts(ctx context.Context) (_ logCosts, err error) {

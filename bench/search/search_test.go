@@ -24,7 +24,8 @@ func TestSmoke(t *testing.T) {
 		t.Fatal(err)
 	}
 	jsonFile := filepath.Join(t.TempDir(), "report.json")
-	args := []string{"--bin", bin, "--dir", t.TempDir(), "--json", jsonFile, "--window", "1s", "--docs", "12000", "--rate", "200", "--large", "12000", "--only", "fresh,sealing,cost,latency,relevance,storm"}
+	args := []string{"--bin", bin, "--dir", t.TempDir(), "--json", jsonFile, "--window", "1s", "--docs", "12000", "--rate", "200", "--large", "12000",
+		"--workload", "10000", "--rounds", "1", "--beside", bin, "--only", "fresh,sealing,cost,latency,relevance,storm,logs"}
 	if testing.Short() {
 		args[len(args)-1] = "fresh"
 	}
@@ -53,6 +54,7 @@ func TestSmoke(t *testing.T) {
 func TestFlags(t *testing.T) {
 	for _, c := range []struct{ args, want string }{
 		{"--only fresh,speed", "speed"}, {"--rate 1", "--rate"}, {"--window 1ms", "--window"}, {"extra", "extra"},
+		{"--rounds 0", "--rounds"},
 	} {
 		if _, err := parse(strings.Fields(c.args), io.Discard); err == nil || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: %v, want a word on %s", c.args, err, c.want)
