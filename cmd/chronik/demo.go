@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"math/rand/v2"
 	"os"
+	"os/signal"
 	"syscall"
 	"time"
 
@@ -57,13 +58,15 @@ func (c *demoCmd) Run(a *app) (err error) {
 	if err := c.listen(a, &o); err != nil {
 		return err
 	}
-	running, ctx := errgroup.WithContext(a.ctx)
+	open, stop := signal.NotifyContext(a.ctx, syscall.SIGHUP) // closing the terminal removes the data too
+	defer stop()
+	running, ctx := errgroup.WithContext(open)
 	running.Go(func() error {
 		return broker.Run(ctx, o, func(*broker.Broker) {
 			running.Go(func() error { return showShop(ctx, a, o.Kafka.Addr().String(), o.HTTP.Addr().String()) })
 		})
 	})
-	if err := running.Wait(); a.ctx.Err() == nil {
+	if err := running.Wait(); open.Err() == nil {
 		return err
 	}
 	return nil

@@ -79,9 +79,14 @@ func (a *app) do(parsed *kong.Context) error {
 func (a *app) runClient(parsed *kong.Context) error {
 	a.given = map[string]bool{}
 	for _, step := range parsed.Path {
-		if step.Flag != nil && !step.Resolved {
-			a.given[step.Flag.Name] = true
+		flag := step.Flag
+		if flag == nil || step.Resolved {
+			continue
 		}
+		if a.given[flag.Name] && !flag.IsCumulative() && !flag.IsBool() {
+			a.note("warning", fmt.Sprintf("--%s is given more than once, and only the last one counts", flag.Name))
+		}
+		a.given[flag.Name] = true
 	}
 	cmd := parsed.Selected().Target.Addr().Interface()
 	if err := rejectEmptySelectors(parsed, cmd); err != nil {

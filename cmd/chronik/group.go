@@ -69,7 +69,9 @@ func totalLags(ctx context.Context, a *app, adm *kadm.Client, groups []string) m
 		err := group.Error()
 		for _, l := range group.Lag.Sorted() {
 			totals[name] += lagOf(l)
-			err = cmp.Or(err, l.Err)
+			if err == nil && l.Err != nil {
+				err = fmt.Errorf("%s:%d: %w", l.Topic, l.Partition, l.Err)
+			}
 		}
 		if !found || err != nil {
 			totals[name], failed = -1, cmp.Or(failed, err)
@@ -148,6 +150,10 @@ func (c *groupDescribeCmd) Run(a *app) error {
 		positions := []groupPosition{}
 		for _, l := range group.Lag.Sorted() {
 			p := groupPosition{Topic: l.Topic, Partition: l.Partition, Offset: l.Commit.At, End: l.End.Offset, Lag: lagOf(l)}
+			if l.Err != nil {
+				p.End = -1
+				a.note("warning", fmt.Sprintf("the end and the lag of %s:%d are unknown: %v", a.inline(l.Topic), l.Partition, l.Err))
+			}
 			if l.Member != nil {
 				p.Member, p.Host = l.Member.MemberID, l.Member.ClientHost
 			}

@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"bytes"
 	"cmp"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -149,6 +150,10 @@ func oddity(line int, value []byte) string {
 		return "The lines look like exported records, and each is stored whole, as a value. To restore their keys and values, add --input json."
 	case string(value) == "[":
 		return fmt.Sprintf("Line %d looks like the start of a JSON array, but each line is stored as a record. An array is split only if the input has nothing else, such as comments.", line)
+	case string(value) == "{":
+		return fmt.Sprintf("Line %d looks like the start of an indented JSON object, but each line is stored as a record. `jq -c` prints one object on each line.", line)
+	case line == 1 && jsonStart.Match(value) && !json.Valid(value):
+		return "Line 1 starts as a JSON array but is not valid JSON, so it is stored as one record."
 	case !utf8.Valid(value) || bytes.IndexByte(value, 0) >= 0:
 		return fmt.Sprintf("Line %d is not UTF-8 text, and its bytes are stored as they are. To store text, save or convert it as UTF-8 first.", line)
 	case bytes.IndexByte(value, '\r') >= 0:
@@ -179,10 +184,12 @@ func (l *ledger) state(unanswered bool) string {
 		stored = "sent, which with --acks 0 is all that is known"
 	}
 	text := fmt.Sprintf("Lines 1 to %d are %s. Go on from line %d.", first-1, stored, first)
-	switch first {
-	case 1:
+	switch {
+	case first == 1:
 		text = "No line is known to be stored. Go on from line 1."
-	case 2:
+	case l.records == 0: // the earlier lines were a header, or blank
+		text = "No record is stored."
+	case first == 2:
 		text = fmt.Sprintf("Line 1 is %s. Go on from line 2.", stored)
 	}
 	if after := l.read - (first - 1) - len(l.open); after > 0 {

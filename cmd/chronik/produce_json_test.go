@@ -130,3 +130,30 @@ func TestProduceReadsExports(t *testing.T) {
 		t.Errorf("--input text: %+v", r)
 	}
 }
+
+func TestJSONThatIsStoredByLinesGetsAWarning(t *testing.T) {
+	_, flags := node(t)
+	for text, want := range map[string]string{
+		"{}\n{\n  \"a\": 1\n}\n":          "Line 2 looks like the start of an indented JSON object",
+		"{\n\"a\":1\n},\n{\n\"a\":2\n}\n": "Line 1 looks like the start of an indented JSON object",
+		`[{"a":1},{"a":2}`:                "Line 1 starts as a JSON array but is not valid",
+		`[{"a":NaN},{"a":2}]`:             "Line 1 starts as a JSON array but is not valid",
+	} {
+		if r := command(t, text, append([]string{"produce", "t"}, flags...)...); r.code != 0 || !strings.Contains(r.stderr, want) {
+			t.Errorf("%q: %+v", text, r)
+		}
+	}
+}
+
+func TestRepeatedFlagGetsAWarning(t *testing.T) {
+	_, flags := node(t)
+	ok(t, "", append([]string{"topic", "create", "b"}, flags...)...)
+	r := command(t, "", append([]string{"group", "reset", "g", "--topic", "a", "--topic", "b", "--to", "earliest"}, flags...)...)
+	if !strings.Contains(r.stderr, "--topic is given more than once") {
+		t.Errorf("%+v", r)
+	}
+	r = command(t, "v", append([]string{"produce", "b", "-H", "a=1", "-H", "b=2"}, flags...)...)
+	if r.code != 0 || strings.Contains(r.stderr, "more than once") {
+		t.Errorf("%+v", r)
+	}
+}

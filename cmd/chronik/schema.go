@@ -255,6 +255,9 @@ func (c *schemaConfigCmd) Run(a *app) (err error) {
 		err = cmp.Or(registry.Get(a.ctx, "/config"+subject+"?defaultToGlobal=true", &config),
 			registry.Get(a.ctx, "/mode"+subject+"?defaultToGlobal=true", &mode))
 	}
+	if err == nil && c.Subject != "" && confluent.Is(registry.Get(a.ctx, versionsPath(c.Subject), nil), confluent.SubjectNotFound) {
+		a.note("warning", fmt.Sprintf("subject %s has no versions yet; `chronik schema list` shows the subjects that have", c.Subject))
+	}
 	if err != nil {
 		return err
 	} else if a.json {

@@ -1,6 +1,6 @@
 {{- /* The names are fixed, so a namespace cannot get a second operator. */}}
 {{- if .Values.operator.enabled }}
-{{- $namespaces := prepend .Values.operator.namespaces .Release.Namespace | uniq }}
+{{- $namespaces := prepend (.Values.operator.namespaces | default list) .Release.Namespace | uniq }}
 {{- range $namespaces }}
 {{- $role := lookup "rbac.authorization.k8s.io/v1" "Role" . "chronik-operator" }}
 {{- $owner := dig "metadata" "annotations" "meta.helm.sh/release-name" $.Release.Name $role }}

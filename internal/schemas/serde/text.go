@@ -3,9 +3,12 @@ package serde
 import (
 	"bytes"
 	"cmp"
+	"errors"
+	"fmt"
 	"regexp"
 	"slices"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/chronik-stream/chronik/internal/schemas/schemaid"
 )
@@ -16,8 +19,8 @@ import (
 // taken for a string if the schema allows such values, because then it is a record with a mistake.
 func (s *Schema) EncodeText(id int32, text []byte, message string) ([]byte, error) {
 	encoded, err := s.Encode(id, text, message)
-	if err == nil {
-		return encoded, nil
+	if err == nil || errors.Is(err, errNotUnicode) {
+		return encoded, err
 	}
 	trimmed := bytes.TrimSpace(text)
 	if bytes.HasPrefix(trimmed, []byte("{")) && s.allows(objectValue) ||
@@ -28,6 +31,25 @@ func (s *Schema) EncodeText(id int32, text []byte, message string) ([]byte, erro
 		return encoded, nil
 	}
 	return nil, err
+}
+
+var (
+	errNotUnicode = errors.New("the text is not valid Unicode")
+	// escapes matches each escape sequence of JSON. Its group is half of a surrogate pair that stands alone.
+	escapes = regexp.MustCompile(`(?i)\\(?:ud[89ab]..\\ud[c-f]..|(ud[89a-f][0-9a-f]{2})|.)`)
+)
+
+// checkUnicode rejects a JSON text whose strings a consumer could not read, or would read with replacement characters.
+func checkUnicode(text []byte) error {
+	if !utf8.Valid(text) {
+		return fmt.Errorf("%w: save or convert it as UTF-8", errNotUnicode)
+	}
+	for _, escape := range escapes.FindAllSubmatch(text, -1) {
+		if escape[1] != nil {
+			return fmt.Errorf("%w: %s is half of a surrogate pair", errNotUnicode, escape[0])
+		}
+	}
+	return nil
 }
 
 // needsQuotes reports whether a line with the bare text of a string would be encoded as something else.
