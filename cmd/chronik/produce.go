@@ -3,11 +3,13 @@ package main
 import (
 	"bytes"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -17,6 +19,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/chronik-stream/chronik/internal/schemas/schemaid"
 	"github.com/chronik-stream/chronik/internal/textfile"
 )
 
@@ -36,6 +39,8 @@ type produceCmd struct {
 	Input        string   `default:"text" enum:"text,bytes,whole,json,csv" help:"text: one record per line, in UTF-8 or UTF-16. bytes: lines that end with a line feed, unchanged. whole: the whole input as one record. json: records with their keys, from consume --json, search --json or the console's export. csv: rows as JSON objects, with the header row as keys. Default: csv for a .csv or .tsv file, each element of a JSON array, each indented JSON object, or else text." placeholder:"FORM" env:"-"`
 	encodeFlags
 
+	compacted  bool                      `kong:"-"` // known only for --input json
+	warning    atomic.Pointer[string]    `kong:"-"`
 	detectJSON bool                      `kong:"-"`
 	shape      atomic.Pointer[jsonShape] `kong:"-"` // set by the reader of the input, unless that is divided by lines
 }
@@ -72,6 +77,7 @@ func (c *produceCmd) Run(a *app) error {
 	}
 	defer client.Close()
 	batchBytes.Store(c.batchBytes(a.ctx, client))
+	c.compacted = c.Input == "json" && strings.Contains(c.topicConfigs(a.ctx, client)["cleanup.policy"], "compact")
 	encoded, err := c.encoding(a)
 	if err != nil {
 		return err
@@ -91,6 +97,9 @@ func (c *produceCmd) Run(a *app) error {
 	}
 	if shape := c.shape.Load(); shape != nil && c.Input == "text" {
 		fmt.Fprintf(a.stderr, "The input was read as %s. --input text makes a record of each line, and --input whole of everything.\n", *shape)
+	}
+	if warning := c.warning.Load(); warning != nil {
+		fmt.Fprintln(a.stderr, *warning)
 	}
 	if sent.odd != "" && c.Input == "text" && c.Schema == "" {
 		fmt.Fprintln(a.stderr, sent.odd)
@@ -274,7 +283,7 @@ func (c *produceCmd) records(from io.Reader) nextRecord {
 		rows.untyped = c.Schema != ""
 		return rows.next
 	case "json":
-		parse, skipBlank = parseRecord, true
+		parse, skipBlank = c.parseExported(), true
 	}
 	if !c.detectJSON {
 		return lineRecords(from, c.Input, skipBlank, parse)
@@ -289,6 +298,25 @@ func (c *produceCmd) records(from io.Reader) nextRecord {
 	c.shape.Store(&shape)
 	return jsonRecords(from, shape, parse)
 }
+
+func (c *produceCmd) parseExported() func(line []byte) (*kgo.Record, error) {
+	exported := &exportReader{warn: c.warn}
+	if c.compacted {
+		exported.keys = map[string]bool{}
+	}
+	return func(line []byte) (*kgo.Record, error) {
+		r, err := exported.parse(line)
+		namesSchema := func(h kgo.RecordHeader) bool { return h.Key == schemaid.ValueHeader }
+		if err == nil && c.Schema == "" && slices.ContainsFunc(r.Headers, namesSchema) && json.Valid(r.Value) {
+			c.warn("A value is JSON text, and its header " + schemaid.ValueHeader + " names a schema. " +
+				"Unless that is a JSON Schema, consumers will misread it: add --schema to encode the values again.")
+		}
+		return r, err
+	}
+}
+
+// warn keeps the first warning about the input, which is printed at the end.
+func (c *produceCmd) warn(text string) { c.warning.CompareAndSwap(nil, &text) }
 
 // splits decides whether an input of one line, which is an array, is a list of records rather than the value of one.
 func (c *produceCmd) splits(array []byte) bool {
@@ -305,6 +333,7 @@ func (c *produceCmd) splits(array []byte) bool {
 func (c *produceCmd) splitLine(line []byte) (*kgo.Record, error) {
 	if c.KeySeparator == "" {
 		if c.Schema != "" && !c.Tombstones && len(bytes.TrimSpace(line)) == 0 {
+			c.warn("Blank lines were skipped. If they stand for tombstones, add -Z, or copy with `consume --json` to keep the keys too.")
 			return nil, errors.New("the line is blank") // lineRecords skips it
 		}
 		return &kgo.Record{Value: line}, nil

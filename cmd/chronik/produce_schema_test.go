@@ -28,3 +28,30 @@ func TestProduceWithASchema(t *testing.T) {
 		}
 	}
 }
+
+// TestDecodedCopiesAreRightOrSaySo loads what consume and search print, where that is not the whole record.
+func TestDecodedCopiesAreRightOrSaySo(t *testing.T) {
+	_, flags := node(t)
+	const (
+		hit    = `{"topic":"t","partition":0,"offset":1,"key":"k","source":{"n":1}}` + "\n"
+		header = `{"value":"{\"n\":1}","headers":{"__value_schema_id":"x","other":"y"}}`
+	)
+	for _, step := range [][3]string{ // input, command, output
+		{`{"type":"record","name":"A","fields":[{"name":"n","type":"int"}]}`, "schema register a -", "with id 1"},
+		{`{"type":"record","name":"B","fields":[{"name":"n","type":"int"}]}`, "schema register b -", "with id 2"},
+		{header, "produce t --input json --schema a", "Produced 1 record"},
+		{"", "consume t --json --decode", `"headers":{"other":"y"}`},
+		{header, "produce plain --input json", "consumers will misread it"},
+		{"{\"n\":2}\n\n", "produce t --schema b", "Blank lines were skipped"},
+		{"", "consume t --decode", "more than one schema"},
+		{hit + hit, "produce plain --input json", "not exact copies"},
+		{"", "topic create compacted -c cleanup.policy=compact", ""},
+		{hit + hit, "produce compacted --input json", `line 2: the key "k" is repeated`},
+		{`syntax = "proto3"; package google.protobuf; message StringValue { string value = 1; }`, "schema register s -", "with id 3"},
+		{`{"value":"x"}`, "produce s --schema s", "defines it instead of importing it"},
+	} {
+		if r := command(t, step[0], append(strings.Fields(step[1]), flags...)...); !strings.Contains(r.stdout+r.stderr, step[2]) {
+			t.Errorf("%s: %+v, want %q", step[1], r, step[2])
+		}
+	}
+}

@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/base64"
 	"encoding/json"
 	"errors"
@@ -42,9 +43,29 @@ func printable(r *kgo.Record) printedRecord {
 	return p
 }
 
-// parseRecord reads one line of consume --json, search --json or the console's export. The last two have a source in
-// place of the value. The partition is -1 if the line has none.
-func parseRecord(line []byte) (*kgo.Record, error) {
+// exportReader reads the lines of consume --json, search --json or the console's export. The last two are search hits,
+// which have a source in place of the value, and usually come newest first.
+type exportReader struct {
+	warn func(string)
+	keys map[string]bool // of the hits so far; nil unless the topic is compacted
+}
+
+// checkHit keeps an older hit from replacing the newest value of its key.
+func (e *exportReader) checkHit(r *kgo.Record) error {
+	e.warn("The lines are search hits, which are not exact copies: they usually come newest first, their values are decoded, " +
+		"and binary keys and headers are text. `consume --json` makes an exact copy.")
+	if e.keys[string(r.Key)] {
+		return fmt.Errorf("the key %.100q is repeated, and an older search hit would replace the newer one in this compacted topic; "+
+			"copy with `consume --json` instead", r.Key)
+	}
+	if e.keys != nil {
+		e.keys[string(r.Key)] = true
+	}
+	return nil
+}
+
+// parse reads one line. The partition is -1 if the line has none.
+func (e *exportReader) parse(line []byte) (*kgo.Record, error) {
 	var p struct {
 		printedRecord
 		Source             json.RawMessage
@@ -76,6 +97,7 @@ func parseRecord(line []byte) (*kgo.Record, error) {
 	r.Key, r.Value, err = decodePair(p.Key, p.Value, p.Base64)
 	if err == nil && p.Source != nil {
 		r.Value, err = unwrapSource(p.Source, p.Wrapped)
+		err = cmp.Or(err, e.checkHit(r))
 	}
 	if err != nil {
 		return nil, err

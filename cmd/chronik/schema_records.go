@@ -1,8 +1,10 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"sync"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -36,9 +38,14 @@ type recordDecoder struct {
 	decoder  *serde.Decoder
 	required bool // a registry failure ends the command; otherwise it only ends decoding
 	warned   map[string]bool
+	schema   schemaid.Ref // of the first decoded value
 }
 
-const maxWarnings = 20
+const (
+	maxWarnings    = 20
+	severalSchemas = "the records have more than one schema, so encoding them all with one can change their meaning; " +
+		"`consume --json` without --decode makes an exact copy"
+)
 
 func newRecordDecoder(registry func() (*confluent.Client, error), required bool) *recordDecoder {
 	registry = sync.OnceValues(registry)
@@ -51,7 +58,7 @@ func newRecordDecoder(registry func() (*confluent.Client, error), required bool)
 	}
 	decoder := serde.NewDecoder(find, nil)
 	decoder.Exact = true
-	return &recordDecoder{decoder, required, map[string]bool{}}
+	return &recordDecoder{decoder: decoder, required: required, warned: map[string]bool{}}
 }
 
 // decode returns r or a decoded copy, which is valid until the next call. A nil recordDecoder decodes nothing.
@@ -78,6 +85,11 @@ func (d *recordDecoder) decode(a *app, r *kgo.Record) (*kgo.Record, error) {
 	if lost := decoded.Lost; lost != "" && !d.warned[lost] {
 		d.warned[lost] = true
 		a.note("warning", fmt.Sprintf("record %d:%d has %s, which are not printed; --raw keeps them", r.Partition, r.Offset, lost))
+	}
+	d.schema = cmp.Or(d.schema, decoded.Schema)
+	if decoded.ValueDecoded && decoded.Schema != d.schema && a.terminal == nil && !d.warned[severalSchemas] {
+		d.warned[severalSchemas] = true
+		a.note("warning", severalSchemas)
 	}
 	text := *r
 	text.Key, text.Value = decoded.Key, decoded.Value
@@ -125,6 +137,9 @@ func (c *produceCmd) encoding(a *app) (wrap func(nextRecord) nextRecord, _ error
 			if err != nil {
 				return nil, line, fmt.Errorf("the key does not match %s: %w", c.KeySchema, err)
 			}
+			r.Headers = slices.DeleteFunc(r.Headers, func(h kgo.RecordHeader) bool { // a consumer would prefer it to the prefix
+				return h.Key == schemaid.KeyHeader && c.KeySchema != "" || h.Key == schemaid.ValueHeader && c.Schema != ""
+			})
 			if c.Tombstones && len(r.Value) == 0 {
 				return r, line, nil
 			}

@@ -98,15 +98,18 @@ func cut(b []byte) (r Ref, rest []byte, ok bool) {
 	return r, nil, false
 }
 
+// The headers in which a producer can name the schemas of a record, instead of prefixing its key and value.
+const KeyHeader, ValueHeader = "__key_schema_id", "__value_schema_id"
+
 // Headers has the values of the headers that name the schemas of a record's key and value.
 type Headers struct{ Key, Value []byte }
 
 // Add takes the next header of a record. The last one of a name wins.
 func (h *Headers) Add(name, value []byte) {
 	switch string(name) {
-	case "__key_schema_id":
+	case KeyHeader:
 		h.Key = value
-	case "__value_schema_id":
+	case ValueHeader:
 		h.Value = value
 	}
 }

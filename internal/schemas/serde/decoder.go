@@ -67,6 +67,8 @@ type Record struct {
 	Problem string
 	// Lost says what the text of an Exact decoder does not show.
 	Lost string
+	// Schema is the schema of a decoded value.
+	Schema schemaid.Ref
 }
 
 // Decode decodes the key and the value if they name a schema that they match to their last byte. An error is that of
@@ -83,6 +85,9 @@ func (d *Decoder) Decode(ctx context.Context, key, value []byte, h schemaid.Head
 		return r, err
 	}
 	r.Value, r.ValueDecoded, r.Problem, err = d.part(ctx, &d.value, value, h.Value)
+	if r.ValueDecoded {
+		r.Schema = d.frame.Ref
+	}
 	if d.Exact {
 		r.Lost = cmp.Or(d.value.lost, d.key.lost)
 	}

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"math/big"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -88,6 +89,9 @@ func (f *protoFile) marshal(m *protoMessage, v *value) ([]byte, error) {
 	return proto.MarshalOptions{Deterministic: true}.Marshal(message)
 }
 
+// specialJSON matches the messages that protojson recognizes by their names, in whichever file they are defined.
+var specialJSON = regexp.MustCompile(`^google\.protobuf\.(Any|Duration|FieldMask|Struct|Timestamp|(List|Bool|Bytes|Double|Float|String|U?Int(32|64))?Value)$`)
+
 func (f *protoFile) encodeMessage(m *protoMessage, v *value) ([]byte, error) {
 	switch {
 	case m.shape == asDecimal && v.is(numberValue):
@@ -98,6 +102,9 @@ func (f *protoFile) encodeMessage(m *protoMessage, v *value) ([]byte, error) {
 		return f.encodeAny(m, v)
 	case m.shape != asObject && m.shape != asDecimal:
 		return encodeWellKnownFields(m, v)
+	case specialJSON.MatchString(string(m.descriptor.FullName())): // the walker has written it as an ordinary message
+		return nil, fmt.Errorf("%s cannot be encoded from its fields, because the schema defines it instead of importing it; "+
+			"copy such records without decoding them", m.descriptor.FullName())
 	}
 	var nested []byte
 	scalars, taken := &value{kind: objectValue}, map[protoreflect.Descriptor]bool{}

@@ -54,7 +54,7 @@ func checkUnicode(text []byte) error {
 
 // needsQuotes reports whether a line with the bare text of a string would be encoded as something else.
 func (s *Schema) needsQuotes(text string, quoted []byte) bool {
-	if strings.TrimSpace(text) == "" || strings.ContainsAny(text, "\r\n") {
+	if strings.TrimSpace(text) == "" || strings.ContainsAny(text, "\r\n") || strings.HasPrefix(text, "\ufeff") {
 		return true
 	}
 	bare, _ := s.EncodeText(0, []byte(text), "")
