@@ -26,8 +26,9 @@ UNITS = $$($(GO) list ./... | grep -v -e /integration -e /bench)
 # The race detector makes tests several times as long. It skips the SEQUENTIAL packages, which have no goroutines (lint
 # checks that), and the LONG tests, whose shorter siblings it runs. test-long runs those without it. The one shared
 # table in those packages, index/schema/intern.go, is covered by the tests of the packages that index.
+# repocheck tests no product code, so the race detector skips it too.
 SEQUENTIAL := index/dsl index/exec index/schema partition/core txn/sim
-RACED = $$($(GO) list ./... | grep -v -e /integration -e /bench $(SEQUENTIAL:%=-e %$$))
+RACED = $$($(GO) list ./... | grep -v -e /integration -e /bench -e /repocheck $(SEQUENTIAL:%=-e %$$))
 LONG := TestVirtual(Random|Retention|Restarts|Stall|Blackout|Return|Ready|RecoveryByHand|PowerModeOS|IdleCluster)
 LONG := $(LONG)|TestCleaner(Crash|AgainstModel)|TestCrashOfTheJournal|TestBombsStayInTheirCap|TestWorstRequestsStayWithinTheBudget
 LONG := $(LONG)|TestEveryBitOfASegmentFlipped|TestLargestNumbersAnywhereInASegment
