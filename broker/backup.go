@@ -38,6 +38,7 @@ func (b *Broker) guardStores() {
 		Name: "store", Store: b.store, Private: b.options.ObjectStore == "", Place: b.place(), Meta: b.meta,
 		Controller: b.isController, HasData: b.hasData, Logger: b.logger,
 		InUse:         func(img *raftmeta.Image) bool { return img.HasTiers() || backup.InUse(img) },
+		FindLosses:    func(ctx context.Context) error { return b.tier.InspectAll(ctx) },
 		SweepInterval: func() time.Duration { return b.settings.Resolved().Millis("remote.sweep.interval.ms") },
 	}
 	b.tierStore = owner.New(o)

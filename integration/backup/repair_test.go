@@ -241,8 +241,10 @@ func TestEmptiedStore(t *testing.T) {
 	s.awaitOutput("chronik status --check", "not the object store that the cluster has used")
 	s.run("chronik topic alter logs --set local.retention.bytes=0 --set file.delete.delay.ms=0")
 	s.fails("chronik backup now", "partial")
+	s.run("chronik cluster config set remote.sweep.interval.ms=3600000", "sleep 0.5") // so that retention runs before any sweep
 	s.run("chronik cluster adopt-store")
 	s.awaitTiered(client, "logs", 500)
+	s.run("chronik cluster config set remote.sweep.interval.ms=200")
 	s.run("chronik status --check", "chronik backup now", "chronik backup verify")
 	s.expectLines("logs", 500)
 }

@@ -133,12 +133,23 @@ func (g *Guard) step(ctx context.Context, adopt bool) (err error) {
 	case <-ctx.Done():
 		return ctx.Err()
 	}
+	if adopt && !g.o.BackupsOnly && errors.Is(g.Check(ctx), ErrWrongStore) { // no earlier step may have noticed
+		if err := state.SetDoubt(ctx, g.o.Meta, true); err != nil {
+			return err
+		}
+	}
 	err = g.act(ctx, adopt)
 	g.update(func(r *run) { r.err = err })
-	if g.o.HasData != nil && !g.o.BackupsOnly && (err == nil || errors.Is(err, ErrWrongStore)) {
-		return errors.Join(err, state.SetDoubt(ctx, g.o.Meta, err != nil))
+	if g.o.HasData == nil || g.o.BackupsOnly || err != nil && !errors.Is(err, ErrWrongStore) {
+		return err
 	}
-	return err
+	// When the doubt ends, only a recorded loss keeps local retention from deleting the last copy of a record.
+	if err == nil && g.o.FindLosses != nil && state.InDoubt(g.o.Meta.Image()) {
+		if err := g.o.FindLosses(ctx); err != nil {
+			return fmt.Errorf("look for lost tiered objects: %w", err)
+		}
+	}
+	return errors.Join(err, state.SetDoubt(ctx, g.o.Meta, err != nil))
 }
 
 func (g *Guard) act(ctx context.Context, adopt bool) error {

@@ -80,7 +80,9 @@ type Options struct {
 	// HasData fails with objstore.ErrNotFound if the store lacks the objects that the metadata refers to. It identifies a
 	// store that has no name yet, or has lost it. wasHere means that the store at this location had the name. If HasData
 	// is nil, any store is accepted.
-	HasData       func(ctx context.Context, store objstore.Store, img *raftmeta.Image, wasHere bool) error
+	HasData func(ctx context.Context, store objstore.Store, img *raftmeta.Image, wasHere bool) error
+	// FindLosses records the tiered objects that the store lacks. It may be nil.
+	FindLosses    func(context.Context) error
 	SweepInterval func() time.Duration
 	Logger        *slog.Logger
 }

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
 	"github.com/chronik-stream/chronik/internal/deadline"
 	"github.com/chronik-stream/chronik/internal/storage/objstore"
 	"github.com/chronik-stream/chronik/internal/storage/state"
@@ -32,6 +34,18 @@ func (n *Node) Inspect(ctx context.Context, store objstore.Store, audit *objstor
 	p := n.Partition(log.Ident{TopicID: of.TopicID, Partition: of.Partition})
 	p.folder.store = store
 	return p.inspect(ctx, p.folder.manifests(ctx), audit)
+}
+
+// InspectAll lists the objects of all partitions, and records those that are lost.
+func (n *Node) InspectAll(ctx context.Context) error {
+	var inspections errgroup.Group
+	inspections.SetLimit(parallelSweeps)
+	for head := range n.o.Meta.Image().Tiers() {
+		inspections.Go(func() error {
+			return n.Partition(log.Ident{TopicID: head.TopicID, Partition: head.Partition}).inspectListed(ctx)
+		})
+	}
+	return inspections.Wait()
 }
 
 // inspectListed lists the partition's folder, and reads only the objects that are suspect.
