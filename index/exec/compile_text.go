@@ -29,7 +29,8 @@ func (c *compiler) match(f schema.Field, q dsl.Match) (node, error) {
 	typed := unbroken(q.Text, tokens)
 	for i, parts := range typed {
 		word, err := c.word(f, q, parts)
-		if q.LastPrefix && i == len(typed)-1 {
+		endsText := func(t *analysis.Token) bool { return t.End >= len(q.Text) } // a word that a space follows is complete
+		if q.LastPrefix && i == len(typed)-1 && slices.ContainsFunc(parts, endsText) {
 			word, err = endingInPrefix(phraseOf(f, parts)), nil
 		}
 		if err != nil {

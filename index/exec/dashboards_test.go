@@ -61,8 +61,9 @@ func TestDashboardQueries(t *testing.T) {
 		`{"collapse":{"field":"host"},"sort":["ms"],"size":2}`:          "[0 1]",
 
 		`msg:"disk full"~1`: "[2]", `msg:"disk full"~2`: "[0 1 2]", `msg:"disk disk"~5`: "[3]",
-		`{"query":{"match_bool_prefix":{"msg":{"query":"disk ne","operator":"and"}}}}`: "[0]",
-		`{"query":{"dis_max":{"queries":[{"term":{"host":"b"}},{"term":{"ms":1}}]}}}`:  "[0 1]",
+		`{"query":{"match_bool_prefix":{"msg":{"query":"disk ne","operator":"and"}}}}`:  "[0]",
+		`{"query":{"match_bool_prefix":{"msg":{"query":"disk ne ","operator":"and"}}}}`: "[]",
+		`{"query":{"dis_max":{"queries":[{"term":{"host":"b"}},{"term":{"ms":1}}]}}}`:   "[0 1]",
 	}
 	for _, l := range layouts[:5] {
 		m, chunks := l.open(t, values)
