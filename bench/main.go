@@ -249,7 +249,7 @@ func (o *options) validate(rest []string) error {
 		errs = append(errs, errors.New("--pin is for a broker that bench starts"))
 	}
 	if o.Broker != "" && o.paired() {
-		errs = append(errs, errors.New("a comparison needs brokers that bench starts: leave out --broker"))
+		errs = append(errs, errors.New("--kafka, --try, --beside and --idle-partitions are for a broker that bench starts"))
 	}
 	if o.Security && (o.besideChronik() || o.Broker != "" || o.JSON != "" || o.Pairs < 2) {
 		errs = append(errs, errors.New("--security needs 2 pairs at least, and goes without --try, --beside, --idle-partitions, --broker and --json"))
