@@ -19,6 +19,7 @@ type World struct {
 	Transacted  []Topic
 	Tiered      []Topic // these get the same load as Topics, but no fault targets their files
 	storeDir    string
+	logsCopied  bool    // a node has started on a copy of its logs, so the cluster may take itself for a copy
 	faultTopics []Topic // that the present fault has created
 	Ledger      *Ledger
 	// SmallDisk locates the node with the small file system. Node is 0 if there is none.

@@ -108,6 +108,7 @@ func killAllBut(lose loss) drawFault {
 // olderLogs kills all nodes at once, and restores one node's logs to their state at its previous kill.
 func olderLogs(ctx context.Context, w *World, rng *rand.Rand) (*Fault, error) {
 	f, err := killAllBut(func(_ *World, n *fleet.Node, _ *rand.Rand) (string, error) {
+		w.logsCopied = true
 		logs, copied := filepath.Join(n.DataDir, "log"), filepath.Join(n.DataDir, "older")
 		return "its newest logs", errors.Join(os.RemoveAll(logs), os.Rename(copied, logs))
 	})(ctx, w, rng)

@@ -106,6 +106,12 @@ func (r *run) judgeOrphans(ctx context.Context) error {
 	if err := errors.Join(startAll(ctx, w.Fleet), w.AwaitWhole(ctx), w.DeleteTopics(ctx)); err != nil {
 		return err
 	}
+	if w.logsCopied { // a copy deletes nothing until its operator adopts the store
+		adopt := exec.CommandContext(ctx, r.Binary, "cluster", "adopt-store", "--yes", "--http", "http://"+w.Fleet.Node(1).HTTP)
+		if out, err := adopt.CombinedOutput(); err != nil {
+			return fmt.Errorf("chronik cluster adopt-store: %w: %s", err, out)
+		}
+	}
 	patient, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
 	err := fleet.Eventually(patient, func() error {
