@@ -23,7 +23,7 @@ func translateSyntax(app *kong.Application, args []string) []string {
 		node = childOf(node, args[depth])
 		depth++
 	}
-	if len(node.Children) > 0 { // there is no command, so only help or an error follows, which the flags must not hide
+	if len(node.Children) > 0 { // the command is incomplete: drop the flags that it lacks, so that the parser prints help or names the missing command
 		return append(slices.DeleteFunc(global, func(flag []string) bool { return flagOf(node, flag[0]) == nil }).words(), args...)
 	}
 	return slices.Concat(args[:depth], translateFlags(node, append(global.words(), args[depth:]...)))
