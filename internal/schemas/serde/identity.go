@@ -19,25 +19,25 @@ import (
 
 // Identity returns bytes that stay the same when a client parses the schema and prints it again. They cover what an
 // Avro schema references. With normalize, the order of properties, imports and Protobuf fields does not matter either.
-// Two Protobuf schemas that number their messages differently never have the same identity.
+// Two Protobuf schemas never have the same identity if only one counts the entry of a map before a nested message.
 func (s *Schema) Identity(normalize bool) []byte {
 	switch l := s.language.(type) {
 	case *protoFile:
 		return l.identity(normalize)
 	case *jsonSchema:
-		return respelled(l.document).append(nil, normalize)
+		return respelled(l.document, false).append(nil, normalize)
 	}
 	text := s.Resolved(normalize)
 	v, err := parseJSON(text, false)
 	if err != nil { // inlined references nest too deeply
 		return []byte(text)
 	}
-	return respelled(v).append(nil, normalize)
+	return respelled(v, true).append(nil, normalize)
 }
 
 // respelled returns a copy with one spelling for each number, and with one member for each key. Clients keep a number
-// that is not written as an integer in a double.
-func respelled(v *value) *value {
+// that is not written as an integer in a double. With avro, it also applies what Avro's Java library does to a schema.
+func respelled(v *value, avro bool) *value {
 	out := &value{kind: v.kind, key: v.key, text: v.text}
 	if v.kind == numberValue {
 		if f, err := strconv.ParseFloat(v.text, 64); err == nil && strings.ContainsAny(v.text, ".eE") || v.text == "-0" {
@@ -46,14 +46,18 @@ func respelled(v *value) *value {
 	}
 	positions := map[string]int{}
 	for _, m := range v.members {
+		member := respelled(m, avro && m.key != "default") // a default is data, whatever its keys are
 		if at, again := positions[m.key]; again && v.kind == objectValue {
-			out.members[at] = respelled(m)
+			out.members[at] = member
 			continue
 		}
 		positions[m.key] = len(out.members)
-		out.members = append(out.members, respelled(m))
+		out.members = append(out.members, member)
 	}
-	if v.key == "aliases" { // Avro's Java library keeps them in a set
+	if !avro {
+		return out
+	}
+	if v.key == "aliases" { // they are a set
 		seen := map[string]bool{}
 		out.members = slices.DeleteFunc(out.members, func(alias *value) bool {
 			again := seen[alias.text] && v.is(arrayValue) && alias.is(stringValue)
@@ -62,7 +66,7 @@ func respelled(v *value) *value {
 		})
 	}
 	if kind, fallback := out.get("type").string(), out.get("default"); fallback.is(stringValue) &&
-		(kind == "float" || kind == "double") { // Avro's Java library turns such a default into a number
+		(kind == "float" || kind == "double") { // such a default becomes a number
 		if f, err := strconv.ParseFloat(fallback.text, 64); err == nil && !math.IsNaN(f) && !math.IsInf(f, 0) {
 			fallback.kind, fallback.text = numberValue, spellingOf(f)
 		}
@@ -88,8 +92,10 @@ func (f *protoFile) identity(normalize bool) []byte {
 	}
 	_ = proto.Unmarshal(raw, file) // it was just marshaled
 	var numbering []byte
+	position := 0
 	eachMessage(file.MessageType, func(m *descriptorpb.DescriptorProto) {
-		numbering = appendNumbering(numbering, m)
+		numbering = appendNumbering(numbering, position, m)
+		position++
 		sortDeclarations(m, normalize)
 	})
 	sortImports(file, normalize)
@@ -97,14 +103,15 @@ func (f *protoFile) identity(normalize bool) []byte {
 	return append(canonicalDescriptor(file, normalize), numbering...)
 }
 
-// appendNumbering lists the nested messages whose index counts the entry of a map.
-func appendNumbering(dst []byte, m *descriptorpb.DescriptorProto) []byte {
+// appendNumbering lists the nested messages whose index counts the entry of a map. position identifies m, whose name
+// may occur in several scopes.
+func appendNumbering(dst []byte, position int, m *descriptorpb.DescriptorProto) []byte {
 	entries := 0
 	for _, nested := range m.NestedType {
 		if entryName(nested) != "" {
 			entries++
 		} else if entries > 0 {
-			dst = fmt.Appendf(dst, "\x00%s.%s+%d", m.GetName(), nested.GetName(), entries)
+			dst = fmt.Appendf(dst, "\x00%d.%s+%d", position, nested.GetName(), entries)
 		}
 	}
 	return dst
@@ -215,14 +222,14 @@ func optionValues(node ast.ValueNode) (values []string) {
 		}
 		return values
 	case []*ast.MessageFieldNode:
-		fields, text := map[string][]string{}, "{"
+		fields, text := map[string][]string{}, []byte("{")
 		for _, field := range v {
 			fields[field.Name.Value()] = append(fields[field.Name.Value()], optionValues(field.Val)...)
 		}
 		for _, name := range slices.Sorted(maps.Keys(fields)) {
-			text += name + ":[" + strings.Join(fields[name], ",") + "]"
+			text = fmt.Appendf(text, "%s:[%s]", name, strings.Join(fields[name], ","))
 		}
-		return []string{text + "}"}
+		return []string{string(text) + "}"}
 	case string:
 		return []string{strconv.Quote(v)}
 	}

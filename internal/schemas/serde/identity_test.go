@@ -4,6 +4,9 @@ import "testing"
 
 func TestReprintedSchemasKeepTheirIdentity(t *testing.T) {
 	const meta = proto3 + `import "confluent/meta.proto"; `
+	const entry = "message EEntry { option map_entry = true; optional int32 key = 1; optional int32 value = 2; }"
+	const counted = "message M { repeated EEntry e = 1; " + entry + " message N {} }"
+	const uncounted = "message M { repeated EEntry e = 1; message N {} " + entry + " }"
 	field := func(options string) string { return meta + "message M { int32 a = 1 [" + options + "]; }" }
 	for _, c := range []struct {
 		schemaType, first, second string
@@ -30,6 +33,10 @@ func TestReprintedSchemasKeepTheirIdentity(t *testing.T) {
 		{JSON, `{"minimum":1.0,"maximum":1e3}`, `{"minimum":1,"maximum":1E+3}`, true, true},
 		{JSON, `{"title":"a","type":"string","title":"b"}`, `{"title":"b","type":"string"}`, true, true},
 		{JSON, `{"title":"a","type":"string"}`, `{"type":"string","title":"a"}`, false, true},
+		{JSON, `{"const":{"aliases":["a","a"]}}`, `{"const":{"aliases":["a"]}}`, false, false},
+		{Avro, avroRecordOf(`{"name":"a","type":{"type":"map","values":"string"},"default":{"type":"float","default":"1"}}`),
+			avroRecordOf(`{"name":"a","type":{"type":"map","values":"string"},"default":{"type":"float","default":"1.0"}}`), false, false},
+		{Protobuf, "message A {" + counted + "} message B {" + uncounted + "}", "message A {" + uncounted + "} message B {" + counted + "}", false, false},
 		{JSON, `{"const":9007199254740993}`, `{"const":9007199254740992}`, false, false},
 	} {
 		first, second := mustParse(t, c.schemaType, c.first), mustParse(t, c.schemaType, c.second)
