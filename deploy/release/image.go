@@ -37,7 +37,7 @@ func (r release) container() container {
 			Entrypoint:   []string{"/chronik"},
 			Cmd:          strings.Fields("serve --data-dir /data --kafka-listen 0.0.0.0:9092 --kafka-advertise 127.0.0.1:9092 --http-listen 0.0.0.0:6092"),
 			Labels: map[string]string{
-				oci.AnnotationTitle: r.program(), oci.AnnotationDescription: summary, oci.AnnotationSource: homepage, oci.AnnotationLicenses: licence,
+				oci.AnnotationTitle: r.program(), oci.AnnotationDescription: summary, oci.AnnotationSource: homepage, oci.AnnotationLicenses: spdxID,
 				oci.AnnotationVersion: r.version, oci.AnnotationRevision: r.commit,
 			},
 		},
@@ -70,7 +70,7 @@ type image struct {
 	manifest, config, layer blob
 }
 
-// image holds the program and the licences of files, and for a node an empty /data.
+// image holds the program and the licenses of files, and for a node an empty /data.
 func (r release) image(arch string, files []file) (i image) {
 	i.name = r.program()
 	var root []file

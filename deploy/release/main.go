@@ -22,7 +22,7 @@ import (
 const (
 	summary  = "Kafka-compatible streaming broker whose topics can be searched"
 	homepage = "https://github.com/chronik-stream/chronik"
-	licence  = "Apache-2.0"
+	spdxID   = "Apache-2.0"
 )
 
 func main() {

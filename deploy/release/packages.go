@@ -19,7 +19,7 @@ var packagers = map[string]nfpm.Packager{"deb": deb.Default, "rpm": rpm.DefaultR
 func (r release) pack(format, arch string, list []file, work string) ([]byte, error) {
 	info := &nfpm.Info{
 		Name: "chronik", Arch: arch, Version: r.version, Release: "1", MTime: r.time,
-		Section: "database", Priority: "optional", Maintainer: "The Chronik maintainers", Homepage: homepage, License: licence,
+		Section: "database", Priority: "optional", Maintainer: "The Chronik maintainers", Homepage: homepage, License: spdxID,
 		Description: summary + "\nOne static binary serves Kafka's protocol and Elasticsearch's search API.\nIt is its own command line tool, too.",
 	}
 	script := func(name string) string { return filepath.Join(r.root, "deploy/release/scripts", name+".sh") }

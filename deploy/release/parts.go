@@ -16,7 +16,7 @@ import (
 // part is a module that is linked into the program.
 type part struct {
 	path, version string
-	terms         []byte // its licences and notices
+	terms         []byte // its licenses and notices
 }
 
 // partsOf reads the module list from the binary, so it excludes modules that only tests use.
@@ -47,7 +47,7 @@ func (r release) partsOf(binary string) ([]part, error) {
 	return parts, nil
 }
 
-var termsFile = regexp.MustCompile(`(?i)^(licen[cs]e|copying|notice|patents)(-[\w.-]+|\.txt|\.md)?$`)
+var termsFile = regexp.MustCompile(`(?i)^(licen[cs]e|copying|notice|patents)([-._][\w.-]+)?$`)
 
 func termsIn(dir string) (terms []byte, err error) {
 	entries, err := os.ReadDir(dir)
@@ -55,7 +55,7 @@ func termsIn(dir string) (terms []byte, err error) {
 		return nil, err
 	}
 	for _, entry := range entries {
-		if !entry.IsDir() && termsFile.MatchString(entry.Name()) {
+		if !entry.IsDir() && termsFile.MatchString(entry.Name()) && filepath.Ext(entry.Name()) != ".go" {
 			text, err := os.ReadFile(filepath.Join(dir, entry.Name()))
 			if err != nil {
 				return nil, err
@@ -64,7 +64,7 @@ func termsIn(dir string) (terms []byte, err error) {
 		}
 	}
 	if terms == nil {
-		return nil, fmt.Errorf("%s has no licence file: find out whether the module may be passed on", dir)
+		return nil, fmt.Errorf("%s has no license file: find out whether the module may be redistributed", dir)
 	}
 	return terms, nil
 }
@@ -92,7 +92,7 @@ func (r release) cycloneDX(binary []byte, parts []part) []byte {
 		module += "/" + operatorDir
 	}
 	program := component(cdx.ComponentTypeApplication, module, r.version)
-	program.Licenses = &cdx.Licenses{{License: &cdx.License{ID: licence}}}
+	program.Licenses = &cdx.Licenses{{License: &cdx.License{ID: spdxID}}}
 	program.Hashes = &[]cdx.Hash{{Algorithm: cdx.HashAlgoSHA256, Value: fmt.Sprintf("%x", sha256.Sum256(binary))}}
 	var libraries []cdx.Component
 	for _, p := range parts {

@@ -80,9 +80,15 @@ func TestChartNamesThePublishedImages(t *testing.T) {
 	}
 }
 
-func TestModuleWithoutLicence(t *testing.T) {
-	if _, err := termsIn(t.TempDir()); err == nil {
-		t.Error("it would be passed on")
+func TestLicenseFiles(t *testing.T) {
+	for name, counts := range map[string]bool{"LICENSE": true, "LICENSE.BSD": true, "NOTICE.txt": true, "license.go": false} {
+		dir := t.TempDir()
+		if err := os.WriteFile(dir+"/"+name, []byte("terms"), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := termsIn(dir); (err == nil) != counts {
+			t.Errorf("a module with only %s: %v", name, err)
+		}
 	}
 }
 
