@@ -186,12 +186,12 @@ func (c *aclListCmd) Run(a *app) error {
 		if err != nil {
 			return err
 		}
-		if a.json {
-			return a.printJSON(lines)
-		}
 		if i := slices.IndexFunc(lines, func(l aclLine) bool { return l.rule.Kind == auth.Topic && !l.pattern().CanMatchTopic() }); i >= 0 {
 			a.note("warning", fmt.Sprintf("ACLs such as that on %s have no effect on topics, because no topic can have that name; "+
 				"unless it is a schema subject, delete them, and create them again with `chronik acl create`", lines[i].about()))
+		}
+		if a.json {
+			return a.printJSON(lines)
 		}
 		return a.printTable(tableOfACLs(lines))
 	})

@@ -7,13 +7,16 @@ import (
 	"github.com/alecthomas/kong"
 )
 
-// translateSyntax rewrites the syntax of other tools into this program's: `-b HOST topic list --format json` (rpk),
-// `help topic` (git), `get topics` (kubectl) and `consume --topic orders --from-beginning` (Kafka). A command line that is
-// valid as it is keeps its meaning.
+// translateSyntax rewrites the syntax of other tools into this program's: `-b HOST topic list --format json` and
+// `topic consume orders` (rpk), `help topic` (git), `get topics` (kubectl) and `consume --topic orders --from-beginning`
+// (Kafka). A command line that is valid as it is keeps its meaning.
 func translateSyntax(app *kong.Application, args []string) []string {
 	args, global := cutGlobalFlags(app.Node, args)
 	if len(args) > 0 && args[0] == "help" {
 		args = append(args[1:], "--help")
+	}
+	if len(args) > 1 && (args[0] == "topic" || args[0] == "topics") && (args[1] == "produce" || args[1] == "consume") {
+		args = args[1:]
 	}
 	if verbComesFirst(app.Node, args) {
 		args[0], args[1] = args[1], args[0]

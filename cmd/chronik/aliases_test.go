@@ -22,6 +22,7 @@ func TestSyntaxOfOtherTools(t *testing.T) {
 		// rpk
 		"--json topic list": "topic list --json", "-b h cluster --user=u config get x": "cluster config get -b h --user=u x",
 		"-bh --profile topic get topics": "topics get -bh --profile topic", "-b h nonsense": "nonsense", "-b h help topic": "topic --help",
+		"topic -b h produce t": "produce -b h t", "topic create consume": "topic create consume", "help topic consume": "consume --help",
 		"--brokers h consume --topic t": "consume t --brokers h", "group list --format json": "group list --json",
 	} {
 		if got := strings.Join(translateSyntax(app, strings.Fields(typed)), " "); got != want {

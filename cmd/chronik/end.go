@@ -181,6 +181,10 @@ func (a *app) end(err error) int {
 	}
 	var unread *kong.ParseError
 	if errors.As(err, &unread) {
+		if strings.HasPrefix(err.Error(), "unknown flag -X") {
+			err = errors.New("unknown flag -X: in place of rpk's -X options, use -b HOST:PORT, --user, --password-file, " +
+				"--tls-ca and --http, or save them with `chronik profile create`")
+		}
 		a.fail(err, fmt.Sprintf("Try `%s --help`.", commandPath(unread.Context)))
 		return 2
 	}
@@ -212,9 +216,12 @@ func (a *app) fail(err error, hint string) {
 	}
 }
 
-// note prints how an ambiguous flag value was interpreted.
-func (a *app) note(flag, text string) {
+// note prints a remark, such as how an ambiguous flag value was interpreted. With --json it prints only warnings, each
+// as a line of JSON like an error.
+func (a *app) note(label, text string) {
 	if text != "" && !a.json {
-		fmt.Fprintf(a.stderr, "%s: %s\n", flag, text)
+		fmt.Fprintf(a.stderr, "%s: %s\n", label, text)
+	} else if text != "" && label == "warning" {
+		_ = json.NewEncoder(a.stderr).Encode(map[string]string{label: text}) // there is nowhere to report a failure
 	}
 }

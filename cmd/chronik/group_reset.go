@@ -74,7 +74,7 @@ func (c *groupResetCmd) Run(a *app) error {
 				return groupError(c.Name, err)
 			}
 		}
-		return c.print(a, old, offsets, creates)
+		return c.print(ctx, a, adm, old, offsets, creates)
 	})
 }
 
@@ -83,7 +83,7 @@ func (c *groupResetCmd) isMissing(ctx context.Context, adm *kadm.Client) bool {
 	return described[c.Name].State == "Dead" || errors.Is(described[c.Name].Err, kerr.GroupIDNotFound)
 }
 
-func (c *groupResetCmd) print(a *app, old kadm.OffsetResponses, offsets kadm.Offsets, creates bool) error {
+func (c *groupResetCmd) print(ctx context.Context, a *app, adm *kadm.Client, old kadm.OffsetResponses, offsets kadm.Offsets, creates bool) error {
 	type line struct {
 		groupPosition
 		Old int64 `json:"old_offset"` // -1: none committed
@@ -93,6 +93,18 @@ func (c *groupResetCmd) print(a *app, old kadm.OffsetResponses, offsets kadm.Off
 		lines = append(lines, line{groupPosition{Topic: o.Topic, Partition: o.Partition, Offset: o.At, End: -1, Lag: -1}, committedAt(old, o)})
 	}
 	if a.json {
+		topics := slices.Collect(maps.Keys(offsets))
+		starts, _ := adm.ListStartOffsets(ctx, topics...) // the offsets are moved already, so a failure only leaves -1
+		ends, _ := adm.ListEndOffsets(ctx, topics...)
+		for i, l := range lines {
+			end, listed := ends.Lookup(l.Topic, l.Partition)
+			if !listed || end.Err != nil {
+				a.note("warning", fmt.Sprintf("the end and the lag of %s:%d are unknown", l.Topic, l.Partition))
+				continue
+			}
+			known := kadm.GroupMemberLag{Commit: offsets[l.Topic][l.Partition], Start: starts[l.Topic][l.Partition], End: end}
+			lines[i].End, lines[i].Lag = end.Offset, lagOf(known)
+		}
 		return a.printJSON(map[string]any{"group": c.Name, "dry_run": c.DryRun, "new_group": creates, "offsets": lines})
 	}
 	if creates && c.DryRun {

@@ -114,7 +114,9 @@ func run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.
 		if parsed.Selected().Name != "serve" { // serve logs these warnings instead
 			a.guardTerminals()
 			for _, warning := range a.environmentWarnings(false) {
-				a.note("warning", warning)
+				if !a.json { // it is not about the result, and would come with every command of a script
+					a.note("warning", warning)
+				}
 			}
 		}
 		err = a.do(parsed)
@@ -126,6 +128,9 @@ func run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.
 // more time than the rest of a command's start, and some megabytes.
 func onlyCommand(args []string) []kong.Option {
 	if len(args) == 0 || args[0] == "man" || args[0] == "complete" || args[0] == "get" { // these describe the others, or may be their verb
+		return nil
+	}
+	if args[0] == "topic" && (slices.Contains(args, "produce") || slices.Contains(args, "consume")) { // see translateSyntax
 		return nil
 	}
 	var others []string

@@ -92,17 +92,17 @@ func (c *produceCmd) Run(a *app) error {
 		}
 		return c.explained(err, sent)
 	}
-	if a.json {
-		return a.printJSON(map[string]any{"topic": c.Topic, "records": sent.records})
-	}
 	if shape := c.shape.Load(); shape != nil && c.Input == "text" {
-		fmt.Fprintf(a.stderr, "The input was read as %s. --input text makes a record of each line, and --input whole of everything.\n", *shape)
+		a.note("note", fmt.Sprintf("The input was read as %s. --input text makes a record of each line, and --input whole of everything.", *shape))
 	}
 	if warning := c.warning.Load(); warning != nil {
-		fmt.Fprintln(a.stderr, *warning)
+		a.note("warning", *warning)
 	}
-	if sent.odd != "" && c.Input == "text" && c.Schema == "" {
-		fmt.Fprintln(a.stderr, sent.odd)
+	if c.Input == "text" && c.Schema == "" {
+		a.note("warning", sent.odd)
+	}
+	if a.json {
+		return a.printJSON(map[string]any{"topic": c.Topic, "records": sent.records})
 	}
 	_, err = fmt.Fprintf(a.stderr, "Produced %s to %s.\n", counted(sent.records, "record"), c.Topic)
 	return err

@@ -48,7 +48,17 @@ func TestDecodedCopiesAreRightOrSaySo(t *testing.T) {
 		{"", "topic create compacted -c cleanup.policy=compact", ""},
 		{hit + hit, "produce compacted --input json", `line 2: the key "k" is repeated`},
 		{`syntax = "proto3"; package google.protobuf; message StringValue { string value = 1; }`, "schema register s -", "with id 3"},
-		{`{"value":"x"}`, "produce s --schema s", "defines it instead of importing it"},
+		{"x", "produce s --schema s", "Produced 1 record"},
+		{"", `consume s --decode --format [%v]`, "[x]"},
+		{"", "consume t --decode --json", `{"warning":"the records have more than one schema`},
+		{hit, "produce plain --input json --json", `{"warning":"The lines are search hits`},
+		{`syntax = "proto3"; message E { map<int32, int32> m = 1; message A { int32 a = 1; } message B { int32 b = 1; } }`,
+			"schema register e -", "with id 4"},
+		{"", "topic create e -c search.enable=true", ""},
+		{`{"b":5}`, "produce e --schema e", "Produced 1 record"},
+		{"", "consume e --decode", "shown as E.B but may be E.A"},
+		{"", "search e b:5", "shown as E.B but may be E.A"},
+		{strings.Repeat("[", 200), "schema register deep - --type avro", "Schema is too large: line"},
 	} {
 		if r := command(t, step[0], append(strings.Fields(step[1]), flags...)...); !strings.Contains(r.stdout+r.stderr, step[2]) {
 			t.Errorf("%s: %+v, want %q", step[1], r, step[2])

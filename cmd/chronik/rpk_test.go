@@ -40,6 +40,12 @@ func TestCommandsAsUsersOfRpkTypeThem(t *testing.T) {
 		{"group reset g --all-topics --shift-by 9223372036854775807", 0, "t 0 5 0$"},
 		{"group seek g --topic t --to start", 0, "^TOPIC PARTITION NEW OFFSET OLD OFFSET t 0 0 5 t 1 0 -$"},
 		{"group list --json", 0, `"lag": 10`},
+		{"group reset g --topic t -p 0 --to 2 --dry-run --json", 0, `"offset": 2, "end_offset": 5, "lag": 3`},
+		{"group reset g --topic x --topic t --to 0 --json", 0, `^{"warning":"--topic is given more than once[^}]*} {`},
+		{"topic consume t -p 0 -n 2", 0, "^1 2$"},
+		{"topic list -X brokers=h", 2, "in place of rpk's -X options, use -b"},
+		{"-X brokers=h topic list", 2, "in place of rpk's -X options, use -b"},
+		{"consume -Xbrokers=h t", 2, "in place of rpk's -X options, use -b"},
 		{"group reset g --topic t --to -2", 2, "write --shift-by -2"},
 		{"group reset g --topic t --to 1 --shift-by 1", 2, "either --to or --shift-by"},
 		{"group reset g --topic t", 2, "either --to or --shift-by"},
@@ -80,6 +86,12 @@ func TestCommandsAsUsersOfRpkTypeThem(t *testing.T) {
 		if r.code != step.code || !regexp.MustCompile(step.want).MatchString(output) {
 			t.Errorf("%s: exit code %d and %q, want %d and %q", step.line, r.code, output, step.code, step.want)
 		}
+	}
+}
+
+func TestTopicConsumeIsConsume(t *testing.T) {
+	if help := ok(t, "", "topic", "consume", "--help"); !strings.HasPrefix(help, "Usage: chronik consume") {
+		t.Error(help)
 	}
 }
 

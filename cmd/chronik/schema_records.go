@@ -80,7 +80,11 @@ func (d *recordDecoder) decode(a *app, r *kgo.Record) (*kgo.Record, error) {
 	}
 	if problem := decoded.Problem; problem != "" && !d.warned[problem] && len(d.warned) < maxWarnings {
 		d.warned[problem] = true
-		a.note("warning", fmt.Sprintf("record %d:%d is not decoded: %s", r.Partition, r.Offset, problem))
+		extent := "decoded"
+		if decoded.KeyDecoded || decoded.ValueDecoded {
+			extent = "fully decoded"
+		}
+		a.note("warning", fmt.Sprintf("record %d:%d is not %s: %s", r.Partition, r.Offset, extent, problem))
 	}
 	if lost := decoded.Lost; lost != "" && !d.warned[lost] {
 		d.warned[lost] = true

@@ -210,14 +210,16 @@ func (c *userDeleteCmd) report(a *app, deleted []string, acls []aclLine, static 
 		name, isUser := strings.CutPrefix(l.Principal, "User:")
 		return !isUser || !slices.Contains(deleted, name) || c.inTenant() && l.makesSuper()
 	})
+	for _, name := range deleted {
+		if slices.Contains(static, "User:"+name) {
+			a.note("warning", startsAsSuper(name))
+		}
+	}
 	if a.json {
 		return a.printJSON(map[string]any{"deleted": deleted, "remaining_acls": acls})
 	}
 	for _, name := range deleted {
 		fmt.Fprintf(a.stdout, "Deleted user %s.\n", name)
-		if slices.Contains(static, "User:"+name) {
-			a.note("warning", startsAsSuper(name))
-		}
 	}
 	if len(acls) == 0 {
 		return nil

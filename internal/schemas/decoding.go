@@ -37,7 +37,7 @@ func (b builtIn) State() schemaid.State {
 
 func (b builtIn) Peek(ref schemaid.Ref) (schemaid.Sum, bool) {
 	if s := b.r.view(b.tenant).Find(ref); s != nil {
-		return confluent.SumOf(s.Exact), true
+		return confluent.SumOfSchema(s.Exact, s.Type, s.Text), true
 	}
 	return schemaid.Missing, true
 }

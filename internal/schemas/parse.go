@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/chronik-stream/chronik/internal/limits/budget"
 	"github.com/chronik-stream/chronik/internal/schemas/confluent"
@@ -82,7 +83,7 @@ func digest(parts ...string) [sha256.Size]byte {
 // entry returns a stored schema, parsed.
 func (r *Registry) entry(ctx context.Context, v View, s *raftmeta.Schema) (serde.Entry, error) {
 	e, err := r.parse(ctx, v, Message(s), false, nil)
-	e.Sum = confluent.SumOf(s.Exact)
+	e.Sum = confluent.SumOfSchema(s.Exact, s.Type, s.Text)
 	return e, err
 }
 
@@ -197,7 +198,8 @@ func invalid(err error) error {
 	if _, ok := errors.AsType[*confluent.Error](err); ok {
 		return err
 	} else if errors.Is(err, serde.ErrTooLarge) {
-		return confluent.Errorf(confluent.TooLarge, "Schema is too large: %.1000s", err)
+		reason := strings.Replace(err.Error(), serde.ErrTooLarge.Error()+": ", "", 1)
+		return confluent.Errorf(confluent.TooLarge, "Schema is too large: %.1000s", reason)
 	}
 	return confluent.Errorf(confluent.InvalidSchema, "Invalid schema: %.1000s", err)
 }

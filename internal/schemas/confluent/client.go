@@ -163,12 +163,20 @@ func (c *Client) Fetch(ctx context.Context, ref schemaid.Ref) (src serde.Source,
 	case err == nil:
 		src, _, err = Resolve(ctx, s, c.Version)
 	}
-	return src, SumOf(sha256.Sum256(fmt.Append(nil, src))), err
+	return src, SumOfSchema(sha256.Sum256(fmt.Append(nil, src)), src.Type, src.Text), err
 }
 
 // SumOf shortens a fingerprint to a Sum that is neither of the special ones.
 func SumOf(fingerprint [sha256.Size]byte) schemaid.Sum {
 	return schemaid.Sum(binary.BigEndian.Uint64(fingerprint[:])>>1 | 1)
+}
+
+// SumOfSchema is SumOf, but differs from what an older release stored if that decoded the records differently.
+func SumOfSchema(fingerprint [sha256.Size]byte, schemaType, text string) schemaid.Sum {
+	if serde.Revised(schemaType, text) {
+		fingerprint = sha256.Sum256(fingerprint[:])
+	}
+	return SumOf(fingerprint)
 }
 
 // Find is Fetch and Parse, as a serde.Find.

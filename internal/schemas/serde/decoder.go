@@ -63,7 +63,7 @@ func (d *Decoder) Close() { d.memory.Release() }
 type Record struct {
 	Key, Value               []byte
 	KeyDecoded, ValueDecoded bool
-	// Problem says why a key or value that names a schema was not decoded.
+	// Problem says why a key or value that names a schema was not decoded, or why its type is uncertain.
 	Problem string
 	// Lost says what the text of an Exact decoder does not show.
 	Lost string
@@ -94,7 +94,7 @@ func (d *Decoder) Decode(ctx context.Context, key, value []byte, h schemaid.Head
 	// Many binary numbers look like a schema id prefix, so a key's problem is reported only if the value has a schema.
 	if r.Problem != "" {
 		r.Problem = "value: " + r.Problem
-	} else if ofKey != "" && (r.ValueDecoded || h.Key != nil) {
+	} else if ofKey != "" && (r.KeyDecoded || r.ValueDecoded || h.Key != nil) {
 		r.Problem = "key: " + ofKey
 	}
 	return r, err
@@ -129,7 +129,7 @@ func (d *Decoder) part(
 			w.out = append(w.out[:0], s...)
 		}
 	}
-	return w.out, true, "", nil
+	return w.out, true, w.doubt, nil
 }
 
 func (d *Decoder) lookup(ctx context.Context, ref schemaid.Ref) (Entry, error) {
@@ -153,7 +153,7 @@ func (d *Decoder) walk(w *walker, s *Schema, f *schemaid.Frame) error {
 	const growth, copies = 4, 3 // a slice that grows, and Protobuf's entries
 	most := outputLimit(len(f.Payload))
 	for w.limit = min(firstLimit, most); ; {
-		w.out, w.exact = w.out[:0], d.Exact
+		w.out, w.exact, w.doubt = w.out[:0], d.Exact, ""
 		err := s.decode(w, f)
 		if err == nil {
 			err = w.room(0)

@@ -42,18 +42,30 @@ var (
 )
 
 func (f *protoFile) decode(w *walker, frame *schemaid.Frame) error {
-	m, payload, err := f.message(frame)
+	s, err := f.message(frame)
 	if err != nil {
 		return err
 	}
-	w.in, w.heads, w.members, w.visited = payload, w.heads[:0], w.members[:0], 0
-	w.entries = append(w.entries[:0], protoEntry{end: int32(len(payload)), next: noEntry})
+	m := s.message
+	if s.rival != nil {
+		w.doubt = fmt.Sprintf("its type is uncertain: it is shown as %.200s but may be %.200s, because clients number nested "+
+			"messages differently after a map; have the producer use a top-level message",
+			m.descriptor.FullName(), s.rival.descriptor.FullName())
+	}
+	w.in, w.heads, w.members, w.visited = s.payload, w.heads[:0], w.members[:0], 0
+	w.entries = append(w.entries[:0], protoEntry{end: int32(len(s.payload)), next: noEntry})
 	err = w.message(m, 0, noEntry, 0)
-	if err != nil || !w.exact || m == f.messages[0] || m.shape != asObject {
+	if err != nil || !w.exact || m == f.messages[0] && m.shape == asObject {
 		return err
 	}
-	if v, err := parseJSON(string(w.out), false); err == nil && rivalOf(m, f.messages, v) != nil {
-		named := append(appendString([]byte(`{"@type":`), string(m.descriptor.FullName())), ',')
+	v, err := parseJSON(string(w.out), false)
+	if err != nil { // it nests too deeply to be encoded again
+		return nil
+	}
+	named := append(appendString([]byte(`{"@type":`), string(m.descriptor.FullName())), ',')
+	if packed, _ := f.unwrap(v); m.shape != asObject && (m != f.messages[0] || packed != nil) {
+		w.out = slices.Concat(named, []byte(`"value":`), w.out, []byte("}"))
+	} else if m.shape == asObject && (rivalOf(m, f.messages, v) != nil || f.messages[0].shape != asObject) {
 		w.out = closeWith(append(named, w.out[1:len(w.out)-1]...), '}')
 	}
 	return nil
@@ -194,6 +206,8 @@ func (w *walker) message(m *protoMessage, first, stop int32, depth int) error {
 		err = w.object(m, base, depth)
 	case m.shape == asOnlyField:
 		err = w.onlyField(m, base, depth)
+	case m.shape == asValue:
+		err = w.value(m, base, depth)
 	case m.shape == asAny:
 		err = w.any(m, base, depth)
 	case m.shape == asFieldMask:
@@ -240,6 +254,27 @@ func (w *walker) onlyField(m *protoMessage, base, depth int) error {
 		}
 	}
 	w.out = append(w.out, "null"...)
+	return nil
+}
+
+// typedValue begins a Value that is written as its fields.
+const typedValue = `{"@type":"` + valueType + `"`
+
+// value writes a Value. An exact decoder writes the fields of one that would be read back as another kind: NaN, an
+// infinity, one with nothing set, an unknown NullValue, and a Struct that itself begins like this form.
+func (w *walker) value(m *protoMessage, base, depth int) error {
+	start := len(w.out)
+	err := w.onlyField(m, base, depth)
+	if err != nil || !w.exact {
+		return err
+	}
+	set, text := w.heads[base+len(m.fields)].first, w.out[start:]
+	if set == noEntry {
+		w.out = append(w.out[:start], typedValue+"}"...)
+	} else if f := &m.fields[set]; f.kind == protoreflect.DoubleKind && text[0] == '"' ||
+		f.kind == protoreflect.EnumKind && text[0] != 'n' || bytes.HasPrefix(text, []byte(typedValue)) {
+		w.out = append(slices.Insert(w.out, start, []byte(typedValue+","+f.key)...), '}')
+	}
 	return nil
 }
 

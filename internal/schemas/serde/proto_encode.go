@@ -5,6 +5,7 @@ import (
 	"encoding/base64"
 	"errors"
 	"fmt"
+	"math"
 	"math/big"
 	"regexp"
 	"slices"
@@ -22,13 +23,19 @@ import (
 // the fields of an Any, a Timestamp, a Duration or a FieldMask. It leaves scalars to protojson.
 func (f *protoFile) encode(dst []byte, v *value, name string) ([]byte, error) {
 	m, indexes := f.messageNamed(name)
-	if own := v.get("@type"); own != nil && m != nil && m.shape == asObject {
-		chosen := m
-		m, indexes = f.messageNamed(cmp.Or(own.text[strings.LastIndexByte(own.text, '/')+1:], "@type"))
-		if m != nil && name != "" && m != chosen {
-			return nil, fmt.Errorf("its @type is %s, not %s", m.descriptor.FullName(), name)
+	own, content := f.unwrap(v)
+	if typed := v.get("@type"); own == nil && typed != nil && m != nil && m.shape == asObject {
+		own, _ = f.messageNamed(cmp.Or(typed.text[strings.LastIndexByte(typed.text, '/')+1:], "@type"))
+		content = withoutType(v)
+		if own == nil {
+			return nil, fmt.Errorf("%w: %q", errMessageIndex, typed.text)
 		}
-		name, v = own.text, withoutType(v)
+	}
+	if own != nil && name != "" && m != own {
+		return nil, fmt.Errorf("its @type is %s, not %s", own.descriptor.FullName(), name)
+	} else if own != nil {
+		name, v = string(own.descriptor.FullName()), content
+		m, indexes = f.messageNamed(name)
 	}
 	if m == nil {
 		return nil, fmt.Errorf("%w: %q", errMessageIndex, name)
@@ -42,6 +49,20 @@ func (f *protoFile) encode(dst []byte, v *value, name string) ([]byte, error) {
 	}
 	payload, err := f.marshal(m, v)
 	return append(appendIndexes(dst, indexes), payload...), err
+}
+
+// unwrap returns the message of this file whose full name is the "@type" of an object, and its content, or nil. A type
+// with a JSON form of its own has that in "value", as in an Any.
+func (f *protoFile) unwrap(v *value) (*protoMessage, *value) {
+	m, _ := findMessage(f.messages, v.get("@type").string())
+	content := v.get("value")
+	switch {
+	case m != nil && m.shape == asObject:
+		return m, withoutType(v)
+	case m == nil || content == nil || len(v.members) != 2 || m.shape == asDecimal && content.is(stringValue):
+		return nil, nil // a Decimal has a field of that name
+	}
+	return m, content
 }
 
 func withoutType(v *value) *value {
@@ -96,14 +117,18 @@ func (f *protoFile) encodeMessage(m *protoMessage, v *value) ([]byte, error) {
 	switch {
 	case m.shape == asDecimal && v.is(numberValue):
 		return encodeProtoDecimal(m, v.text), nil
+	case m.shape == asValue:
+		return f.encodeValue(m, v)
+	case m.shape == asOnlyField && m.fields[0].message != nil: // Struct and ListValue
+		return f.encodeField(&m.fields[0], v)
 	case m.shape == asOnlyField || !v.is(objectValue):
 		return f.encodeStandard(m, v)
 	case m.shape == asAny && v.get("@type") != nil:
 		return f.encodeAny(m, v)
 	case m.shape != asObject && m.shape != asDecimal:
-		return encodeWellKnownFields(m, v)
+		return f.encodeWellKnownFields(m, v)
 	case specialJSON.MatchString(string(m.descriptor.FullName())): // the walker has written it as an ordinary message
-		return nil, fmt.Errorf("%s cannot be encoded from its fields, because the schema defines it instead of importing it; "+
+		return nil, fmt.Errorf("%s cannot be encoded from its fields, because the schema has its own definition of it; "+
 			"copy such records without decoding them", m.descriptor.FullName())
 	}
 	var nested []byte
@@ -138,9 +163,32 @@ func (f *protoFile) encodeMessage(m *protoMessage, v *value) ([]byte, error) {
 	return append(raw, nested...), err
 }
 
+// encodeValue is the reverse of walker.value.
+func (f *protoFile) encodeValue(m *protoMessage, v *value) ([]byte, error) {
+	switch {
+	case v.is(arrayValue):
+		return f.encodeField(m.fieldNamed("list_value"), v)
+	case !v.is(objectValue):
+		return f.encodeStandard(m, v)
+	case len(v.members) == 0 || v.members[0].key != "@type" || v.members[0].string() != valueType:
+		return f.encodeField(m.fieldNamed("struct_value"), v)
+	case len(v.members) > 2:
+		return nil, errors.New("a Value has only one of its fields")
+	}
+	return f.encodeWellKnownFields(m, withoutType(v))
+}
+
+// bitsOf returns the bits of a double, with the NaN that Java and Python write.
+func bitsOf(x float64) uint64 {
+	if math.IsNaN(x) {
+		return 0x7ff8 << 48
+	}
+	return math.Float64bits(x)
+}
+
 // takesNull reports whether null is a value of the field, and not its absence.
 func (f *protoField) takesNull() bool {
-	return f.enum[0] == "null" || f.message != nil && f.message.descriptor.FullName() == "google.protobuf.Value"
+	return f.enum[0] == "null" || f.message != nil && f.message.descriptor.FullName() == valueType
 }
 
 func (m *protoMessage) fieldNamed(name string) *protoField {
@@ -220,7 +268,7 @@ func appendBytesField(dst []byte, number protowire.Number, b []byte) []byte {
 }
 
 // encodeWellKnownFields encodes a message for which protojson accepts only its special form.
-func encodeWellKnownFields(m *protoMessage, v *value) (dst []byte, _ error) {
+func (f *protoFile) encodeWellKnownFields(m *protoMessage, v *value) (dst []byte, _ error) {
 	for _, member := range v.members {
 		field, elements := m.fieldNamed(member.key), []*value{member}
 		if field == nil {
@@ -231,7 +279,16 @@ func encodeWellKnownFields(m *protoMessage, v *value) (dst []byte, _ error) {
 		for _, element := range elements {
 			n, notInteger := strconv.ParseInt(element.text, 10, 64)
 			raw, notBase64 := base64.StdEncoding.DecodeString(element.text)
+			x, notNumber := strconv.ParseFloat(element.text, 64)
 			switch {
+			case field.message != nil:
+				raw, err := f.encodeField(field, element)
+				if err != nil {
+					return nil, err
+				}
+				dst = append(dst, raw...)
+			case field.kind == protoreflect.DoubleKind && notNumber == nil:
+				dst = protowire.AppendFixed64(protowire.AppendTag(dst, field.number, field.wireType), bitsOf(x))
 			case field.wireType == protowire.VarintType && notInteger == nil:
 				dst = protowire.AppendVarint(protowire.AppendTag(dst, field.number, field.wireType), uint64(n))
 			case field.kind == protoreflect.StringKind && element.is(stringValue):

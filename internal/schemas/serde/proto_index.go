@@ -14,43 +14,57 @@ import (
 )
 
 // A record names its message by its position among the messages of each level. Clients disagree on whether the entry
-// messages of maps count: they count what they see, in a descriptor or in a text. So a schema numbers the messages that
-// its stored form declares. A client that uses an id which another client has registered may count the other way.
+// messages of maps count. Confluent's Python, Go and .NET serializers count all messages of their compiled descriptor.
+// Java's counts those that the text of the schema declares, and no entries if it normalizes. A schema's own numbering
+// counts what its stored form declares, but the record does not say which client wrote it.
 
-type numbering uint8
+// maxReadings bounds the messages that one payload is compared with.
+const maxReadings = 8
 
-const (
-	asDeclared numbering = iota
-	withEntries
-	withoutEntries
-)
-
-func (n numbering) counts(m *protoMessage) bool {
-	return !m.mapEntry || n == withEntries || n == asDeclared && !m.implicit
-}
-
-// pick returns the message with an index, or nil. An entry is never the type of a record.
-func (n numbering) pick(among []*protoMessage, index int64) *protoMessage {
+// pick returns the message with an index in the schema's own numbering, or nil. An entry is never the type of a record.
+func pick(among []*protoMessage, index int64) *protoMessage {
 	for _, m := range among {
-		if !n.counts(m) {
+		if m.implicit {
 			continue
-		}
-		if index == 0 && !m.mapEntry {
+		} else if index == 0 && !m.mapEntry {
 			return m
-		} else if index--; index < 0 {
-			break
 		}
+		index--
 	}
 	return nil
 }
 
+// appendReadings adds the messages that any client may mean by an index. A printed schema has all maps and groups before
+// the nested messages, wherever they were declared, so a client may have counted any number of them.
+func appendReadings(dst, among []*protoMessage, index int64) []*protoMessage {
+	var certain, optional int64
+	for _, m := range among {
+		if !m.mapEntry && certain <= index && index <= certain+optional && len(dst) < maxReadings {
+			dst = append(dst, m)
+		}
+		if m.mapEntry || m.group {
+			optional++
+		} else {
+			certain++
+		}
+	}
+	return dst
+}
+
 var errMessageIndex = errors.New("the schema has no such message")
 
-// message returns the message that the indexes of a frame select, and the payload after them. Another numbering than
-// the schema's own applies only if that selects nothing, or if the payload fits only the other message.
-func (f *protoFile) message(frame *schemaid.Frame) (m *protoMessage, payload []byte, err error) {
+// selection is the message of a record.
+type selection struct {
+	message *protoMessage
+	rival   *protoMessage // another message that the record could be just as well, or nil
+	payload []byte
+}
+
+// message returns what the indexes of a frame select. Another numbering than the schema's own applies only if that
+// selects nothing, or if the payload fits only the other message.
+func (f *protoFile) message(frame *schemaid.Frame) (selection, error) {
 	if !frame.InHeader && len(frame.Payload) > 0 && frame.Payload[0] == 0 && len(f.messages) > 0 && !f.messages[0].mapEntry {
-		return f.messages[0], frame.Payload[1:], nil // the usual case, on which all numberings agree
+		return selection{message: f.messages[0], payload: frame.Payload[1:]}, nil // the usual case, on which all clients agree
 	}
 	w := walker{in: frame.Payload}
 	if frame.InHeader {
@@ -61,39 +75,60 @@ func (f *protoFile) message(frame *schemaid.Frame) (m *protoMessage, payload []b
 		err = nil
 	}
 	if err != nil || count < 0 || count > maxDepth {
-		return nil, nil, cmp.Or(err, errMessageIndex)
+		return selection{}, cmp.Or(err, errMessageIndex)
 	}
-	var candidates [withoutEntries + 1]*protoMessage
-	for level := range max(count, 1) {
-		index := int64(0) // a count of 0 stands for the first message
-		if count > 0 {
-			index, err = w.long()
-			if err != nil {
-				return nil, nil, err
-			}
+	index := int64(0) // a count of 0 stands for the first message
+	if count > 0 {
+		index, err = w.long()
+	}
+	if err != nil || index < 0 || index >= int64(len(f.messages)) || f.messages[index].mapEntry {
+		return selection{}, cmp.Or(err, errMessageIndex)
+	}
+	own, readings := f.messages[index], f.messages[index:index+1]
+	for range count - 1 {
+		index, err = w.long()
+		if err != nil {
+			return selection{}, err
 		}
-		for n, parent := range candidates {
-			if level == 0 && index >= 0 && index < int64(len(f.messages)) && !f.messages[index].mapEntry {
-				candidates[n] = f.messages[index]
-			} else if parent != nil {
-				candidates[n] = numbering(n).pick(parent.nested, index)
-			}
+		if own != nil {
+			own = pick(own.nested, index)
+		}
+		parents := readings
+		readings = nil
+		for _, parent := range parents {
+			readings = appendReadings(readings, parent.nested, index)
 		}
 	}
-	payload = w.in
 	if frame.InHeader {
-		payload = frame.Payload
+		return choose(own, readings, frame.Payload)
 	}
-	m = cmp.Or(candidates[:]...)
-	if m == nil {
-		return nil, nil, errMessageIndex
+	return choose(own, readings, w.in)
+}
+
+// choose returns the reading that a payload fits best. It prefers own, which may be nil.
+func choose(own *protoMessage, readings []*protoMessage, payload []byte) (selection, error) {
+	if own == nil && len(readings) == 0 {
+		return selection{}, errMessageIndex
+	} else if own == nil {
+		own = readings[0]
 	}
-	for _, other := range candidates {
-		if other != nil && other != m && !m.fits(payload, 0) && other.fits(payload, 0) {
-			return other, payload, nil
+	s := selection{message: own, payload: payload}
+	if len(readings) == 1 && readings[0] == own {
+		return s, nil
+	}
+	fits := own.fits(payload, 0)
+	for _, other := range readings {
+		if other == own {
+			continue
+		}
+		otherFits := other.fits(payload, 0)
+		if otherFits && !fits {
+			s.message, s.rival, fits = other, nil, true
+		} else if s.rival == nil && (otherFits == fits || len(readings) == maxReadings) {
+			s.rival = other
 		}
 	}
-	return m, payload, nil
+	return s, nil
 }
 
 // fits reports whether a payload has only fields of m, with their wire types, and as many required ones as m has.
@@ -129,11 +164,11 @@ func (m *protoMessage) fits(b []byte, depth int) bool {
 }
 
 func (f *protoFile) recordName(frame *schemaid.Frame) string {
-	m, _, err := f.message(frame)
+	s, err := f.message(frame)
 	if err != nil {
 		return ""
 	}
-	return string(m.descriptor.FullName())
+	return string(s.message.descriptor.FullName())
 }
 
 // findMessage returns a message by its full name, and its indexes from the innermost to the outermost.
@@ -145,7 +180,7 @@ func findMessage(among []*protoMessage, name string) (*protoMessage, []int64) {
 		} else if found, indexes := findMessage(m.nested, name); found != nil {
 			return found, append(indexes, index)
 		}
-		if asDeclared.counts(m) {
+		if !m.implicit {
 			index++
 		}
 	}

@@ -1,6 +1,9 @@
 package serde
 
 import (
+	"bytes"
+	"encoding/base64"
+	"fmt"
 	"math"
 	"strings"
 
@@ -18,6 +21,7 @@ type protoMessage struct {
 	nested     []*protoMessage
 	mapEntry   bool
 	implicit   bool // an entry that the text of the schema does not declare
+	group      bool // the type of a group field
 	required   int
 	shape      protoShape
 	known      map[string]*protoMessage // of an Any: the types that it can be expanded to
@@ -28,7 +32,8 @@ type protoShape uint8
 
 const (
 	asObject    protoShape = iota
-	asOnlyField            // the value of the one field that is set: wrappers, Struct, ListValue and Value
+	asOnlyField            // the value of the one field that is set: wrappers, Struct and ListValue
+	asValue                // the same for google.protobuf.Value, unless JSON has no such value
 	asTimestamp
 	asDuration
 	asDecimal
@@ -52,6 +57,7 @@ type protoField struct {
 }
 
 type protoPlanner struct {
+	main       protoreflect.FileDescriptor
 	messages   map[string]*protoMessage // the messages that have a plan; they may be recursive
 	enums      map[protoreflect.FullName]map[int32]string
 	extensions map[protoreflect.FullName][]protoreflect.FieldDescriptor // by the message that they extend
@@ -62,7 +68,7 @@ type protoPlanner struct {
 func planProto(main protoreflect.FileDescriptor, files linker.Files, implicit nameSet) []*protoMessage {
 	p := protoPlanner{
 		messages: map[string]*protoMessage{}, enums: map[protoreflect.FullName]map[int32]string{},
-		extensions: map[protoreflect.FullName][]protoreflect.FieldDescriptor{}, implicit: implicit,
+		extensions: map[protoreflect.FullName][]protoreflect.FieldDescriptor{}, implicit: implicit, main: main,
 	}
 	for _, file := range files {
 		p.findExtensions(file.Extensions(), file.Messages())
@@ -119,9 +125,12 @@ func (p protoPlanner) message(d protoreflect.MessageDescriptor) *protoMessage {
 		if f.required {
 			m.required++
 		}
+		if f.kind == protoreflect.GroupKind && f.descriptor.Syntax() == protoreflect.Proto2 {
+			f.message.group = true
+		}
 	}
 	m.mapEntry = m.mapEntry && len(m.fields) == 2
-	m.nested, m.shape = p.all(d.Messages()), shapeOf(m)
+	m.nested, m.shape = p.all(d.Messages()), shapeOf(m, p.main)
 	return m
 }
 
@@ -179,26 +188,76 @@ func wireTypeOf(kind protoreflect.Kind) protowire.Type {
 	return protowire.BytesType
 }
 
-func shapeOf(m *protoMessage) protoShape {
+// wellKnownShapes has the shapes of the messages in the files under google/protobuf.
+var wellKnownShapes = map[string]protoShape{
+	"any.proto": asAny, "field_mask.proto": asFieldMask, "timestamp.proto": asTimestamp, "duration.proto": asDuration,
+	"wrappers.proto": asOnlyField, "struct.proto": asOnlyField,
+}
+
+func shapeOf(m *protoMessage, main protoreflect.FileDescriptor) protoShape {
 	d := m.descriptor
 	if d.FullName() == "confluent.type.Decimal" && len(m.fields) == 3 &&
 		m.fields[0].kind == protoreflect.BytesKind && m.fields[2].kind == protoreflect.Int32Kind {
 		return asDecimal
 	}
-	switch strings.TrimPrefix(d.ParentFile().Path(), wellKnownFiles) {
-	case d.ParentFile().Path():
-	case "any.proto":
-		return asAny
-	case "field_mask.proto":
-		return asFieldMask
-	case "timestamp.proto":
-		return asTimestamp
-	case "duration.proto":
-		return asDuration
-	case "wrappers.proto", "struct.proto":
-		return asOnlyField
+	file, standard := strings.CutPrefix(d.ParentFile().Path(), wellKnownFiles)
+	if !standard && d.ParentFile().Path() == main.Path() {
+		file = standardFileOf(m)
+	} else if !standard {
+		return asObject
 	}
-	return asObject
+	if file == "struct.proto" && d.FullName() == valueType {
+		return asValue
+	}
+	return wellKnownShapes[file]
+}
+
+const valueType = "google.protobuf.Value"
+
+// standardFileOf returns the file under google/protobuf that declares the same message, or "". If the type of a record
+// is itself well-known, a serializer registers a copy of that file as the schema.
+func standardFileOf(m *protoMessage) string {
+	if m.descriptor.FullName().Parent() != "google.protobuf" {
+		return ""
+	}
+	for file := range wellKnownShapes {
+		standard, _ := standardFiles.FindFileByPath(wellKnownFiles + file) // the compiler has them all
+		d := standard.Desc.Messages().ByName(m.descriptor.Name())
+		same := d != nil && d.Fields().Len() == len(m.fields)
+		for i := 0; same && i < len(m.fields); i++ {
+			same = signatureOf(m.fields[i].descriptor) == signatureOf(d.Fields().Get(i))
+		}
+		if same {
+			return file
+		}
+	}
+	return ""
+}
+
+func signatureOf(d protoreflect.FieldDescriptor) string {
+	var typeName protoreflect.FullName
+	if d.Message() != nil {
+		typeName = d.Message().FullName()
+	} else if d.Enum() != nil {
+		typeName = d.Enum().FullName()
+	}
+	return fmt.Sprintln(d.Name(), d.Number(), d.Kind(), d.Cardinality(), typeName, d.IsMap(), d.HasPresence(), d.ContainingOneof() != nil)
+}
+
+// Revised reports whether release 0.3 may have decoded the records of a schema to other JSON, so that its indexes of
+// them must be rebuilt. That release showed the fields of a well-known type that the schema itself declares.
+func Revised(schemaType, text string) bool {
+	if schemaType != Protobuf {
+		return false
+	}
+	const enough = 400 // a descriptor starts with its file name and its package
+	if start := text[:min(len(text), enough)]; isDescriptor(start) {
+		raw, _ := base64.StdEncoding.DecodeString(start)
+		if bytes.Contains(raw, []byte("\x12\x0fgoogle.protobuf")) {
+			return true
+		}
+	}
+	return strings.Contains(text, "google.protobuf;")
 }
 
 // noEntry ends a chain of entries.

@@ -2,8 +2,18 @@ package serde
 
 import (
 	"encoding/base64"
+	"math"
 	"strings"
 	"testing"
+
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protodesc"
+	"google.golang.org/protobuf/types/known/anypb"
+	"google.golang.org/protobuf/types/known/durationpb"
+	"google.golang.org/protobuf/types/known/fieldmaskpb"
+	"google.golang.org/protobuf/types/known/structpb"
+	"google.golang.org/protobuf/types/known/timestamppb"
+	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"github.com/chronik-stream/chronik/internal/schemas/schemaid"
 )
@@ -123,6 +133,98 @@ func TestIndexesNextToAMap(t *testing.T) {
 		if got, err := s.Encode(1, []byte("{}"), "O.B"); err != nil || string(got[5:]) != want {
 			t.Errorf("encoded as %q, %v; want %q", got, err, want)
 		}
+	}
+}
+
+func TestUncertainMessageIsReported(t *testing.T) {
+	const a, b, c = "message A { optional int32 a = 1; }", "message B { optional int32 b = 1; optional int32 n = 2; }", "message C {}"
+	const m, n = "map<int32, int32> m = 1;", "map<int32, int32> n = 2;"
+	for _, test := range []struct{ body, indexesAndPayload, name, rival string }{
+		{m + a + b, "\x04\x00\x02\x08\x05", "O.B", "O.A"},
+		{m + a + b, "\x04\x00\x02\x78\x05", "O.B", "O.A"}, // fits neither
+		{m + a + b, "\x04\x00\x02\x10\x05", "O.B", ""},
+		{m + a + b, "\x04\x00\x00\x08\x05", "O.A", ""},
+		{m + a + b, "\x04\x00\x04\x08\x05", "O.B", ""},
+		{a + b + m, "\x04\x00\x02\x08\x05", "O.B", ""},
+		{m + n + a + b + c, "\x04\x00\x04\x10\x05", "O.B", ""}, // the client counted one of the two maps
+		{m + n + a + b + c, "\x04\x00\x04\x08\x05", "O.A", "O.B"},
+		{"optional group G = 1 {}" + a + b, "\x04\x00\x02\x08\x05", "O.A", "O.B"},
+		{m + "message P {" + a + "} message Q {" + b + "}", "\x06\x00\x02\x00\x08\x05", "O.Q.B", "O.P.A"},
+	} {
+		s := mustParse(t, Protobuf, "message O {"+test.body+"}")
+		data := append(schemaid.Prefix(1), test.indexesAndPayload...)
+		name := s.RecordName(&schemaid.Frame{Payload: data[5:]})
+		d := decoderOf(s, nil)
+		for _, pair := range [][2][]byte{{nil, data}, {data, nil}} {
+			r, err := d.Decode(t.Context(), pair[0], pair[1], schemaid.Headers{})
+			if err != nil || name != test.name || (r.Problem == "") != (test.rival == "") ||
+				test.rival != "" && !strings.Contains(r.Problem, "shown as "+name+" but may be "+test.rival+",") {
+				t.Errorf("%+v: %s, %q, %v", test, name, r.Problem, err)
+			}
+		}
+	}
+}
+
+// TestWellKnownTypeOfARecord uses the schemas that serializers register: a copy of the standard file, in both forms.
+func TestWellKnownTypeOfARecord(t *testing.T) {
+	typed := func(name, text string) string { return `{"@type":"google.protobuf.` + name + `","value":` + text + "}" }
+	odd := func(fields string) proto.Message {
+		v := &structpb.Value{}
+		if err := proto.Unmarshal([]byte(fields), v); err != nil {
+			t.Fatal(err)
+		}
+		return &structpb.Struct{Fields: map[string]*structpb.Value{"v": v}}
+	}
+	object := func(members map[string]any) proto.Message {
+		s, err := structpb.NewStruct(members)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return s
+	}
+	lookalike := map[string]any{"@type": "google.protobuf.Value", "value": 1}
+	for want, message := range map[string]proto.Message{
+		`{"a":[1,"x",null,{"b":true}],"c":null}`:                               object(map[string]any{"a": []any{1, "x", nil, map[string]any{"b": true}}, "c": nil}),
+		`{"v":` + typedValue + `,"number_value":"NaN"}}`:                       odd("\x11\x00\x00\x00\x00\x00\x00\xf8\x7f"),
+		`{"v":` + typedValue + `,"null_value":3}}`:                             odd("\x08\x03"),
+		`{"v":` + typedValue + `}}`:                                            odd(""),
+		`{"v":"NaN"}`:                                                          odd("\x1a\x03NaN"),
+		`{"v":` + typedValue + `,"struct_value":` + typed("Value", "1") + "}}": object(map[string]any{"v": lookalike}),
+		typed("Struct", typed("Value", "1")):                                   object(lookalike),
+		typed("Value", typedValue+`,"number_value":"-Infinity"}`):              structpb.NewNumberValue(math.Inf(-1)),
+		typed("Value", "null"):                                                 structpb.NewNullValue(),
+		typed("ListValue", "[]"):                                               &structpb.ListValue{},
+		typed("StringValue", `"5"`):                                            wrapperspb.String("5"),
+		typed("Int64Value", "5"):                                               wrapperspb.Int64(5),
+		"5":                                                                    wrapperspb.Double(5),
+		"1970-01-01T00:00:07Z":                                                 &timestamppb.Timestamp{Seconds: 7},
+		`{"seconds":999999999999,"nanos":0}`:                                   &timestamppb.Timestamp{Seconds: 999999999999},
+		"7s":                                                                   &durationpb.Duration{Seconds: 7},
+		"aB":                                                                   &fieldmaskpb.FieldMask{Paths: []string{"a_b"}},
+		`{"type_url":"t/Unknown","value":""}`:                                  &anypb.Any{TypeUrl: "t/Unknown"},
+		`{"@type":"t/google.protobuf.Duration","value":"0s"}`:                  &anypb.Any{TypeUrl: "t/google.protobuf.Duration"},
+	} {
+		d := message.ProtoReflect().Descriptor()
+		value, err := proto.MarshalOptions{Deterministic: true}.MarshalAppend(appendIndexes(schemaid.Prefix(1), []int64{int64(d.Index())}), message)
+		if err != nil {
+			t.Fatal(err)
+		}
+		descriptor := mustParse(t, Protobuf, base64.StdEncoding.EncodeToString(marshalDescriptor(protodesc.ToFileDescriptorProto(d.ParentFile()))))
+		for _, s := range []*Schema{descriptor, formatted(t, descriptor, false)} {
+			if text, copied := copyOf(t, s, value); text != want || string(copied) != string(value) {
+				t.Errorf("%q is printed as %s and copied as %q; want %s", value, text, copied, want)
+			}
+			if text, _ := s.Forms(false); !Revised(Protobuf, text) {
+				t.Errorf("old indexes of %s are kept", d.FullName())
+			}
+		}
+	}
+	const own = proto3 + "package google.protobuf; message Timestamp { string zone = 1; }"
+	if got, err := decode(mustParse(t, Protobuf, own), []byte("\x00\x0a\x01Z")); string(got) != `{"zone":"Z"}` {
+		t.Errorf("another message of that name is decoded as %s, %v", got, err)
+	}
+	if Revised(Protobuf, proto3+`import "google/protobuf/any.proto"; message M { google.protobuf.Any a = 1; }`) {
+		t.Error("an import rebuilds indexes")
 	}
 }
 

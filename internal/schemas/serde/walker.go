@@ -19,6 +19,7 @@ type walker struct {
 
 	exact bool   // see Decoder.Exact
 	lost  string // what the JSON does not show
+	doubt string // why the JSON may not be what the producer meant
 
 	// Protobuf only; see scan.
 	entries []protoEntry
