@@ -252,7 +252,7 @@ func (f *Fetcher) take(r *Replica, got *Got) {
 			f.logger.Warn("restarting a replica at the leader's log start offset, because retention has passed its end", "log", r.log.Ident().String(), "start", got.Start, "had", got.From)
 		}
 	case err == nil:
-		err = r.replicate(got.Answer, log.AppendOptions{Replicated: true, CallerCommits: true})
+		err = r.Replicate(got.Answer)
 	}
 	f.note(r, err)
 }
@@ -287,14 +287,8 @@ func (f *Fetcher) note(r *Replica, err error) {
 	}
 }
 
-// waitDurable waits until the fetched batches are durable, so that the next fetch may report them. One group commit
-// syncs them all.
+// waitDurable waits until the fetched batches are durable, so that the next fetch may report them.
 func (f *Fetcher) waitDurable(ctx context.Context, wants []Want, got []Got) {
-	for i := range got {
-		if len(got[i].Batches) > 0 {
-			wants[got[i].Index].Replica.log.Commit()
-		}
-	}
 	for i := range got {
 		r := wants[got[i].Index].Replica
 		for len(got[i].Batches) > 0 && r.waitDurable(f.durable) && ctx.Err() == nil {

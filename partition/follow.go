@@ -53,10 +53,6 @@ type Answer struct {
 // returns ErrNotFollower for a response to an earlier assignment. Other errors are ErrWouldLoseCommitted,
 // core.ErrOutdated, and those of the log or of invalid batches.
 func (r *Replica) Replicate(a Answer) error {
-	return r.replicate(a, log.AppendOptions{Replicated: true})
-}
-
-func (r *Replica) replicate(a Answer, options log.AppendOptions) error {
 	r.role.Lock()
 	defer r.role.Unlock()
 	if err := r.checkAnswer(&a); err != nil {
@@ -76,7 +72,7 @@ func (r *Replica) replicate(a Answer, options log.AppendOptions) error {
 			return err
 		}
 	}
-	if err := r.appendReplicated(a.Batches, options); err != nil {
+	if err := r.appendReplicated(a.Batches); err != nil {
 		return err
 	}
 	r.followHW(a.HighWatermark, a.OpenBeforeStart)
@@ -135,7 +131,7 @@ func (r *Replica) truncate(diverging core.EpochEnd) error {
 }
 
 // appendReplicated verifies and appends. A batch that fails its CRC is not stored: it is fetched again.
-func (r *Replica) appendReplicated(data []byte, options log.AppendOptions) error {
+func (r *Replica) appendReplicated(data []byte) error {
 	if len(data) == 0 {
 		return nil
 	}
@@ -152,7 +148,7 @@ func (r *Replica) appendReplicated(data []byte, options log.AppendOptions) error
 	if err := r.alignStart(record.Batch(data).BaseOffset()); err != nil {
 		return err
 	}
-	_, err := r.log.Append(data, options)
+	_, err := r.log.Append(data, log.AppendOptions{Replicated: true})
 	return err
 }
 

@@ -55,7 +55,7 @@ func TestIdleLogsLoseTheirDeletedValues(t *testing.T) {
 				_, err = l.Append(batch, AppendOptions{LeaderEpoch: 1})
 				must(t, err)
 			}
-			d.journal.commit(append([]*Log{}, logs...), maxJournalRecord)
+			d.journal.commit(append([]*Log{}, logs...))
 			time.Sleep(time.Second)
 		}
 		expect := func(text string, files int, overdue bool) {

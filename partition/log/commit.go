@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -16,12 +15,6 @@ import (
 const (
 	directSyncs   = 2  // up to this many logs are synced sequentially, because parallel syncs would gain nothing
 	parallelSyncs = 16 // for 100 dirty files, this is twice as fast as syncing them sequentially
-
-	// A sync of the journal, which is overwritten in place, costs less than one of a growing segment. So even a small
-	// group writes tails of up to smallTail bytes to the journal. It does so only after journalAfter such groups, because
-	// a node that is hardly used should not create the journal's files.
-	smallTail    = 32 << 10
-	journalAfter = 256
 )
 
 // commitQueue collects the logs that need a sync for the next group commit. It fills while the previous commit runs.
@@ -29,8 +22,6 @@ const (
 type commitQueue struct {
 	wake chan struct{} // capacity 1
 	due  *deadline.Queue
-
-	small atomic.Int64 // counts the groups of up to directSyncs logs
 
 	mu      sync.Mutex // guards the fields below and commitState of every log
 	pending []*Log
@@ -50,20 +41,18 @@ func newCommitQueue() *commitQueue {
 	return &commitQueue{wake: make(chan struct{}, 1), due: deadline.New(), unsynced: map[string]int{}}
 }
 
-// add queues a log, and starts a commit.
+// add queues a log for the next commit.
 func (q *commitQueue) add(l *Log) {
-	q.enqueue(l)
-	q.signal()
-}
-
-// enqueue queues a log for the next commit.
-func (q *commitQueue) enqueue(l *Log) {
 	q.mu.Lock()
-	defer q.mu.Unlock()
-	if !l.commit.queued {
+	queued := l.commit.queued
+	if !queued {
 		l.commit.queued = true
 		q.pending = append(q.pending, l)
 		q.unsynced[l.id.Tenant]++
+	}
+	q.mu.Unlock()
+	if !queued {
+		q.signal()
 	}
 }
 
@@ -162,34 +151,24 @@ func (d *Dir) runCommits(ctx context.Context) {
 	}
 }
 
-// Commit starts the group commit that an append with CallerCommits has left to its caller.
-func (l *Log) Commit() {
-	if l.DurableOffset() < l.EndOffset() {
-		l.dir.commits.signal()
-	}
-}
-
-// commit makes a group of logs durable and notifies their listeners. As many as possible share one sync of the journal.
-// The others are synced individually, and each is notified as soon as its own sync ends, so a slow file does not delay
-// the rest of its group.
+// commit makes a group of logs durable and notifies their listeners. A large group shares one sync of the journal. Other
+// logs are synced individually, and each is notified as soon as its own sync ends, so a slow file does not delay the
+// rest of its group.
 func (d *Dir) commit(logs []*Log) {
 	started, all := time.Now(), len(logs)
 	d.syncing.Store(&started)
 	defer d.syncing.Store(nil)
 	defer d.commits.finish(logs)
 	d.writeback.committed(&started, logs)
-	journal := func(longestTail int64) (progress bool) {
-		n := d.journal.commit(logs, longestTail)
+	for len(logs) > directSyncs {
+		n := d.journal.commit(logs)
 		for _, l := range logs[:n] {
 			l.notify()
 		}
 		logs = logs[n:]
-		return n > 0
-	}
-	if 0 < all && all <= directSyncs && d.commits.small.Add(1) > journalAfter {
-		journal(smallTail)
-	}
-	for len(logs) > directSyncs && journal(maxJournalRecord) {
+		if n == 0 {
+			break
+		}
 	}
 	d.syncEach(logs)
 	if all > 0 {

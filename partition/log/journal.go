@@ -124,7 +124,7 @@ func (j *journal) wake() {
 
 // commit makes the tails of as many logs as fit one record durable with a single sync. It moves those logs to the front
 // of the slice and returns their number. The caller must sync the others individually.
-func (j *journal) commit(logs []*Log, longestTail int64) int {
+func (j *journal) commit(logs []*Log) int {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	if !j.roomLocked(j.most) {
@@ -133,7 +133,7 @@ func (j *journal) commit(logs []*Log, longestTail int64) int {
 	j.beginLocked()
 	tails := j.tails[:0]
 	for i, l := range logs {
-		t, ok := l.takeTail(min(longestTail, j.most/journalPartShare, j.most-int64(len(j.buf))-journalEntrySize))
+		t, ok := l.takeTail(min(j.most/journalPartShare, j.most-int64(len(j.buf))-journalEntrySize))
 		if !ok {
 			continue
 		}

@@ -54,7 +54,6 @@ func (w *journalWorld) open() (err error) {
 			if err != nil {
 				return err
 			}
-			w.d.commits.small.Store(journalAfter - 2) // small groups are synced both ways
 		}
 		if err := l.openIn(w.d); err != nil {
 			return err
@@ -232,7 +231,7 @@ func TestJournalLeavesCompactedSegmentsAlone(t *testing.T) {
 	c := openCompacted(t, m)
 	must(t, c.dir.journal.create())
 	c.commit = func() {
-		if c.dir.journal.commit([]*Log{c.log}, maxJournalRecord) == 0 {
+		if c.dir.journal.commit([]*Log{c.log}) == 0 {
 			must(t, c.log.Sync()) // a segment was begun
 		}
 	}

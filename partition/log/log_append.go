@@ -28,8 +28,6 @@ type AppendOptions struct {
 	BackupPoint uint64
 	// HasRoom says that the caller has called Log.AwaitRoom, so Append does not.
 	HasRoom bool
-	// CallerCommits says that the caller will call Log.Commit, so Append does not start a group commit.
-	CallerCommits bool
 
 	// awaited marks a decided marker whose transaction is open in this log. Consumers wait for it, so it is written even
 	// at a limit. Other markers are not exempt, or empty transactions could fill the disk.
@@ -94,7 +92,6 @@ func (l *Log) AwaitRoom() {
 		return
 	}
 	for began := time.Now(); l.lacksRoom() && time.Since(began) < roomTimeout; {
-		l.dir.commits.signal() // the logs may be waiting for this caller's Commit
 		time.Sleep(roomPause)
 	}
 }
@@ -144,7 +141,6 @@ func (l *Log) appendLocked(batch []byte, o AppendOptions) (Appended, error) {
 		return Appended{}, fmt.Errorf("append to %s at offset %d: %w", l.id, set.base, err)
 	}
 	l.addWrittenLocked(&set)
-	l.commitLaterLocked(o.CallerCommits)
 	return Appended{Base: set.base, Next: set.next, StartOffset: l.start.Load(), MaxTimestamp: set.maxTS}, nil
 }
 
@@ -317,14 +313,13 @@ func (l *Log) addWrittenLocked(set *appendSet) {
 	l.end.Store(set.next)
 	l.unflushed += set.next - set.base
 	l.dir.metrics.appended(len(set.bytes))
+	l.commitLaterLocked()
 }
 
 // commitLaterLocked schedules the sync that the flush mode requires. In modes that acknowledge without a sync, it does
 // not call the listener: the caller sees the new durable offset itself, which saves a goroutine switch.
-func (l *Log) commitLaterLocked(callerCommits bool) {
+func (l *Log) commitLaterLocked() {
 	switch cfg := l.config(); {
-	case cfg.FlushMode == Sync && callerCommits:
-		l.dir.commits.enqueue(l)
 	case cfg.FlushMode == Sync, cfg.FlushMode == Interval && cfg.FlushMessages > 0 && l.unflushed >= cfg.FlushMessages:
 		l.dir.commits.add(l)
 	case cfg.FlushMode == Interval:
