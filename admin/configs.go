@@ -26,19 +26,27 @@ func (s *Service) AlterTopicConfig(ctx context.Context, e ConfigEdit) error {
 		if err != nil {
 			return nil, err
 		}
-		if err := checkChange(config.Topic, topic.Config, e.Change); err != nil {
+		old, change := config.WithoutMirror(topic.Config), e.Change
+		if config.IsMirror(topic.Config) {
+			change, err = localChange(topic.Config, change)
+			if err != nil {
+				return nil, err
+			}
+		}
+		if err := checkChange(config.Topic, old, change); err != nil {
 			return nil, err
 		}
-		if err := checkSearchConfig(e.Change.Applied(topic.Config)); err != nil {
+		next := change.Applied(old)
+		if err := checkSearchConfig(next); err != nil {
 			return nil, err
 		}
-		if err := checkSchemaValidation(img, e.Change.Applied(topic.Config)); err != nil {
+		if err := checkSchemaValidation(img, next); err != nil {
 			return nil, err
 		}
-		if err := s.checkTier(img, topic.Config, e.Change.Applied(topic.Config)); err != nil {
+		if err := s.checkTier(img, old, next); err != nil {
 			return nil, err
 		}
-		return &raftmeta.SetTopicConfig{ID: topic.ID, Change: e.Change}, nil
+		return &raftmeta.SetTopicConfig{ID: topic.ID, Change: change}, nil
 	})
 }
 

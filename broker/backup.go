@@ -71,6 +71,13 @@ func (b *Broker) place() string {
 	return fmt.Sprintf("%s:%d", b.logs.ID(), info.Sys().(*syscall.Stat_t).Ino)
 }
 
+func (b *Broker) newAdmin() *admin.Service {
+	return admin.New(admin.Options{
+		NodeID: b.nodeID, Meta: b.meta, Settings: b.settings, Reconcile: b.host.CatchUp,
+		LimitReached: b.quotas.Rejected, CheckStore: b.tier.CheckStore, IgnoreCase: b.logs.IgnoresCase(), Logger: b.logger,
+	})
+}
+
 func (b *Broker) newBackups() *backup.Node {
 	return backup.New(backup.Options{
 		NodeID: b.nodeID, Store: b.backupStore, Tiered: b.tierStore, Meta: b.meta, Host: b.host, Logs: b.logs, Tier: b.tier,
@@ -78,10 +85,7 @@ func (b *Broker) newBackups() *backup.Node {
 		AskOthers: func(ctx context.Context, take func(int32, []byte)) {
 			b.cluster.AskOthers(ctx, cluster.MethodBackup, take)
 		},
-		Admin: admin.New(admin.Options{
-			NodeID: b.nodeID, Meta: b.meta, Settings: b.settings, Reconcile: b.host.CatchUp,
-			LimitReached: b.quotas.Rejected, CheckStore: b.tier.CheckStore, IgnoreCase: b.logs.IgnoresCase(), Logger: b.logger,
-		}),
+		Admin: b.newAdmin(),
 		TenantBytes: func(ctx context.Context, name string) int64 {
 			for _, t := range b.tenants.Tenants(ctx) {
 				if t.Name == name {

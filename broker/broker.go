@@ -29,6 +29,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/httpport"
 	"github.com/chronik-stream/chronik/internal/limits/budget"
 	"github.com/chronik-stream/chronik/internal/loglevel"
+	"github.com/chronik-stream/chronik/internal/mirror"
 	"github.com/chronik-stream/chronik/internal/placement"
 	"github.com/chronik-stream/chronik/internal/platform"
 	"github.com/chronik-stream/chronik/internal/schemas"
@@ -115,6 +116,8 @@ type Options struct {
 	ObjectStore string
 	// BackupStore, unless it is empty, is where backups go instead, with a copy of the tiered records.
 	BackupStore string
+	// MirrorSources is a directory with a file NAME.yaml for each cluster that topics may be mirrored from.
+	MirrorSources string
 	// Restore applies while the node belongs to no cluster.
 	Restore Restore
 	// Rack is this node's failure domain.
@@ -186,6 +189,7 @@ type Broker struct {
 	status    *status.Node
 	tenants   *tenants.Keeper
 	backups   *backup.Node
+	mirrors   *mirror.Node
 	tier      *tier.Node
 	open      chan struct{} // closed once the services exist; other nodes can send requests earlier
 
@@ -356,6 +360,11 @@ func (b *Broker) initServices(background, requests context.Context) (err error) 
 		Deadlines: b.deadlines, Tasks: &b.tasks, Now: b.now, Logger: b.logger, LogLevels: b.logLevels, Audit: b.audit, Registerer: b.options.Registry,
 	})
 	b.backups = b.newBackups()
+	b.mirrors = mirror.New(mirror.Options{
+		NodeID: b.nodeID, Sources: b.options.MirrorSources, Meta: b.meta, Host: b.host, Settings: b.settings, Admin: b.newAdmin(),
+		Groups: b.groups, Owners: b.owners, MayStore: b.tenants.MayStore, Call: b.cluster.Call, Memory: b.budget.Memory,
+		Now: b.now, Logger: b.logger, Registerer: b.options.Registry,
+	})
 	b.status = status.New(status.Options{
 		NodeID: b.nodeID, Meta: b.meta, Cluster: b.cluster, Host: b.host, Groups: b.groups, Txns: b.txns, Index: b.searching.IndexOf,
 		StoreHealth: b.backups.Health, MaxGroups: func() int { return b.settings.Broker().MetricsMaxGroups }, Now: b.now, Registerer: b.options.Registry,
@@ -400,6 +409,7 @@ func (b *Broker) startServices(background context.Context) (*errgroup.Group, err
 	}
 	work.Go(func() error { return b.groups.Run(requests) })
 	work.Go(func() error { return b.backups.Run(requests) })
+	work.Go(func() error { return b.mirrors.Run(requests) })
 	work.Go(func() error { return b.console.Run(requests) })
 	return work, nil
 }

@@ -53,7 +53,7 @@ func (b *Broker) openHTTP(life context.Context, gate *httpport.Gate, apiKeys *ke
 		Schemas: b.schemas.Of, Budget: b.budget, Tasks: &b.tasks, Now: b.now, Logger: b.logger, Audit: b.audit,
 	})
 	b.web.Open(httpport.APIs{
-		Gate: gate, Console: b.console, Search: b.searching, Tenants: b.tenants, Backups: b.backups, Audit: b.audit,
+		Gate: gate, Console: b.console, Search: b.searching, Tenants: b.tenants, Backups: b.backups, Mirrors: b.mirrors, Audit: b.audit,
 		Status: func(tenant string) httpapi.Source { return b.status.In(tenant) },
 		Registry: registry.New(life, registry.Options{
 			Schemas: b.schemas, Who: gate.Caller, Rights: b.rights, Settings: b.settings, Isolated: b.cluster.Isolated,

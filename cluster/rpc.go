@@ -47,6 +47,7 @@ const (
 	MethodBackup     Method = 71 // upload partitions, or start or list backups; see package backup
 	MethodTier       Method = 72 // whether a node sees the same object store; see package tier
 	MethodBatches    Method = 73 // committed batches, to repair a corrupt segment; see package hosting
+	MethodMirror     Method = 74 // the state of mirrored partitions, or a group's offsets to commit; see package mirror
 )
 
 func (m Method) String() string {

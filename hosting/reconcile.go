@@ -189,13 +189,14 @@ type applied struct {
 	minISR         int
 	brokerEpoch    core.BrokerEpoch
 	store          storeState
+	mirrored       bool
 }
 
 func (r *reconciler) wanted(img *raftmeta.Image, t *raftmeta.Topic, number int32) applied {
 	p := &t.Partitions[number]
 	return applied{
 		core.PartitionEpoch(p.PartitionEpoch), img.MinInSync(t, len(p.Replicas)), core.BrokerEpoch(r.epoch()),
-		storeStateOf(img, Key{t.ID, number}),
+		storeStateOf(img, Key{t.ID, number}), config.IsMirror(t.Config),
 	}
 }
 
@@ -250,6 +251,7 @@ func (r *reconciler) partition(img *raftmeta.Image, t *raftmeta.Topic, key Key, 
 	h.config.Store(cfg)
 	h.Replica.Log().SetConfig(tier.KeepLost(logCfg, store.loss, store.doubt, h.Replica.Log()))
 	h.Replica.SetRestoring(store.restoring)
+	h.Replica.SetMirrored(config.IsMirror(t.Config))
 	r.setTier(h, store.head)
 	r.replicas.put(h)
 	h.applied = applied{}
@@ -273,6 +275,11 @@ func (r *reconciler) partition(img *raftmeta.Image, t *raftmeta.Topic, key Key, 
 		return err
 	}
 	r.endLack(t, h)
+	if h.leads && !store.restoring && !config.IsMirror(t.Config) {
+		if err := r.abortMirrored(h); err != nil {
+			return err
+		}
+	}
 	h.applied = r.wanted(img, t, key.Number)
 	return nil
 }

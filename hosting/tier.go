@@ -1,7 +1,9 @@
 package hosting
 
 import (
+	"context"
 	"encoding/binary"
+	"errors"
 	"maps"
 	"slices"
 
@@ -87,6 +89,25 @@ func (h *Host) Tiered() []*Partition {
 	h.replicas.mu.RLock()
 	defer h.replicas.mu.RUnlock()
 	return slices.Collect(maps.Values(h.replicas.tiered))
+}
+
+// DeleteBefore raises the log start offset of a partition that this node leads in an epoch, in tiered storage too.
+func (h *Host) DeleteBefore(ctx context.Context, p *Partition, offset int64, leaderEpoch int32) error {
+	if head := h.meta.Image().Tier(p.Key.Topic, p.Key.Number); head != nil && head.Start >= offset {
+		h.CatchUp() // the command below has no rate limit, so avoid proposing it with stale metadata
+	} else if p.Config().Tier.Enabled || head.HasRecords() {
+		_, err := h.meta.Propose(ctx, &raftmeta.AlterTier{
+			TopicID: p.Key.Topic, Partition: p.Key.Number, Step: raftmeta.TierRaiseStart, LeaderEpoch: leaderEpoch, Start: offset,
+		})
+		if errors.Is(err, raftmeta.ErrFencedLeaderEpoch) {
+			err = partition.ErrNotLeader
+		}
+		if err != nil {
+			return err
+		}
+		h.CatchUp()
+	}
+	return p.Replica.Log().DeleteBefore(offset)
 }
 
 // StoredBytes is the size of the partition's records and of their index files, in the log and in the store. Records that

@@ -17,12 +17,12 @@ type Backups interface {
 
 func (s *server) backupStatus(w http.ResponseWriter, r *http.Request, _ string) {
 	status, err := s.Backups().Status(r.Context())
-	answerBackups(w, http.StatusOK, status, err)
+	respond(w, http.StatusOK, status, err)
 }
 
 func (s *server) backupRuns(w http.ResponseWriter, r *http.Request, _ string) {
 	runs, err := s.Backups().Runs(r.Context())
-	answerBackups(w, http.StatusOK, map[string]any{"runs": runs}, err)
+	respond(w, http.StatusOK, map[string]any{"runs": runs}, err)
 }
 
 func (s *server) startBackup(w http.ResponseWriter, r *http.Request, _ string) {
@@ -32,7 +32,7 @@ func (s *server) startBackup(w http.ResponseWriter, r *http.Request, _ string) {
 		return
 	}
 	run, err := s.Backups().Start(r.Context(), full)
-	answerBackups(w, http.StatusAccepted, run, err)
+	respond(w, http.StatusAccepted, run, err)
 }
 
 func (s *server) store(w http.ResponseWriter, r *http.Request, _ string) {
@@ -41,10 +41,19 @@ func (s *server) store(w http.ResponseWriter, r *http.Request, _ string) {
 		return
 	}
 	result, err := s.Store(r)
-	answerBackups(w, http.StatusOK, result, err)
+	respond(w, http.StatusOK, result, err)
 }
 
-func answerBackups(w http.ResponseWriter, status int, result any, err error) {
+func (s *server) mirrors(w http.ResponseWriter, r *http.Request, _ string) {
+	if s.Mirrors == nil {
+		fail(w, http.StatusNotFound, "this node has no mirror topics")
+		return
+	}
+	result, err := s.Mirrors(r)
+	respond(w, http.StatusOK, result, err)
+}
+
+func respond(w http.ResponseWriter, status int, result any, err error) {
 	if refused, ok := errors.AsType[*Refusal](err); ok {
 		fail(w, refused.Status, refused.Text)
 	} else if err != nil {

@@ -1,6 +1,6 @@
 // Package httpapi serves a node's HTTP routes: health checks, Prometheus metrics, and the state of Raft, the cluster,
-// topics, groups and transactions, which it reads from a Source. Only the tenant and backup routes change anything.
-// Every other path goes to the search and ingest APIs.
+// topics, groups and transactions, which it reads from a Source. Only the tenant, backup and mirror routes change
+// anything. Every other path goes to the search and ingest APIs.
 //
 // Responses are JSON with snake_case fields. An error is {"error": "…"} with a matching status.
 package httpapi
@@ -168,7 +168,7 @@ type GroupOffset struct {
 	Metadata  string `json:"metadata,omitempty"`
 }
 
-// Options are what the HTTP port shows. All of it is needed, except Memory, Rebalance and Store.
+// Options are what the HTTP port shows. All of it is needed, except Memory, Rebalance, Store and Mirrors.
 type Options struct {
 	Health  Health
 	Source  func(tenant string) Source // called once the node is ready
@@ -181,6 +181,8 @@ type Options struct {
 	// Store serves the routes about the object store that Backups does not. The result is sent as JSON, and the error may be
 	// a Refusal.
 	Store func(*http.Request) (any, error)
+	// Mirrors is like Store, for the routes under /v1/mirrors.
+	Mirrors func(*http.Request) (any, error)
 	// Rebalance returns the reassignments that would balance the cluster, to be sent as JSON.
 	Rebalance func() any
 	// Admit authorizes a request for a scope. It returns the caller's tenant, or an HTTP status and the reason for
@@ -246,6 +248,10 @@ var routes = []route{
 	{"POST /v1/backups/restores", OfTenants, false, byBody, (*server).store},
 	{"GET /v1/backups/restores/{id}", OfTenants, false, byState, (*server).store},
 	{"POST /v1/cluster/adopt-store", OfTenants, false, byBody, (*server).store},
+	{"GET /v1/mirrors", OfTenants, false, byState, (*server).mirrors},
+	{"POST /v1/mirrors", OfTenants, false, byBody, (*server).mirrors},
+	{"POST /v1/mirrors/move-group", OfTenants, false, byBody, (*server).mirrors},
+	{"POST /v1/mirrors/promote", OfTenants, false, byBody, (*server).mirrors},
 	{"GET /v1/tenants", OfTenants, false, byState, (*server).listTenants},
 	{"POST /v1/tenants", OfTenants, false, byBody, (*server).createTenant},
 	{"GET /v1/tenants/{tenant}", OfTenants, false, byState, (*server).tenant},

@@ -7,7 +7,7 @@ const Hanging = "Hanging"
 // timeout or coordinator.
 type Transaction struct {
 	ID            string                 `json:"id"`
-	State         string                 `json:"state"` // Kafka's name for it, or Hanging
+	State         string                 `json:"state"` // Kafka's name for it, Hanging, or Mirrored
 	ProducerID    int64                  `json:"producer_id"`
 	ProducerEpoch int16                  `json:"producer_epoch"`
 	Coordinator   int32                  `json:"coordinator"` // broker id, -1 if none

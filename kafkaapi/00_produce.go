@@ -200,6 +200,9 @@ func (a *API) comesToLead(w write, err error) bool {
 }
 
 func (a *API) writableReplica(w write) (*hosting.Partition, error) {
+	if config.IsMirror(w.topic.Config) { // the replica checks too, but only after the partition has joined a transaction
+		return nil, config.ErrMirrorTopic
+	}
 	h, err := a.lookup(w.topic, w.number)
 	if a.comesToLead(w, err) {
 		h, err = a.lookup(w.topic, w.number)

@@ -2,7 +2,6 @@ package kafkaapi
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -12,6 +11,7 @@ import (
 
 	"github.com/chronik-stream/chronik/auth"
 	"github.com/chronik-stream/chronik/hosting"
+	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/partition"
 	"github.com/chronik-stream/chronik/partition/log"
 	"github.com/chronik-stream/chronik/raftmeta"
@@ -116,6 +116,9 @@ func (a *API) deleteBefore(
 	if err != nil {
 		return nil, -1, err
 	}
+	if config.IsMirror(topic.Config) {
+		return nil, -1, config.ErrMirrorTopic
+	}
 	if !h.Config().CleanupDelete {
 		return nil, -1, refuse(kerr.PolicyViolation, "cleanup.policy does not contain delete")
 	}
@@ -129,21 +132,7 @@ func (a *API) deleteBefore(
 	if offset < 0 || offset > offsets.HighWatermark {
 		return nil, -1, fmt.Errorf("%w: delete before %d, high watermark is %d", log.ErrOffsetOutOfRange, offset, offsets.HighWatermark)
 	}
-	if head := a.meta.Image().Tier(topic.ID, number); head != nil && head.Start >= offset {
-		a.host.CatchUp() // the command below has no rate limit, so avoid proposing it with stale metadata
-	} else if h.Config().Tier.Enabled || head.HasRecords() {
-		_, err := a.meta.Propose(ctx, &raftmeta.AlterTier{
-			TopicID: topic.ID, Partition: number, Step: raftmeta.TierRaiseStart, LeaderEpoch: offsets.LeaderEpoch, Start: offset,
-		})
-		if errors.Is(err, raftmeta.ErrFencedLeaderEpoch) {
-			err = partition.ErrNotLeader
-		}
-		if err != nil {
-			return nil, -1, err
-		}
-		a.host.CatchUp()
-	}
-	if err := h.Replica.Log().DeleteBefore(offset); err != nil {
+	if err := a.host.DeleteBefore(ctx, h, offset, offsets.LeaderEpoch); err != nil {
 		return nil, -1, err
 	}
 	return h, h.Replica.History().StartOffset(), nil

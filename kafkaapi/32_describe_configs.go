@@ -72,7 +72,7 @@ func (a *API) resolveConfig(who caller, kind kmsg.ConfigResourceType, name strin
 		if err != nil {
 			return nil, err
 		}
-		return config.ResolveTopic(topic.Config, a.settings.Layers()).Values(), nil
+		return append(config.ResolveTopic(topic.Config, a.settings.Layers()).Values(), config.MirrorValues(topic.Config)...), nil
 	case kmsg.ConfigResourceTypeBroker:
 		return a.resolveBroker(img, who.tenant, name)
 	case kmsg.ConfigResourceTypeGroupConfig:

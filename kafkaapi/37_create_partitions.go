@@ -5,6 +5,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-stream/chronik/auth"
+	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/wire"
 )
 
@@ -21,7 +22,13 @@ func (a *API) createPartitions(r *wire.Request) {
 		var err error
 		if repeated[rt.Topic] {
 			err = refuse(kerr.InvalidRequest, "the request names the topic more than once")
-		} else if err = who.onTopic(auth.Alter, rt.Topic); err == nil {
+		} else {
+			err = who.onTopic(auth.Alter, rt.Topic)
+		}
+		if t, ok := a.meta.Image().Topic(who.tenant, rt.Topic); err == nil && ok && config.IsMirror(t.Config) {
+			err = config.ErrMirrorTopic
+		}
+		if err == nil {
 			err = batch.AddPartitions(ctx, rt.Topic, int(rt.Count), newReplicas(rt.Assignment))
 		}
 		resp.Topics = append(resp.Topics, kmsg.CreatePartitionsResponseTopic{

@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/chronik-stream/chronik/admin"
+	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/partition"
 	"github.com/chronik-stream/chronik/partition/log"
 	"github.com/chronik-stream/chronik/raftmeta"
@@ -41,6 +42,8 @@ var codes = []struct {
 	{log.ErrStaleEpoch, kerr.NotLeaderForPartition},
 	{log.ErrInvalidTxnState, kerr.InvalidTxnState},
 	{log.ErrCoordinatorFenced, kerr.TransactionCoordinatorFenced},
+
+	{config.ErrMirrorTopic, kerr.PolicyViolation},
 
 	{admin.ErrInvalidRequest, kerr.InvalidRequest},
 	{admin.ErrInvalidConfig, kerr.InvalidConfig},

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/partition/core"
 	"github.com/chronik-stream/chronik/partition/log"
 )
@@ -87,6 +88,8 @@ type Replica struct {
 	starts map[int32]int64      // on a leader: each follower's log start offset, as reported in this epoch
 	asked  map[int32]askedSince // while this replica leads: see isStuck
 	start  int64                // the log start offset for which waiting followers were last woken
+
+	mirrored bool // see SetMirrored
 
 	cut cut // for the newest backup that this replica has heard of
 
@@ -248,6 +251,13 @@ func (r *Replica) Append(batch []byte, acks Acks, waiter AckWaiter) (log.Appende
 	return r.AppendIf(batch, acks, waiter, nil)
 }
 
+// SetMirrored makes the replica accept only appends with log.AppendOptions.Mirrored, or only the others.
+func (r *Replica) SetMirrored(mirrored bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.mirrored = mirrored
+}
+
 // Guard validates an append atomically with the append itself, and returns its options. It must not block.
 type Guard func(leaderEpoch int32) (log.AppendOptions, error)
 
@@ -262,6 +272,13 @@ func (r *Replica) AppendIf(batch []byte, acks Acks, waiter AckWaiter, guard Guar
 	}
 	if err == nil && guard != nil {
 		options, err = guard(int32(r.core.Epoch()))
+	}
+	switch {
+	case err != nil || options.Mirrored == r.mirrored:
+	case r.mirrored:
+		err = config.ErrMirrorTopic
+	default:
+		err = ErrNotLeader // the topic was promoted, so the mirror has no leader to copy to
 	}
 	if err != nil {
 		r.mu.Unlock()

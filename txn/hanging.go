@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/chronik-stream/chronik/hosting"
+	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/partition"
 	"github.com/chronik-stream/chronik/partition/log"
 	"github.com/chronik-stream/chronik/raftmeta"
@@ -22,6 +23,8 @@ type Hold struct {
 	// Hanging means that no coordinator will end the transaction. The partition lost its marker after the marker was
 	// committed, through an unclean election or a power loss without syncs (replication.md 17.8).
 	Hanging bool
+	// Mirrored means that the transaction belongs to the source of a mirror topic, which will end it.
+	Mirrored bool
 }
 
 // Holds lists the open transactions in the partitions that this node leads.
@@ -51,6 +54,9 @@ func (c *Coordinator) Holds() (holds []Hold) {
 			}
 			if t := known[one.ID]; t != nil && t.Enrolled(p) {
 				hold.Age, hold.Hanging = since(t.BegunAt), false
+			}
+			if t, ok := img.TopicByID(p.TopicID); ok && config.IsMirror(t.Config) {
+				hold.Hanging, hold.Mirrored = false, true
 			}
 			holds = append(holds, hold)
 		}

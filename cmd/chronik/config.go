@@ -1,10 +1,8 @@
 package main
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
-	"io"
 	"maps"
 	"os"
 	"slices"
@@ -27,7 +25,7 @@ func (c configFile) BeforeResolve(k *kong.Kong, ctx *kong.Context, trace *kong.P
 		return err
 	}
 	var document yaml.Node
-	if err := decodeOneDocument(text, &document); err != nil {
+	if err := textfile.DecodeYAML(text, &document); err != nil {
 		return fmt.Errorf("%s: %w", path, err)
 	}
 	nodes, err := keysOf(&document)
@@ -57,24 +55,6 @@ func (c configFile) BeforeResolve(k *kong.Kong, ctx *kong.Context, trace *kong.P
 	}
 	ctx.AddResolver(resolver(values))
 	return nil
-}
-
-// decodeOneDocument reads a YAML file. It rejects unknown fields and a second document, which would be ignored.
-func decodeOneDocument(text []byte, into any) error {
-	in := yaml.NewDecoder(bytes.NewReader(text))
-	in.KnownFields(true)
-	err := in.Decode(into)
-	for err == nil {
-		var more yaml.Node
-		err = in.Decode(&more)
-		if err == nil && more.Content[0].Tag != "!!null" {
-			return fmt.Errorf("line %d: a second YAML document begins; remove the --- before it", more.Content[0].Line)
-		}
-	}
-	if errors.Is(err, io.EOF) {
-		return nil
-	}
-	return err
 }
 
 func resolver(values map[string]string) kong.ResolverFunc {

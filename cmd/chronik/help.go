@@ -157,6 +157,11 @@ chronik cluster features
 chronik cluster upgrade
 chronik cluster adopt-store
 chronik cluster recover --data-dir /var/lib/chronik
+chronik mirror add old 'orders.*' -c search.enable=true
+chronik mirror add old logs --keep -c retention.ms=90d
+chronik mirror status
+chronik mirror move-group old billing
+chronik mirror promote old 'orders.*'
 chronik backup now
 chronik backup list
 chronik backup restore orders --as orders-restored

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
 	"github.com/chronik-stream/chronik/auth"
+	"github.com/chronik-stream/chronik/internal/security/tlsport"
 	"github.com/chronik-stream/chronik/internal/textfile"
 )
 
@@ -30,9 +31,6 @@ type loginFlags struct {
 
 	known auth.Secret `kong:"-"` // set once the user has been prompted
 }
-
-// systemCAs is the value of --tls-ca for the certificate authorities of the operating system.
-const systemCAs = "system"
 
 // localUser is appended to a tenant's name to log in as the owner of the data directory, who needs no password on the
 // local socket.
@@ -105,21 +103,9 @@ func (f *loginFlags) options(a *app) (ways [][]kgo.Opt, err error) {
 }
 
 func (f *loginFlags) tls() (*tls.Config, error) {
-	config := &tls.Config{MinVersion: tls.VersionTLS12}
-	if f.TLSCA != systemCAs {
-		authorities, err := readAuthorities(f.TLSCA)
-		if err != nil {
-			return nil, fmt.Errorf("--tls-ca: %w", err)
-		}
-		config.RootCAs = authorities
-	}
-	if f.TLSCert != "" {
-		pair, err := readKeyPair(f.TLSCert, f.TLSKey)
-		if err != nil {
-			return nil, fmt.Errorf("--tls-cert: %w", err)
-		}
-		// With Certificates, Go would omit one whose CA the node does not name, and the command would run as anonymous.
-		config.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return &pair, nil }
+	config, err := tlsport.Client(textfile.Read, f.TLSCA, f.TLSCert, f.TLSKey)
+	if err != nil {
+		return nil, fmt.Errorf("--%w", err)
 	}
 	return config, nil
 }

@@ -1,3 +1,6 @@
+// Some CAs have negative serial numbers, which RFC 5280 asks to tolerate.
+//go:debug x509negativeserial=1
+
 // Command chronik is the broker and its CLI. `chronik serve` runs a node; the other commands talk to a cluster over its
 // Kafka and HTTP ports, or read a node's files.
 //
@@ -55,6 +58,7 @@ type cli struct {
 	Security    securityCmd    `cmd:"" section:"Access control" help:"Show or set whether ACLs are enforced."`
 	Cluster     clusterCmd     `cmd:"" section:"Operations" help:"Manage brokers, reassignments, elections, configs and upgrades."`
 	Backup      backupCmd      `cmd:"" section:"Operations" aliases:"backups" help:"Make, list and verify backups. To restore one, see serve --restore."`
+	Mirror      mirrorCmd      `cmd:"" section:"Operations" aliases:"mirrors" help:"Copy topics from another cluster at the same offsets, and migrate (preview)."`
 	Profile     profileCmd     `cmd:"" section:"This program" aliases:"profiles" help:"Save the addresses and credentials of clusters, and switch between them."`
 	Log         logCmd         `cmd:"" section:"Operations" help:"Inspect segment files; change log levels."`
 	Debug       debugCmd       `cmd:"" section:"Operations" help:"Collect diagnostics for a bug report."`

@@ -218,8 +218,8 @@ func (c *produceCmd) explained(err error, sent *ledger) error {
 		err = fmt.Errorf("not authorized: producing needs the Write permission on topic %s", c.Topic)
 	}
 	if errors.Is(err, kerr.PolicyViolation) { // the client does not pass on the broker's message
-		err = fmt.Errorf("%w\nA limit is reached, such as the tenant's storage_bytes or partitions; "+
-			"the node's log names it", err)
+		err = fmt.Errorf("%w\nThe topic is a read-only mirror, which `chronik mirror status` shows. Or a limit is reached, "+
+			"such as the tenant's storage_bytes or partitions, which the node's log names", err)
 	}
 	state := sent.state(c.Acks == "0")
 	if c.Input == "csv" {

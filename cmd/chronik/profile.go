@@ -17,6 +17,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/chronik-stream/chronik/internal/deadline"
+	"github.com/chronik-stream/chronik/internal/security/tlsport"
 	"github.com/chronik-stream/chronik/internal/textfile"
 	"github.com/chronik-stream/chronik/internal/vfs"
 )
@@ -54,7 +55,7 @@ func loadProfiles() (*profiles, error) {
 		all.path = filepath.Join(dir, "chronik", "profiles.yaml")
 		text, err := textfile.Read(all.path)
 		if err == nil {
-			err = decodeOneDocument(text, all)
+			err = textfile.DecodeYAML(text, all)
 		}
 		if err != nil && !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, fs.ErrPermission) {
 			return nil, fmt.Errorf("%s: %w", all.path, err)
@@ -184,7 +185,7 @@ func (c *profileCreateCmd) Run(a *app) error {
 		paths = append(paths, &c.BootstrapServer[0])
 	}
 	for _, path := range paths { // the profile is used from any directory
-		if *path == "" || *path == "-" || *path == systemCAs {
+		if *path == "" || *path == "-" || *path == tlsport.SystemCAs {
 			continue
 		}
 		_, err := os.Stat(*path)

@@ -59,6 +59,7 @@ type serveCmd struct {
 	Rack              string            `help:"Failure domain of this node."`
 	ObjectStore       string            `help:"Where backups and tiered storage go, the same on all nodes: s3://BUCKET/PREFIX?endpoint=URL&region=NAME, or a directory. Default: objects in --data-dir." placeholder:"LOCATION"`
 	BackupStore       string            `help:"A second store for backups, the same on all nodes. It also gets a copy of the tiered records. Default: --object-store." placeholder:"LOCATION"`
+	MirrorSources     string            `help:"Directory with a file NAME.yaml for each cluster that topics may be mirrored from, the same on all nodes." placeholder:"DIR"`
 	Restore           string            `help:"Form the cluster from a backup in this object store. All nodes need it, and empty data directories." placeholder:"LOCATION"`
 	RestoreSkipBroken bool              `help:"Instead of failing, restore a partition as empty if its backup has lost an object, and log its name."`
 	RestorePoint      string            `help:"ID of the point or cluster to restore, from 'chronik backup list'. Default: the newest complete point." placeholder:"ID"`
@@ -161,7 +162,7 @@ func (c *serveCmd) options(a *app) (o broker.Options, err error) {
 		PeerAdvertise: c.PeerAdvertise, Logger: logger, Registry: registry, Version: version, AuditLog: c.AuditLog,
 		Console: c.Console, ConsoleHosts: c.ConsoleHost, AdvertiseFile: c.AdvertiseFile,
 	}
-	o.BackupStore = c.BackupStore
+	o.BackupStore, o.MirrorSources = c.BackupStore, c.MirrorSources
 	o.ObjectStore, o.Restore, err = c.backupOptions()
 	if err != nil {
 		return o, err

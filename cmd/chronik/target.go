@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-stream/chronik/internal/endpoint"
+	"github.com/chronik-stream/chronik/internal/security/tlsport"
 )
 
 // One address selects the cluster for a whole command. Of the Kafka and the HTTP address, the one with the higher source
@@ -62,7 +63,7 @@ func (f *clientFlags) prepare(a *app, cmd any) error {
 		return err
 	}
 	if f.TLSCert != "" && f.TLSCA == "" {
-		f.TLSCA = systemCAs
+		f.TLSCA = tlsport.SystemCAs
 	}
 	overHTTP, usesHTTP := cmd.(httpCommand)
 	usesKafka := !usesHTTP || overHTTP.usesKafka()

@@ -146,6 +146,8 @@ func (c *txnAbortCmd) Run(a *app) error {
 	}
 	for _, t := range list {
 		switch {
+		case t.State == "Mirrored":
+			err = errors.New("the transaction belongs to the source of a mirror topic: end it there")
 		case !t.hangs() && t.State != "Ongoing":
 			err = fmt.Errorf("the transaction is decided (%s), and ends when all its partitions have a leader and enough replicas: see `chronik status`", t.State)
 		case len(t.Partitions) == 0:

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/chronik-stream/chronik/index/dsl"
+	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/jsonlex"
 	"github.com/chronik-stream/chronik/internal/limits/budget"
 )
@@ -77,6 +78,9 @@ func (h *handler) failureOf(err error) *failure {
 			return tooLarge("the request does not fit into this node's memory: %v", err)
 		}
 		return fail(http.StatusTooManyRequests, "circuit_breaking_exception", "%v", err)
+	}
+	if errors.Is(err, config.ErrMirrorTopic) {
+		return fail(http.StatusForbidden, "cluster_block_exception", "%v", err)
 	}
 	code, known := errors.AsType[*kerr.Error](err)
 	switch code {

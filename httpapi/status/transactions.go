@@ -50,15 +50,19 @@ func (s *Node) allHolds() map[holdKey]txn.Hold {
 	return holds
 }
 
-// Transactions lists the transactions that block consumers. Hanging ones come first, once for each partition. Each kind
-// is sorted oldest first.
+// Transactions lists the transactions that block consumers. Hanging and mirrored ones come first, once for each
+// partition. Each kind is sorted oldest first.
 func (s *Node) Transactions() []httpapi.Transaction {
 	holds, img := s.allHolds(), s.meta.Image()
 	var hanging, open []httpapi.Transaction
 	for _, h := range holds {
-		if topic, ok := img.TopicByID(h.Partition.TopicID); ok && topic.Tenant == s.tenant && h.Hanging {
+		if topic, ok := img.TopicByID(h.Partition.TopicID); ok && topic.Tenant == s.tenant && (h.Hanging || h.Mirrored) {
+			state := httpapi.Hanging
+			if h.Mirrored {
+				state = "Mirrored"
+			}
 			hanging = append(hanging, httpapi.Transaction{
-				State: httpapi.Hanging, ProducerID: h.Producer.ID, ProducerEpoch: h.Producer.Epoch, Coordinator: raftmeta.NoLeader, OpenMS: h.Age.Milliseconds(), Groups: []string{},
+				State: state, ProducerID: h.Producer.ID, ProducerEpoch: h.Producer.Epoch, Coordinator: raftmeta.NoLeader, OpenMS: h.Age.Milliseconds(), Groups: []string{},
 				Partitions: []httpapi.TransactionPartition{{Topic: topic.Name, Partition: h.Partition.Partition, FirstOffset: h.From, HeldRecords: h.Records}},
 			})
 		}

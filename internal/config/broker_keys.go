@@ -32,6 +32,7 @@ func brokerKeys(topic *Schema) []*Key {
 	keys = append(keys, searchBrokerKeys()...)
 	keys = append(keys, ingestKeys()...)
 	keys = append(keys, backupKeys()...)
+	keys = append(keys, mirrorBrokerKeys()...)
 	keys = append(keys, schemaBrokerKeys()...)
 	keys = append(keys, tierBrokerKeys()...)
 	keys = append(keys, securityKeys()...)

@@ -273,6 +273,9 @@ func (r *Resolved) value(name string) value {
 // Int is the value of a config that is a number. It panics if there is no such config.
 func (r *Resolved) Int(name string) int { return int(r.value(name).i) }
 
+// Long returns a config of type long.
+func (r *Resolved) Long(name string) int64 { return r.value(name).i }
+
 // Millis returns a config in milliseconds as a Duration, or NoLimit if it is negative.
 func (r *Resolved) Millis(name string) time.Duration { return millis(r.value(name).i) }
 

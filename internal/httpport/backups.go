@@ -13,7 +13,13 @@ import (
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
-const maxRestoreRequest = 1 << 20
+const maxBodyBytes = 1 << 20
+
+func decodeBody(r *http.Request, into any) error {
+	body := json.NewDecoder(http.MaxBytesReader(nil, r.Body, maxBodyBytes))
+	body.DisallowUnknownFields()
+	return body.Decode(into)
+}
 
 type auditedBackups struct{ apis *APIs }
 
@@ -60,9 +66,7 @@ func (a *APIs) serveStore(r *http.Request) (any, error) {
 
 func (a *APIs) restoreTopic(r *http.Request) (any, error) {
 	var req backup.TopicRestore
-	body := json.NewDecoder(http.MaxBytesReader(nil, r.Body, maxRestoreRequest))
-	body.DisallowUnknownFields()
-	if err := body.Decode(&req); err != nil || req.Topic == "" {
+	if err := decodeBody(r, &req); err != nil || req.Topic == "" {
 		return nil, &httpapi.Refusal{Status: http.StatusBadRequest, Text: errors.Join(errors.New(`want {"topic": "NAME"}`), err).Error()}
 	}
 	restoring, err := a.Backups.RestoreTopic(r.Context(), req)

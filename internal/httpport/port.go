@@ -17,6 +17,7 @@ import (
 	"github.com/chronik-stream/chronik/httpapi/ingest"
 	"github.com/chronik-stream/chronik/httpapi/registry"
 	"github.com/chronik-stream/chronik/internal/endpoint"
+	"github.com/chronik-stream/chronik/internal/mirror"
 	"github.com/chronik-stream/chronik/internal/schemas/confluent"
 	"github.com/chronik-stream/chronik/internal/security/audit"
 	"github.com/chronik-stream/chronik/internal/shipper"
@@ -32,6 +33,7 @@ type APIs struct {
 	Status                   func(tenant string) httpapi.Source
 	Tenants                  httpapi.Tenants
 	Backups                  *backup.Node
+	Mirrors                  *mirror.Node
 	Audit                    *audit.Log
 	Link                     func() endpoint.Link // tells clients of /readyz where the Kafka port is
 }
@@ -51,6 +53,7 @@ func New(o httpapi.Options) *Port {
 	o.Tenants = func() httpapi.Tenants { return auditedTenants{p.apis.Load()} }
 	o.Backups = func() httpapi.Backups { return auditedBackups{p.apis.Load()} }
 	o.Store = func(r *http.Request) (any, error) { return p.apis.Load().serveStore(r) }
+	o.Mirrors = func(r *http.Request) (any, error) { return p.apis.Load().serveMirrors(r) }
 	p.routes = httpapi.New(o)
 	return p
 }

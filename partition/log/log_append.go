@@ -17,6 +17,9 @@ type AppendOptions struct {
 	// Replicated batches come from a leader: their offsets and epochs stay as they are, the producer
 	// rules were applied there, and they may use half of the disk reserve (space.go).
 	Replicated bool
+	// Mirrored batches come from another cluster, which has applied the producer rules. They must have the offsets that
+	// the log would give them. The limits on disk, segments and producer state apply as for a producer.
+	Mirrored bool
 	// Decided means that the caller has verified that a marker ends the producer's current transaction, so its epochs
 	// are not checked.
 	Decided bool
@@ -69,7 +72,7 @@ func (l *Log) Append(batch []byte, o AppendOptions) (Appended, error) {
 	if err := l.writableLocked(o); err != nil {
 		return Appended{}, err
 	}
-	if l.unstable.Load() && !o.Replicated {
+	if l.unstable.Load() && !o.Replicated && !o.Mirrored {
 		if err := l.abortOrphanLocked(batch, o.LeaderEpoch); err != nil {
 			return Appended{}, err
 		}
@@ -165,7 +168,7 @@ func (l *Log) writableLocked(o AppendOptions) error {
 // examineLocked applies every rule to the batches and, if all pass, stamps them.
 func (l *Log) examineLocked(data []byte, o AppendOptions) (set appendSet, dup *seenBatch, err error) {
 	set = appendSet{bytes: data, base: l.end.Load(), next: l.end.Load(), maxTS: record.NoTimestamp}
-	if limit := l.config().SegmentBytes; !o.Replicated && !o.Decided && int64(len(data)) > limit || len(data) > maxSegmentBytes {
+	if limit := l.config().SegmentBytes; !o.Replicated && !o.Mirrored && !o.Decided && int64(len(data)) > limit || len(data) > maxSegmentBytes {
 		return set, nil, fmt.Errorf("%w: %d bytes, segment.bytes is %d", ErrRecordListTooLarge, len(data), limit)
 	}
 	latest, _, _ := l.epochs.latest()
@@ -177,12 +180,15 @@ func (l *Log) examineLocked(data []byte, o AppendOptions) (set appendSet, dup *s
 		if b.LastOffsetDelta() < 0 {
 			return set, nil, fmt.Errorf("%w: last offset delta %d", record.ErrCorrupt, b.LastOffsetDelta())
 		}
-		if o.Replicated {
+		switch {
+		case o.Replicated:
 			latest, err = checkReplicated(b, set.next, latest)
 			if err == nil && b.ProducerID() != record.NoProducer && b.IsControl() {
 				_, _, err = parseMarker(b)
 			}
-		} else {
+		case o.Mirrored:
+			err = l.checkMirroredLocked(b, set.next)
+		default:
 			dup, err = l.checkProducerLocked(b, data[:len(data)-len(rest)], o)
 		}
 		if err != nil || dup != nil {
@@ -210,6 +216,19 @@ func checkReplicated(b record.Batch, next int64, latest int32) (int32, error) {
 		return latest, fmt.Errorf("%w: batch at %d has leader epoch %d after %d", ErrUnexpectedOffset, b.BaseOffset(), b.LeaderEpoch(), latest)
 	}
 	return b.LeaderEpoch(), nil
+}
+
+// checkMirroredLocked validates a batch from the source of a mirror topic, which must begin at next.
+func (l *Log) checkMirroredLocked(b record.Batch, next int64) (err error) {
+	switch {
+	case b.BaseOffset() != next:
+		err = fmt.Errorf("%w: base offset %d, log end %d", ErrUnexpectedOffset, b.BaseOffset(), next)
+	case b.IsControl():
+		_, _, err = parseMarker(b)
+	case b.ProducerID() != record.NoProducer && l.producers.producers[b.ProducerID()] == nil:
+		err = l.admitProducerLocked()
+	}
+	return err
 }
 
 // checkProducerLocked applies the producer rules to one batch of a set. before holds the set's earlier batches, whose

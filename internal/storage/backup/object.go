@@ -121,6 +121,9 @@ func (o object) readPiece(in *bufio.Reader, piece []byte, left int64, sequence *
 		if next := record.Batch(header).NextOffset(); next > o.Next || next <= o.From {
 			return nil, fmt.Errorf("%w: a batch ends at offset %d, outside of (%d, %d]", objstore.ErrCorrupt, next, o.From, o.Next)
 		}
+		if at > 0 && record.Batch(header).NextOffset()-record.Batch(piece).BaseOffset() > maxBatchOffsets {
+			break // a piece goes into one segment, whose range of offsets is limited
+		}
 		piece = slices.Grow(piece, size)[:at+size]
 		if _, err := io.ReadFull(in, piece[at:]); err != nil {
 			return nil, endsEarly(err)

@@ -3,7 +3,6 @@ package backup
 import (
 	"cmp"
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"maps"
@@ -255,23 +254,14 @@ func (n *Node) appendPiece(r *partition.Replica, epoch int32, start int64, piece
 		rest = after
 		if b.NextOffset() <= from {
 			piece = rest
-		} else if b.ProducerID() != record.NoProducer && !b.IsTransactional() {
-			forgetProducer(b)
+		} else {
+			batches.ForgetProducer(b)
 		}
 	}
 	if len(piece) == 0 {
 		return nil
 	}
 	return r.AppendRestored(piece, epoch)
-}
-
-// forgetProducer removes the producer from a batch. That producer may still be running. It starts its sequence numbers
-// again in a new topic, and its first batches would be taken for duplicates of those that the backup has.
-func forgetProducer(b record.Batch) {
-	const idAt, sequenceEnd = 43, 57 // the id, the epoch and the sequence follow each other, and -1 means none
-	binary.BigEndian.PutUint64(b[idAt:], math.MaxUint64)
-	binary.BigEndian.PutUint64(b[sequenceEnd-8:], math.MaxUint64)
-	b.Seal()
 }
 
 // endTransactions writes the markers that the point lacks: a commit if it was decided before the point, or else an abort.

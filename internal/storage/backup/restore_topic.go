@@ -330,7 +330,7 @@ func (n *Node) placeTopic(ctx context.Context, source *raftmeta.Topic, req Topic
 			t.ReplicationFactor = min(t.ReplicationFactor+1, source.ReplicationFactor())
 		}
 	}
-	for _, configs := range []map[string]string{source.Config, req.Config} {
+	for _, configs := range []map[string]string{config.WithoutMirror(source.Config), req.Config} {
 		for key, value := range configs {
 			if !strings.HasSuffix(key, ".replication.throttled.replicas") { // they name the old replicas
 				t.Config[key] = &value

@@ -59,7 +59,7 @@ var components = map[string]component{
 	"internal/storage/owner": {3, "raftmeta internal/storage/objstore internal/storage/state"},
 	"internal/storage/tier":  {3, "internal/storage/owner internal/storage/state partition partition/log raftmeta wire/record internal/storage/batches internal/storage/epochs internal/storage/objstore"},
 
-	"hosting":        {4, "settings cluster partition partition/core partition/log raftmeta internal/storage/state internal/storage/tier wire/record"},
+	"hosting":        {4, "settings cluster partition partition/core partition/log raftmeta internal/storage/state internal/storage/tier internal/storage/batches wire/record"},
 	"groups":         {4, "raftmeta"},
 	"txn":            {4, "hosting cluster partition partition/log raftmeta wire/record"},
 	"index/internal": {4, ""},
@@ -83,6 +83,7 @@ var components = map[string]component{
 		internal/schemas/schemaid internal/schemas/serde internal/schemas/confluent`},
 	"internal/storage/backup": {5, `internal/storage/tier internal/storage/objstore internal/storage/batches
 		internal/storage/owner internal/storage/state admin hosting settings cluster partition partition/log raftmeta wire/record`},
+	"internal/mirror": {5, "admin hosting groups settings cluster partition partition/log raftmeta wire/record internal/storage/batches"},
 	"kafkaapi": {5, `internal/schemas internal/storage/tier admin authn auth rights quota hosting groups txn settings cluster
 		partition partition/core partition/log raftmeta wire wire/record`},
 	"searching": {5, `internal/storage/tier internal/schemas/serde auth rights hosting httpapi httpapi/search
@@ -95,15 +96,15 @@ var components = map[string]component{
 		internal/schemas internal/schemas/schemaid internal/schemas/serde internal/schemas/confluent`},
 	"httpapi/console": {5, `internal/lag auth authn rights httpapi httpapi/search hosting cluster settings partition raftmeta wire/record docs
 		internal/schemas/schemaid internal/schemas/serde`},
-	"internal/httpport": {5, `auth authn rights settings raftmeta internal/storage/backup internal/schemas/confluent
+	"internal/httpport": {5, `auth authn rights settings raftmeta internal/mirror internal/storage/backup internal/schemas/confluent
 		httpapi httpapi/console httpapi/ingest httpapi/registry httpapi/search`},
 
 	"broker": {6, `authn auth rights quota kafkaapi keys searching tenants hosting groups txn settings cluster partition/log raftmeta wire
 		httpapi httpapi/console httpapi/ingest httpapi/registry httpapi/status internal/httpport internal/placement
-		internal/schemas internal/schemas/schemaid
+		internal/mirror internal/schemas internal/schemas/schemaid
 		internal/storage/tier internal/storage/backup internal/storage/objstore internal/storage/owner admin`},
 
-	"cmd": {top, `auth broker internal/lag internal/placement partition/log wire/record internal/storage/backup internal/storage/objstore
+	"cmd": {top, `auth broker internal/lag internal/mirror internal/placement partition/log wire/record internal/storage/backup internal/storage/objstore
 		internal/schemas/schemaid internal/schemas/serde internal/schemas/confluent`},
 	"internal/testkit":    {top, "internal/storage/objstore"},
 	"partition/sim":       {top, "partition/core raftmeta"},

@@ -1,0 +1,228 @@
+package mirror
+
+import (
+	"bytes"
+	"cmp"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/chronik-stream/chronik/internal/storage/batches"
+	"github.com/chronik-stream/chronik/partition/log"
+	"github.com/chronik-stream/chronik/wire/record"
+)
+
+const (
+	// maxSpan limits the offsets of an empty batch, and of the batches in one append. A segment spans at most 2^31.
+	maxSpan = 1 << 24
+	// maxGap limits the offsets that are filled at once, which then take 2,048 segments.
+	maxGap = 1 << 42
+	// magicAt is the position of the magic byte, in all record formats.
+	magicAt = 16
+)
+
+// fetched is the validated content of a response.
+type fetched struct {
+	batches    []record.Batch // those with records or a marker, rewritten by adopt
+	next       int64          // the source has nothing else before this offset
+	start, end int64          // the source's log start offset and high watermark
+}
+
+// parseFetched validates a response to a fetch at an offset. An invalid batch is an error only when it comes first, so
+// that all before it are copied.
+func parseFetched(p *kmsg.FetchResponseTopicPartition, from int64) (fetched, error) {
+	got := fetched{start: p.LogStartOffset, end: p.HighWatermark}
+	for data := p.RecordBatches; len(data) > magicAt; {
+		b, rest, err := nextBatch(data, got.next, got.end)
+		if err != nil && got.next <= from {
+			return got, err
+		}
+		if b == nil {
+			break
+		}
+		data, got.next = rest, b.NextOffset()
+		// Compaction leaves empty batches, and Chronik sends a control batch without a producer in their place.
+		if b.Count() > 0 && (!b.IsControl() || b.ProducerID() != record.NoProducer) {
+			adopt(b)
+			got.batches = append(got.batches, b)
+		}
+	}
+	if got.start == got.end && got.start >= from { // the log is empty, but new records must not reuse its offsets
+		got.next = max(got.next, got.end)
+	}
+	return got, nil
+}
+
+// nextBatch returns nil for a batch that is cut off, or that was committed after the response took its high watermark.
+func nextBatch(data []byte, from, highWatermark int64) (b record.Batch, rest []byte, err error) {
+	if magic := data[magicAt]; magic < 2 {
+		return nil, nil, stop(OldFormat, fmt.Errorf("the source has records in format v%d, from before Kafka 0.11; use MirrorMaker for this topic", magic))
+	}
+	sequence := batches.From(from)
+	b, rest, err = sequence.Next(data)
+	if err == nil && b.IsControl() && b.Count() > 0 {
+		_, _, err = b.Marker()
+	}
+	switch {
+	case errors.Is(err, record.ErrIncomplete):
+		return nil, nil, nil
+	case err != nil:
+		return nil, nil, stop(Corrupt, fmt.Errorf("the source sent an invalid batch: %w", err))
+	case b.BaseOffset()-highWatermark > maxSpan: // the CRC does not cover the base offset
+		return nil, nil, stop(Corrupt, fmt.Errorf("the source sent offset %d, but its high watermark is %d", b.BaseOffset(), highWatermark))
+	case b.NextOffset() > highWatermark:
+		return nil, nil, nil
+	}
+	return b, rest, nil
+}
+
+// adopt rewrites the producer of a batch, so that no producer of this cluster can collide with it.
+func adopt(b record.Batch) {
+	if !b.IsTransactional() {
+		batches.ForgetProducer(b)
+		return
+	}
+	batches.SetProducer(b, record.Producer{ID: b.ProducerID() | batches.MirroredProducer, Epoch: b.ProducerEpoch(), Sequence: b.BaseSequence()})
+}
+
+// after drops the batches that a log with this end already has.
+func (f fetched) after(end int64) (fetched, error) {
+	for len(f.batches) > 0 && f.batches[0].NextOffset() <= end {
+		f.batches = f.batches[1:]
+	}
+	switch {
+	case len(f.batches) > 0 && f.batches[0].BaseOffset() < end:
+		return f, stop(Diverged, fmt.Errorf("the source has a batch across offset %d, where the copy ends", end))
+	case f.next-end > maxGap:
+		return f, stop(Corrupt, fmt.Errorf("the source continues at offset %d, more than 2^42 after the copy's end", f.next))
+	}
+	return f, nil
+}
+
+func (f fetched) firstOffset() int64 {
+	if len(f.batches) == 0 {
+		return f.next
+	}
+	return f.batches[0].BaseOffset()
+}
+
+// isDense reports whether each offset from end on has a record.
+func (f fetched) isDense(end int64) bool {
+	for _, b := range f.batches {
+		end += int64(b.Count())
+	}
+	return end == f.next
+}
+
+// writer appends batches through put, and fills the gaps between them. After an error it does nothing.
+type writer struct {
+	put       func([]byte) error
+	buf       []byte
+	base, end int64 // the offsets of buf
+	err       error
+}
+
+func (w *writer) add(b record.Batch) {
+	w.fill(b.BaseOffset())
+	w.push(b)
+}
+
+func (w *writer) fill(until int64) {
+	for w.end < until && w.err == nil {
+		var empty []byte
+		empty, w.err = record.NewBuilder(record.Spec{BaseOffset: w.end, LastOffsetDelta: int32(min(until-w.end, maxSpan) - 1)}).Build(nil)
+		w.push(empty)
+	}
+}
+
+// abort ends open transactions in the first of the offsets that the source has deleted, because their markers may have
+// been there. Otherwise they would block consumers, and then take the outcome of their producer's next transaction.
+func (w *writer) abort(open []log.ProducerInfo, deleted int64, now time.Time) {
+	slices.SortFunc(open, func(a, b log.ProducerInfo) int { return cmp.Compare(a.TxnStartOffset, b.TxnStartOffset) })
+	for _, p := range open[:min(int64(len(open)), deleted)] {
+		marker, err := record.AppendMarker(nil, record.Producer{ID: p.ID, Epoch: p.Epoch}, record.Marker{}, now.UnixMilli())
+		w.err = cmp.Or(w.err, err)
+		if w.err == nil {
+			record.Batch(marker).Stamp(w.end, 0)
+			w.push(marker)
+		}
+	}
+}
+
+func (w *writer) push(b record.Batch) {
+	if w.err == nil && b.NextOffset()-w.base > maxSpan*64 {
+		w.flush()
+	}
+	if w.err == nil {
+		w.buf, w.end = append(w.buf, b...), b.NextOffset()
+	}
+}
+
+func (w *writer) flush() {
+	if w.err == nil && len(w.buf) > 0 {
+		w.err = w.put(w.buf)
+	}
+	w.buf, w.base = w.buf[:0], w.end
+}
+
+// lastBatch returns the last batch with records, or nil if none is near the end of the log.
+func lastBatch(l *log.Log) (record.Batch, error) {
+	const maxEmpty = 16
+	for limit, empty := l.EndOffset(), 0; limit > l.StartOffset() && empty < maxEmpty; empty++ {
+		view, err := l.Read(limit-1, limit, 1, true)
+		if err != nil {
+			return nil, err
+		}
+		data, err := view.Bytes(nil)
+		view.Release()
+		if err != nil || len(data) == 0 {
+			return nil, err
+		}
+		if record.Batch(data).Count() > 0 {
+			return data, nil
+		}
+		limit = record.Batch(data).BaseOffset()
+	}
+	return nil, nil
+}
+
+// compare checks a batch of the copy against the source's batches from its last offset on. Compaction on either side can
+// remove records or the whole batch, but never changes the offsets of a batch.
+func compare(ours record.Batch, source []record.Batch) error {
+	if len(source) == 0 || source[0].BaseOffset() > ours.LastOffset() {
+		return nil
+	}
+	theirs := source[0]
+	diverged := stop(Diverged, fmt.Errorf("the source now has other records at offset %d than were copied from it", ours.LastOffset()))
+	if theirs.BaseOffset() != ours.BaseOffset() || theirs.LastOffset() != ours.LastOffset() || theirs.IsControl() != ours.IsControl() {
+		return diverged
+	}
+	if theirs.CRC() == ours.CRC() && bytes.Equal(theirs.Payload(), ours.Payload()) {
+		return nil
+	}
+	digests := map[int64][sha256.Size]byte{}
+	err := ours.Each(record.Limits{}, func(r *record.Record) error {
+		digests[r.Offset] = digestOf(r)
+		return nil
+	})
+	if err == nil {
+		err = theirs.Each(record.Limits{}, func(r *record.Record) error {
+			if want, ok := digests[r.Offset]; ok && digestOf(r) != want {
+				return diverged
+			}
+			return nil
+		})
+	}
+	if err != nil && stateOf(err) != Diverged {
+		return stop(Corrupt, fmt.Errorf("cannot compare the batch at offset %d with the source's: %w", ours.BaseOffset(), err))
+	}
+	return err
+}
+
+func digestOf(r *record.Record) [sha256.Size]byte {
+	return sha256.Sum256(fmt.Appendf(nil, "%d %x %x %t %x", r.Timestamp, r.Key, r.Value, r.Value == nil, r.Headers))
+}

@@ -1,0 +1,156 @@
+package mirror
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/chronik-stream/chronik/internal/config"
+	"github.com/chronik-stream/chronik/raftmeta"
+)
+
+// sourceConfigs are the configs of a topic that a mirror takes from it, or why they are unknown.
+type sourceConfigs struct {
+	values map[string]string
+	err    error
+}
+
+// configs requests the effective configs of topics. Their overrides alone would turn a source's default of "keep
+// forever" into the default of this cluster.
+func (r remote) configs(ctx context.Context, names []string) map[string]sourceConfigs {
+	ctx, cancel := context.WithTimeout(ctx, requestWait)
+	defer cancel()
+	req := kmsg.NewPtrDescribeConfigsRequest()
+	for _, name := range names {
+		req.Resources = append(req.Resources, kmsg.DescribeConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: name})
+	}
+	resp, err := req.RequestWith(ctx, r)
+	all := map[string]sourceConfigs{}
+	for _, name := range names {
+		all[name] = sourceConfigs{err: errors.Join(errors.New("the source did not describe the topic's configs"), err)}
+	}
+	if err == nil {
+		for i := range resp.Resources {
+			all[resp.Resources[i].ResourceName] = configsOf(&resp.Resources[i])
+		}
+	}
+	return all
+}
+
+func configsOf(resource *kmsg.DescribeConfigsResponseResource) sourceConfigs {
+	err := kerr.ErrorForCode(resource.ErrorCode)
+	if errors.Is(err, kerr.TopicAuthorizationFailed) {
+		err = errors.New("the source's user needs the permission DescribeConfigs on the topic")
+	}
+	values := map[string]string{}
+	for _, c := range resource.Configs {
+		if c.Name == "message.timestamp.difference.max.ms" && c.Value != nil { // Kafka 3.6 replaced it with these two
+			values["message.timestamp.before.max.ms"], values["message.timestamp.after.max.ms"] = *c.Value, *c.Value
+		}
+	}
+	for _, c := range resource.Configs {
+		if config.FollowsSource(nil, c.Name) && c.Value != nil {
+			values[c.Name] = *c.Value
+		}
+	}
+	return sourceConfigs{values, err}
+}
+
+func (n *Node) syncInterval() time.Duration {
+	return n.o.Settings.Resolved().Millis("mirror.sync.interval.ms")
+}
+
+// sync makes topics follow the configs and the partition count of their source. The leader of partition 0 does that,
+// because it is connected anyway.
+func (n *Node) sync(ctx context.Context, r remote, found catalog, topics []*raftmeta.Topic) {
+	topics = slices.DeleteFunc(slices.Clone(topics), func(t *raftmeta.Topic) bool {
+		_, err := found.origin(t)
+		return err != nil || t.Partitions[0].Leader != n.o.NodeID
+	})
+	if len(topics) == 0 {
+		return
+	}
+	configs := r.configs(ctx, namesOf(topics))
+	found, err := r.describe(ctx, namesOf(topics)) // afterward, to know that the configs are not those of a new topic
+	if err != nil {
+		return
+	}
+	for _, t := range topics {
+		origin, err := found.origin(t)
+		if err != nil {
+			continue
+		}
+		problem := ""
+		if err := errors.Join(n.addPartitions(ctx, t, len(origin.Partitions)), n.takeConfigs(ctx, t, configs[t.Name])); err != nil {
+			problem = fmt.Sprintf("%.400s", err)
+		}
+		p := n.progressOf(leadershipOf(t, 0))
+		if problem != "" && problem != p.snapshot().syncError && ctx.Err() == nil {
+			n.o.Logger.Warn("a mirror topic does not follow the configs or partitions of its source", "tenant", t.Tenant, "topic", t.Name, "err", problem)
+		}
+		p.update(func(r *report) { r.syncError = problem })
+	}
+	n.noteCaughtUp(ctx, topics)
+}
+
+func (n *Node) addPartitions(ctx context.Context, t *raftmeta.Topic, total int) error {
+	if total <= len(t.Partitions) {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, proposalWait)
+	defer cancel()
+	if err := n.o.Admin.NewBatch(t.Tenant, false, func(int) error { return nil }).AddPartitions(ctx, t.Name, total, nil); err != nil {
+		return fmt.Errorf("the source has %d partitions, but only %d are copied: %w", total, len(t.Partitions), err)
+	}
+	return nil
+}
+
+// takeConfigs writes the configs that differ from the source's, unless the result would be invalid here.
+func (n *Node) takeConfigs(ctx context.Context, t *raftmeta.Topic, source sourceConfigs) error {
+	if source.err != nil {
+		return source.err
+	}
+	var change raftmeta.ConfigChange
+	for _, name := range slices.Sorted(maps.Keys(source.values)) {
+		if old, set := t.Config[name]; config.FollowsSource(t.Config, name) && (!set || old != source.values[name]) {
+			change.Ops = append(change.Ops, raftmeta.ConfigOp{Key: name, Value: source.values[name]})
+		}
+	}
+	if len(change.Ops) == 0 {
+		return nil
+	}
+	old := config.WithoutMirror(t.Config)
+	next := change.Applied(old)
+	if err := errors.Join(config.Topic.ValidateAll(next), config.CheckTier(old, next, n.o.Settings.Layers())); err != nil {
+		return fmt.Errorf("the source's configs are invalid here: %w", err)
+	}
+	return n.changeConfig(ctx, t, change.Ops...)
+}
+
+// noteCaughtUp renews mirror.caught.up.ms of compacted topics, with which a new leader decides whether its copy may be
+// stale. It does so after a quarter of delete.retention.ms, and at most once a minute.
+func (n *Node) noteCaughtUp(ctx context.Context, topics []*raftmeta.Topic) {
+	due := slices.DeleteFunc(topics, func(t *raftmeta.Topic) bool {
+		cfg := n.o.Settings.Topic(t)
+		return !cfg.CleanupCompact || n.o.Now().Sub(time.UnixMilli(notedCaughtUp(t))) < max(cfg.DeleteRetention/4, time.Minute)
+	})
+	for i, status := range n.Describe(ctx, due) {
+		oldest := n.o.Now().UnixMilli()
+		for _, p := range status.Partitions {
+			oldest = min(oldest, p.CaughtUpMS)
+		}
+		if oldest-notedCaughtUp(due[i]) < time.Minute.Milliseconds() {
+			continue
+		}
+		if err := n.changeConfig(ctx, due[i], raftmeta.ConfigOp{Key: config.MirrorCaughtUp, Value: strconv.FormatInt(oldest, 10)}); err != nil {
+			n.o.Logger.Debug("failed to note that a mirror topic has caught up; will retry", "topic", status.Name, "err", err)
+		}
+	}
+}

@@ -1,0 +1,268 @@
+package mirror
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strconv"
+	"sync/atomic"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/chronik-stream/chronik/hosting"
+	"github.com/chronik-stream/chronik/internal/config"
+	"github.com/chronik-stream/chronik/partition"
+	"github.com/chronik-stream/chronik/partition/log"
+	"github.com/chronik-stream/chronik/raftmeta"
+	"github.com/chronik-stream/chronik/wire/record"
+)
+
+const (
+	// maxUnackedBytes is how far a log may be ahead of its high watermark. Each append counts as at least appendBytes,
+	// which bounds their number too.
+	maxUnackedBytes = 8 << 20
+	appendBytes     = 4 << 10
+)
+
+// copier copies one partition while its leaders on both sides stay the same.
+type copier struct {
+	stream *stream
+	led    leadership
+	route
+	*progress
+	unacked atomic.Int64
+
+	verified bool         // the source's log is known to continue this one
+	last     record.Batch // until then: the last batch with records, to compare
+	probing  bool         // the source showed nothing at that batch, so the next fetch asks whether its log reaches ours
+	skipTo   int64        // the source has deleted what is before this offset
+	retryAt  time.Time
+	pause    time.Duration
+
+	// prepare sets these for each fetch.
+	host    *hosting.Partition
+	offsets partition.Offsets
+	from    int64
+}
+
+// prepare chooses the offset to fetch from.
+func (c *copier) prepare() (err error) {
+	c.host = c.stream.node.o.Host.Get(c.led.Key)
+	if c.host == nil {
+		return partition.ErrNotLeader
+	}
+	c.offsets, err = c.host.Replica.LeaderOffsets(c.led.epoch)
+	if err == nil && !c.verified && c.last == nil {
+		c.last, err = lastBatch(c.host.Replica.Log())
+		c.verified = err == nil && c.last == nil
+	}
+	c.from = max(c.offsets.End, c.skipTo)
+	if c.last != nil && !c.probing {
+		c.from = c.last.LastOffset()
+	}
+	return err
+}
+
+// fail pauses the partition after an error, and has its log compared again.
+func (c *copier) fail(ctx context.Context, err error) {
+	if ctx.Err() != nil {
+		return
+	}
+	c.verified, c.last, c.probing, c.skipTo = false, nil, false, 0
+	c.pause = longer(c.pause)
+	c.retryAt = c.stream.node.o.Now().Add(c.pause)
+	state := stateOf(err)
+	if state != Paused {
+		c.stream.link.wake.send()
+	}
+	// Leaders move routinely on both sides, and the link logs when the source is down.
+	routine := state == Unreachable || errors.Is(err, partition.ErrNotLeader) ||
+		errors.Is(err, partition.ErrFencedEpoch) || errors.Is(err, partition.ErrUnknownEpoch)
+	if changed := c.progress.fail(err); changed && !routine {
+		c.stream.link.logStop(c.topic, fmt.Sprint(c.led.Number), err)
+	}
+}
+
+// take applies the partition's part of the response to a fetch that was sent at a time.
+func (c *copier) take(ctx context.Context, p *kmsg.FetchResponseTopicPartition, sent time.Time, confirm func(*raftmeta.Topic) error) error {
+	t, ok := c.stream.node.o.Meta.Image().TopicByID(c.led.Topic)
+	if !ok || !config.IsMirror(t.Config) {
+		return stop(Paused, partition.ErrNotLeader) // the link is about to drop the partition
+	}
+	err := confirm(t)
+	if err == nil {
+		err = kerr.ErrorForCode(p.ErrorCode)
+	}
+	switch {
+	case errors.Is(err, kerr.OffsetOutOfRange):
+		err = c.outOfRange(ctx)
+	case errors.Is(err, kerr.TopicAuthorizationFailed):
+		err = stop(Permission, errors.New("the source's user needs the permission Read on the topic"))
+	case err == nil:
+		err = c.copy(ctx, t, p, sent)
+	}
+	if stateOf(err) == Diverged { // durably, because the source may delete the batch that shows it
+		mark := raftmeta.ConfigOp{Kind: raftmeta.ConfigAppend, Key: config.MirrorDiverged, Value: fmt.Sprint(c.led.Number)}
+		return errors.Join(err, c.stream.node.changeConfig(ctx, t, mark))
+	}
+	return err
+}
+
+// outOfRange finds out whether the source's log begins after the fetch offset, or ends before it.
+func (c *copier) outOfRange(ctx context.Context) error {
+	start, err := c.stream.startOffset(ctx, c)
+	if err != nil {
+		return err
+	}
+	if start <= c.from {
+		return stop(Diverged, fmt.Errorf("the source's log ends before offset %d, which was copied from it", c.offsets.End-1))
+	}
+	c.verified, c.last, c.probing, c.skipTo = true, nil, false, start // nothing is left to compare
+	return nil
+}
+
+func (c *copier) copy(ctx context.Context, t *raftmeta.Topic, p *kmsg.FetchResponseTopicPartition, sent time.Time) error {
+	got, err := parseFetched(p, c.from)
+	if err == nil && !c.verified {
+		err = c.verify(got)
+	}
+	if err != nil {
+		return err
+	}
+	if !c.verified {
+		c.update(func(r *report) { r.state, r.detail = Starting, "" })
+		return nil
+	}
+	if err := c.append(ctx, t, got); err != nil {
+		return err
+	}
+	if err := c.followStart(ctx, t, got.start); err != nil {
+		return stop(Paused, err)
+	}
+	if got.next > c.offsets.End || got.end <= c.offsets.End { // otherwise the cause of the last error may still be there
+		c.pause = 0
+	}
+	c.began = true
+	c.update(func(r *report) {
+		r.state, r.detail, r.sourceEnd = Copying, "", got.end
+		if max(got.next, c.offsets.End) >= got.end {
+			r.caughtUp = sent
+		}
+	})
+	return nil
+}
+
+func (c *copier) verify(got fetched) error {
+	if c.probing || got.next <= c.from {
+		c.probing = !c.probing && got.end < c.offsets.End
+		return nil
+	}
+	if err := compare(c.last, got.batches); err != nil {
+		return err
+	}
+	c.verified, c.last = true, nil
+	return nil
+}
+
+// append adds what the response has beyond the end of the log.
+func (c *copier) append(ctx context.Context, t *raftmeta.Topic, got fetched) error {
+	end, l := c.offsets.End, c.host.Replica.Log()
+	got, err := got.after(end)
+	if err != nil || got.next <= end {
+		return err
+	}
+	first := end == 0 && !c.began
+	if first {
+		c.floor = got.start
+	} else if err := c.markIfStale(ctx, t, got); err != nil {
+		return stop(Paused, err)
+	}
+	w := writer{buf: c.stream.buf[:0], base: end, end: end, put: c.put}
+	skipped := max(min(got.start, got.firstOffset())-end, 0)
+	if skipped > 0 {
+		w.abort(l.OpenTransactions(), skipped, c.stream.node.o.Now())
+	}
+	for _, b := range got.batches {
+		w.add(b)
+	}
+	w.fill(got.next)
+	w.flush()
+	c.stream.buf = w.buf
+	if w.err != nil {
+		return w.err
+	}
+	if skipped > 0 && !first {
+		c.update(func(r *report) { r.skipped += skipped })
+		c.stream.node.metrics.skipped.Add(float64(skipped))
+		c.stream.node.o.Logger.Warn("the source deleted records before they were mirrored",
+			"log", l.Ident().String(), "from", end, "offsets", skipped)
+	}
+	return nil
+}
+
+func (c *copier) put(batches []byte) error {
+	ack := &appendAck{c, max(int64(len(batches)), appendBytes)}
+	c.unacked.Add(ack.bytes)
+	_, err := c.host.Replica.AppendIf(batches, partition.AcksAll, ack, func(leaderEpoch int32) (log.AppendOptions, error) {
+		if leaderEpoch != c.led.epoch {
+			return log.AppendOptions{}, partition.ErrNotLeader
+		}
+		return log.AppendOptions{Mirrored: true}, nil
+	})
+	if err != nil {
+		c.unacked.Add(-ack.bytes)
+		return stop(Paused, err)
+	}
+	c.stream.node.metrics.bytes.Add(float64(len(batches)))
+	c.host.Replica.Log().Pace()
+	return nil
+}
+
+// appendAck is a partition.AckWaiter. It ignores the outcome, because the next leader continues at its own log end.
+type appendAck struct {
+	c     *copier
+	bytes int64
+}
+
+func (a *appendAck) Acked(log.Appended, error) {
+	a.c.unacked.Add(-a.bytes)
+	a.c.stream.acked.send()
+}
+
+// markIfStale sets mirror.stale before records are appended that may lack a tombstone or a marker. That takes both a
+// missing offset, and a lag long enough for the source's compaction to have removed one.
+func (c *copier) markIfStale(ctx context.Context, t *raftmeta.Topic, got fetched) error {
+	cfg := c.host.Config()
+	if !cfg.CleanupCompact || t.Config[config.MirrorStale] != "" || got.isDense(c.offsets.End) {
+		return nil
+	}
+	caughtUp := max(notedCaughtUp(t), c.snapshot().caughtUp.UnixMilli())
+	if c.stream.node.o.Now().Sub(time.UnixMilli(caughtUp)) <= cfg.DeleteRetention {
+		return nil
+	}
+	c.stream.node.o.Logger.Warn("a compacted mirror topic was behind for longer than delete.retention.ms, and may keep deleted records",
+		"log", c.host.Replica.Log().Ident().String())
+	return c.stream.node.changeConfig(ctx, t, raftmeta.ConfigOp{Key: config.MirrorStale, Value: "true"})
+}
+
+func notedCaughtUp(t *raftmeta.Topic) int64 {
+	ms, _ := strconv.ParseInt(t.Config[config.MirrorCaughtUp], 10, 64) // 0 is the safe assumption
+	return ms
+}
+
+// followStart deletes what the source has deleted. With mirror.keep, that is only what it had deleted before the copy
+// began.
+func (c *copier) followStart(ctx context.Context, t *raftmeta.Topic, start int64) error {
+	if t.Config[config.MirrorKeep] == "true" {
+		start = c.floor
+	}
+	start = min(start, c.offsets.HighWatermark)
+	if start <= c.offsets.Start {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, proposalWait)
+	defer cancel()
+	return c.stream.node.o.Host.DeleteBefore(ctx, c.host, start, c.led.epoch)
+}

@@ -1,0 +1,235 @@
+package mirror
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"reflect"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/chronik-stream/chronik/internal/deadline"
+	"github.com/chronik-stream/chronik/raftmeta"
+)
+
+// MoveRequest copies the offsets of a stopped group from a source.
+type MoveRequest struct {
+	Tenant    string `json:"tenant"`
+	Source    string `json:"source"`
+	Group     string `json:"group"`
+	Overwrite bool   `json:"overwrite"` // replace other offsets that the group has here
+}
+
+// MoveResult lists what was copied.
+type MoveResult struct {
+	Offsets     []MovedOffset `json:"offsets"`
+	NotMirrored []string      `json:"not_mirrored"` // topics of the group, whose offsets were not copied
+}
+
+// MovedOffset is a committed offset.
+type MovedOffset struct {
+	Topic     string `json:"topic"`
+	Partition int32  `json:"partition"`
+	Offset    int64  `json:"offset"`
+}
+
+// catchUpWait is how long MoveGroup waits for the mirror to reach the group's offsets.
+const catchUpWait = 15 * time.Second
+
+// MoveGroup commits a group's offsets here, once the records before them have been copied. The group must have no
+// members in either cluster.
+func (n *Node) MoveGroup(ctx context.Context, req MoveRequest) (MoveResult, error) {
+	result, all := MoveResult{NotMirrored: []string{}}, Selection{req.Tenant, req.Source, ".*"}
+	if err := n.begin(ctx, all); err != nil {
+		return result, err
+	}
+	r, err := n.open(ctx, req.Source)
+	if err != nil {
+		return result, err
+	}
+	defer r.Close()
+	committed, err := r.stoppedGroup(ctx, req.Group)
+	if err != nil {
+		return result, err
+	}
+	topics, _ := all.find(n.o.Meta.Image()) // begin has checked it
+	topics = slices.DeleteFunc(topics, func(t *raftmeta.Topic) bool { return committed[t.Name] == nil })
+	result.NotMirrored = slices.DeleteFunc(slices.Sorted(maps.Keys(committed)), func(name string) bool { return slices.Contains(namesOf(topics), name) })
+	if len(topics) == 0 {
+		return result, reject("group %s has no offsets in topics that are mirrored from %s; it has offsets in %v", req.Group, req.Source, result.NotMirrored)
+	}
+	if err := n.awaitOffsets(ctx, r, topics, committed); err != nil {
+		return result, err
+	}
+	if again, err := r.stoppedGroup(ctx, req.Group); err != nil || !reflect.DeepEqual(again, committed) {
+		return result, errors.Join(reject("group %s is still committing offsets at the source: stop its consumers first", req.Group), err)
+	}
+	var offsets []raftmeta.CommittedOffset
+	img := n.o.Meta.Image()
+	for _, t := range topics {
+		for _, o := range offsetsIn(t, committed) {
+			if here, ok := img.Offset(req.Tenant, req.Group, t.ID, o.Partition); ok && here.Offset != o.Offset && !req.Overwrite {
+				return result, reject("group %s has offset %d in %s:%d here, and %d at the source; to replace its offsets, add --overwrite",
+					req.Group, here.Offset, t.Name, o.Partition, o.Offset)
+			}
+			offsets, result.Offsets = append(offsets, o), append(result.Offsets, MovedOffset{t.Name, o.Partition, o.Offset})
+		}
+	}
+	err = n.commit(ctx, req.Tenant, req.Group, offsets)
+	if errors.Is(err, errHasMembers) {
+		err = reject("group %s has members in this cluster: stop them first", req.Group)
+	}
+	return result, err
+}
+
+// groupOffsets are a group's offsets at the source, by topic and partition.
+type groupOffsets map[string]map[int32]kadm.Offset
+
+func validOffsets(responses kadm.OffsetResponses) (groupOffsets, error) {
+	offsets := groupOffsets{}
+	for _, o := range responses.Sorted() {
+		if o.Err != nil {
+			return nil, fmt.Errorf("%s:%d: %w", o.Topic, o.Partition, o.Err)
+		}
+		if o.At < 0 {
+			continue
+		}
+		if offsets[o.Topic] == nil {
+			offsets[o.Topic] = map[int32]kadm.Offset{}
+		}
+		offsets[o.Topic][o.Partition] = o.Offset
+	}
+	return offsets, nil
+}
+
+// offsetsIn converts offsets for a commit here. It drops their leader epochs, which belong to the other cluster.
+func offsetsIn(t *raftmeta.Topic, committed groupOffsets) (offsets []raftmeta.CommittedOffset) {
+	for _, number := range slices.Sorted(maps.Keys(committed[t.Name])) {
+		o := committed[t.Name][number]
+		offsets = append(offsets, raftmeta.CommittedOffset{TopicID: t.ID, Partition: number, Offset: o.At, LeaderEpoch: -1, Metadata: o.Metadata})
+	}
+	return offsets
+}
+
+// isActive uses the state in ListGroups, the only request that covers groups of all protocols.
+func isActive(g kadm.ListedGroup) bool { return g.State != "Empty" && g.State != "Dead" }
+
+// stoppedGroup returns the offsets of a group that has no members, after any transaction on them has ended.
+func (r remote) stoppedGroup(ctx context.Context, group string) (groupOffsets, error) {
+	ctx, cancel := context.WithTimeout(ctx, requestWait)
+	defer cancel()
+	adm := kadm.NewClient(r.Client)
+	listed, err := adm.ListGroups(ctx)
+	if err != nil {
+		return nil, reject("cannot list the groups at the source: %v", err)
+	}
+	g, ok := listed[group]
+	if !ok {
+		return nil, reject("the source has no group %s, or its user lacks the permission Describe on it", group)
+	}
+	if isActive(g) {
+		return nil, reject("group %s has members at the source (state %s): stop them first. A member that did not leave counts until its session times out", group, g.State)
+	}
+	responses, err := adm.FetchOffsets(kadm.RequireStable(ctx), group)
+	var offsets groupOffsets
+	if err == nil {
+		offsets, err = validOffsets(responses)
+	}
+	if err != nil {
+		return nil, reject("cannot read the offsets of group %s at the source, where a transaction may still be committing them: %v", group, err)
+	}
+	return offsets, nil
+}
+
+// awaitOffsets waits until the high watermarks have reached the offsets, in logs that are known to match the source's.
+func (n *Node) awaitOffsets(ctx context.Context, r remote, topics []*raftmeta.Topic, committed groupOffsets) error {
+	found, err := r.describe(ctx, namesOf(topics))
+	if err != nil {
+		return err
+	}
+	for _, t := range topics {
+		if _, err := found.origin(t); err != nil {
+			return reject("topic %s: %v", t.Name, err)
+		}
+	}
+	giveUp := n.o.Now().Add(catchUpWait)
+	for {
+		final, err := firstUnreached(n.Describe(ctx, n.current(topics)), committed)
+		if err == nil || final || n.o.Now().After(giveUp) || deadline.Sleep(ctx, firstRetry) != nil {
+			return err
+		}
+	}
+}
+
+// firstUnreached returns an error for an offset that cannot be committed yet, or with final, that never can.
+func firstUnreached(topics []Topic, committed groupOffsets) (final bool, _ error) {
+	for _, t := range topics {
+		for number, o := range committed[t.Name] {
+			if number < 0 || int(number) >= len(t.Partitions) {
+				return false, reject("%s:%d is not mirrored yet; see `chronik mirror status`", t.Name, number)
+			}
+			switch p := t.Partitions[number]; {
+			case p.State != Copying && p.State != Paused:
+				return p.State == Diverged, reject("%s:%d is in state %s; see `chronik mirror status`", t.Name, number, p.State)
+			case p.HighWatermark < o.At:
+				return false, reject("%s:%d is copied up to offset %d, and the group is at %d; repeat the command when the mirror has caught up",
+					t.Name, number, p.HighWatermark, o.At)
+			}
+		}
+	}
+	return false, nil
+}
+
+// current replaces topics by their newest state. A deleted one stays as it was.
+func (n *Node) current(topics []*raftmeta.Topic) []*raftmeta.Topic {
+	img, newest := n.o.Meta.Image(), slices.Clone(topics)
+	for i, old := range topics {
+		if t, ok := img.TopicByID(old.ID); ok {
+			newest[i] = t
+		}
+	}
+	return newest
+}
+
+// sourceGroups is what the source shows of its consumer groups.
+type sourceGroups struct {
+	offsets map[string]groupOffsets
+	reading map[string][]string // the topics of each group that has members
+}
+
+func (r remote) groups(ctx context.Context) (sourceGroups, error) {
+	ctx, cancel := context.WithTimeout(ctx, requestWait)
+	defer cancel()
+	adm, all := kadm.NewClient(r.Client), sourceGroups{map[string]groupOffsets{}, map[string][]string{}}
+	listed, err := adm.ListGroups(ctx)
+	maps.DeleteFunc(listed, func(_ string, g kadm.ListedGroup) bool { return g.ProtocolType == "share" })
+	if err != nil || len(listed) == 0 {
+		return all, err
+	}
+	for name, fetched := range adm.FetchManyOffsets(ctx, listed.Groups()...) {
+		all.offsets[name], err = validOffsets(fetched.Fetched)
+		if err := errors.Join(fetched.Err, err); err != nil {
+			return all, fmt.Errorf("the offsets of group %s, on which the source's user needs the permission Describe: %w", name, err)
+		}
+	}
+	maps.DeleteFunc(listed, func(_ string, g kadm.ListedGroup) bool { return !isActive(g) })
+	if len(listed) == 0 {
+		return all, nil
+	}
+	// Each of these fails for the groups of other protocols. A group that neither describes counts with all topics in which
+	// it has offsets.
+	classic, _ := adm.DescribeGroups(ctx, listed.Groups()...)
+	modern, _ := adm.DescribeConsumerGroups(ctx, listed.Groups()...)
+	for name := range listed {
+		c, m := classic[name], modern[name]
+		topics := slices.Concat(c.JoinTopics(), c.AssignedPartitions().Topics(), m.SubscribedTopics(), m.TargetPartitions().Topics())
+		if len(topics) == 0 {
+			topics = slices.Collect(maps.Keys(all.offsets[name]))
+		}
+		all.reading[name] = topics
+	}
+	return all, ctx.Err()
+}

@@ -1,0 +1,291 @@
+package mirror
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/chronik-stream/chronik/internal/config"
+	"github.com/chronik-stream/chronik/internal/deadline"
+	"github.com/chronik-stream/chronik/raftmeta"
+)
+
+// PromoteRequest makes the selected mirror topics writable.
+type PromoteRequest struct {
+	Selection
+	Force bool `json:"force"` // skip the checks, and accept the loss of what has not been copied
+}
+
+// PromoteResult says what was done.
+type PromoteResult struct {
+	Topics []string `json:"topics"`
+	Groups []string `json:"groups"` // whose offsets were copied
+	// LateWrites lists the partitions that may have been written to at the source after the checks.
+	LateWrites []string `json:"late_writes"`
+	Warnings   []string `json:"warnings"`
+}
+
+// Promote copies the offsets of groups that have none here, and then removes the mirror state from each topic. It can be
+// repeated after a crash at any step.
+func (n *Node) Promote(ctx context.Context, req PromoteRequest) (PromoteResult, error) {
+	p := &promotion{node: n, PromoteResult: PromoteResult{[]string{}, []string{}, []string{}, []string{}}}
+	if err := n.begin(ctx, req.Selection); err != nil {
+		return p.PromoteResult, err
+	}
+	p.topics, _ = req.find(n.o.Meta.Image()) // begin has checked it
+	if len(p.topics) == 0 {
+		return p.PromoteResult, reject("no mirror topic of source %s matches '%s'; the topics may have been promoted already", req.Source, req.Topics)
+	}
+	r, err := n.open(ctx, req.Source)
+	if err == nil {
+		defer r.Close()
+		p.remote = r
+		err = p.inspect(ctx)
+	}
+	switch {
+	case req.Force:
+		p.warnOfForce(err)
+		err = nil
+	case err == nil:
+		err = p.check(ctx)
+	}
+	if err == nil {
+		err = p.copyOffsets(ctx, req.Tenant)
+	}
+	if err == nil {
+		err = p.detach(ctx, req.Force)
+	}
+	if err == nil && !req.Force {
+		p.findLateWrites(ctx)
+	}
+	return p.PromoteResult, err
+}
+
+// promotion is one run of Promote.
+type promotion struct {
+	PromoteResult
+	node   *Node
+	remote remote
+	topics []*raftmeta.Topic
+
+	// What inspect last found.
+	found   catalog
+	groups  sourceGroups
+	configs map[string]sourceConfigs
+	ends    kadm.ListedOffsets
+	status  []Topic // in the order of topics
+}
+
+func (p *promotion) inspect(ctx context.Context) (err error) {
+	p.topics = p.node.current(p.topics)
+	p.groups, err = p.remote.groups(ctx)
+	if err != nil {
+		p.groups = sourceGroups{}
+		return reject("cannot read the groups at the source: %v", err)
+	}
+	p.configs = p.remote.configs(ctx, namesOf(p.topics))
+	p.ends, p.found, err = p.remote.ends(ctx, p.topics)
+	if err != nil {
+		p.groups = sourceGroups{}
+		return reject("cannot read the end offsets at the source: %v", err)
+	}
+	p.status = p.node.Describe(ctx, p.topics)
+	return nil
+}
+
+// ends returns the source's high watermarks, and metadata that shows which topics they belong to.
+func (r remote) ends(ctx context.Context, topics []*raftmeta.Topic) (kadm.ListedOffsets, catalog, error) {
+	bounded, cancel := context.WithTimeout(ctx, requestWait)
+	defer cancel()
+	ends, listError := kadm.NewClient(r.Client).ListEndOffsets(bounded, namesOf(topics)...)
+	found, err := r.describe(ctx, namesOf(topics))
+	if len(ends) == 0 { // otherwise the partitions that failed are missing, or have their own error
+		err = errors.Join(listError, err)
+	}
+	return ends, found, err
+}
+
+func endOf(ends kadm.ListedOffsets, topic string, number int32) (int64, bool) {
+	o, ok := ends.Lookup(topic, number)
+	return o.Offset, ok && o.Err == nil && o.Offset >= 0
+}
+
+// check waits for mirror.promote.quiet.ms, unless waiting cannot help, and rejects a cut-over that could lose or repeat
+// records.
+func (p *promotion) check(ctx context.Context) error {
+	lasting, passing := p.obstacles()
+	if len(lasting) == 0 {
+		before, quiet := p.ends, p.node.o.Settings.Resolved().Millis("mirror.promote.quiet.ms")
+		if err := deadline.Sleep(ctx, quiet); err != nil {
+			return err
+		}
+		if err := p.inspect(ctx); err != nil {
+			return err
+		}
+		lasting, passing = p.obstacles()
+		for _, moved := range p.moved(before, p.ends) {
+			lasting = append(lasting, moved+"; stop its producers")
+		}
+	}
+	left := append(lasting, passing...)
+	if len(left) == 0 {
+		return nil
+	}
+	const maxListed = 30
+	if len(left) > maxListed {
+		left = append(left[:maxListed], fmt.Sprintf("and %d more", len(left)-maxListed))
+	}
+	return reject("the cut-over is not safe, so nothing was promoted:\n  %s", strings.Join(left, "\n  "))
+}
+
+// obstacles lists what speaks against the promotion. The passing ones can go away by themselves.
+func (p *promotion) obstacles() (lasting, passing []string) {
+	for i, t := range p.topics {
+		origin, err := p.found.origin(t)
+		switch err := errors.Join(err, p.configs[t.Name].err); {
+		case err != nil:
+			lasting = append(lasting, fmt.Sprintf("%s: %v", t.Name, strings.Split(err.Error(), "\n")[0]))
+			continue
+		case len(origin.Partitions) != len(t.Partitions):
+			lasting = append(lasting, fmt.Sprintf("%s has %d partitions at the source, and %d here", t.Name, len(origin.Partitions), len(t.Partitions)))
+		case p.status[i].Stale:
+			lasting = append(lasting, t.Name+" is stale: it may keep records that the source has deleted; delete it here and add it again")
+		}
+		for _, part := range p.status[i].Partitions {
+			name := fmt.Sprintf("%s:%d", t.Name, part.Partition)
+			switch end, known := endOf(p.ends, t.Name, part.Partition); {
+			case part.State == Diverged:
+				lasting = append(lasting, fmt.Sprintf("%s is in state %s: %s", name, part.State, part.Detail))
+			case part.State != Copying:
+				passing = append(passing, strings.TrimSuffix(fmt.Sprintf("%s is in state %s: %s", name, part.State, part.Detail), ": "))
+			case !known:
+				passing = append(passing, name+": the source does not list its end offset")
+			case part.HighWatermark != end:
+				passing = append(passing, fmt.Sprintf("%s ends at offset %d here, and at %d at the source", name, part.HighWatermark, end))
+			case part.OpenTransactions > 0:
+				passing = append(passing, name+" has an open transaction")
+			}
+		}
+	}
+	names := namesOf(p.topics)
+	for _, group := range slices.Sorted(maps.Keys(p.groups.reading)) {
+		if i := slices.IndexFunc(p.groups.reading[group], func(name string) bool { return slices.Contains(names, name) }); i >= 0 {
+			lasting = append(lasting, fmt.Sprintf("group %s has members at the source that read %s; stop them", group, p.groups.reading[group][i]))
+		}
+	}
+	return lasting, passing
+}
+
+// moved describes the partitions whose end at the source has changed.
+func (p *promotion) moved(before, after kadm.ListedOffsets) (list []string) {
+	for _, t := range p.topics {
+		for number := range int32(max(len(t.Partitions), len(after[t.Name]))) {
+			was, _ := endOf(before, t.Name, number)
+			switch is, known := endOf(after, t.Name, number); {
+			case !known:
+				list = append(list, fmt.Sprintf("%s:%d: the source does not list its end offset, so it may have new records", t.Name, number))
+			case is != was:
+				list = append(list, fmt.Sprintf("%s:%d has new records at the source, from offset %d to %d", t.Name, number, was, is-1))
+			}
+		}
+	}
+	return list
+}
+
+func (p *promotion) warnOfForce(inspection error) {
+	if inspection != nil {
+		p.Warnings = append(p.Warnings, fmt.Sprintf("the lag is unknown, and no group's offsets were copied: %v", inspection))
+		return
+	}
+	lasting, passing := p.obstacles()
+	for _, obstacle := range append(lasting, passing...) {
+		p.Warnings = append(p.Warnings, "ignored: "+obstacle)
+	}
+}
+
+// copyOffsets commits the offsets of each group in the topics where it has none here.
+func (p *promotion) copyOffsets(ctx context.Context, tenant string) error {
+	for _, group := range slices.Sorted(maps.Keys(p.groups.offsets)) {
+		var offsets []raftmeta.CommittedOffset
+		for i := range p.topics {
+			offsets = append(offsets, p.offsetsToCopy(tenant, group, i)...)
+		}
+		if len(offsets) == 0 {
+			continue
+		}
+		switch err := p.node.commit(ctx, tenant, group, offsets); {
+		case errors.Is(err, errHasMembers):
+			p.Warnings = append(p.Warnings, fmt.Sprintf("the offsets of group %s were not copied, because it has members here", group))
+		case err != nil:
+			return fmt.Errorf("nothing was promoted, because the offsets of group %s could not be copied: %w", group, err)
+		default:
+			p.Groups = append(p.Groups, group)
+		}
+	}
+	return nil
+}
+
+func (p *promotion) offsetsToCopy(tenant, group string, topic int) (offsets []raftmeta.CommittedOffset) {
+	t, img := p.topics[topic], p.node.o.Meta.Image()
+	if _, err := p.found.origin(t); err != nil {
+		return nil // they belong to another topic
+	}
+	for _, o := range offsetsIn(t, p.groups.offsets[group]) {
+		if !t.Has(o.Partition) {
+			continue
+		}
+		here, moved := img.Offset(tenant, group, t.ID, o.Partition)
+		switch part := p.status[topic].Partitions[o.Partition]; {
+		case moved && here.Offset < min(o.Offset, part.HighWatermark):
+			p.Warnings = append(p.Warnings, fmt.Sprintf("group %s keeps its offset %d in %s:%d, although it has reached %d at the source",
+				group, here.Offset, t.Name, o.Partition, o.Offset))
+		case moved:
+		case part.State == Diverged || part.HighWatermark < 0:
+			p.Warnings = append(p.Warnings, fmt.Sprintf("the offset of group %s in %s:%d was not copied, because of state %s", group, t.Name, o.Partition, part.State))
+		default:
+			o.Offset = min(o.Offset, part.HighWatermark) // new records will take the offsets that were not copied
+			offsets = append(offsets, o)
+		}
+	}
+	return offsets
+}
+
+// detach makes the topics writable, and returns when all nodes that respond know it.
+func (p *promotion) detach(ctx context.Context, force bool) error {
+	var ops []raftmeta.ConfigOp
+	for _, key := range config.Mirror.Keys() {
+		ops = append(ops, raftmeta.ConfigOp{Kind: raftmeta.ConfigDelete, Key: key.Name})
+	}
+	for _, t := range p.topics {
+		if !force {
+			if err := p.node.takeConfigs(ctx, t, p.configs[t.Name]); err != nil {
+				p.Warnings = append(p.Warnings, fmt.Sprintf("%s keeps its configs: %v", t.Name, err))
+			}
+		}
+		if err := p.node.changeConfig(ctx, t, slices.Clip(ops)...); err != nil {
+			return fmt.Errorf("%d of %d topics were promoted, and %s perhaps; repeat the command: %w", len(p.Topics), len(p.topics), t.Name, err)
+		}
+		p.Topics = append(p.Topics, t.Name)
+		p.node.o.Logger.Info("mirror topic promoted", "tenant", t.Tenant, "topic", t.Name, "force", force)
+	}
+	asks := map[int32]*peerRequest{}
+	for b := range p.node.o.Meta.Image().Brokers() {
+		asks[b.ID] = &peerRequest{CatchUp: true}
+	}
+	p.node.askAll(ctx, asks)
+	return nil
+}
+
+func (p *promotion) findLateWrites(ctx context.Context) {
+	after, _, err := p.remote.ends(ctx, p.topics)
+	if err != nil {
+		p.LateWrites = append(p.LateWrites, fmt.Sprintf("the source's end offsets are unknown, so it may have new records: %v", err))
+		return
+	}
+	p.LateWrites = append(p.LateWrites, p.moved(p.ends, after)...)
+}

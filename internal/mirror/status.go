@@ -1,0 +1,146 @@
+package mirror
+
+import (
+	"cmp"
+	"context"
+	"time"
+
+	"github.com/chronik-stream/chronik/internal/config"
+	"github.com/chronik-stream/chronik/internal/uuid"
+	"github.com/chronik-stream/chronik/raftmeta"
+)
+
+// Status lists mirror topics.
+type Status struct {
+	Topics []Topic `json:"topics"`
+}
+
+// Topic is the status of a mirror topic.
+type Topic struct {
+	Name   string `json:"name"`
+	Source string `json:"source"`
+	State  State  `json:"state"` // of its first stopped partition, if there is one
+	Lag    int64  `json:"lag"`   // the sum of its partitions; -1 if any is unknown
+	Keep   bool   `json:"keep"`
+	// Stale means that the source may have removed tombstones or markers before they were copied.
+	Stale bool `json:"stale"`
+	// SyncError says why the configs or the partition count do not follow the source.
+	SyncError  string      `json:"sync_error,omitempty"`
+	Partitions []Partition `json:"partitions"`
+}
+
+// Partition is the status of a mirrored partition. Offsets and the lag are -1 where they are unknown.
+type Partition struct {
+	Partition           int32  `json:"partition"`
+	Leader              int32  `json:"leader"`
+	State               State  `json:"state"`
+	Detail              string `json:"detail,omitempty"`
+	HighWatermark       int64  `json:"high_watermark"`
+	SourceHighWatermark int64  `json:"source_high_watermark"`
+	Lag                 int64  `json:"lag"`
+	OpenTransactions    int    `json:"open_transactions"`
+	// The leader counts these two from its election on.
+	CaughtUpMS     int64 `json:"caught_up_ms"`    // when it last had all records of the source, since the epoch; 0 if never
+	SkippedOffsets int64 `json:"skipped_offsets"` // that the source deleted before they were copied
+}
+
+// Status describes the selected mirror topics.
+func (n *Node) Status(ctx context.Context, s Selection) (Status, error) {
+	topics, err := s.find(n.o.Meta.Image())
+	return Status{n.Describe(ctx, topics)}, err
+}
+
+// statusWait is how long a leader may take to report.
+const statusWait = 3 * time.Second
+
+// Describe asks the leaders of mirror topics for their status, which it returns in the same order.
+func (n *Node) Describe(ctx context.Context, topics []*raftmeta.Topic) []Topic {
+	list, asks := make([]Topic, len(topics)), map[int32]*peerRequest{}
+	positions := map[uuid.ID]int{}
+	for i, t := range topics {
+		positions[t.ID] = i
+		list[i] = Topic{
+			Name: t.Name, Source: t.Config[config.MirrorSource], Keep: t.Config[config.MirrorKeep] == "true", Stale: t.Config[config.MirrorStale] != "",
+		}
+		for number, p := range t.Partitions {
+			list[i].Partitions = append(list[i].Partitions, unknownPartition(t, number))
+			asks[p.Leader] = cmp.Or(asks[p.Leader], &peerRequest{})
+			if ask := asks[p.Leader]; len(ask.Describe) == 0 || ask.Describe[len(ask.Describe)-1] != t.ID {
+				ask.Describe = append(ask.Describe, t.ID)
+			}
+		}
+	}
+	for leader, resp := range n.askAll(ctx, asks) {
+		for id, part := range resp.Topics {
+			t := &list[positions[id]]
+			t.SyncError += part.SyncError
+			for _, p := range part.Partitions {
+				if int(p.Partition) < len(t.Partitions) && t.Partitions[p.Partition].Leader == leader {
+					t.Partitions[p.Partition] = p
+				}
+			}
+		}
+	}
+	for i := range list {
+		list[i].summarize()
+	}
+	return list
+}
+
+func (t *Topic) summarize() {
+	t.State = Copying
+	for _, p := range t.Partitions {
+		if !t.State.Stopped() && p.State != Copying || p.State == Diverged {
+			t.State = p.State
+		}
+		if p.Lag < 0 || t.Lag < 0 {
+			t.Lag = -1
+		} else {
+			t.Lag += p.Lag
+		}
+	}
+}
+
+func unknownPartition(t *raftmeta.Topic, number int) Partition {
+	p := Partition{
+		Partition: int32(number), Leader: t.Partitions[number].Leader, HighWatermark: -1, SourceHighWatermark: -1, Lag: -1,
+		State: Unknown, Detail: "the partition has no leader in this cluster that responds; see `chronik status`",
+	}
+	if hasDiverged(t, number) {
+		p.State, p.Detail = Diverged, "the source has lost or replaced records that were copied from it; "+
+			"delete the topic here and add it again, or promote it with --force"
+	}
+	return p
+}
+
+// describeLed returns the partitions of a topic that this node leads, and the earliest time up to which all were current.
+func (n *Node) describeLed(t *raftmeta.Topic) (part Topic, current time.Time) {
+	current = n.o.Now()
+	for _, number := range n.ledPartitions(t) {
+		led, p := leadershipOf(t, number), unknownPartition(t, number)
+		r := n.progressOf(led).snapshot()
+		if n.o.Sources == "" {
+			r.state, r.detail = SourceFile, errNoSources.Error()
+		}
+		if h := n.o.Host.Get(led.Key); h != nil {
+			if offsets, err := h.Replica.LeaderOffsets(led.epoch); err == nil {
+				p.HighWatermark, p.OpenTransactions = offsets.HighWatermark, len(h.Replica.Log().OpenTransactions())
+			}
+		}
+		if p.State != Diverged && p.HighWatermark >= 0 {
+			p.State, p.Detail = r.state, r.detail
+		}
+		if p.State == Copying {
+			p.SourceHighWatermark, p.Lag = r.sourceEnd, max(r.sourceEnd-p.HighWatermark, 0)
+		}
+		if !r.caughtUp.IsZero() {
+			p.CaughtUpMS, r.since = r.caughtUp.UnixMilli(), r.caughtUp
+		}
+		if r.since.Before(current) {
+			current = r.since
+		}
+		p.SkippedOffsets = r.skipped
+		part.Partitions, part.SyncError = append(part.Partitions, p), part.SyncError+r.syncError
+	}
+	return part, current
+}

@@ -1,0 +1,235 @@
+package mirror
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/chronik-stream/chronik/internal/uuid"
+	"github.com/chronik-stream/chronik/raftmeta"
+)
+
+const (
+	// A fetch asks for twice as much as the previous one returned, within these bounds. So an idle stream reserves
+	// little memory.
+	minFetchBytes = 128 << 10
+	maxFetchBytes = 4 << 20
+	// fetchWait is the length of a long poll, and busyWait replaces it while a partition waits for its followers.
+	fetchWait = 500 * time.Millisecond
+	busyWait  = 10 * time.Millisecond
+	// firstFetchWithIDs is the first version of Fetch that names topics by id.
+	firstFetchWithIDs = 13
+)
+
+// stream fetches the partitions that one broker of the source leads. It uses no fetch session, so it holds no state at
+// the source.
+type stream struct {
+	link    *link
+	node    *Node
+	remote  remote
+	broker  *kgo.Broker
+	copiers []*copier // one that has received records moves to the end, so that none starves
+	acked   signal
+	size    int64 // of the next fetch
+	buf     []byte
+}
+
+func newStream(l *link, broker int32) *stream {
+	return &stream{link: l, node: l.node, remote: l.remote, broker: l.remote.Broker(int(broker)), acked: make(signal, 1)}
+}
+
+func (s *stream) add(led leadership, r route) {
+	s.copiers = append(s.copiers, &copier{stream: s, led: led, route: r, progress: s.node.progressOf(led)})
+}
+
+func (s *stream) run(ctx context.Context) {
+	slices.SortFunc(s.copiers, func(a, b *copier) int {
+		return cmp.Or(cmp.Compare(a.topic, b.topic), cmp.Compare(a.led.Number, b.led.Number))
+	})
+	for s.node.rate.Wait(ctx, 0, s.node.maxRate) == nil && ctx.Err() == nil {
+		ready, wait := s.gather(ctx)
+		if len(ready) == 0 {
+			s.acked.wait(ctx, wait)
+			continue
+		}
+		if err := s.fetch(ctx, ready, wait); err != nil {
+			for _, c := range ready {
+				c.fail(ctx, err)
+			}
+		}
+	}
+}
+
+func (n *Node) maxRate() int64 { return n.o.Settings.Resolved().Long("mirror.max.bytes.per.second") }
+
+// gather returns the partitions that can be fetched now, and how soon another one may be.
+func (s *stream) gather(ctx context.Context) (ready []*copier, wait time.Duration) {
+	wait, now := fetchWait, s.node.o.Now()
+	var full error
+	if s.link.tenant != "" {
+		full = s.node.o.MayStore(s.link.tenant)
+	}
+	for _, c := range s.copiers {
+		var err error
+		switch {
+		case now.Before(c.retryAt):
+			wait = min(wait, c.retryAt.Sub(now))
+			continue
+		case c.unacked.Load() > maxUnackedBytes:
+			wait = min(wait, busyWait)
+			continue
+		case full != nil:
+			err = full
+		default:
+			err = c.prepare()
+		}
+		if err != nil {
+			c.fail(ctx, stop(Paused, err))
+			wait = min(wait, firstRetry)
+			continue
+		}
+		ready = append(ready, c)
+	}
+	return ready, wait
+}
+
+// fetch sends one Fetch and applies its response. An error concerns all of its partitions.
+func (s *stream) fetch(ctx context.Context, ready []*copier, wait time.Duration) error {
+	memory := s.node.o.Memory
+	size := max(min(max(s.size, minFetchBytes), maxFetchBytes, memory.Largest()/16, s.node.maxRate()), 1)
+	bounded, cancel := context.WithTimeout(ctx, lastRetry)
+	held, err := memory.Wait(bounded, s.link.tenant, 2*size) // the response, and the batches as they are appended
+	cancel()
+	if err != nil {
+		return stop(Paused, fmt.Errorf("no memory for a fetch: %w", err))
+	}
+	defer held.Release()
+	sent := s.node.o.Now()
+	answer, err := s.broker.Request(ctx, fetchRequest(ready, int32(size), wait))
+	if err != nil {
+		return err
+	}
+	resp := answer.(*kmsg.FetchResponse)
+	if err := kerr.ErrorForCode(resp.ErrorCode); err != nil {
+		return err
+	}
+	results, bytes := resultsOf(resp)
+	held.Set(2 * max(bytes, size)) // the first batch comes whole, whatever its size
+	s.size = 2 * bytes
+	s.node.rate.Take(bytes, s.node.maxRate(), s.node.o.Now())
+	confirm, err := s.confirmation(ctx, resp.Version, ready)
+	if err != nil {
+		return err
+	}
+	served := map[*copier]bool{}
+	for _, c := range ready {
+		p := cmp.Or(results[resultKey{id: c.topicID, number: c.led.Number}], results[resultKey{name: c.topic, number: c.led.Number}])
+		if p == nil {
+			continue // a throttled response is empty
+		}
+		if err := c.take(ctx, p, sent, confirm); err != nil {
+			c.fail(ctx, err)
+		}
+		if len(p.RecordBatches) > 0 {
+			served[c] = true
+		}
+	}
+	s.rotate(served)
+	return nil
+}
+
+func (s *stream) rotate(served map[*copier]bool) {
+	var last []*copier
+	s.copiers = slices.DeleteFunc(s.copiers, func(c *copier) bool {
+		if served[c] {
+			last = append(last, c)
+		}
+		return served[c]
+	})
+	s.copiers = append(s.copiers, last...)
+	if len(last) == 0 || cap(s.buf) > 2*maxFetchBytes {
+		s.buf = nil
+	}
+}
+
+// fetchRequest reads uncommitted records, with their markers. This cluster's last stable offset isolates its consumers.
+func fetchRequest(ready []*copier, size int32, wait time.Duration) *kmsg.FetchRequest {
+	req := kmsg.NewPtrFetchRequest()
+	req.ReplicaID, req.SessionEpoch = -1, -1
+	req.MaxWaitMillis, req.MinBytes, req.MaxBytes = int32(max(wait.Milliseconds(), 1)), 1, size
+	for _, c := range ready {
+		if n := len(req.Topics); n == 0 || req.Topics[n-1].Topic != c.topic {
+			req.Topics = append(req.Topics, kmsg.FetchRequestTopic{Topic: c.topic, TopicID: c.topicID})
+		}
+		p := kmsg.NewFetchRequestTopicPartition()
+		p.Partition, p.CurrentLeaderEpoch, p.FetchOffset, p.PartitionMaxBytes = c.led.Number, c.epoch, c.from, size
+		t := &req.Topics[len(req.Topics)-1]
+		t.Partitions = append(t.Partitions, p)
+	}
+	return req
+}
+
+// resultKey has the topic's name or its id, depending on the version of the response.
+type resultKey struct {
+	name   string
+	id     uuid.ID
+	number int32
+}
+
+func resultsOf(resp *kmsg.FetchResponse) (results map[resultKey]*kmsg.FetchResponseTopicPartition, bytes int64) {
+	results = map[resultKey]*kmsg.FetchResponseTopicPartition{}
+	for _, t := range resp.Topics {
+		for i := range t.Partitions {
+			p := &t.Partitions[i]
+			results[resultKey{t.Topic, t.TopicID, p.Partition}] = p
+			bytes += int64(len(p.RecordBatches))
+		}
+	}
+	return results, bytes
+}
+
+// confirmation returns a check that a response came from the topic that a mirror topic was copied from. An old version
+// of Fetch has only names, so that takes a Metadata request after the response.
+func (s *stream) confirmation(ctx context.Context, version int16, ready []*copier) (func(*raftmeta.Topic) error, error) {
+	if version >= firstFetchWithIDs {
+		return func(*raftmeta.Topic) error { return nil }, nil
+	}
+	names := make([]string, len(ready))
+	for i, c := range ready {
+		names[i] = c.topic
+	}
+	slices.Sort(names)
+	found, err := s.remote.describe(ctx, slices.Compact(names))
+	return func(t *raftmeta.Topic) error {
+		_, err := found.origin(t)
+		return err
+	}, err
+}
+
+// startOffset asks for the source's log start offset, which a response with OFFSET_OUT_OF_RANGE does not carry.
+func (s *stream) startOffset(ctx context.Context, c *copier) (int64, error) {
+	const earliest = -2
+	ctx, cancel := context.WithTimeout(ctx, requestWait)
+	defer cancel()
+	p := kmsg.NewListOffsetsRequestTopicPartition()
+	p.Partition, p.CurrentLeaderEpoch, p.Timestamp = c.led.Number, c.epoch, earliest
+	req := kmsg.NewPtrListOffsetsRequest()
+	req.ReplicaID = -1
+	req.Topics = []kmsg.ListOffsetsRequestTopic{{Topic: c.topic, Partitions: []kmsg.ListOffsetsRequestTopicPartition{p}}}
+	resp, err := req.RequestWith(ctx, s.broker)
+	if err != nil {
+		return 0, err
+	}
+	if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
+		return 0, errors.New("the source did not list the partition's start offset")
+	}
+	result := resp.Topics[0].Partitions[0]
+	return result.Offset, kerr.ErrorForCode(result.ErrorCode)
+}
