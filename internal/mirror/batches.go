@@ -17,8 +17,10 @@ import (
 )
 
 const (
-	// maxSpan limits the offsets of an empty batch, and of the batches in one append. A segment spans at most 2^31.
+	// maxSpan limits the offsets of an empty batch to what a restore expects of any batch.
 	maxSpan = 1 << 24
+	// maxAppendSpan limits the offsets of one append, which must fit into the 2^31 of a segment.
+	maxAppendSpan = 1 << 30
 	// maxGap limits the offsets that are filled at once, which then take 2,048 segments.
 	maxGap = 1 << 42
 	// magicAt is the position of the magic byte, in all record formats.
@@ -126,9 +128,13 @@ type writer struct {
 	err       error
 }
 
-func (w *writer) add(b record.Batch) {
-	w.fill(b.BaseOffset())
-	w.push(b)
+func (w *writer) write(got fetched) {
+	for _, b := range got.batches {
+		w.fill(b.BaseOffset())
+		w.push(b)
+	}
+	w.fill(got.next)
+	w.flush()
 }
 
 func (w *writer) fill(until int64) {
@@ -154,7 +160,7 @@ func (w *writer) abort(open []log.ProducerInfo, deleted int64, now time.Time) {
 }
 
 func (w *writer) push(b record.Batch) {
-	if w.err == nil && b.NextOffset()-w.base > maxSpan*64 {
+	if w.err == nil && b.NextOffset()-w.base > maxAppendSpan {
 		w.flush()
 	}
 	if w.err == nil {

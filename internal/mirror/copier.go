@@ -141,10 +141,11 @@ func (c *copier) copy(ctx context.Context, t *raftmeta.Topic, p *kmsg.FetchRespo
 	if err := c.followStart(ctx, t, got.start); err != nil {
 		return stop(Paused, err)
 	}
-	if got.next > c.offsets.End || got.end <= c.offsets.End { // otherwise the cause of the last error may still be there
-		c.pause = 0
-	}
 	c.began = true
+	if c.pause > 0 && got.next <= c.offsets.End && got.end > c.offsets.End {
+		return nil // only an append shows that the cause of the last error has gone
+	}
+	c.pause = 0
 	c.update(func(r *report) {
 		r.state, r.detail, r.sourceEnd = Copying, "", got.end
 		if max(got.next, c.offsets.End) >= got.end {
@@ -184,11 +185,7 @@ func (c *copier) append(ctx context.Context, t *raftmeta.Topic, got fetched) err
 	if skipped > 0 {
 		w.abort(l.OpenTransactions(), skipped, c.stream.node.o.Now())
 	}
-	for _, b := range got.batches {
-		w.add(b)
-	}
-	w.fill(got.next)
-	w.flush()
+	w.write(got)
 	c.stream.buf = w.buf
 	if w.err != nil {
 		return w.err

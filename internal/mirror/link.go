@@ -127,6 +127,9 @@ func (l *link) refresh(ctx context.Context, topics []*raftmeta.Topic) (complete 
 		l.digest = s.digest
 	}
 	found, err := l.remote.describe(ctx, namesOf(topics))
+	if err != nil && l.isCopying() {
+		return false, nil // the request went to a broker that is down, which must not stop the others
+	}
 	if err != nil {
 		return false, err
 	}
@@ -142,6 +145,15 @@ func (l *link) refresh(ctx context.Context, topics []*raftmeta.Topic) (complete 
 		l.node.sync(ctx, l.remote, found, topics)
 	}
 	return len(stopped) == 0, nil
+}
+
+func (l *link) isCopying() bool {
+	for led := range l.routes {
+		if l.node.progressOf(led).snapshot().state == Copying {
+			return true
+		}
+	}
+	return false
 }
 
 // unrouted lists partitions that cannot be fetched.
