@@ -194,6 +194,7 @@ func worstByRoute() map[string][]worstRequest {
 		"DELETE /v1/tenants/{tenant}", "GET /v1/backups", "POST /v1/backups", "GET /v1/backups/runs",
 		"GET /v1/backups/points/{cluster}/{index}", "DELETE /v1/backups/points/{cluster}/{index}", "GET /v1/backups/verification",
 		"POST /v1/backups/verification", "POST /v1/backups/restores", "GET /v1/backups/restores/{id}", "POST /v1/cluster/adopt-store",
+		"GET /v1/mirrors", "POST /v1/mirrors", "POST /v1/mirrors/move-group", "POST /v1/mirrors/promote",
 	} {
 		byRoute[route] = nil
 	}
