@@ -138,6 +138,6 @@ func TestDeleteOnTheClusterCoversTopics(t *testing.T) {
 }
 
 func isForSuperUsers(path string) bool {
-	return strings.HasPrefix(path, "/v1/tenants") || strings.HasPrefix(path, "/v1/backups") ||
+	return strings.HasPrefix(path, "/v1/tenants") || strings.HasPrefix(path, "/v1/backups") || strings.HasPrefix(path, "/v1/mirrors") ||
 		path == "/v1/debug/bundle" || path == "/v1/cluster/adopt-store"
 }
