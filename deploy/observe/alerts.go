@@ -77,6 +77,10 @@ var Alerts = []Alert{
 		"INSTANCE cannot upload to tiered storage, so its disk fills up"},
 	{"ChronikTieredObjectsMissing", page, `chronik_tier_missing_objects > 0`, 6 * time.Minute,
 		"INSTANCE finds that the object store has lost tiered records"},
+	{"ChronikMirrorUnhealthy", ticket,
+		`max by (job, tenant, topic) (max_over_time(chronik_mirror_stopped_partitions[2m]) > 0 or max_over_time(chronik_mirror_inconsistent[2m]) > 0` +
+			` or chronik_mirror_behind_seconds > seconds(1h) or increase(chronik_mirror_skipped_offsets_total[1h]) > 0)`, 10 * time.Minute,
+		"A mirror topic of JOB has stopped, is an hour behind, or differs from its source"},
 	{"ChronikCertificateEnds", ticket, `chronik_tls_expiry_seconds < 14 * 86400`, 5 * time.Minute,
 		"The certificate of LISTENER on INSTANCE expires within 14 days"},
 	{"ChronikHandlerBug", ticket,

@@ -173,6 +173,15 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} finds that the object store has lost tiered records"
           runbook_url: https://github.com/chronik-stream/chronik/blob/main/docs/runbooks/ChronikTieredObjectsMissing.md
+      - alert: ChronikMirrorUnhealthy
+        expr: >-
+          max by (job, tenant, topic) (max_over_time(chronik_mirror_stopped_partitions[2m]) > 0 or max_over_time(chronik_mirror_inconsistent[2m]) > 0 or chronik_mirror_behind_seconds > 3600 or increase(chronik_mirror_skipped_offsets_total[1h]) > 0)
+        for: 10m
+        labels:
+          severity: ticket
+        annotations:
+          summary: "A mirror topic of {{ $labels.job }} has stopped, is an hour behind, or differs from its source"
+          runbook_url: https://github.com/chronik-stream/chronik/blob/main/docs/runbooks/ChronikMirrorUnhealthy.md
       - alert: ChronikCertificateEnds
         expr: >-
           chronik_tls_expiry_seconds < 14 * 86400

@@ -42,6 +42,7 @@ var drills = map[string]drill{
 	"ChronikBackupDamaged":        {fault: damageBackup, shows: `the newest backup is damaged`, byHand: putObjectBack},
 	"ChronikStoreNotOwned":        {fault: emptyStore, shows: `not the object store that the cluster has used`, byHand: mountStore},
 	"ChronikCompactionOverdue":    {fault: holdCompaction, shows: `(?s)forgotten.*overdue_seconds [1-9]`, byHand: func(s *site) { s.run("chronik txn abort forgotten --yes") }},
+	"ChronikMirrorUnhealthy":      {fault: killSource, shows: `events, all partitions: unreachable`, byHand: func(s *site) { must(s.t, s.source.Start(s.bounded())) }},
 	"ChronikCertificateEnds":      {fault: shortCertificate, shows: `will expire`},
 	"ChronikHandlerBug":           {buggy: true, fault: meetBug, shows: `panics_total\{listener="PLAINTEXT"\} [1-9]`},
 }
@@ -206,6 +207,11 @@ func holdCompaction(s *site) {
 	s.t.Cleanup(client.Close)
 	must(s.t, client.BeginTransaction())
 	must(s.t, client.ProduceSync(s.bounded(), &kgo.Record{Topic: topic, Key: []byte("k")}).FirstErr())
+}
+
+func killSource(s *site) {
+	s.mirror()
+	must(s.t, s.source.Kill())
 }
 
 func stopConsumer(s *site) {

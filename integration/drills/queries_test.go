@@ -12,12 +12,14 @@ import (
 	"github.com/chronik-stream/chronik/deploy/observe"
 )
 
-// TestQueries runs every query against the Prometheus of a healthy cluster with a producer, a group and searches.
+// TestQueries runs every query against the Prometheus of a healthy cluster with a producer, a group, searches and a
+// mirror topic.
 func TestQueries(t *testing.T) {
 	t.Parallel()
 	s := startSite(t, binary, 0)
 	s.run("chronik topic create $TOPIC --partitions 3 --replication-factor 3 -c search.enable=true")
 	s.load(20)
+	s.mirror()
 	s.repeat(time.Second, func(context.Context) {
 		_, _ = s.try("chronik search $TOPIC; chronik consume $TOPIC --group billing -n 100") // if they never work, series are missing
 	})
@@ -29,7 +31,7 @@ func TestQueries(t *testing.T) {
 			s.prometheus.await(t, metric)
 		}
 	}
-	s.prometheus.awaitSilence(t, "Chronik(No|Partition|Below|Under|Directory|Records|Certificate|Handler).*") // the others depend on this machine's disk and pace
+	s.prometheus.awaitSilence(t, "Chronik(No|Partition|Below|Under|Directory|Records|Mirror|Certificate|Handler).*") // the others depend on this machine's disk and pace
 
 	const released = `chronik_search_chunks_pruned counter metrics should have "_total" suffix
 chronik_search_chunks_visited counter metrics should have "_total" suffix

@@ -105,6 +105,15 @@ var ruleCases = map[string][]ruleCase{
 		fires("a lifecycle rule", 8, "chronik_tier_missing_objects@a 3x30", "chronik_tier_missing_objects@b 0x30"),
 		silent("one sweep races with another", 30, "chronik_tier_missing_objects@a 0 1x4 0x30"),
 	},
+	"ChronikMirrorUnhealthy": {
+		fires("a partition has stopped", 10, "chronik_mirror_stopped_partitions@a 1x30"),
+		fires("its leader changes meanwhile", 10, "chronik_mirror_stopped_partitions@a 1x4 stale", "chronik_mirror_stopped_partitions@b _x5 0 1x30"),
+		fires("a topic is stale", 10, "chronik_mirror_inconsistent@a 1x30", "chronik_mirror_stopped_partitions@a 0x30"),
+		fires("it does not catch up", 71, "chronik_mirror_behind_seconds@a 0+60x80"),
+		fires("offsets were skipped", 30, "chronik_mirror_skipped_offsets_total@a 0 7x70"),
+		silent("they were skipped long ago", 70, "chronik_mirror_skipped_offsets_total@a 0 7x70"),
+		silent("the source restarts", 11, "chronik_mirror_stopped_partitions@a 0 1x4 0x30", "chronik_mirror_behind_seconds@a 0+60x5 0x30"),
+	},
 	"ChronikCertificateEnds": {
 		fires("13 days", 5, "chronik_tls_expiry_seconds@a 1123200-60x5"),
 		silent("15 days", 5, "chronik_tls_expiry_seconds@a 1296000-60x5"),

@@ -28,6 +28,7 @@ type site struct {
 	prometheus prometheus
 	client     *kgo.Client
 	victim     *fleet.Node       // node 3, which gets the faults
+	source     *fleet.Node       // another cluster, once mirror has started it
 	vars       map[string]string // of the shell
 }
 
@@ -39,7 +40,8 @@ func startSite(t *testing.T, broker string, diskBytes int64) *site {
 	s.certificate("CERT", "KEY", year)
 	var err error
 	s.Fleet, err = fleet.New(fleet.Options{
-		Binary: broker, Dir: s.dir, Flags: []string{"--tls-cert", s.vars["CERT"], "--tls-key", s.vars["KEY"], "--object-store", s.store()},
+		Binary: broker, Dir: s.dir,
+		Flags:    []string{"--tls-cert", s.vars["CERT"], "--tls-key", s.vars["KEY"], "--object-store", s.store(), "--mirror-sources", s.dir},
 		Settings: []string{fmt.Sprint("log.retention.check.interval.ms=", 300_000/faster), fmt.Sprint("log.segment.delete.delay.ms=", 60_000/faster), "group.initial.rebalance.delay.ms=0"},
 	})
 	must(t, err)
@@ -142,6 +144,17 @@ const topic = "orders"
 // create creates the topic with one partition on the given nodes, such as "3,1".
 func (s *site) create(replicas, flags string) {
 	s.run("chronik topic create $TOPIC --partitions 1 --replication-factor 3 "+flags, "chronik cluster reassign $TOPIC --wait --replicas "+replicas)
+}
+
+// mirror starts another cluster, and mirrors its topic events.
+func (s *site) mirror() {
+	other, err := fleet.New(fleet.Options{Binary: binary, Dir: filepath.Join(s.dir, "source"), Nodes: 1, Direct: true})
+	must(s.t, err)
+	s.t.Cleanup(func() { must(s.t, other.Close()) })
+	must(s.t, other.Start(s.bounded()))
+	s.source = other.Node(1)
+	s.run("echo 'bootstrap-server: "+s.source.Kafka+"' > old.yaml",
+		"chronik topic create events -b "+s.source.Kafka+" --http "+s.source.HTTP, "chronik mirror add old events")
 }
 
 // records returns n records of 1,000 bytes, with words that the index has not seen.
