@@ -264,6 +264,11 @@ spec:
                       <<: *name
                       description: >-
                         A Secret whose ca.crt has the CAs that the nodes trust as clients, in place of the public ones.
+                mirrorSources:
+                  <<: *name
+                  description: >-
+                    A Secret with a key NAME.yaml for each cluster that topics may be mirrored from, and the passwords
+                    and certificates that those files name.
                 backup:
                   description: The schedule of backups.
                   type: object

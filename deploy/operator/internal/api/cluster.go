@@ -21,21 +21,22 @@ type ChronikClusterList struct {
 }
 
 type ClusterSpec struct {
-	Image       string           `json:"image"`
-	Nodes       int              `json:"nodes"`
-	Storage     Storage          `json:"storage"`
-	Resources   Resources        `json:"resources"`
-	Config      map[string]Value `json:"config,omitempty"`
-	Listeners   []Listener       `json:"listeners,omitempty"`
-	TLS         TLS              `json:"tls"`
-	ObjectStore *ObjectStore     `json:"objectStore,omitempty"`
-	Backup      *Backup          `json:"backup,omitempty"`
-	Restore     *Restore         `json:"restore,omitempty"`
-	Pod         Pod              `json:"pod"`
-	Upgrade     string           `json:"upgrade"`
-	Rebalance   string           `json:"rebalance"`
-	Volumes     string           `json:"volumes"`
-	Paused      bool             `json:"paused,omitempty"`
+	Image         string           `json:"image"`
+	Nodes         int              `json:"nodes"`
+	Storage       Storage          `json:"storage"`
+	Resources     Resources        `json:"resources"`
+	Config        map[string]Value `json:"config,omitempty"`
+	Listeners     []Listener       `json:"listeners,omitempty"`
+	TLS           TLS              `json:"tls"`
+	ObjectStore   *ObjectStore     `json:"objectStore,omitempty"`
+	Backup        *Backup          `json:"backup,omitempty"`
+	Restore       *Restore         `json:"restore,omitempty"`
+	MirrorSources string           `json:"mirrorSources,omitempty"`
+	Pod           Pod              `json:"pod"`
+	Upgrade       string           `json:"upgrade"`
+	Rebalance     string           `json:"rebalance"`
+	Volumes       string           `json:"volumes"`
+	Paused        bool             `json:"paused,omitempty"`
 }
 
 type Storage struct {

@@ -26,6 +26,7 @@ const (
 	restartAnnotation  = "kubectl.kubernetes.io/restartedAt" // of kubectl rollout restart
 	bootstrapVariable  = "CHRONIK_BOOTSTRAP_EXPECT"
 	objectsDir         = "/objects"
+	mirrorSourcesDir   = "/mirror-sources"
 )
 
 func setSpec(c *api.ChronikCluster, template corev1.PodTemplateSpec) appsv1.StatefulSetSpec {
@@ -132,6 +133,11 @@ func addVolumes(spec *corev1.PodSpec, c *api.ChronikCluster) {
 	} else if store != nil && store.CASecret != "" {
 		mount("objects-ca", secret(store.CASecret))
 	}
+	if c.Spec.MirrorSources != "" {
+		sources := secret(c.Spec.MirrorSources)
+		sources.Secret.Optional = new(true) // a missing Secret stops the mirror topics, and must not stop the nodes
+		mount(mirrorSourcesDir[1:], sources)
+	}
 }
 
 func nodeContainer(c *api.ChronikCluster, replicated bool) corev1.Container {
@@ -223,6 +229,9 @@ func arguments(c *api.ChronikCluster, replicated bool) []string {
 	}
 	if location := objectStore(c); location != "" {
 		args = append(args, "--object-store="+literal(location))
+	}
+	if c.Spec.MirrorSources != "" {
+		args = append(args, "--mirror-sources="+mirrorSourcesDir)
 	}
 	return append(args, listenerArguments(c)...)
 }

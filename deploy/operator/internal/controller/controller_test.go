@@ -224,7 +224,7 @@ func TestArguments(t *testing.T) {
 		}
 	}
 	for _, flag := range []string{
-		"--advertise-file", "--http-tls", "--peer-tls=", "--object-store", "--restore", "--console",
+		"--advertise-file", "--http-tls", "--peer-tls=", "--object-store", "--restore", "--console", "--mirror-sources",
 	} {
 		if strings.Contains(strings.Join(args, " "), flag) {
 			t.Errorf("release 0.2 would not start with %s", flag)

@@ -108,8 +108,12 @@ func (p *topicPass) observe(ctx context.Context, resources []api.ChronikTopic) (
 	}
 	keys := map[string][]string{}
 	for _, r := range resources {
-		if _, ok := p.topics[r.TopicName()]; ok && len(r.Spec.Config)+len(r.Status.Configs) > 0 {
-			keys[r.TopicName()] = append(keys[r.TopicName()], withKeys(r.Status.Configs, texts(r.Spec.Config))...)
+		name := r.TopicName()
+		topic, ok := p.topics[name]
+		resized := r.Spec.Partitions != 0 && r.Spec.Partitions != len(topic.Partitions)
+		if ok && (resized || len(r.Spec.Config)+len(r.Status.Configs) > 0) {
+			keys[name] = append(keys[name], mirrorSourceKey, mirrorKeepKey)
+			keys[name] = append(keys[name], withKeys(r.Status.Configs, texts(r.Spec.Config))...)
 		}
 	}
 	p.configs, err = p.TopicConfigs(ctx, keys)
@@ -217,7 +221,11 @@ func (p *topicPass) apply(ctx context.Context, r *api.ChronikTopic) error {
 			have[key] = value
 		}
 	}
-	if change := difference(have, wanted, !upToDate(&s.Progress, r.Generation)); len(change) > 0 {
+	change := difference(have, wanted, !upToDate(&s.Progress, r.Generation))
+	if err := yieldToMirror(p.configs[name], change, s.Partitions, r.Spec.Partitions); err != nil {
+		return err
+	}
+	if len(change) > 0 {
 		if err := p.AlterTopicConfigs(ctx, name, change); err != nil {
 			return err
 		}

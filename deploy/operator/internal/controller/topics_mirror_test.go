@@ -1,0 +1,71 @@
+package controller
+
+import (
+	"maps"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/chronik-stream/chronik/deploy/operator/internal/admin"
+	"github.com/chronik-stream/chronik/deploy/operator/internal/api"
+	"github.com/chronik-stream/chronik/deploy/operator/internal/plan"
+)
+
+func TestMirrorSourcesAreMounted(t *testing.T) {
+	c := sampleCluster()
+	c.Spec.MirrorSources = "sources"
+	pod := podTemplate(c, true).Spec
+	volume, node := pod.Volumes[len(pod.Volumes)-1], pod.Containers[0]
+	if secret := volume.Secret; secret.SecretName != "sources" || secret.Optional == nil || !*secret.Optional {
+		t.Errorf("the volume is %+v", volume)
+	}
+	mount := node.VolumeMounts[len(node.VolumeMounts)-1]
+	if mount.Name != volume.Name || mount.MountPath != "/mirror-sources" || !slices.Contains(node.Args, "--mirror-sources=/mirror-sources") {
+		t.Errorf("mounts %+v, arguments %q", node.VolumeMounts, node.Args)
+	}
+}
+
+// The pass has no session, so any request to the cluster fails the test.
+func TestMirrorTopicIsLeftToItsSource(t *testing.T) {
+	for want, spec := range map[string]api.TopicSpec{
+		"":                        {Partitions: 2, Config: map[string]api.Value{"cleanup.policy": "compact, delete"}},
+		"spec.partitions to be 2": {Partitions: 3},
+		`retention.ms in spec.config to be "1000"`: {Config: map[string]api.Value{"retention.ms": "5", "segment.ms": "5"}},
+	} {
+		p := &topicPass{configs: map[string]map[string]string{"orders": {
+			mirrorSourceKey: "old", "retention.ms": "1000", "cleanup.policy": "compact,delete",
+		}}}
+		p.topics = map[string]admin.Topic{"orders": {Partitions: make([]plan.Partition, 2)}}
+		spec.Name, spec.Adopt = "orders", true
+		r := &api.ChronikTopic{Spec: spec}
+		r.Status.Configs = []string{mirrorSourceKey, "retention.ms"} // of an earlier spec
+		reason, waitingFor := explain(p.apply(t.Context(), r))
+		if (reason == "Blocked") != (want != "") || !strings.HasPrefix(waitingFor, want) {
+			t.Errorf("%+v: %s, waiting for %q", spec, reason, waitingFor)
+		}
+		if want == "" && (reason != "Ready" || slices.Contains(r.Status.Configs, "retention.ms")) {
+			t.Errorf("%s, and %v would be reset after the promotion", reason, r.Status.Configs)
+		}
+	}
+}
+
+func TestLocalConfigsOfAMirrorTopicChange(t *testing.T) {
+	change := admin.ConfigChange{"retention.ms": new("5"), "search.enable": nil, "cleanup.policy": nil}
+	must(t, yieldToMirror(map[string]string{mirrorSourceKey: "old", mirrorKeepKey: "true"}, change, 2, 0))
+	if got := slices.Sorted(maps.Keys(change)); !slices.Equal(got, []string{"retention.ms", "search.enable"}) {
+		t.Errorf("the change has %v", got)
+	}
+}
+
+func TestMirroredConfigsAreTheBrokers(t *testing.T) {
+	text, err := os.ReadFile("../../../../internal/config/mirror.go")
+	must(t, err)
+	for name, ours := range map[string][]string{"mirroredRetention": mirroredRetention, "mirroredAlways": mirroredAlways} {
+		list := regexp.MustCompile(name + ` += \[\]string\{[^}]*\}`).FindString(string(text))
+		if theirs := regexp.MustCompile(`[a-z]+(\.[a-z]+)+`).FindAllString(list, -1); !slices.Equal(ours, theirs) {
+			t.Errorf("%s is %v, and %v in the broker", name, ours, theirs)
+		}
+	}
+}
