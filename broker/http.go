@@ -50,7 +50,7 @@ func (b *Broker) openHTTP(life context.Context, gate *httpport.Gate, apiKeys *ke
 			return b.cluster.Call(ctx, address, cluster.MethodConsole, body)
 		},
 		Meta: b.meta, Host: b.host, Rights: b.rights, Settings: b.settings, Isolated: b.cluster.Isolated,
-		Schemas: b.schemas.Of, Budget: b.budget, Tasks: &b.tasks, Now: b.now, Logger: b.logger, Audit: b.audit,
+		Mirrors: b.mirrors.Describe, Schemas: b.schemas.Of, Budget: b.budget, Tasks: &b.tasks, Now: b.now, Logger: b.logger, Audit: b.audit,
 	})
 	b.web.Open(httpport.APIs{
 		Gate: gate, Console: b.console, Search: b.searching, Tenants: b.tenants, Backups: b.backups, Mirrors: b.mirrors, Audit: b.audit,

@@ -24,7 +24,8 @@ type Cluster struct {
 	Incomplete      []Incomplete       `json:"incomplete"`       // records are lost
 	Truncated       bool               `json:"truncated,omitempty"`
 
-	SingleReplicaTopics int `json:"single_replica_topics"` // have a partition with one replica
+	SingleReplicaTopics int `json:"single_replica_topics"`   // have a partition with one replica
+	MirrorTopics        int `json:"mirror_topics,omitempty"` // of the default tenant
 
 	// What is wrong with backups and tiered storage, and what may become so.
 	StoreProblems []string `json:"store_problems,omitempty"`

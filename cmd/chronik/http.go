@@ -134,6 +134,9 @@ type clusterState struct {
 	SingleReplicaTopics int      `json:"single_replica_topics"`
 	StoreProblems       []string `json:"store_problems"`
 	StoreWarnings       []string `json:"store_warnings"`
+	MirrorTopics        int      `json:"mirror_topics"`
+
+	mirrorWarnings []string
 }
 
 type brokerState struct {
@@ -194,7 +197,7 @@ func (s *clusterState) warnings() []string {
 		list = append(list, fmt.Sprintf("topics with a single replica: %d. They lose their records if one disk fails; add replicas with `chronik topic alter --replication-factor`",
 			s.SingleReplicaTopics))
 	}
-	return append(list, s.StoreWarnings...)
+	return append(append(list, s.StoreWarnings...), s.mirrorWarnings...)
 }
 
 func (s *clusterState) table() *table {

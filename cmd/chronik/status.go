@@ -4,8 +4,11 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/chronik-stream/chronik/internal/mirror"
 )
 
 type statusCmd struct {
@@ -29,6 +32,9 @@ func (c *statusCmd) Run(a *app) error {
 		return err
 	}
 	client.Close()
+	if state.MirrorTopics > 0 && !c.Check { // a health check must not wait for the leaders of mirror topics
+		state.mirrorWarnings = c.mirrorWarnings(a)
+	}
 	troubles := state.troubles()
 	if err := c.print(a, &state, raft, troubles); err != nil {
 		return err
@@ -37,6 +43,19 @@ func (c *statusCmd) Run(a *app) error {
 		return errors.New(strings.Join(troubles, "; "))
 	}
 	return nil
+}
+
+// mirrorWarnings is empty if the request fails, as it does for all but super users.
+func (c *statusCmd) mirrorWarnings(a *app) []string {
+	var status mirror.Status
+	if err := c.get(a.ctx, c.Timeout, "/v1/mirrors", &status); err != nil {
+		return nil
+	}
+	troubled := slices.DeleteFunc(status.Topics, func(t mirror.Topic) bool { return len(mirrorProblems(t)) == 0 })
+	if len(troubled) == 0 {
+		return nil
+	}
+	return []string{fmt.Sprintf("mirror topics with a problem: %d, such as %s; see `chronik mirror status`", len(troubled), escape(troubled[0].Name, ""))}
 }
 
 func (c *statusCmd) print(a *app, s *clusterState, raft json.RawMessage, troubles []string) error {

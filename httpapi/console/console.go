@@ -23,6 +23,7 @@ import (
 	"github.com/chronik-stream/chronik/httpapi/search"
 	"github.com/chronik-stream/chronik/internal/fresh"
 	"github.com/chronik-stream/chronik/internal/limits/budget"
+	"github.com/chronik-stream/chronik/internal/mirror"
 	"github.com/chronik-stream/chronik/internal/schemas/serde"
 	"github.com/chronik-stream/chronik/internal/security/audit"
 	"github.com/chronik-stream/chronik/internal/tasks"
@@ -39,7 +40,7 @@ type Client interface {
 	Produce(ctx context.Context, t *raftmeta.Topic, partition int32, batches [][]byte) (bases []int64, errs []error)
 }
 
-// Options are the dependencies of a Console. All are required, except Mode, Hosts and Audit.
+// Options are the dependencies of a Console. All are required, except Mode, Hosts, Mirrors and Audit.
 type Options struct {
 	// Mode is "on", "read", "off", or "auto", the default: on, but read-only for anonymous users unless Loopback.
 	Mode string
@@ -65,6 +66,8 @@ type Options struct {
 	Port http.Handler
 	// Call invokes ServePeer on the node at a peer address.
 	Call func(ctx context.Context, address string, body []byte) ([]byte, error)
+	// Mirrors returns the status of mirror topics.
+	Mirrors func(context.Context, []*raftmeta.Topic) []mirror.Topic
 
 	Meta     *raftmeta.Node
 	Host     *hosting.Host

@@ -118,6 +118,11 @@ func (q *request) seesAnything() bool {
 	return q.may.Super() || slices.ContainsFunc([]auth.Kind{auth.Topic, auth.Group, auth.Cluster}, some)
 }
 
+// isSuperUser reports whether the user is a super user of the cluster, not only of a tenant.
+func (c *Console) isSuperUser(q *request) bool {
+	return q.login.Tenant == "" && q.may.Super() && (!c.o.LoginRequired || c.o.Rights.Enforced(q.login.Caller).Super())
+}
+
 func (c *Console) permissions(q *request) clusterPermissions {
 	has := func(o auth.Operation) bool { return q.has(o, auth.Cluster, auth.TheCluster) }
 	onSomeTopic := func(o auth.Operation) bool { return q.may.Super() || q.may.HasSome(o, auth.Topic) }
@@ -126,7 +131,7 @@ func (c *Console) permissions(q *request) clusterPermissions {
 	enforced := c.o.Rights.Enforced(q.login.Caller)
 	monitor := has(auth.Describe) &&
 		(!c.o.Rights.IsolatesTenants() || enforced.Has(auth.Describe, auth.Cluster, auth.TheCluster))
-	super := home && q.may.Super() && (!c.o.LoginRequired || enforced.Super())
+	super := c.isSuperUser(q)
 	return clusterPermissions{
 		CreateTopics: writable && (has(auth.Create) || onSomeTopic(auth.Create)),
 		Produce:      writable && c.acceptsRecords() && onSomeTopic(auth.Write),

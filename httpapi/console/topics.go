@@ -21,13 +21,16 @@ type topicLine struct {
 	Bytes           *int64 `json:"bytes"`    // of one replica
 	Produced        *int64 `json:"produced"` // the sum of the end offsets, from which the app derives a rate
 
+	IsMirror bool        `json:"is_mirror"`
+	Mirror   *mirrorLine `json:"mirror"` // null for an ordinary topic, and without figures
+
 	Can topicPermissions `json:"can"`
 }
 
 type topicPermissions struct {
 	Read         bool `json:"read"`
 	Write        bool `json:"write"`
-	Alter        bool `json:"alter"`
+	Alter        bool `json:"alter"` // add partitions
 	Delete       bool `json:"delete"`
 	SeeConfigs   bool `json:"see_configs"`
 	AlterConfigs bool `json:"alter_configs"`
@@ -81,9 +84,16 @@ func (c *Console) listTopics(ctx context.Context, q *request) (any, error) {
 			return nil, err
 		}
 	}
+	var mirrors map[string]*mirrorLine
+	if values.Get("figures") != "false" {
+		mirrors, err = c.describeMirrors(ctx, q, page...)
+		if err != nil {
+			return nil, err
+		}
+	}
 	list := topicList{Topics: []topicLine{}, Total: len(topics)}
 	for _, t := range page {
-		list.Topics = append(list.Topics, c.topicLine(q, t, sums[keyOf(t.Name)]))
+		list.Topics = append(list.Topics, c.topicLine(q, t, sums[keyOf(t.Name)], mirrors[t.Name]))
 	}
 	return list, nil
 }
@@ -100,14 +110,15 @@ func sizesOf(topics []*raftmeta.Topic, sums tally, column string) map[*raftmeta.
 	return sizes
 }
 
-func (c *Console) topicLine(q *request, t *raftmeta.Topic, f figures) topicLine {
+func (c *Console) topicLine(q *request, t *raftmeta.Topic, f figures, status *mirrorLine) topicLine {
 	can := func(o auth.Operation) bool { return q.can(o, auth.Topic, t.Name) }
+	isMirror := config.IsMirror(t.Config)
 	line := topicLine{
 		Name: t.Name, Partitions: len(t.Partitions), Replicas: t.ReplicationFactor(),
-		Searchable: config.Searchable(t.Config),
+		Searchable: config.Searchable(t.Config), IsMirror: isMirror, Mirror: status,
 		Can: topicPermissions{
-			Read: q.has(auth.Read, auth.Topic, t.Name), Write: can(auth.Write) && c.acceptsRecords(),
-			Alter: can(auth.Alter), Delete: can(auth.Delete) || q.can(auth.Delete, auth.Cluster, auth.TheCluster),
+			Read: q.has(auth.Read, auth.Topic, t.Name), Write: can(auth.Write) && c.acceptsRecords() && !isMirror,
+			Alter: can(auth.Alter) && !isMirror, Delete: can(auth.Delete) || q.can(auth.Delete, auth.Cluster, auth.TheCluster),
 			SeeConfigs: q.has(auth.DescribeConfigs, auth.Topic, t.Name), AlterConfigs: can(auth.AlterConfigs),
 		},
 	}
@@ -150,6 +161,10 @@ func (c *Console) describeTopic(ctx context.Context, q *request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
+	mirrors, err := c.describeMirrors(ctx, q, t)
+	if err != nil {
+		return nil, err
+	}
 	var detail topicDetail
 	sum := tally{}
 	for i := range t.Partitions {
@@ -161,6 +176,6 @@ func (c *Console) describeTopic(ctx context.Context, q *request) (any, error) {
 		}
 		detail.Partitions = append(detail.Partitions, line)
 	}
-	detail.Topic = c.topicLine(q, t, sum[0])
+	detail.Topic = c.topicLine(q, t, sum[0], mirrors[t.Name])
 	return detail, nil
 }

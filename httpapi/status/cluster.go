@@ -11,6 +11,7 @@ import (
 	"github.com/chronik-stream/chronik/cluster"
 	"github.com/chronik-stream/chronik/hosting"
 	"github.com/chronik-stream/chronik/httpapi"
+	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
@@ -44,6 +45,9 @@ func (s *Node) Cluster() httpapi.Cluster {
 		}
 		if slices.ContainsFunc(t.Partitions, func(p raftmeta.Partition) bool { return len(p.Replicas) == 1 }) {
 			v.out.SingleReplicaTopics++
+		}
+		if t.Tenant == "" && config.IsMirror(t.Config) {
+			v.out.MirrorTopics++
 		}
 	}
 	v.countShards()

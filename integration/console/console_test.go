@@ -41,11 +41,11 @@ func must(t *testing.T, err error) {
 }
 
 // start returns three nodes with the super user root. They do not enforce ACLs yet.
-func start(t *testing.T) *cluster {
+func start(t *testing.T, flags ...string) *cluster {
 	binary, err := fleet.Build(t.Context(), "../..", t.TempDir())
 	must(t, err)
 	f, err := fleet.New(fleet.Options{
-		Binary: binary, Dir: t.TempDir(), Direct: true,
+		Binary: binary, Dir: t.TempDir(), Direct: true, Flags: flags,
 		Settings: []string{"super.users=User:root", "group.initial.rebalance.delay.ms=0"},
 	})
 	must(t, err)
@@ -122,6 +122,25 @@ func TestInBrowser(t *testing.T) {
 	c := start(t)
 	c.enforce()
 	c.run("console.test.js")
+}
+
+func TestMirrorInBrowser(t *testing.T) {
+	sources := t.TempDir()
+	c := start(t, "--mirror-sources", sources)
+	c.enforce()
+	other, err := fleet.New(fleet.Options{Binary: c.binary, Dir: t.TempDir(), Nodes: 1, Direct: true})
+	must(t, err)
+	t.Cleanup(func() { must(t, other.Close()) })
+	must(t, other.Start(c.patience()))
+	source := other.Node(1)
+	must(t, os.WriteFile(filepath.Join(sources, "old.yaml"), []byte("bootstrap-server: "+source.Kafka), 0o600))
+	client, err := kgo.NewClient(kgo.SeedBrokers(source.Kafka), kgo.DefaultProduceTopic("events"))
+	must(t, err)
+	defer client.Close()
+	c.create(client, 1, nil, "events")
+	must(t, client.ProduceSync(c.patience(), kgo.StringRecord("one"), kgo.StringRecord("two")).FirstErr())
+	t.Setenv("CHRONIK_SOURCE", fmt.Sprintf(`{"kafka": %q, "pid": %d}`, source.Kafka, source.Process().PID()))
+	c.run("mirror.test.js")
 }
 
 func TestPictures(t *testing.T) {

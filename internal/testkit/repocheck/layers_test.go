@@ -95,7 +95,7 @@ var components = map[string]component{
 	"httpapi/registry": {5, `auth rights httpapi settings raftmeta
 		internal/schemas internal/schemas/schemaid internal/schemas/serde internal/schemas/confluent`},
 	"httpapi/console": {5, `internal/lag auth authn rights httpapi httpapi/search hosting cluster settings partition raftmeta wire/record docs
-		internal/schemas/schemaid internal/schemas/serde`},
+		internal/mirror internal/schemas/schemaid internal/schemas/serde`},
 	"internal/httpport": {5, `auth authn rights settings raftmeta internal/mirror internal/storage/backup internal/schemas/confluent
 		httpapi httpapi/console httpapi/ingest httpapi/registry httpapi/search`},
 

@@ -113,6 +113,7 @@ export interface Cluster {
   incomplete: Incomplete[];
   truncated?: boolean;
   single_replica_topics: number;
+  mirror_topics?: number;
   store_problems?: string[];
   store_warnings?: string[];
 }
@@ -171,6 +172,8 @@ export interface TopicLine {
   records: number | null;
   bytes: number | null;
   produced: number | null;
+  is_mirror: boolean;
+  mirror: MirrorLine | null;
   can: TopicPermissions;
 }
 
@@ -335,6 +338,17 @@ export interface TransactionPartition {
   held_records: number;
 }
 
+export interface MirrorLine {
+  source: string;
+  state: string;
+  lag: number | null;
+  stops: MirrorStop[];
+  stale: boolean;
+  skipped_offsets: number;
+  sync_failed: boolean;
+  sync_detail: string;
+}
+
 export interface TopicPermissions {
   read: boolean;
   write: boolean;
@@ -372,4 +386,10 @@ export interface LagSeries {
   start: number;
   step: number;
   values: number[];
+}
+
+export interface MirrorStop {
+  state: string;
+  partitions: number;
+  detail: string;
 }

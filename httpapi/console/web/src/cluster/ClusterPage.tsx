@@ -75,7 +75,11 @@ const Transactions = ({ open }: { open: Transaction[] }) => (
           kind: "number",
           cell: (t) => count(t.partitions.reduce((sum, p) => sum + p.held_records, 0)),
         },
-        { title: "To abort it", minor: true, cell: (t) => <Command text={abortCommand(t)} /> },
+        {
+          title: "To abort it",
+          minor: true,
+          cell: (t) => (t.state === "Mirrored" ? "End it at the mirror's source" : <Command text={abortCommand(t)} />),
+        },
       ]}
     />
   </Card>

@@ -12,6 +12,7 @@ import { openDialog } from "../ui/Dialog";
 import { Icon } from "../ui/Icon";
 import { Configs } from "./Configs";
 import { confirmDelete, EnableSearch } from "./dialogs";
+import { MirrorStatus } from "./Mirror";
 import { Partitions } from "./Partitions";
 import { useRates } from "./rates";
 import { Health } from "./TopicsPage";
@@ -50,6 +51,7 @@ function Content({ detail }: { detail: TopicDetail }) {
   const rateOf = useRates([topic]);
   return (
     <>
+      {topic.mirror && <MirrorStatus mirror={topic.mirror} />}
       <Stats
         of={{
           Offsets: count(topic.records),

@@ -7,14 +7,20 @@ import { openDialog } from "../ui/Dialog";
 import { useList } from "../ui/list";
 import { Pager, Table } from "../ui/Table";
 import { CreateTopic } from "./dialogs";
+import { isUnhealthy, MirrorBadge } from "./Mirror";
 import { useRates } from "./rates";
 import { Welcome } from "./Welcome";
 
-export const Health = ({ topic: { offline, under_replicated, searchable } }: { topic: TopicLine }) => (
+export const Health = ({
+  topic: { offline, under_replicated, searchable, is_mirror, mirror },
+}: {
+  topic: TopicLine;
+}) => (
   <>
     {offline > 0 && <Badge tone="bad">{offline} offline</Badge>}
     {under_replicated > 0 && <Badge tone="warn">{under_replicated} under-replicated</Badge>}
-    {offline + under_replicated === 0 && <Badge tone="good">Healthy</Badge>}
+    {offline + under_replicated === 0 && !isUnhealthy(mirror) && <Badge tone="good">Healthy</Badge>}
+    {is_mirror && <MirrorBadge mirror={mirror} />}
     {searchable && <Badge tone="accent">Searchable</Badge>}
   </>
 );

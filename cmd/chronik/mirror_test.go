@@ -1,0 +1,83 @@
+package main
+
+import (
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/chronik-stream/chronik/broker"
+)
+
+func awaitMirrorStatus(t *testing.T, part string, flags ...string) {
+	t.Helper()
+	for end, tick := time.Now().Add(20*time.Second), time.Tick(50*time.Millisecond); ; <-tick {
+		got := ok(t, "", append([]string{"mirror", "status"}, flags...)...)
+		if strings.Contains(got, part) {
+			return
+		}
+		if time.Now().After(end) {
+			t.Fatalf("the status lacks %q:\n%s", part, got)
+		}
+	}
+}
+
+func TestMirrorCommands(t *testing.T) {
+	source, _ := nodeOn(t, t.TempDir())
+	source = append(source, "--http", os.Getenv("CHRONIK_HTTP"))
+	atSource := func(stdin string, args ...string) { ok(t, stdin, append(args, source...)...) }
+	atSource("", "topic", "create", "orders")
+	atSource("one\ntwo\nthree\n", "produce", "orders")
+	atSource("", "group", "reset", "billing", "--topic", "orders", "--to", "2")
+
+	sources := t.TempDir()
+	describeSource := func(text string) { // renames, so that the node never reads half a file
+		if err := os.WriteFile(filepath.Join(sources, "next"), []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		if err := os.Rename(filepath.Join(sources, "next"), filepath.Join(sources, "old.yaml")); err != nil {
+			t.Fatal(err)
+		}
+	}
+	flags, _ := nodeOn(t, t.TempDir(), func(o *broker.Options) {
+		o.MirrorSources, o.Config["mirror.promote.quiet.ms"], o.Config["mirror.sync.interval.ms"] = sources, "0", "100"
+	})
+	t.Setenv("CHRONIK_BOOTSTRAP_SERVER", flags[1])
+	prints := func(pattern string, args ...string) {
+		t.Helper()
+		if got := ok(t, "", args...); !regexp.MustCompile(pattern).MatchString(got) {
+			t.Errorf("chronik %s: %q does not match %s", strings.Join(args, " "), got, pattern)
+		}
+	}
+
+	fails(t, 1, "no such file", "mirror", "add", "old", "ord.*")
+	describeSource("bootstrap-server: " + source[1])
+	fails(t, 1, "add --keep", "mirror", "add", "old", "ord.*", "-c", "retention.ms=90d")
+	prints(`orders +1 +added`, "mirror", "add", "old", "ord.*")
+	prints(`orders +1 +skipped`, "mirror", "add", "old", "ord.*")
+	prints(`orders +0 +2\n`, "mirror", "move-group", "old", "billing")
+	awaitMirrorStatus(t, `"high_watermark": 3`, "--json")
+	prints(`orders +old +1 +copying +0\n$`, "mirror", "status", "--check")
+	if got := ok(t, "", "status"); strings.Contains(got, "mirror") {
+		t.Errorf("status warns of a healthy mirror: %s", got)
+	}
+	if r := command(t, "four\n", "produce", "orders"); r.code != 1 || !strings.Contains(r.stderr, "read-only mirror") {
+		t.Errorf("produce to a mirror topic: %+v", r)
+	}
+
+	describeSource("misspelled: true")
+	awaitMirrorStatus(t, "orders, all partitions: source-file")
+	prints(`source-file +-\n`, "mirror", "status")
+	fails(t, 1, "1 problem", "mirror", "status", "--check")
+	prints(`Warning: +mirror topics with a problem: 1, such as orders`, "status")
+	ok(t, "", "status", "--check")
+	describeSource("bootstrap-server: " + source[1])
+	awaitMirrorStatus(t, "copying")
+
+	prints(`Promoted topic orders`, "mirror", "promote", "old", "orders")
+	fails(t, 1, "no mirror topic matches", "mirror", "status", "old")
+	ok(t, "four\n", "produce", "orders")
+	prints(`^three\nfour\n$`, "consume", "orders", "--group", "billing")
+}
