@@ -159,6 +159,9 @@ func (n *Node) create(
 		Name: text(origin.Topic), Partitions: len(origin.Partitions), ReplicationFactor: cmp.Or(req.ReplicationFactor, admin.Default),
 		Config: map[string]*string{},
 	}
+	if req.Keep {
+		delete(source.values, "retention.bytes") // the source's limit would silently cut a longer retention.ms short
+	}
 	for _, configs := range []map[string]string{source.values, req.Configs} {
 		for name, value := range configs {
 			want.Config[name] = &value
@@ -190,7 +193,7 @@ func (n *Node) create(
 func (n *Node) addWarnings(req AddRequest) []string {
 	warnings := []string{}
 	if req.Keep && req.Configs["retention.ms"] == "" {
-		warnings = append(warnings, "the topics start with the source's retention; to keep records longer, raise retention.ms with `chronik topic alter`")
+		warnings = append(warnings, "the topics start with the source's retention.ms; to keep records longer, raise it with `chronik topic alter`")
 	}
 	for subject := range n.o.Meta.Image().Subjects(req.Tenant, "") {
 		return append(warnings, fmt.Sprintf("the schema registry here has subjects, such as %.100s. Mirrored records keep the source's "+
