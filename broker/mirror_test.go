@@ -213,6 +213,20 @@ func TestMirrorFollowsDeletionsAndConfigs(t *testing.T) {
 		t.Errorf("with keep, retention.ms became %s", topic.Config["retention.ms"])
 	}
 	until(t, "the skipped offset is not counted", func() bool { return s.metric("chronik_mirror_skipped_offsets_total") == 1 })
+
+	// A new leader knows of that gap, and finds one in a partition that was still empty.
+	s.source.createTopic("empty", 1)
+	s.add(`"topics":"empty"`)
+	s.stop()
+	s.source.write("empty", "a", "b")
+	s.source.deleteBefore("empty", 2)
+	s.start()
+	s.awaitCopy("empty")
+	for topic, want := range map[string]int64{"follows": 0, "keeps": 1, "empty": 2} {
+		if got := s.status(topic).Partitions[0].SkippedOffsets; got != want {
+			t.Errorf("%s has skipped %d offsets, want %d", topic, got, want)
+		}
+	}
 }
 
 func TestMirrorStopsWhenTheSourceChanges(t *testing.T) {

@@ -12,6 +12,8 @@ const (
 	MirrorSource    = "mirror.source"
 	MirrorClusterID = "mirror.source.cluster.id"
 	MirrorTopicID   = "mirror.source.topic.id"
+	MirrorStarts    = "mirror.source.start.offsets"
+	MirrorSkipped   = "mirror.skipped"
 	MirrorKeep      = "mirror.keep"
 	MirrorCaughtUp  = "mirror.caught.up.ms"
 	MirrorStale     = "mirror.stale"
@@ -23,6 +25,8 @@ var Mirror = newSchema("mirror", []*Key{
 	nullable(MirrorSource, TypeString, "Name of the source that the topic is copied from.", readOnly),
 	nullable(MirrorClusterID, TypeString, "Cluster id of the source.", readOnly),
 	nullable(MirrorTopicID, TypeString, "Id of the topic at the source.", readOnly),
+	nullable(MirrorStarts, TypeList, "Log start offsets at the source when the topic was added, as PARTITION:OFFSET.", readOnly),
+	nullable(MirrorSkipped, TypeList, "What the source deleted before it was copied, as PARTITION:COUNT:END_OFFSET:TIME_MS.", readOnly),
 	nullable(MirrorKeep, TypeBoolean, "Whether the topic keeps records that the source has deleted.", readOnly),
 	nullable(MirrorCaughtUp, TypeLong, "A time at which all partitions had caught up, in ms since the epoch.", readOnly),
 	nullable(MirrorStale, TypeBoolean, "Whether the source may have removed tombstones or markers before they were copied.", readOnly),

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -64,11 +65,14 @@ func (n *Node) Add(ctx context.Context, req AddRequest) (AddResult, error) {
 	}
 	state[config.MirrorClusterID] = found.clusterID
 	configs, batch := r.configs(ctx, names), n.o.Admin.NewBatch(req.Tenant, true, nil)
+	bounded, cancel := context.WithTimeout(ctx, requestWait)
+	defer cancel()
+	starts, _ := kadm.NewClient(r.Client).ListStartOffsets(bounded, names...) // encodeStarts finds the partitions that failed
 	for _, name := range names {
 		a := Addition{Name: name, Partitions: len(found.topics[name].Partitions), Result: "added"}
 		if t, exists := n.o.Meta.Image().Topic(req.Tenant, name); exists {
 			a.Result, a.Reason = "skipped", whyExists(t, found)
-		} else if err := n.create(ctx, batch, req, found.topics[name], configs[name], state); err != nil {
+		} else if err := n.create(ctx, batch, req, found.topics[name], configs[name], starts, state); err != nil {
 			a.Result, a.Reason = "failed", err.Error()
 		}
 		result.Topics = append(result.Topics, a)
@@ -146,7 +150,8 @@ func whyExists(t *raftmeta.Topic, found catalog) string {
 
 // create validates and places a topic in a dry run, and then creates it together with its state.
 func (n *Node) create(
-	ctx context.Context, dryRun *admin.Batch, req AddRequest, origin *kmsg.MetadataResponseTopic, source sourceConfigs, state map[string]string,
+	ctx context.Context, dryRun *admin.Batch, req AddRequest, origin *kmsg.MetadataResponseTopic,
+	source sourceConfigs, starts kadm.ListedOffsets, state map[string]string,
 ) error {
 	if err := cmp.Or(kerr.ErrorForCode(origin.ErrorCode), source.err); err != nil {
 		return err
@@ -154,6 +159,10 @@ func (n *Node) create(
 	id := uuid.ID(origin.TopicID)
 	if id.IsZero() {
 		return errors.New("the source has no topic ids, which need Kafka 2.8 or later and the same inter.broker.protocol.version")
+	}
+	firstStarts, err := encodeStarts(starts, text(origin.Topic), len(origin.Partitions))
+	if err != nil {
+		return err
 	}
 	want := admin.NewTopic{
 		Name: text(origin.Topic), Partitions: len(origin.Partitions), ReplicationFactor: cmp.Or(req.ReplicationFactor, admin.Default),
@@ -178,6 +187,9 @@ func (n *Node) create(
 	cmd := &raftmeta.CreateTopic{ID: t.ID, Tenant: req.Tenant, Name: t.Name, Config: t.Config}
 	maps.Copy(cmd.Config, state)
 	cmd.Config[config.MirrorTopicID] = id.String()
+	if firstStarts != "" {
+		cmd.Config[config.MirrorStarts] = firstStarts
+	}
 	for _, p := range t.Partitions {
 		cmd.Assignments = append(cmd.Assignments, p.Replicas)
 	}

@@ -141,13 +141,12 @@ func (c *copier) copy(ctx context.Context, t *raftmeta.Topic, p *kmsg.FetchRespo
 	if err := c.followStart(ctx, t, got.start); err != nil {
 		return stop(Paused, err)
 	}
-	c.began = true
 	if c.pause > 0 && got.next <= c.offsets.End && got.end > c.offsets.End {
 		return nil // only an append shows that the cause of the last error has gone
 	}
 	c.pause = 0
 	c.update(func(r *report) {
-		r.state, r.detail, r.sourceEnd = Copying, "", got.end
+		r.state, r.detail, r.sourceEnd, r.heard = Copying, "", got.end, sent
 		if max(got.next, c.offsets.End) >= got.end {
 			r.caughtUp = sent
 		}
@@ -169,34 +168,26 @@ func (c *copier) verify(got fetched) error {
 
 // append adds what the response has beyond the end of the log.
 func (c *copier) append(ctx context.Context, t *raftmeta.Topic, got fetched) error {
-	end, l := c.offsets.End, c.host.Replica.Log()
+	end := c.offsets.End
 	got, err := got.after(end)
 	if err != nil || got.next <= end {
 		return err
 	}
-	first := end == 0 && !c.began
-	if first {
-		c.floor = got.start
-	} else if err := c.markIfStale(ctx, t, got); err != nil {
+	deleted := min(got.start, got.firstOffset()) // the source has nothing before it
+	err = c.markIfStale(ctx, t, got)
+	if err == nil && deleted > max(end, c.floor) {
+		err = c.noteSkip(ctx, t, max(end, c.floor), deleted)
+	}
+	if err != nil {
 		return stop(Paused, err)
 	}
 	w := writer{buf: c.stream.buf[:0], base: end, end: end, put: c.put}
-	skipped := max(min(got.start, got.firstOffset())-end, 0)
-	if skipped > 0 {
-		w.abort(l.OpenTransactions(), skipped, c.stream.node.o.Now())
+	if deleted > end {
+		w.abort(c.host.Replica.Log().OpenTransactions(), deleted-end, c.stream.node.o.Now())
 	}
 	w.write(got)
 	c.stream.buf = w.buf
-	if w.err != nil {
-		return w.err
-	}
-	if skipped > 0 && !first {
-		c.update(func(r *report) { r.skipped += skipped })
-		c.stream.node.metrics.skipped.Add(float64(skipped))
-		c.stream.node.o.Logger.Warn("the source deleted records before they were mirrored",
-			"log", l.Ident().String(), "from", end, "offsets", skipped)
-	}
-	return nil
+	return w.err
 }
 
 func (c *copier) put(batches []byte) error {
@@ -232,7 +223,7 @@ func (a *appendAck) Acked(log.Appended, error) {
 // missing offset, and a lag long enough for the source's compaction to have removed one.
 func (c *copier) markIfStale(ctx context.Context, t *raftmeta.Topic, got fetched) error {
 	cfg := c.host.Config()
-	if !cfg.CleanupCompact || t.Config[config.MirrorStale] != "" || got.isDense(c.offsets.End) {
+	if !cfg.CleanupCompact || c.offsets.End <= c.floor || t.Config[config.MirrorStale] != "" || got.isDense(c.offsets.End) {
 		return nil
 	}
 	caughtUp := max(notedCaughtUp(t), c.snapshot().caughtUp.UnixMilli())

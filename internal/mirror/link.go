@@ -53,6 +53,7 @@ type route struct {
 	topic         string
 	topicID       uuid.ID
 	broker, epoch int32
+	floor         int64 // see firstStart
 }
 
 // signal wakes one goroutine.
@@ -182,7 +183,7 @@ func (l *link) plan(topics []*raftmeta.Topic, found catalog) (routes map[leaders
 			case p == nil || p.Leader < 0:
 				offline.numbers = append(offline.numbers, number)
 			default:
-				routes[leadershipOf(t, number)] = route{t.Name, origin.TopicID, p.Leader, p.LeaderEpoch}
+				routes[leadershipOf(t, number)] = route{t.Name, origin.TopicID, p.Leader, p.LeaderEpoch, firstStart(t, int32(number))}
 			}
 		}
 		if offline.numbers != nil {

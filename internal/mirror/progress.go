@@ -58,10 +58,6 @@ func stateOf(err error) State {
 
 // progress is what a leader remembers about a partition from one connection to the next.
 type progress struct {
-	// Only the partition's copier uses these.
-	began bool  // a fetch has succeeded
-	floor int64 // the source's log start offset when the log here was empty
-
 	mu sync.Mutex // guards report
 	report
 }
@@ -71,10 +67,10 @@ type report struct {
 	state     State
 	detail    string
 	sourceEnd int64     // the source's high watermark in the last response
+	heard     time.Time // when that was requested
 	caughtUp  time.Time // when the log last had all that the source had; zero if it has not in this leader epoch
 	since     time.Time // when this leader epoch began
-	skipped   int64
-	syncError string // of partition 0: why the topic's configs or partition count do not follow the source
+	syncError string    // of partition 0: why the topic's configs or partition count do not follow the source
 }
 
 func newProgress(now time.Time) *progress {

@@ -110,8 +110,8 @@ func (r remote) ends(ctx context.Context, topics []*raftmeta.Topic) (kadm.Listed
 	return ends, found, err
 }
 
-func endOf(ends kadm.ListedOffsets, topic string, number int32) (int64, bool) {
-	o, ok := ends.Lookup(topic, number)
+func offsetOf(listed kadm.ListedOffsets, topic string, number int32) (int64, bool) {
+	o, ok := listed.Lookup(topic, number)
 	return o.Offset, ok && o.Err == nil && o.Offset >= 0
 }
 
@@ -158,7 +158,7 @@ func (p *promotion) obstacles() (lasting, passing []string) {
 		}
 		for _, part := range p.status[i].Partitions {
 			name := fmt.Sprintf("%s:%d", t.Name, part.Partition)
-			switch end, known := endOf(p.ends, t.Name, part.Partition); {
+			switch end, known := offsetOf(p.ends, t.Name, part.Partition); {
 			case part.State == Diverged:
 				lasting = append(lasting, fmt.Sprintf("%s is in state %s: %s", name, part.State, part.Detail))
 			case part.State != Copying:
@@ -185,8 +185,8 @@ func (p *promotion) obstacles() (lasting, passing []string) {
 func (p *promotion) moved(before, after kadm.ListedOffsets) (list []string) {
 	for _, t := range p.topics {
 		for number := range int32(max(len(t.Partitions), len(after[t.Name]))) {
-			was, _ := endOf(before, t.Name, number)
-			switch is, known := endOf(after, t.Name, number); {
+			was, _ := offsetOf(before, t.Name, number)
+			switch is, known := offsetOf(after, t.Name, number); {
 			case !known:
 				list = append(list, fmt.Sprintf("%s:%d: the source does not list its end offset, so it may have new records", t.Name, number))
 			case is != was:
@@ -262,6 +262,9 @@ func (p *promotion) detach(ctx context.Context, force bool) error {
 		ops = append(ops, raftmeta.ConfigOp{Kind: raftmeta.ConfigDelete, Key: key.Name})
 	}
 	for _, t := range p.topics {
+		if t.Config[config.MirrorSkipped] != "" {
+			p.Warnings = append(p.Warnings, t.Name+" lacks records that the source deleted before they were copied")
+		}
 		if !force {
 			if err := p.node.takeConfigs(ctx, t, p.configs[t.Name]); err != nil {
 				p.Warnings = append(p.Warnings, fmt.Sprintf("%s keeps its configs: %v", t.Name, err))

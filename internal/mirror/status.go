@@ -39,9 +39,9 @@ type Partition struct {
 	SourceHighWatermark int64  `json:"source_high_watermark"`
 	Lag                 int64  `json:"lag"`
 	OpenTransactions    int    `json:"open_transactions"`
-	// The leader counts these two from its election on.
-	CaughtUpMS     int64 `json:"caught_up_ms"`    // when it last had all records of the source, since the epoch; 0 if never
-	SkippedOffsets int64 `json:"skipped_offsets"` // that the source deleted before they were copied
+	SkippedOffsets      int64  `json:"skipped_offsets"` // that the source deleted before they were copied
+	// CaughtUpMS is when the leader last had all records of the source, since the epoch. It is 0 if this leader never had.
+	CaughtUpMS int64 `json:"caught_up_ms"`
 }
 
 // Status describes the selected mirror topics.
@@ -63,7 +63,7 @@ func (n *Node) Describe(ctx context.Context, topics []*raftmeta.Topic) []Topic {
 			Name: t.Name, Source: t.Config[config.MirrorSource], Keep: t.Config[config.MirrorKeep] == "true", Stale: t.Config[config.MirrorStale] != "",
 		}
 		for number, p := range t.Partitions {
-			list[i].Partitions = append(list[i].Partitions, unknownPartition(t, number))
+			list[i].Partitions = append(list[i].Partitions, n.unknownPartition(t, number))
 			asks[p.Leader] = cmp.Or(asks[p.Leader], &peerRequest{})
 			if ask := asks[p.Leader]; len(ask.Describe) == 0 || ask.Describe[len(ask.Describe)-1] != t.ID {
 				ask.Describe = append(ask.Describe, t.ID)
@@ -101,10 +101,11 @@ func (t *Topic) summarize() {
 	}
 }
 
-func unknownPartition(t *raftmeta.Topic, number int) Partition {
+func (n *Node) unknownPartition(t *raftmeta.Topic, number int) Partition {
 	p := Partition{
 		Partition: int32(number), Leader: t.Partitions[number].Leader, HighWatermark: -1, SourceHighWatermark: -1, Lag: -1,
-		State: Unknown, Detail: "the partition has no leader in this cluster that responds; see `chronik status`",
+		SkippedOffsets: n.skippedOffsets(t, int32(number)),
+		State:          Unknown, Detail: "the partition has no leader in this cluster that responds; see `chronik status`",
 	}
 	if hasDiverged(t, number) {
 		p.State, p.Detail = Diverged, "the source has lost or replaced records that were copied from it; "+
@@ -117,7 +118,7 @@ func unknownPartition(t *raftmeta.Topic, number int) Partition {
 func (n *Node) describeLed(t *raftmeta.Topic) (part Topic, current time.Time) {
 	current = n.o.Now()
 	for _, number := range n.ledPartitions(t) {
-		led, p := leadershipOf(t, number), unknownPartition(t, number)
+		led, p := leadershipOf(t, number), n.unknownPartition(t, number)
 		r := n.progressOf(led).snapshot()
 		if n.o.Sources == "" {
 			r.state, r.detail = SourceFile, errNoSources.Error()
@@ -130,7 +131,7 @@ func (n *Node) describeLed(t *raftmeta.Topic) (part Topic, current time.Time) {
 		if p.State != Diverged && p.HighWatermark >= 0 {
 			p.State, p.Detail = r.state, r.detail
 		}
-		if p.State == Copying {
+		if p.State == Copying && n.o.Now().Sub(r.heard) < requestWait {
 			p.SourceHighWatermark, p.Lag = r.sourceEnd, max(r.sourceEnd-p.HighWatermark, 0)
 		}
 		if !r.caughtUp.IsZero() {
@@ -139,7 +140,6 @@ func (n *Node) describeLed(t *raftmeta.Topic) (part Topic, current time.Time) {
 		if r.since.Before(current) {
 			current = r.since
 		}
-		p.SkippedOffsets = r.skipped
 		part.Partitions, part.SyncError = append(part.Partitions, p), part.SyncError+r.syncError
 	}
 	return part, current
