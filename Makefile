@@ -93,7 +93,7 @@ test-replication: build test-long ## Replication and storage: simulators, seeded
 
 test-clients: build fuzz-seeded ## The protocol: stock clients, Apache Kafka beside Chronik, the manual's commands (needs root)
 	./integration/setup.sh clients
-	$(SUITE) ./integration ./integration/parity ./integration/schemas
+	$(SUITE) ./integration ./integration/parity ./integration/schemas ./integration/mirror
 
 test-search: build ## Search and ingest under faults, against scans and the requests of log shippers
 	./integration/setup.sh search
@@ -224,7 +224,14 @@ shippers: ## Run real log shippers, Java clients, alerting and export tools agai
 
 examples: export CHRONIK_ALL_EXAMPLES = 1
 examples: clients ## Type the README of each example, those with Java too (needs root)
-	$(TEST) -count=1 -v -timeout 20m -run '^Test(Examples|Demo|MigrationPage)$$' ./integration
+	$(TEST) -count=1 -v -timeout 20m -run '^Test(Examples|Demo)$$' ./integration
+
+.PHONY: mirror-test
+mirror-test: export CHRONIK_MIRROR = 1
+mirror-test: build ## Mirror from Apache Kafka 4.4, 3.9 and 2.8 under faults, move real clients, and follow the migration guide (needs root)
+	./integration/setup.sh clients old-kafka mirrormaker
+	$(SUITE) -v -parallel 4 ./integration/mirror
+	$(SUITE) -v -run '^TestMigration' ./integration
 
 soak: MINUTES = 80
 soak: ## Add MINUTES under load and faults, on CLUSTERS at once, to docs/soak.tsv, and say what its hours allow; RELEASE=TAG starts over

@@ -2,6 +2,7 @@
 # Installs what the slow suites need into .cache/integration of this repository. Each part leaves a stamp named after the
 # hash of what pins it, so a second run costs milliseconds and a changed pin installs again.
 # Usage: setup.sh [clients|search|console|monitoring|scripts]...   The default is all of them.
+# The areas old-kafka and mirrormaker are only installed on request.
 set -euo pipefail
 
 here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
@@ -108,6 +109,18 @@ other_jars() {
   mvn -q -B -f "$here/clients/java/pom.xml" dependency:copy@others -DoutputDirectory="$cache/other-jars"
 }
 
+# kafka_2_8 is the oldest source of mirror topics, with its ZooKeeper.
+kafka_2_8() {
+  rm -rf "$cache/kafka-2.8"
+  mvn -q -B -f "$here/clients/java/pom.xml" -Dkafka.version=2.8.2 dependency:copy-dependencies -DincludeScope=runtime \
+    -DexcludeArtifactIds=slf4j-log4j12 -DoutputDirectory="$cache/kafka-2.8"
+}
+
+mirrormaker() {
+  rm -rf "$cache/mirrormaker"
+  mvn -q -B -f "$here/clients/mirror/pom.xml" dependency:copy-dependencies -DincludeScope=runtime -DoutputDirectory="$cache/mirrormaker"
+}
+
 # classes compiles the driver that runs Kafka's tools in one JVM, and archives what such a JVM loads, which halves its start.
 classes() {
   rm -rf "$cache/classes" "$cache/driver.jsa"
@@ -157,4 +170,11 @@ if wants clients; then
   part jars "$here/clients/java/pom.xml" -- jars
   part other-jars "$here/clients/java/pom.xml" -- other_jars
   part classes "$here/clients/java/pom.xml" "$here"/clients/java/src/*.java -- classes
+fi
+if wants old-kafka; then
+  part kafka-2.8 "$here/clients/java/pom.xml" -- kafka_2_8
+  CHRONIK_REFERENCE=3.9.1 "$here/reference.sh" fetch
+fi
+if wants mirrormaker; then
+  part mirrormaker "$here/clients/mirror/pom.xml" -- mirrormaker
 fi
