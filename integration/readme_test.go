@@ -77,6 +77,9 @@ func shellBlocks(t *testing.T) (blocks []block) {
 	}
 	for _, found := range regexp.MustCompile("(?ms)^```(sh|python)\n(.*?)^```$").FindAllStringSubmatch(string(text), -1) {
 		b := block{language: found[1], text: found[2]}
+		if strings.Contains(b.text, "--mirror-sources") {
+			continue // TestMigrationPage runs it, beside Kafka
+		}
 		for word, want := range prints {
 			if strings.Contains(b.text, word) {
 				b.prints = want

@@ -1,4 +1,4 @@
-"""One member of a group: BOOTSTRAP NAME PROTOCOL. See groupMember in consumer_members_test.go."""
+"""One member of a group: BOOTSTRAP NAME PROTOCOL [GROUP]. See groupMember in consumer_members_test.go."""
 
 import select
 import sys
@@ -15,8 +15,8 @@ def say(what: str) -> Callable[[Consumer, list[TopicPartition]], None]:
     return callback
 
 
-def main(bootstrap: str, name: str, protocol: str) -> None:
-    config = {"bootstrap.servers": bootstrap, "group.id": name, "auto.offset.reset": "earliest", "auto.commit.interval.ms": 300}
+def main(bootstrap: str, name: str, protocol: str, group: str = "") -> None:
+    config = {"bootstrap.servers": bootstrap, "group.id": group or name, "auto.offset.reset": "earliest", "auto.commit.interval.ms": 300}
     if protocol == "consumer":
         config["group.protocol"] = "consumer"
     else:
