@@ -226,12 +226,17 @@ examples: export CHRONIK_ALL_EXAMPLES = 1
 examples: clients ## Type the README of each example, those with Java too (needs root)
 	$(TEST) -count=1 -v -timeout 20m -run '^Test(Examples|Demo)$$' ./integration
 
-.PHONY: mirror-test
+.PHONY: mirror-test bench-mirror
 mirror-test: export CHRONIK_MIRROR = 1
 mirror-test: build ## Mirror from Apache Kafka 4.4, 3.9 and 2.8 under faults, move real clients, and follow the migration guide (needs root)
 	./integration/setup.sh clients old-kafka mirrormaker
 	$(SUITE) -v -parallel 4 ./integration/mirror
 	$(SUITE) -v -run '^TestMigration' ./integration
+	$(GO) run ./bench/mirror --pairs 1 --records 6000
+
+bench-mirror: build ## Copy a backlog from Apache Kafka with a mirror topic and with MirrorMaker 2: 4 minutes
+	./integration/setup.sh clients mirrormaker
+	$(GO) run ./bench/mirror $(BENCHFLAGS)
 
 soak: MINUTES = 80
 soak: ## Add MINUTES under load and faults, on CLUSTERS at once, to docs/soak.tsv, and say what its hours allow; RELEASE=TAG starts over
