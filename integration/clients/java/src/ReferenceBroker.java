@@ -57,7 +57,7 @@ public final class ReferenceBroker {
       System.exit(code);
     }
     new Thread(() -> kafka.Kafka.main(new String[] {properties.toString()}), "broker").start();
-    try (Admin admin = Admin.create(Map.of("bootstrap.servers", address))) {
+    try (Admin admin = Admin.create(Map.of("bootstrap.servers", address, "default.api.timeout.ms", "300000"))) {
       while (admin.describeCluster().nodes().get().isEmpty()) {
         Thread.sleep(50);
       }
