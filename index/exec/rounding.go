@@ -1,6 +1,7 @@
 package exec
 
 import (
+	"math"
 	"time"
 
 	"github.com/chronik-stream/chronik/index/dsl"
@@ -52,6 +53,9 @@ func (r *rounding) begin(ms int64) int64 {
 	if interval := r.even(); interval > 0 {
 		for {
 			start, ok := r.evenStart(ms, interval)
+			if start > ms { // the first bucket begins before the lowest time
+				return math.MinInt64
+			}
 			if ok {
 				return start
 			}
@@ -70,7 +74,11 @@ func (r *rounding) begin(ms int64) int64 {
 	case dsl.Year:
 		m, d = 1, 1
 	}
-	start := min(localtime.Midnight(y, m, d, r.zone).UnixMilli(), ms)
+	midnight := localtime.Midnight(y, m, d, r.zone)
+	if midnight.Before(time.UnixMilli(math.MinInt64)) {
+		return math.MinInt64
+	}
+	start := min(midnight.UnixMilli(), ms)
 	if next := r.after(start); start < next && next <= ms { // the clocks went back across midnight
 		return next
 	}
