@@ -377,8 +377,12 @@ func (g *generator) stringClause() any {
 	}
 	f := g.field(plainKinds...)
 	word, run := g.word(f), strings.Join(g.run(f, 3), " ")
-	return escaped(f.path) + ":" + pick(g.chooser, word, strings.ToUpper(g.cut(word))+"*", g.wildcard(word), "("+run+")",
+	value := pick(g.chooser, word, strings.ToUpper(g.cut(word))+"*", g.wildcard(word), "("+run+")",
 		`"`+run+`"`, `"`+run+`"~2`, "/"+g.regexp(word)+"/", "("+word+" AND NOT "+g.word(f)+")")
+	if value == "*" { // this asks whether the field exists
+		return existing(f, func(name string) any { return escaped(name) + ":*" })
+	}
+	return escaped(f.path) + ":" + value
 }
 
 // number returns NaN if v is not a number, with or without quotes.
