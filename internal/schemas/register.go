@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/schemas/confluent"
 	"github.com/chronik-stream/chronik/internal/schemas/schemaid"
 	"github.com/chronik-stream/chronik/internal/schemas/serde"
@@ -145,7 +146,23 @@ func (r *Registry) planNew(ctx context.Context, v View, q *Request, at stage) (r
 			q.Subject, strings.Join(problems, "; "))
 	}
 	err = r.adopt(ctx, v, c)
+	if v.SchemaRegistry(v.Tenant).LastID < firstIDBesideMirrors && v.SchemaByGUID(v.Tenant, c.GUID) == nil && v.hasMirrors() {
+		c.ID = firstIDBesideMirrors
+	}
 	return &raftmeta.RegisterSchema{Seen: v.SubjectRevision(v.Tenant, q.Subject), Schema: c.Schema}, err
+}
+
+// firstIDBesideMirrors is where new ids continue in a tenant with mirror topics. Their records have the ids of the
+// source's registry, which goes on assigning the low ones.
+const firstIDBesideMirrors = 1_000_000_000
+
+func (v View) hasMirrors() bool {
+	for t := range v.Topics(v.Tenant) {
+		if config.IsMirror(t.Config) {
+			return true
+		}
+	}
+	return false
 }
 
 // problems compares a candidate with one version. If the version is nil, it compares with the versions that the
