@@ -166,6 +166,8 @@ type Broker struct {
 	files      fileShares
 	settings   *settings.Settings
 
+	mirrorConnections *budget.Pool // nil without Options.MirrorSources
+
 	store, secondStore     objstore.Store // see Options.openStores
 	tierStore, backupStore *owner.Guard   // see guardStores
 
@@ -269,6 +271,11 @@ func newBroker(o Options) (*Broker, error) {
 	b.logger = slog.New(slog.NewMultiHandler(b.logLevels.Handler(), slog.NewTextHandler(&b.lastLines, nil)))
 	b.budget = budget.New(budget.Options{Process: o.process, Now: o.Now, Logger: b.logger, Registerer: o.Registry})
 	b.files = shareFiles(b.budget.Process)
+	if o.MirrorSources != "" {
+		share := max(b.files.connections/4, leastConnections)
+		b.files.connections = max(b.files.connections-share, leastConnections)
+		b.mirrorConnections = b.budget.NewPool("mirror_connections", int64(share))
+	}
 	b.web = httpport.New(httpapi.Options{
 		Health: &b.health, Metrics: withTotals(o.Registry), Memory: b.budget.Memory, Bundle: b.bundleOfAll,
 		Rebalance: func() any { return placement.PlanFor(b.meta.Image()) },
@@ -360,10 +367,10 @@ func (b *Broker) initServices(background, requests context.Context) (err error) 
 		Deadlines: b.deadlines, Tasks: &b.tasks, Now: b.now, Logger: b.logger, LogLevels: b.logLevels, Audit: b.audit, Registerer: b.options.Registry,
 	})
 	b.backups = b.newBackups()
-	b.mirrors = mirror.New(mirror.Options{
+	b.mirrors = mirror.New(requests, mirror.Options{
 		NodeID: b.nodeID, Sources: b.options.MirrorSources, Meta: b.meta, Host: b.host, Settings: b.settings, Admin: b.newAdmin(),
 		Groups: b.groups, Owners: b.owners, MayStore: b.tenants.MayStore, Call: b.cluster.Call, Memory: b.budget.Memory,
-		Now: b.now, Logger: b.logger, Registerer: b.options.Registry,
+		Connections: b.mirrorConnections, Now: b.now, Logger: b.logger, Registerer: b.options.Registry,
 	})
 	b.status = status.New(status.Options{
 		NodeID: b.nodeID, Meta: b.meta, Cluster: b.cluster, Host: b.host, Groups: b.groups, Txns: b.txns, Index: b.searching.IndexOf,

@@ -229,6 +229,62 @@ func TestMirrorFollowsDeletionsAndConfigs(t *testing.T) {
 	}
 }
 
+func TestMirrorExpiresNothingByItself(t *testing.T) {
+	t.Parallel()
+	s := newMirrorSite(t, 1)
+	s.source.createTopic("t", 1, "retention.ms", "1", "retention.bytes", "1") // the source checks them only every 5 minutes
+	s.source.write("t", "a")
+	s.source.write("t", "b")
+	s.add(`"topics":"t","configs":{"segment.bytes":"14"}`)
+	s.awaitCopy("t")
+	if err := s.replicaOf("t").Log().ApplyRetention(); err != nil {
+		t.Fatal(err)
+	}
+	s.expectCommitted("t", "0:a", "1:b")
+
+	s.expectRegistry("", "POST /subjects/t-value/versions", schemaBody(`"string"`), `"id":1000000000`)
+	s.source.createTopic("t2", 1)
+	s.command("/promote", `"topics":"t.*"`, http.StatusConflict, "t2 matches at the source")
+	s.command("/promote", `"topics":"t"`, http.StatusOK, `"t"`)
+	s.expectCommitted("t")
+}
+
+func TestMirrorCopiesOnlyFinalOffsets(t *testing.T) {
+	t.Parallel()
+	s := newMirrorSite(t, 1)
+	commit := func(n *testNode, topic string, offset int64) {
+		resp := n.raw().ask(&kmsg.OffsetCommitRequest{Group: "g", Generation: -1, Topics: []kmsg.OffsetCommitRequestTopic{{
+			Topic: topic, Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Offset: offset}},
+		}}}, 8)
+		if errs := errorsIn(resp); len(errs) > 0 {
+			t.Fatal(errs)
+		}
+	}
+	for _, topic := range []string{"early", "there"} {
+		s.source.createTopic(topic, 1)
+		s.source.write(topic, "a", "b", "c")
+		commit(s.source, topic, 1)
+	}
+	s.add(`"topics":"early"`)
+	s.command("/move-group", `"group":"g"`, http.StatusOK, `"there"`)
+	commit(s.testNode, "early", 3)
+	s.command("/move-group", `"group":"g"`, http.StatusConflict, "--overwrite")
+	s.add(`"topics":"there"`)
+	s.awaitCopy("there")
+
+	p := s.source.transactor("p", time.Minute)
+	p.want(nil, p.code(p.offsets("g", 2), 5))
+	s.command("/promote", `"topics":"there"`, http.StatusConflict, "still committing")
+	p.want(nil, p.end(5, true))
+	p.await("CompleteCommit")
+	s.command("/move-group", `"group":"g"`, http.StatusOK, `"kept"`)
+	for topic, want := range map[string]int64{"early": 3, "there": 2} {
+		if got, _ := s.b.meta.Image().Offset("", "g", s.topicID(topic), 0); got.Offset != want {
+			t.Errorf("the group is at %d in %s, want %d", got.Offset, topic, want)
+		}
+	}
+}
+
 func TestMirrorStopsWhenTheSourceChanges(t *testing.T) {
 	t.Parallel()
 	s := newMirrorSite(t, 1)
@@ -286,13 +342,15 @@ func TestMirrorPausesAtLimits(t *testing.T) {
 	disk := &faultyDisk{}
 	s := newMirrorSite(t, 1, func(o *Options) { o.FS = disk })
 	s.addUser("boss", "right")
-	s.addTenant("acme", map[string]int64{raftmeta.LimitStorageBytes: 1, raftmeta.LimitPartitions: 1})
+	s.addTenant("acme", map[string]int64{raftmeta.LimitStorageBytes: 1, raftmeta.LimitPartitions: 2})
 	s.source.createTopic("t", 1)
+	s.source.createTopic("u", 1)
 	s.source.createTopic("wide", 2)
 	s.source.write("t", "a")
 	s.add(`"topics":"t"`)
 	boss := "Basic Ym9zczpyaWdodA=="
-	s.expectWeb(boss, "POST /v1/mirrors", `{"source":"old","tenant":"acme","topics":"t"}`, http.StatusOK, "added")
+	s.expectWeb(boss, "POST /v1/mirrors", `{"source":"old","tenant":"acme","topics":"t|u"}`, http.StatusOK, "added")
+	s.status("acme/u")
 	s.expectWeb(boss, "POST /v1/mirrors", `{"source":"old","tenant":"acme","topics":"wide"}`, http.StatusOK, "failed")
 	s.expectWeb("Basic YWNtZS9yb290OnJpZ2h0", "POST /v1/mirrors", `{"source":"old","tenant":"acme","topics":"t"}`, http.StatusForbidden, "")
 	s.awaitState("acme/t", mirror.Paused)

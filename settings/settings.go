@@ -62,6 +62,10 @@ func (s *Settings) Topic(t *raftmeta.Topic) *config.TopicConfig {
 		resolved.Preallocate = false
 		resolved.FileDeleteDelay = min(resolved.FileDeleteDelay, config.ResolveTopic(nil, layers).Topic().FileDeleteDelay)
 	}
+	// The log start of a mirror topic follows its source's. A retention of its own could delete what the source still has.
+	if config.IsMirror(t.Config) && config.FollowsSource(t.Config, "retention.ms") {
+		resolved.Retention, resolved.RetentionBytes = config.NoLimit, -1
+	}
 	return &resolved
 }
 

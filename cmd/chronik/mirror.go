@@ -42,7 +42,7 @@ func (f *mirrorFlags) post(a *app, path string, req, result any) error {
 
 func (a *app) warnAll(warnings []string) {
 	for _, w := range warnings {
-		fmt.Fprintf(a.stderr, "warning: %s\n", escape(w, ""))
+		a.note("warning", escape(w, ""))
 	}
 }
 
@@ -180,6 +180,9 @@ func (c *mirrorMoveGroupCmd) Run(a *app) error {
 		out.add(o.Topic, o.Partition, o.Offset)
 	}
 	err := a.printEither(result, out)
+	if len(result.Kept) > 0 {
+		a.warnAll([]string{"the group keeps the offsets that it has here in " + named("topic", result.Kept)})
+	}
 	if len(result.NotMirrored) > 0 {
 		a.warnAll([]string{"the group also has offsets in topics that are not mirrored, which were not copied: " + strings.Join(result.NotMirrored, ", ")})
 	}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 )
 
 type topicDeleteRecordsCmd struct {
@@ -44,6 +45,9 @@ func (c *topicDeleteRecordsCmd) Run(a *app) error {
 			deleted, err := adm.DeleteRecords(ctx, targets)
 			failed = err
 			for _, r := range deleted.Sorted() {
+				if errors.Is(r.Err, kerr.PolicyViolation) {
+					r.Err = fmt.Errorf("%w It is a mirror topic, or its cleanup.policy lacks delete", r.Err)
+				}
 				if r.Err != nil {
 					failed = errors.Join(failed, fmt.Errorf("partition %d: %w", r.Partition, r.Err))
 					continue

@@ -54,7 +54,7 @@ func (n *Node) Add(ctx context.Context, req AddRequest) (AddResult, error) {
 	if err := checkLocalConfigs(req.Configs, state); err != nil {
 		return result, err
 	}
-	r, err := n.open(ctx, req.Source)
+	r, err := n.open(req.Source)
 	if err != nil {
 		return result, err
 	}
@@ -64,7 +64,7 @@ func (n *Node) Add(ctx context.Context, req AddRequest) (AddResult, error) {
 		return result, err
 	}
 	state[config.MirrorClusterID] = found.clusterID
-	configs, batch := r.configs(ctx, names), n.o.Admin.NewBatch(req.Tenant, true, nil)
+	configs := r.configs(ctx, names)
 	bounded, cancel := context.WithTimeout(ctx, requestWait)
 	defer cancel()
 	starts, _ := kadm.NewClient(r.Client).ListStartOffsets(bounded, names...) // encodeStarts finds the partitions that failed
@@ -72,13 +72,15 @@ func (n *Node) Add(ctx context.Context, req AddRequest) (AddResult, error) {
 		a := Addition{Name: name, Partitions: len(found.topics[name].Partitions), Result: "added"}
 		if t, exists := n.o.Meta.Image().Topic(req.Tenant, name); exists {
 			a.Result, a.Reason = "skipped", whyExists(t, found)
-		} else if err := n.create(ctx, batch, req, found.topics[name], configs[name], starts, state); err != nil {
+		} else if err := n.create(ctx, req, found.topics[name], configs[name], starts, state); err != nil {
 			a.Result, a.Reason = "failed", err.Error()
 		}
 		result.Topics = append(result.Topics, a)
 	}
 	n.o.Host.CatchUp()
-	result.Warnings = n.addWarnings(req)
+	if slices.ContainsFunc(result.Topics, func(a Addition) bool { return a.Result == "added" }) {
+		result.Warnings = n.addWarnings(req)
+	}
 	return result, nil
 }
 
@@ -145,13 +147,13 @@ func whyExists(t *raftmeta.Topic, found catalog) string {
 	if _, err := found.origin(t); err != nil {
 		return "a mirror of another topic has this name; delete it first"
 	}
-	return "already mirrored; its configs are unchanged"
+	return "already mirrored; its configs and --keep are unchanged"
 }
 
 // create validates and places a topic in a dry run, and then creates it together with its state.
 func (n *Node) create(
-	ctx context.Context, dryRun *admin.Batch, req AddRequest, origin *kmsg.MetadataResponseTopic,
-	source sourceConfigs, starts kadm.ListedOffsets, state map[string]string,
+	ctx context.Context, req AddRequest, origin *kmsg.MetadataResponseTopic, source sourceConfigs,
+	starts kadm.ListedOffsets, state map[string]string,
 ) error {
 	if err := cmp.Or(kerr.ErrorForCode(origin.ErrorCode), source.err); err != nil {
 		return err
@@ -171,12 +173,12 @@ func (n *Node) create(
 	if req.Keep {
 		delete(source.values, "retention.bytes") // the source's limit would silently cut a longer retention.ms short
 	}
-	for _, configs := range []map[string]string{source.values, req.Configs} {
+	for _, configs := range []map[string]string{source.values, source.initial, req.Configs} {
 		for name, value := range configs {
 			want.Config[name] = &value
 		}
 	}
-	plan, err := dryRun.PlanTopic(ctx, want)
+	plan, err := n.o.Admin.NewBatch(req.Tenant, true, nil).PlanTopic(ctx, want)
 	if err != nil {
 		return err
 	}

@@ -7,10 +7,10 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/chronik-stream/chronik/internal/invariant"
 	"github.com/chronik-stream/chronik/internal/storage/batches"
 	"github.com/chronik-stream/chronik/partition/log"
 	"github.com/chronik-stream/chronik/wire/record"
@@ -47,6 +47,9 @@ func parseFetched(p *kmsg.FetchResponseTopicPartition, from int64) (fetched, err
 			break
 		}
 		data, got.next = rest, b.NextOffset()
+		if b.IsControl() && b.Count() == 0 && b.ProducerID() != record.NoProducer {
+			b = abortAt(b.LastOffset(), b.ProducerID(), b.ProducerEpoch()) // compaction has removed the marker, after all its records
+		}
 		// Compaction leaves empty batches, and Chronik sends a control batch without a producer in their place.
 		if b.Count() > 0 && (!b.IsControl() || b.ProducerID() != record.NoProducer) {
 			adopt(b)
@@ -147,23 +150,30 @@ func (w *writer) fill(until int64) {
 
 // abort ends open transactions in the first of the offsets that the source has deleted, because their markers may have
 // been there. Otherwise they would block consumers, and then take the outcome of their producer's next transaction.
-func (w *writer) abort(open []log.ProducerInfo, deleted int64, now time.Time) {
+func (w *writer) abort(open []log.ProducerInfo, deleted int64) {
 	slices.SortFunc(open, func(a, b log.ProducerInfo) int { return cmp.Compare(a.TxnStartOffset, b.TxnStartOffset) })
 	for _, p := range open[:min(int64(len(open)), deleted)] {
-		marker, err := record.AppendMarker(nil, record.Producer{ID: p.ID, Epoch: p.Epoch}, record.Marker{}, now.UnixMilli())
-		w.err = cmp.Or(w.err, err)
-		if w.err == nil {
-			record.Batch(marker).Stamp(w.end, 0)
-			w.push(marker)
-		}
+		w.push(abortAt(w.end, p.ID, p.Epoch))
 	}
 }
 
+// abortAt returns a marker in place of one that the source no longer has. Unlike the source's, it has no timestamp.
+func abortAt(offset, producerID int64, epoch int16) record.Batch {
+	marker, err := record.AppendMarker(nil, record.Producer{ID: producerID, Epoch: epoch}, record.Marker{}, record.NoTimestamp)
+	invariant.Check(err == nil, "cannot build a marker: %v", err)
+	record.Batch(marker).Stamp(offset, 0)
+	return marker
+}
+
 func (w *writer) push(b record.Batch) {
-	if w.err == nil && b.NextOffset()-w.base > maxAppendSpan {
+	if w.err == nil && (b.NextOffset()-w.base > maxAppendSpan || len(b) > maxFetchBytes) {
 		w.flush()
 	}
-	if w.err == nil {
+	switch {
+	case w.err != nil:
+	case len(b) > maxFetchBytes: // a copy would double the memory
+		w.base, w.end, w.err = b.NextOffset(), b.NextOffset(), w.put(b)
+	default:
 		w.buf, w.end = append(w.buf, b...), b.NextOffset()
 	}
 }
@@ -175,31 +185,46 @@ func (w *writer) flush() {
 	w.buf, w.base = w.buf[:0], w.end
 }
 
-// lastBatch returns the last batch with records, or nil if none is near the end of the log.
-func lastBatch(l *log.Log) (record.Batch, error) {
+// lastHeader returns the header of the last batch with records, or nil if none is near the end of the log.
+func lastHeader(l *log.Log) (record.Batch, error) {
 	const maxEmpty = 16
+	header := make(record.Batch, record.HeaderSize)
 	for limit, empty := l.EndOffset(), 0; limit > l.StartOffset() && empty < maxEmpty; empty++ {
 		view, err := l.Read(limit-1, limit, 1, true)
+		if err != nil || view.Size() == 0 {
+			return nil, err
+		}
+		part := view.Ranges()[0]
+		_, err = part.File.ReadAt(header, part.Off)
+		view.Release()
 		if err != nil {
 			return nil, err
 		}
-		data, err := view.Bytes(nil)
-		view.Release()
-		if err != nil || len(data) == 0 {
-			return nil, err
+		if header.Count() > 0 {
+			return header, nil
 		}
-		if record.Batch(data).Count() > 0 {
-			return data, nil
-		}
-		limit = record.Batch(data).BaseOffset()
+		limit = header.BaseOffset()
 	}
 	return nil, nil
+}
+
+// batchAt returns the batch that ends at an offset, or nil if retention or compaction has removed it.
+func batchAt(l *log.Log, last int64) (record.Batch, error) {
+	view, err := l.Read(last, last+1, 1, true)
+	if errors.Is(err, log.ErrOffsetOutOfRange) {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	defer view.Release()
+	return view.Bytes(nil)
 }
 
 // compare checks a batch of the copy against the source's batches from its last offset on. Compaction on either side can
 // remove records or the whole batch, but never changes the offsets of a batch.
 func compare(ours record.Batch, source []record.Batch) error {
-	if len(source) == 0 || source[0].BaseOffset() > ours.LastOffset() {
+	if len(ours) == 0 || len(source) == 0 || source[0].BaseOffset() > ours.LastOffset() {
 		return nil
 	}
 	theirs := source[0]
@@ -207,7 +232,8 @@ func compare(ours record.Batch, source []record.Batch) error {
 	if theirs.BaseOffset() != ours.BaseOffset() || theirs.LastOffset() != ours.LastOffset() || theirs.IsControl() != ours.IsControl() {
 		return diverged
 	}
-	if theirs.CRC() == ours.CRC() && bytes.Equal(theirs.Payload(), ours.Payload()) {
+	replaced := ours.IsControl() && min(ours.MaxTimestamp(), theirs.MaxTimestamp()) == record.NoTimestamp // see abortAt
+	if replaced || theirs.CRC() == ours.CRC() && bytes.Equal(theirs.Payload(), ours.Payload()) {
 		return nil
 	}
 	digests := map[int64][sha256.Size]byte{}

@@ -5,8 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -18,8 +20,9 @@ import (
 
 // sourceConfigs are the configs of a topic that a mirror takes from it, or why they are unknown.
 type sourceConfigs struct {
-	values map[string]string
-	err    error
+	values  map[string]string
+	initial map[string]string // taken only when the topic is added
+	err     error
 }
 
 // configs requests the effective configs of topics. Their overrides alone would turn a source's default of "keep
@@ -49,18 +52,27 @@ func configsOf(resource *kmsg.DescribeConfigsResponseResource) sourceConfigs {
 	if errors.Is(err, kerr.TopicAuthorizationFailed) {
 		err = errors.New("the source's user needs the permission DescribeConfigs on the topic")
 	}
-	values := map[string]string{}
+	all, taken := map[string]string{}, sourceConfigs{map[string]string{}, map[string]string{}, err}
 	for _, c := range resource.Configs {
-		if c.Name == "message.timestamp.difference.max.ms" && c.Value != nil { // Kafka 3.6 replaced it with these two
-			values["message.timestamp.before.max.ms"], values["message.timestamp.after.max.ms"] = *c.Value, *c.Value
+		if c.Value != nil {
+			all[c.Name] = *c.Value
 		}
 	}
-	for _, c := range resource.Configs {
-		if config.FollowsSource(nil, c.Name) && c.Value != nil {
-			values[c.Name] = *c.Value
+	for _, name := range []string{"message.timestamp.before.max.ms", "message.timestamp.after.max.ms"} {
+		// Before Kafka 4.0, an older config applies unless these are set.
+		if older := all["message.timestamp.difference.max.ms"]; older != "" && (all[name] == "" || all[name] == fmt.Sprint(math.MaxInt64)) {
+			all[name] = older
 		}
 	}
-	return sourceConfigs{values, err}
+	for name, value := range all {
+		switch {
+		case config.FollowsSource(nil, name):
+			taken.values[name] = value
+		case (name == "segment.ms" || name == "segment.bytes") && strings.Contains(all["cleanup.policy"], "compact"):
+			taken.initial[name] = value // only closed segments are compacted
+		}
+	}
+	return taken
 }
 
 func (n *Node) syncInterval() time.Duration {

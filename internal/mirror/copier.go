@@ -35,7 +35,7 @@ type copier struct {
 	unacked atomic.Int64
 
 	verified bool         // the source's log is known to continue this one
-	last     record.Batch // until then: the last batch with records, to compare
+	last     record.Batch // until then: the header of the last batch with records, to compare
 	probing  bool         // the source showed nothing at that batch, so the next fetch asks whether its log reaches ours
 	skipTo   int64        // the source has deleted what is before this offset
 	retryAt  time.Time
@@ -55,7 +55,7 @@ func (c *copier) prepare() (err error) {
 	}
 	c.offsets, err = c.host.Replica.LeaderOffsets(c.led.epoch)
 	if err == nil && !c.verified && c.last == nil {
-		c.last, err = lastBatch(c.host.Replica.Log())
+		c.last, err = lastHeader(c.host.Replica.Log())
 		c.verified = err == nil && c.last == nil
 	}
 	c.from = max(c.offsets.End, c.skipTo)
@@ -100,6 +100,8 @@ func (c *copier) take(ctx context.Context, p *kmsg.FetchResponseTopicPartition, 
 		err = c.outOfRange(ctx)
 	case errors.Is(err, kerr.TopicAuthorizationFailed):
 		err = stop(Permission, errors.New("the source's user needs the permission Read on the topic"))
+	case err == nil && p.PreferredReadReplica >= 0:
+		err = errors.New("the source's replica.selector.class sends the mirror to a follower, but it reads only from leaders")
 	case err == nil:
 		err = c.copy(ctx, t, p, sent)
 	}
@@ -112,11 +114,16 @@ func (c *copier) take(ctx context.Context, p *kmsg.FetchResponseTopicPartition, 
 
 // outOfRange finds out whether the source's log begins after the fetch offset, or ends before it.
 func (c *copier) outOfRange(ctx context.Context) error {
-	start, err := c.stream.startOffset(ctx, c)
+	const latest, earliest = -1, -2
+	start, err := c.stream.listOffset(ctx, c, earliest)
 	if err != nil {
 		return err
 	}
 	if start <= c.from {
+		end, err := c.stream.listOffset(ctx, c, latest)
+		if err != nil || end >= c.from { // as when its tiered storage lacks a segment
+			return errors.Join(fmt.Errorf("the source does not serve offset %d", c.from), err)
+		}
 		return stop(Diverged, fmt.Errorf("the source's log ends before offset %d, which was copied from it", c.offsets.End-1))
 	}
 	c.verified, c.last, c.probing, c.skipTo = true, nil, false, start // nothing is left to compare
@@ -159,7 +166,11 @@ func (c *copier) verify(got fetched) error {
 		c.probing = !c.probing && got.end < c.offsets.End
 		return nil
 	}
-	if err := compare(c.last, got.batches); err != nil {
+	ours, err := batchAt(c.host.Replica.Log(), c.last.LastOffset())
+	if err != nil {
+		return stop(Paused, err)
+	}
+	if err := compare(ours, got.batches); err != nil {
 		return err
 	}
 	c.verified, c.last = true, nil
@@ -183,7 +194,7 @@ func (c *copier) append(ctx context.Context, t *raftmeta.Topic, got fetched) err
 	}
 	w := writer{buf: c.stream.buf[:0], base: end, end: end, put: c.put}
 	if deleted > end {
-		w.abort(c.host.Replica.Log().OpenTransactions(), deleted-end, c.stream.node.o.Now())
+		w.abort(c.host.Replica.Log().OpenTransactions(), deleted-end)
 	}
 	w.write(got)
 	c.stream.buf = w.buf

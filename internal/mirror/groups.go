@@ -26,6 +26,7 @@ type MoveRequest struct {
 // MoveResult lists what was copied.
 type MoveResult struct {
 	Offsets     []MovedOffset `json:"offsets"`
+	Kept        []string      `json:"kept"`         // topics in which the group keeps the offsets that it has here
 	NotMirrored []string      `json:"not_mirrored"` // topics of the group, whose offsets were not copied
 }
 
@@ -42,11 +43,11 @@ const catchUpWait = 15 * time.Second
 // MoveGroup commits a group's offsets here, once the records before them have been copied. The group must have no
 // members in either cluster.
 func (n *Node) MoveGroup(ctx context.Context, req MoveRequest) (MoveResult, error) {
-	result, all := MoveResult{NotMirrored: []string{}}, Selection{req.Tenant, req.Source, ".*"}
+	result, all := MoveResult{Kept: []string{}, NotMirrored: []string{}}, Selection{req.Tenant, req.Source, ".*"}
 	if err := n.begin(ctx, all); err != nil {
 		return result, err
 	}
-	r, err := n.open(ctx, req.Source)
+	r, err := n.open(req.Source)
 	if err != nil {
 		return result, err
 	}
@@ -61,20 +62,23 @@ func (n *Node) MoveGroup(ctx context.Context, req MoveRequest) (MoveResult, erro
 	if len(topics) == 0 {
 		return result, reject("group %s has no offsets in topics that are mirrored from %s; it has offsets in %v", req.Group, req.Source, result.NotMirrored)
 	}
+	topics, result.Kept, err = unmoved(n.o.Meta.Image(), req, topics, committed)
+	if err != nil {
+		return result, err
+	}
+	quietUntil := n.o.Now().Add(n.quietTime()) // a consumer that assigns its partitions is no member, but it commits
 	if err := n.awaitOffsets(ctx, r, topics, committed); err != nil {
+		return result, err
+	}
+	if err := deadline.Sleep(ctx, quietUntil.Sub(n.o.Now())); err != nil {
 		return result, err
 	}
 	if again, err := r.stoppedGroup(ctx, req.Group); err != nil || !reflect.DeepEqual(again, committed) {
 		return result, errors.Join(reject("group %s is still committing offsets at the source: stop its consumers first", req.Group), err)
 	}
 	var offsets []raftmeta.CommittedOffset
-	img := n.o.Meta.Image()
 	for _, t := range topics {
 		for _, o := range offsetsIn(t, committed) {
-			if here, ok := img.Offset(req.Tenant, req.Group, t.ID, o.Partition); ok && here.Offset != o.Offset && !req.Overwrite {
-				return result, reject("group %s has offset %d in %s:%d here, and %d at the source; to replace its offsets, add --overwrite",
-					req.Group, here.Offset, t.Name, o.Partition, o.Offset)
-			}
 			offsets, result.Offsets = append(offsets, o), append(result.Offsets, MovedOffset{t.Name, o.Partition, o.Offset})
 		}
 	}
@@ -83,6 +87,31 @@ func (n *Node) MoveGroup(ctx context.Context, req MoveRequest) (MoveResult, erro
 		err = reject("group %s has members in this cluster: stop them first", req.Group)
 	}
 	return result, err
+}
+
+// unmoved drops the topics in which the group has other offsets here, as it does after it has moved with some topics and
+// read on. It is an error if no topic is left.
+func unmoved(img *raftmeta.Image, req MoveRequest, topics []*raftmeta.Topic, committed groupOffsets) (_ []*raftmeta.Topic, kept []string, _ error) {
+	kept = []string{}
+	var conflict error
+	topics = slices.DeleteFunc(topics, func(t *raftmeta.Topic) bool {
+		for _, o := range offsetsIn(t, committed) {
+			if here, ok := img.Offset(req.Tenant, req.Group, t.ID, o.Partition); ok && here.Offset != o.Offset && !req.Overwrite {
+				kept, conflict = append(kept, t.Name), reject("group %s has offset %d in %s:%d here, and %d at the source; "+
+					"to replace its offsets, add --overwrite", req.Group, here.Offset, t.Name, o.Partition, o.Offset)
+				return true
+			}
+		}
+		return false
+	})
+	isNew := func(t *raftmeta.Topic) bool {
+		_, moved := img.Offset(req.Tenant, req.Group, t.ID, offsetsIn(t, committed)[0].Partition)
+		return !moved
+	}
+	if conflict != nil && !slices.ContainsFunc(topics, isNew) {
+		return nil, kept, conflict
+	}
+	return topics, kept, nil
 }
 
 // groupOffsets are a group's offsets at the source, by topic and partition.
@@ -174,6 +203,9 @@ func firstUnreached(topics []Topic, committed groupOffsets) (final bool, _ error
 			switch p := t.Partitions[number]; {
 			case p.State != Copying && p.State != Paused:
 				return p.State == Diverged, reject("%s:%d is in state %s; see `chronik mirror status`", t.Name, number, p.State)
+			case p.Lag == 0 && p.HighWatermark < o.At:
+				return false, reject("the group is at offset %d in %s:%d, but that ends at %d; reset the group at the source",
+					o.At, t.Name, number, p.HighWatermark)
 			case p.HighWatermark < o.At:
 				return false, reject("%s:%d is copied up to offset %d, and the group is at %d; repeat the command when the mirror has caught up",
 					t.Name, number, p.HighWatermark, o.At)
@@ -200,6 +232,26 @@ type sourceGroups struct {
 	reading map[string][]string // the topics of each group that has members
 }
 
+// unstable returns the groups without members whose offsets in the topics an open transaction may still change.
+func (r remote) unstable(ctx context.Context, all sourceGroups, topics []string) (groups []string) {
+	for name, offsets := range all.offsets {
+		if _, active := all.reading[name]; !active && slices.ContainsFunc(topics, func(t string) bool { return offsets[t] != nil }) {
+			groups = append(groups, name)
+		}
+	}
+	if len(groups) == 0 {
+		return nil
+	}
+	slices.Sort(groups)
+	ctx, cancel := context.WithTimeout(ctx, requestWait)
+	defer cancel()
+	fetched := kadm.NewClient(r.Client).FetchManyOffsets(kadm.RequireStable(ctx), groups...)
+	return slices.DeleteFunc(groups, func(name string) bool {
+		stable, err := validOffsets(fetched[name].Fetched)
+		return err == nil && fetched[name].Err == nil && reflect.DeepEqual(stable, all.offsets[name])
+	})
+}
+
 func (r remote) groups(ctx context.Context) (sourceGroups, error) {
 	ctx, cancel := context.WithTimeout(ctx, requestWait)
 	defer cancel()
@@ -209,7 +261,12 @@ func (r remote) groups(ctx context.Context) (sourceGroups, error) {
 	if err != nil || len(listed) == 0 {
 		return all, err
 	}
-	for name, fetched := range adm.FetchManyOffsets(ctx, listed.Groups()...) {
+	responses := adm.FetchManyOffsets(ctx, listed.Groups()...)
+	for name := range listed {
+		fetched, ok := responses[name]
+		if !ok { // from a source before Kafka 3.0, kadm omits a group whose request has failed
+			return all, fmt.Errorf("the source did not return the offsets of group %s", name)
+		}
 		all.offsets[name], err = validOffsets(fetched.Fetched)
 		if err := errors.Join(fetched.Err, err); err != nil {
 			return all, fmt.Errorf("the offsets of group %s, on which the source's user needs the permission Describe: %w", name, err)

@@ -121,7 +121,7 @@ func (l *link) refresh(ctx context.Context, topics []*raftmeta.Topic) (complete 
 	}
 	if l.remote.Client == nil || s.digest != l.digest {
 		l.disconnect()
-		l.remote, err = s.connect(ctx)
+		l.remote, err = s.connect(ctx, l.node.o.Connections, l.tenant)
 		if err != nil {
 			return false, err
 		}

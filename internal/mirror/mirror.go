@@ -52,6 +52,8 @@ type Options struct {
 	MayStore func(tenant string) error
 	Call     func(ctx context.Context, address string, method cluster.Method, body []byte) ([]byte, error)
 	Memory   *budget.Pool
+	// Connections limits those to sources.
+	Connections *budget.Pool
 
 	Now        func() time.Time
 	Logger     *slog.Logger
@@ -62,6 +64,7 @@ type Options struct {
 // methods may be called from any goroutine.
 type Node struct {
 	o       Options
+	life    context.Context
 	started time.Time
 	rate    rate.Bucket
 	metrics *metrics
@@ -80,9 +83,9 @@ func leadershipOf(t *raftmeta.Topic, number int) leadership {
 	return leadership{hosting.Key{Topic: t.ID, Number: int32(number)}, t.Partitions[number].LeaderEpoch}
 }
 
-// New returns a Node, and registers its metrics.
-func New(o Options) *Node {
-	n := &Node{o: o, started: o.Now()}
+// New returns a Node, and registers its metrics. Commands stop waiting for a source when life ends.
+func New(life context.Context, o Options) *Node {
+	n := &Node{o: o, life: life, started: o.Now()}
 	n.metrics = newMetrics(n)
 	return n
 }

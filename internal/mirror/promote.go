@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
@@ -41,7 +42,7 @@ func (n *Node) Promote(ctx context.Context, req PromoteRequest) (PromoteResult, 
 	if len(p.topics) == 0 {
 		return p.PromoteResult, reject("no mirror topic of source %s matches '%s'; the topics may have been promoted already", req.Source, req.Topics)
 	}
-	r, err := n.open(ctx, req.Source)
+	r, err := n.open(req.Source)
 	if err == nil {
 		defer r.Close()
 		p.remote = r
@@ -52,7 +53,7 @@ func (n *Node) Promote(ctx context.Context, req PromoteRequest) (PromoteResult, 
 		p.warnOfForce(err)
 		err = nil
 	case err == nil:
-		err = p.check(ctx)
+		err = p.check(ctx, req.Selection)
 	}
 	if err == nil {
 		err = p.copyOffsets(ctx, req.Tenant)
@@ -66,6 +67,10 @@ func (n *Node) Promote(ctx context.Context, req PromoteRequest) (PromoteResult, 
 	return p.PromoteResult, err
 }
 
+func (n *Node) quietTime() time.Duration {
+	return n.o.Settings.Resolved().Millis("mirror.promote.quiet.ms")
+}
+
 // promotion is one run of Promote.
 type promotion struct {
 	PromoteResult
@@ -74,11 +79,12 @@ type promotion struct {
 	topics []*raftmeta.Topic
 
 	// What inspect last found.
-	found   catalog
-	groups  sourceGroups
-	configs map[string]sourceConfigs
-	ends    kadm.ListedOffsets
-	status  []Topic // in the order of topics
+	found    catalog
+	groups   sourceGroups
+	unstable []string // groups
+	configs  map[string]sourceConfigs
+	ends     kadm.ListedOffsets
+	status   []Topic // in the order of topics
 }
 
 func (p *promotion) inspect(ctx context.Context) (err error) {
@@ -88,6 +94,7 @@ func (p *promotion) inspect(ctx context.Context) (err error) {
 		p.groups = sourceGroups{}
 		return reject("cannot read the groups at the source: %v", err)
 	}
+	p.unstable = p.remote.unstable(ctx, p.groups, namesOf(p.topics))
 	p.configs = p.remote.configs(ctx, namesOf(p.topics))
 	p.ends, p.found, err = p.remote.ends(ctx, p.topics)
 	if err != nil {
@@ -117,10 +124,19 @@ func offsetOf(listed kadm.ListedOffsets, topic string, number int32) (int64, boo
 
 // check waits for mirror.promote.quiet.ms, unless waiting cannot help, and rejects a cut-over that could lose or repeat
 // records.
-func (p *promotion) check(ctx context.Context) error {
+func (p *promotion) check(ctx context.Context, s Selection) error {
+	_, names, err := p.remote.matching(ctx, s)
+	if _, none := errors.AsType[Rejection](err); err != nil && !none {
+		return err
+	}
 	lasting, passing := p.obstacles()
+	for _, name := range names {
+		if _, exists := p.node.o.Meta.Image().Topic(s.Tenant, name); !exists {
+			lasting = append(lasting, name+" matches at the source, but is not mirrored; add it, or use a narrower pattern")
+		}
+	}
 	if len(lasting) == 0 {
-		before, quiet := p.ends, p.node.o.Settings.Resolved().Millis("mirror.promote.quiet.ms")
+		before, committed, quiet := p.ends, p.groups.offsets, p.node.quietTime()
 		if err := deadline.Sleep(ctx, quiet); err != nil {
 			return err
 		}
@@ -130,6 +146,14 @@ func (p *promotion) check(ctx context.Context) error {
 		lasting, passing = p.obstacles()
 		for _, moved := range p.moved(before, p.ends) {
 			lasting = append(lasting, moved+"; stop its producers")
+		}
+		for _, group := range slices.Sorted(maps.Keys(p.groups.offsets)) { // a consumer that assigns its partitions is no member
+			changed := func(t *raftmeta.Topic) bool {
+				return !maps.Equal(committed[group][t.Name], p.groups.offsets[group][t.Name])
+			}
+			if slices.ContainsFunc(p.topics, changed) {
+				lasting = append(lasting, fmt.Sprintf("group %s still commits offsets at the source; stop its consumers", group))
+			}
 		}
 	}
 	left := append(lasting, passing...)
@@ -172,6 +196,10 @@ func (p *promotion) obstacles() (lasting, passing []string) {
 			}
 		}
 	}
+	lasting = append(lasting, p.outdatedOffsets()...)
+	for _, group := range p.unstable {
+		passing = append(passing, fmt.Sprintf("group %s is still committing offsets at the source, perhaps in an open transaction", group))
+	}
 	names := namesOf(p.topics)
 	for _, group := range slices.Sorted(maps.Keys(p.groups.reading)) {
 		if i := slices.IndexFunc(p.groups.reading[group], func(name string) bool { return slices.Contains(names, name) }); i >= 0 {
@@ -179,6 +207,25 @@ func (p *promotion) obstacles() (lasting, passing []string) {
 		}
 	}
 	return lasting, passing
+}
+
+// outdatedOffsets describes the groups that have read on at the source since their offsets were copied.
+func (p *promotion) outdatedOffsets() (list []string) {
+	img := p.node.o.Meta.Image()
+	for _, group := range slices.Sorted(maps.Keys(p.groups.offsets)) {
+		for _, t := range p.topics {
+			behind := func(o raftmeta.CommittedOffset) bool {
+				here, moved := img.Offset(t.Tenant, group, t.ID, o.Partition)
+				end, _ := offsetOf(p.ends, t.Name, o.Partition)
+				return moved && here.Offset < min(o.Offset, end)
+			}
+			if slices.ContainsFunc(offsetsIn(t, p.groups.offsets[group]), behind) {
+				list = append(list, fmt.Sprintf("group %s has lower offsets in %s here than at the source; "+
+					"copy them again with `chronik mirror move-group --overwrite`, or delete the group in one cluster", group, t.Name))
+			}
+		}
+	}
+	return list
 }
 
 // moved describes the partitions whose end at the source has changed.
@@ -239,16 +286,17 @@ func (p *promotion) offsetsToCopy(tenant, group string, topic int) (offsets []ra
 		if !t.Has(o.Partition) {
 			continue
 		}
-		here, moved := img.Offset(tenant, group, t.ID, o.Partition)
+		_, moved := img.Offset(tenant, group, t.ID, o.Partition)
 		switch part := p.status[topic].Partitions[o.Partition]; {
-		case moved && here.Offset < min(o.Offset, part.HighWatermark):
-			p.Warnings = append(p.Warnings, fmt.Sprintf("group %s keeps its offset %d in %s:%d, although it has reached %d at the source",
-				group, here.Offset, t.Name, o.Partition, o.Offset))
 		case moved:
 		case part.State == Diverged || part.HighWatermark < 0:
 			p.Warnings = append(p.Warnings, fmt.Sprintf("the offset of group %s in %s:%d was not copied, because of state %s", group, t.Name, o.Partition, part.State))
+		case o.Offset > part.HighWatermark: // new records will take the offsets in between
+			p.Warnings = append(p.Warnings, fmt.Sprintf("group %s gets offset %d in %s:%d, where the topic ends, instead of %d",
+				group, part.HighWatermark, t.Name, o.Partition, o.Offset))
+			o.Offset = part.HighWatermark
+			fallthrough
 		default:
-			o.Offset = min(o.Offset, part.HighWatermark) // new records will take the offsets that were not copied
 			offsets = append(offsets, o)
 		}
 	}

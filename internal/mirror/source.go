@@ -1,9 +1,8 @@
 package mirror
 
 import (
-	"cmp"
-	"context"
 	"crypto/sha256"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"hash"
@@ -13,9 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/sasl"
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
@@ -24,8 +21,6 @@ import (
 	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/security/tlsport"
 	"github.com/chronik-stream/chronik/internal/textfile"
-	"github.com/chronik-stream/chronik/internal/uuid"
-	"github.com/chronik-stream/chronik/raftmeta"
 )
 
 const (
@@ -63,14 +58,15 @@ func (a *addresses) UnmarshalYAML(node *yaml.Node) error {
 // source says how to reach a cluster.
 type source struct {
 	options    []kgo.Opt
+	tls        *tls.Config      // nil for plaintext
 	mechanisms []sasl.Mechanism // to try in turn, because a user may have a credential for only one
 	digest     string           // of all files that were read
 }
 
 var (
 	sourceName = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,99}$`)
-	// quotedValue matches what a YAML error repeats of the file, which may be a misplaced password.
-	quotedValue = regexp.MustCompile(" `[^`]*`")
+	// quotedValue matches what a YAML error repeats of the file, which may be a misplaced password, and a Go name.
+	quotedValue = regexp.MustCompile(" `[^`]*`| in(to| type) mirror.sourceFile")
 
 	errNoSources = stop(SourceFile, errors.New("this node has no sources: start all nodes with --mirror-sources"))
 )
@@ -80,7 +76,7 @@ func loadSource(dir, name string) (*source, error) {
 	if dir == "" {
 		return nil, errNoSources
 	}
-	if !sourceName.MatchString(name) {
+	if !sourceName.MatchString(name) || strings.HasSuffix(name, ".yaml") {
 		return nil, stop(SourceFile, fmt.Errorf("%.100q is not the name of a source: give NAME for the file NAME.yaml in --mirror-sources", name))
 	}
 	files := sourceReader{dir, sha256.New()}
@@ -122,23 +118,22 @@ func (r sourceReader) load(name string) (*source, error) {
 	}
 	var f sourceFile
 	if err := textfile.DecodeYAML(text, &f); err != nil {
-		return nil, fmt.Errorf("%s; the keys are bootstrap-server, user, password-file, sasl-mechanism, tls-ca, tls-cert and tls-key",
-			strings.ReplaceAll(quotedValue.ReplaceAllString(err.Error(), ""), " in type mirror.sourceFile", ""))
+		return nil, fmt.Errorf("%s; write one `KEY: VALUE` on each line; the keys are bootstrap-server, user, password-file, sasl-mechanism, tls-ca, tls-cert and tls-key",
+			quotedValue.ReplaceAllString(err.Error(), ""))
 	}
 	if err := f.check(); err != nil {
 		return nil, err
 	}
 	s := &source{mechanisms: []sasl.Mechanism{nil}, options: []kgo.Opt{
 		kgo.SeedBrokers(f.BootstrapServer...), kgo.ClientID("chronik-mirror"), kgo.DisableClientMetrics(),
-		kgo.DialTimeout(requestWait / 2), kgo.RequestTimeoutOverhead(transferWait), kgo.BrokerMaxReadBytes(maxResponseBytes),
+		kgo.RequestTimeoutOverhead(transferWait), kgo.BrokerMaxReadBytes(maxResponseBytes),
 		kgo.RequestRetries(max(len(f.BootstrapServer), 4)),
 	}}
 	if f.TLSCA != "" {
-		tlsConfig, err := tlsport.Client(r.read, f.TLSCA, f.TLSCert, f.TLSKey)
+		s.tls, err = tlsport.Client(r.read, f.TLSCA, f.TLSCert, f.TLSKey)
 		if err != nil {
 			return nil, err
 		}
-		s.options = append(s.options, kgo.DialTLSConfig(tlsConfig))
 	}
 	if f.User != "" {
 		s.mechanisms, err = r.mechanisms(&f)
@@ -185,133 +180,4 @@ func (r sourceReader) mechanisms(f *sourceFile) ([]sasl.Mechanism, error) {
 		return []sasl.Mechanism{plain.Auth{User: login.User, Pass: login.Pass}.AsMechanism()}, nil
 	}
 	return nil, errors.New("sasl-mechanism must be SCRAM-SHA-256, SCRAM-SHA-512 or PLAIN")
-}
-
-// remote is a client of a source.
-type remote struct{ *kgo.Client }
-
-// connect returns a client that has authenticated. The client stops working when life ends.
-func (s *source) connect(life context.Context) (_ remote, failure error) {
-	for _, mechanism := range s.mechanisms {
-		r, err := s.try(life, mechanism)
-		if err == nil {
-			return r, nil
-		}
-		if failure == nil || !errors.Is(err, kerr.UnsupportedSaslMechanism) {
-			failure = err
-		}
-		if stateOf(err) != Authentication {
-			break
-		}
-	}
-	return remote{}, failure
-}
-
-func (s *source) try(life context.Context, mechanism sasl.Mechanism) (remote, error) {
-	// While a client waits for a connection's first response, it obeys only its own context.
-	life, end := context.WithCancel(life)
-	giveUp := time.AfterFunc(requestWait, end)
-	defer giveUp.Stop()
-	options := append([]kgo.Opt{kgo.WithContext(life), kgo.WithHooks(onClose(end))}, s.options...)
-	if mechanism != nil {
-		options = append(options, kgo.SASL(mechanism))
-	}
-	client, err := kgo.NewClient(options...)
-	if err != nil {
-		end()
-		return remote{}, stop(SourceFile, err)
-	}
-	r := remote{client}
-	_, err = r.describe(life, []string{})
-	if err == nil {
-		return r, nil
-	}
-	if life.Err() != nil {
-		err = fmt.Errorf("the source did not respond within %v; check bootstrap-server", requestWait)
-	}
-	client.Close()
-	if _, closed := errors.AsType[*kgo.ErrFirstReadEOF](err); closed {
-		err = fmt.Errorf("%w; if the source requires TLS or SASL, set tls-ca or user in its file", err)
-	}
-	return remote{}, err
-}
-
-// onClose is a kgo.HookClientClosed.
-type onClose func()
-
-func (f onClose) OnClientClosed(*kgo.Client) { f() }
-
-// open connects to a source for one command.
-func (n *Node) open(ctx context.Context, name string) (remote, error) {
-	s, err := loadSource(n.o.Sources, name)
-	if err != nil {
-		return remote{}, reject("%v", err)
-	}
-	r, err := s.connect(ctx)
-	if err != nil {
-		return r, reject("cannot connect to source %s: %v", name, err)
-	}
-	return r, nil
-}
-
-// catalog is the source's metadata.
-type catalog struct {
-	clusterID string
-	topics    map[string]*kmsg.MetadataResponseTopic
-}
-
-// describe requests the metadata of some topics, or with nil of all. It never creates a topic.
-func (r remote) describe(ctx context.Context, names []string) (catalog, error) {
-	ctx, cancel := context.WithTimeout(ctx, requestWait)
-	defer cancel()
-	req := kmsg.NewPtrMetadataRequest()
-	if names != nil {
-		req.Topics = make([]kmsg.MetadataRequestTopic, len(names))
-	}
-	for i := range names {
-		req.Topics[i].Topic = &names[i]
-	}
-	resp, err := req.RequestWith(ctx, r)
-	if err != nil {
-		return catalog{}, err
-	}
-	c := catalog{text(resp.ClusterID), map[string]*kmsg.MetadataResponseTopic{}}
-	for i := range resp.Topics {
-		c.topics[text(resp.Topics[i].Topic)] = &resp.Topics[i]
-	}
-	return c, nil
-}
-
-// origin returns the topic that t was copied from, or why the source does not show it.
-func (c catalog) origin(t *raftmeta.Topic) (*kmsg.MetadataResponseTopic, error) {
-	found := cmp.Or(c.topics[t.Name], &kmsg.MetadataResponseTopic{ErrorCode: kerr.UnknownTopicOrPartition.Code})
-	switch err := kerr.ErrorForCode(found.ErrorCode); {
-	case c.clusterID != t.Config[config.MirrorClusterID]:
-		return nil, stop(SourceGone, fmt.Errorf("the source's address leads to cluster %s, but the topic was copied from cluster %s",
-			c.clusterID, t.Config[config.MirrorClusterID]))
-	case errors.Is(err, kerr.UnknownTopicOrPartition):
-		return nil, stop(SourceGone, errors.New("the topic was deleted at the source"))
-	case errors.Is(err, kerr.TopicAuthorizationFailed):
-		return nil, stop(Permission, errors.New("the source's user needs the permission Describe on the topic"))
-	case err != nil:
-		return nil, err
-	case uuid.ID(found.TopicID).String() != t.Config[config.MirrorTopicID]:
-		return nil, stop(SourceGone, errors.New("the topic was deleted at the source and created again"))
-	}
-	return found, nil
-}
-
-func namesOf(topics []*raftmeta.Topic) []string {
-	names := make([]string, len(topics))
-	for i, t := range topics {
-		names[i] = t.Name
-	}
-	return names
-}
-
-func text(s *string) string {
-	if s == nil {
-		return ""
-	}
-	return *s
 }

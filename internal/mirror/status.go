@@ -50,8 +50,12 @@ func (n *Node) Status(ctx context.Context, s Selection) (Status, error) {
 	return Status{n.Describe(ctx, topics)}, err
 }
 
-// statusWait is how long a leader may take to report.
-const statusWait = 3 * time.Second
+const (
+	// statusWait is how long a leader may take to report.
+	statusWait = 3 * time.Second
+	// lagKnownFor is how long after a fetch the source's high watermark counts as current.
+	lagKnownFor = 3 * time.Second
+)
 
 // Describe asks the leaders of mirror topics for their status, which it returns in the same order.
 func (n *Node) Describe(ctx context.Context, topics []*raftmeta.Topic) []Topic {
@@ -131,7 +135,7 @@ func (n *Node) describeLed(t *raftmeta.Topic) (part Topic, current time.Time) {
 		if p.State != Diverged && p.HighWatermark >= 0 {
 			p.State, p.Detail = r.state, r.detail
 		}
-		if p.State == Copying && n.o.Now().Sub(r.heard) < requestWait {
+		if p.State == Copying && n.o.Now().Sub(r.heard) < lagKnownFor {
 			p.SourceHighWatermark, p.Lag = r.sourceEnd, max(r.sourceEnd-p.HighWatermark, 0)
 		}
 		if !r.caughtUp.IsZero() {

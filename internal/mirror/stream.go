@@ -24,6 +24,9 @@ const (
 	// fetchWait is the length of a long poll, and busyWait replaces it while a partition waits for its followers.
 	fetchWait = 500 * time.Millisecond
 	busyWait  = 10 * time.Millisecond
+	// remoteWait replaces them when the source has records and sent none. Some versions of Kafka cancel a read from tiered
+	// storage after the request's wait.
+	remoteWait = 2 * time.Second
 	// firstFetchWithIDs is the first version of Fetch that names topics by id.
 	firstFetchWithIDs = 13
 )
@@ -38,6 +41,7 @@ type stream struct {
 	copiers []*copier // one that has received records moves to the end, so that none starves
 	acked   signal
 	size    int64 // of the next fetch
+	stalled bool  // see remoteWait
 	buf     []byte
 }
 
@@ -60,11 +64,23 @@ func (s *stream) run(ctx context.Context) {
 			continue
 		}
 		if err := s.fetch(ctx, ready, wait); err != nil {
+			s.size = 0 // the response may have been too large for a slow network
 			for _, c := range ready {
 				c.fail(ctx, err)
 			}
 		}
+		if s.size == 0 && largestBatch(ready) > maxFetchBytes {
+			s.acked.wait(ctx, firstRetry)
+		}
 	}
+}
+
+// largestBatch is how much a response may exceed the size that was asked for.
+func largestBatch(ready []*copier) (bytes int64) {
+	for _, c := range ready {
+		bytes = max(bytes, c.host.Config().MaxMessageBytes)
+	}
+	return bytes
 }
 
 func (n *Node) maxRate() int64 { return n.o.Settings.Resolved().Long("mirror.max.bytes.per.second") }
@@ -72,10 +88,7 @@ func (n *Node) maxRate() int64 { return n.o.Settings.Resolved().Long("mirror.max
 // gather returns the partitions that can be fetched now, and how soon another one may be.
 func (s *stream) gather(ctx context.Context) (ready []*copier, wait time.Duration) {
 	wait, now := fetchWait, s.node.o.Now()
-	var full error
-	if s.link.tenant != "" {
-		full = s.node.o.MayStore(s.link.tenant)
-	}
+	full := s.link.tenant != "" && s.node.o.MayStore(s.link.tenant) != nil
 	for _, c := range s.copiers {
 		var err error
 		switch {
@@ -85,8 +98,8 @@ func (s *stream) gather(ctx context.Context) (ready []*copier, wait time.Duratio
 		case c.unacked.Load() > maxUnackedBytes:
 			wait = min(wait, busyWait)
 			continue
-		case full != nil:
-			err = full
+		case full:
+			err = errors.New("the tenant has reached its limit storage_bytes: raise it, lower a retention, or delete a topic")
 		default:
 			err = c.prepare()
 		}
@@ -104,8 +117,15 @@ func (s *stream) gather(ctx context.Context) (ready []*copier, wait time.Duratio
 func (s *stream) fetch(ctx context.Context, ready []*copier, wait time.Duration) error {
 	memory := s.node.o.Memory
 	size := max(min(max(s.size, minFetchBytes), maxFetchBytes, memory.Largest()/16, s.node.maxRate()), 1)
+	largest := largestBatch(ready)
+	if largest > maxFetchBytes {
+		wait = busyWait // run waits instead, without so much memory
+	}
+	if s.stalled {
+		wait = remoteWait
+	}
 	bounded, cancel := context.WithTimeout(ctx, lastRetry)
-	held, err := memory.Wait(bounded, s.link.tenant, 2*size) // the response, and the batches as they are appended
+	held, err := memory.Wait(bounded, s.link.tenant, min(2*max(size, largest), memory.Most())) // the response, and a copy of it
 	cancel()
 	if err != nil {
 		return stop(Paused, fmt.Errorf("no memory for a fetch: %w", err))
@@ -121,8 +141,8 @@ func (s *stream) fetch(ctx context.Context, ready []*copier, wait time.Duration)
 		return err
 	}
 	results, bytes := resultsOf(resp)
-	held.Set(2 * max(bytes, size)) // the first batch comes whole, whatever its size
-	s.size = 2 * bytes
+	held.Set(max(bytes, held.Size())) // the first batch comes whole, whatever its size
+	s.size, s.stalled = 2*bytes, false
 	s.node.rate.Take(bytes, s.node.maxRate(), s.node.o.Now())
 	confirm, err := s.confirmation(ctx, resp.Version, ready)
 	if err != nil {
@@ -137,6 +157,7 @@ func (s *stream) fetch(ctx context.Context, ready []*copier, wait time.Duration)
 		if err := c.take(ctx, p, sent, confirm); err != nil {
 			c.fail(ctx, err)
 		}
+		s.stalled = s.stalled || bytes == 0 && p.HighWatermark > c.from
 		if len(p.RecordBatches) > 0 {
 			served[c] = true
 		}
@@ -213,13 +234,12 @@ func (s *stream) confirmation(ctx context.Context, version int16, ready []*copie
 	}, err
 }
 
-// startOffset asks for the source's log start offset, which a response with OFFSET_OUT_OF_RANGE does not carry.
-func (s *stream) startOffset(ctx context.Context, c *copier) (int64, error) {
-	const earliest = -2
+// listOffset asks for one end of the source's log, which a response with OFFSET_OUT_OF_RANGE does not carry.
+func (s *stream) listOffset(ctx context.Context, c *copier, which int64) (int64, error) {
 	ctx, cancel := context.WithTimeout(ctx, requestWait)
 	defer cancel()
 	p := kmsg.NewListOffsetsRequestTopicPartition()
-	p.Partition, p.CurrentLeaderEpoch, p.Timestamp = c.led.Number, c.epoch, earliest
+	p.Partition, p.CurrentLeaderEpoch, p.Timestamp = c.led.Number, c.epoch, which
 	req := kmsg.NewPtrListOffsetsRequest()
 	req.ReplicaID = -1
 	req.Topics = []kmsg.ListOffsetsRequestTopic{{Topic: c.topic, Partitions: []kmsg.ListOffsetsRequestTopicPartition{p}}}
@@ -228,7 +248,7 @@ func (s *stream) startOffset(ctx context.Context, c *copier) (int64, error) {
 		return 0, err
 	}
 	if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
-		return 0, errors.New("the source did not list the partition's start offset")
+		return 0, errors.New("the source did not list the partition's offset")
 	}
 	result := resp.Topics[0].Partitions[0]
 	return result.Offset, kerr.ErrorForCode(result.ErrorCode)

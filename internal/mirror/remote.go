@@ -1,0 +1,185 @@
+package mirror
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"net"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/sasl"
+
+	"github.com/chronik-stream/chronik/internal/config"
+	"github.com/chronik-stream/chronik/internal/limits/budget"
+	"github.com/chronik-stream/chronik/internal/uuid"
+	"github.com/chronik-stream/chronik/raftmeta"
+)
+
+// remote is a client of a source.
+type remote struct{ *kgo.Client }
+
+// connect returns a client that has authenticated. The client stops working when life ends.
+func (s *source) connect(life context.Context, connections *budget.Pool, tenant string) (_ remote, failure error) {
+	for _, mechanism := range s.mechanisms {
+		r, err := s.try(life, mechanism, s.dialer(connections, tenant))
+		if err == nil {
+			return r, nil
+		}
+		if failure == nil || !errors.Is(err, kerr.UnsupportedSaslMechanism) {
+			failure = err
+		}
+		if stateOf(err) != Authentication {
+			break
+		}
+	}
+	return remote{}, failure
+}
+
+// dialer counts each connection, so that sources cannot take all descriptors.
+func (s *source) dialer(connections *budget.Pool, tenant string) kgo.Opt {
+	plain := &net.Dialer{Timeout: requestWait / 2}
+	dial := plain.DialContext
+	if s.tls != nil {
+		dial = (&tls.Dialer{NetDialer: plain, Config: s.tls}).DialContext
+	}
+	return kgo.Dialer(func(ctx context.Context, network, address string) (net.Conn, error) {
+		held, err := connections.Reserve(tenant, 1)
+		if err != nil {
+			return nil, stop(Paused, fmt.Errorf("raise this node's limit on open files: %w", err))
+		}
+		conn, err := dial(ctx, network, address)
+		if err != nil {
+			held.Release()
+			return nil, err
+		}
+		return countedConn{conn, sync.OnceFunc(held.Release)}, nil
+	})
+}
+
+type countedConn struct {
+	net.Conn
+	release func()
+}
+
+func (c countedConn) Close() error {
+	c.release()
+	return c.Conn.Close()
+}
+
+func (s *source) try(life context.Context, mechanism sasl.Mechanism, dialer kgo.Opt) (remote, error) {
+	// While a client waits for a connection's first response, it obeys only its own context.
+	life, end := context.WithCancel(life)
+	giveUp := time.AfterFunc(requestWait, end)
+	defer giveUp.Stop()
+	options := append([]kgo.Opt{kgo.WithContext(life), kgo.WithHooks(onClose(end)), dialer}, s.options...)
+	if mechanism != nil {
+		options = append(options, kgo.SASL(mechanism))
+	}
+	client, err := kgo.NewClient(options...)
+	if err != nil {
+		end()
+		return remote{}, stop(SourceFile, err)
+	}
+	r := remote{client}
+	_, err = r.describe(life, []string{})
+	if err == nil {
+		return r, nil
+	}
+	if life.Err() != nil {
+		err = fmt.Errorf("the source did not respond within %v; check bootstrap-server", requestWait)
+	}
+	client.Close()
+	if _, closed := errors.AsType[*kgo.ErrFirstReadEOF](err); closed {
+		err = fmt.Errorf("%w; if the source requires TLS or SASL, set tls-ca or user in its file", err)
+	}
+	return remote{}, err
+}
+
+// onClose is a kgo.HookClientClosed.
+type onClose func()
+
+func (f onClose) OnClientClosed(*kgo.Client) { f() }
+
+// commands is the budget tenant for the connections of commands, which therefore work when mirrors are at their limit.
+const commands = "(operators)"
+
+// open connects to a source for one command. The client stops working when the node shuts down.
+func (n *Node) open(name string) (remote, error) {
+	s, err := loadSource(n.o.Sources, name)
+	if err != nil {
+		return remote{}, reject("%v", err)
+	}
+	r, err := s.connect(n.life, n.o.Connections, commands)
+	if err != nil {
+		return r, reject("cannot connect to source %s: %v", name, err)
+	}
+	return r, nil
+}
+
+// catalog is the source's metadata.
+type catalog struct {
+	clusterID string
+	topics    map[string]*kmsg.MetadataResponseTopic
+}
+
+// describe requests the metadata of some topics, or with nil of all. It never creates a topic.
+func (r remote) describe(ctx context.Context, names []string) (catalog, error) {
+	ctx, cancel := context.WithTimeout(ctx, requestWait)
+	defer cancel()
+	req := kmsg.NewPtrMetadataRequest()
+	if names != nil {
+		req.Topics = make([]kmsg.MetadataRequestTopic, len(names))
+	}
+	for i := range names {
+		req.Topics[i].Topic = &names[i]
+	}
+	resp, err := req.RequestWith(ctx, r)
+	if err != nil {
+		return catalog{}, err
+	}
+	c := catalog{text(resp.ClusterID), map[string]*kmsg.MetadataResponseTopic{}}
+	for i := range resp.Topics {
+		c.topics[text(resp.Topics[i].Topic)] = &resp.Topics[i]
+	}
+	return c, nil
+}
+
+// origin returns the topic that t was copied from, or why the source does not show it.
+func (c catalog) origin(t *raftmeta.Topic) (*kmsg.MetadataResponseTopic, error) {
+	found := cmp.Or(c.topics[t.Name], &kmsg.MetadataResponseTopic{ErrorCode: kerr.UnknownTopicOrPartition.Code})
+	switch err := kerr.ErrorForCode(found.ErrorCode); {
+	case c.clusterID != t.Config[config.MirrorClusterID]:
+		return nil, stop(SourceGone, fmt.Errorf("the source's address leads to cluster %s, but the topic was copied from cluster %s",
+			c.clusterID, t.Config[config.MirrorClusterID]))
+	case errors.Is(err, kerr.UnknownTopicOrPartition):
+		return nil, stop(SourceGone, errors.New("the topic was deleted at the source"))
+	case errors.Is(err, kerr.TopicAuthorizationFailed):
+		return nil, stop(Permission, errors.New("the source's user needs the permission Describe on the topic"))
+	case err != nil:
+		return nil, err
+	case uuid.ID(found.TopicID).String() != t.Config[config.MirrorTopicID]:
+		return nil, stop(SourceGone, errors.New("the topic was deleted at the source and created again"))
+	}
+	return found, nil
+}
+
+func namesOf(topics []*raftmeta.Topic) []string {
+	names := make([]string, len(topics))
+	for i, t := range topics {
+		names[i] = t.Name
+	}
+	return names
+}
+
+func text(s *string) string {
+	if s == nil {
+		return ""
+	}
+	return *s
+}
