@@ -94,6 +94,11 @@ func TestKilledDuringPromotion(t *testing.T) {
 			for i := range int64(groups) {
 				l.commit(fmt.Sprint(l.name, "-", i), i, names...)
 			}
+			pattern := l.name + "-.*"
+			l.succeeds("add", pattern)
+			for _, name := range names {
+				l.awaitCopy(name)
+			}
 			began, killed := make(chan struct{}), make(chan struct{})
 			l.watch(kmsg.ListOffsets, names[0], func(n int) {
 				if n == step.listing {
@@ -103,11 +108,6 @@ func TestKilledDuringPromotion(t *testing.T) {
 					}
 				}
 			})
-			pattern := l.name + "-.*"
-			l.succeeds("add", pattern)
-			for _, name := range names {
-				l.awaitCopy(name)
-			}
 
 			promote := l.command("promote", pattern, "--yes")
 			l.must(promote.Start())

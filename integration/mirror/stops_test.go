@@ -131,6 +131,7 @@ func TestLateWrite(t *testing.T) {
 	t.Parallel()
 	l := newLab(t, newest)
 	l.create(l.name, 1)
+	l.add()
 	producer := l.client(l.kafka.cluster)
 	// A promotion lists the source's offsets before and after the quiet time, and a third time when it is done.
 	l.watch(kmsg.ListOffsets, l.name, func(n int) {
@@ -140,7 +141,6 @@ func TestLateWrite(t *testing.T) {
 			}
 		}
 	})
-	l.add()
 	l.must(expect(l.command("promote", l.name, "--yes"), 1, "from offset 0 to 0; stop its producers"))
 	l.checkReadOnly()
 	l.awaitCopy(l.name)
@@ -162,7 +162,7 @@ func TestLag(t *testing.T) {
 		}
 	})
 	l.succeeds("add", l.name)
-	l.awaitMetric("chronik_mirror_lag_offsets")
+	l.awaitMetric("chronik_mirror_behind_seconds")
 	l.rejects("here, and at 1000 at the source", "promote", l.name, "--yes")
 	l.rejects("and the group is at 1000", "move-group", l.name)
 	l.checkReadOnly()
