@@ -58,7 +58,8 @@ func (n *Node) MoveGroup(ctx context.Context, req MoveRequest) (MoveResult, erro
 	}
 	topics, _ := all.find(n.o.Meta.Image()) // begin has checked it
 	topics = slices.DeleteFunc(topics, func(t *raftmeta.Topic) bool { return committed[t.Name] == nil })
-	result.NotMirrored = slices.DeleteFunc(slices.Sorted(maps.Keys(committed)), func(name string) bool { return slices.Contains(namesOf(topics), name) })
+	mirrored := namesOf(topics)
+	result.NotMirrored = slices.DeleteFunc(slices.Sorted(maps.Keys(committed)), func(name string) bool { return slices.Contains(mirrored, name) })
 	if len(topics) == 0 {
 		return result, reject("group %s has no offsets in topics that are mirrored from %s; it has offsets in %v", req.Group, req.Source, result.NotMirrored)
 	}
@@ -160,7 +161,8 @@ func (r remote) stoppedGroup(ctx context.Context, group string) (groupOffsets, e
 		return nil, reject("the source has no group %s, or its user lacks the permission Describe on it", group)
 	}
 	if isActive(g) {
-		return nil, reject("group %s has members at the source (state %s): stop them first. A member that did not leave counts until its session times out", group, g.State)
+		return nil, reject("group %s has members at the source (state %s): stop them first. "+
+			"A member that did not leave counts until its session times out", group, g.State)
 	}
 	responses, err := adm.FetchOffsets(kadm.RequireStable(ctx), group)
 	var offsets groupOffsets

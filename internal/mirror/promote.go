@@ -290,7 +290,8 @@ func (p *promotion) offsetsToCopy(tenant, group string, topic int) (offsets []ra
 		switch part := p.status[topic].Partitions[o.Partition]; {
 		case moved:
 		case part.State == Diverged || part.HighWatermark < 0:
-			p.Warnings = append(p.Warnings, fmt.Sprintf("the offset of group %s in %s:%d was not copied, because of state %s", group, t.Name, o.Partition, part.State))
+			p.Warnings = append(p.Warnings, fmt.Sprintf("the offset of group %s in %s:%d was not copied, because of state %s",
+				group, t.Name, o.Partition, part.State))
 		case o.Offset > part.HighWatermark: // new records will take the offsets in between
 			p.Warnings = append(p.Warnings, fmt.Sprintf("group %s gets offset %d in %s:%d, where the topic ends, instead of %d",
 				group, part.HighWatermark, t.Name, o.Partition, o.Offset))

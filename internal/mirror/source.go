@@ -118,7 +118,8 @@ func (r sourceReader) load(name string) (*source, error) {
 	}
 	var f sourceFile
 	if err := textfile.DecodeYAML(text, &f); err != nil {
-		return nil, fmt.Errorf("%s; write one `KEY: VALUE` on each line; the keys are bootstrap-server, user, password-file, sasl-mechanism, tls-ca, tls-cert and tls-key",
+		return nil, fmt.Errorf("%s; write one `KEY: VALUE` on each line; "+
+			"the keys are bootstrap-server, user, password-file, sasl-mechanism, tls-ca, tls-cert and tls-key",
 			quotedValue.ReplaceAllString(err.Error(), ""))
 	}
 	if err := f.check(); err != nil {

@@ -80,7 +80,7 @@ func largestBatch(ready []*copier) (bytes int64) {
 	for _, c := range ready {
 		bytes = max(bytes, c.host.Config().MaxMessageBytes)
 	}
-	return bytes
+	return min(bytes, maxResponseBytes)
 }
 
 func (n *Node) maxRate() int64 { return n.o.Settings.Resolved().Long("mirror.max.bytes.per.second") }
