@@ -203,7 +203,7 @@ func ofOwnFeature(name string) bool {
 }
 
 // own are Chronik's own configs of a broker, and what Kafka leaves to its authorizer to read.
-var own = []string{"allow.everyone.if.no.acl.found", "backup.interval.ms", "backup.retention.ms", "backup.verify.interval.ms", "backup.verify.max.bytes.per.second", "remote.cache.bytes", "remote.sweep.interval.ms", "chronik.draining", "chronik.security", "http.ingest.enable", "http.ingest.max.request.bytes", "unclean.recovery.timeout.ms", "log.flush.mode", "log.journal.bytes", "log.scrub.bytes.per.second", "metadata.snapshot.entries", "metrics.max.groups", "quota.scope", "unclean.recovery.strategy"}
+var own = []string{"allow.everyone.if.no.acl.found", "backup.interval.ms", "backup.retention.ms", "backup.verify.interval.ms", "backup.verify.max.bytes.per.second", "mirror.max.bytes.per.second", "mirror.promote.quiet.ms", "mirror.sync.interval.ms", "remote.cache.bytes", "remote.sweep.interval.ms", "chronik.draining", "chronik.security", "http.ingest.enable", "http.ingest.max.request.bytes", "unclean.recovery.timeout.ms", "log.flush.mode", "log.journal.bytes", "log.scrub.bytes.per.second", "metadata.snapshot.entries", "metrics.max.groups", "quota.scope", "unclean.recovery.strategy"}
 
 // pairs are configs that contradict each other, or seem to.
 var pairs = []string{
