@@ -60,6 +60,23 @@ func (w *World) whole(ctx context.Context) error {
 			}
 		}
 	}
+	return w.allInSync(ctx)
+}
+
+// allInSync covers the topics of the admin operations. One that was created while a node was down can have a single
+// replica in sync, whose disk the next fault must not wipe.
+func (w *World) allInSync(ctx context.Context) error {
+	var state struct {
+		Counts struct {
+			UnderReplicated int `json:"under_replicated"`
+		} `json:"counts"`
+	}
+	if err := w.Fleet.Nodes()[0].Get(ctx, "/v1/cluster", &state); err != nil {
+		return err
+	}
+	if n := state.Counts.UnderReplicated; n > 0 {
+		return fmt.Errorf("%d partitions are under-replicated", n)
+	}
 	return nil
 }
 
