@@ -3,6 +3,7 @@ package mirror
 import (
 	"context"
 	"fmt"
+	"os/exec"
 	"slices"
 	"strings"
 	"testing"
@@ -25,7 +26,10 @@ func TestCutOverOfFranz(t *testing.T) {
 
 func TestCutOver(t *testing.T) {
 	t.Parallel()
-	confluent, member := transactor(python("transactor_confluent.py")), python("group_member.py")
+	confluent := transactor(python("transactor_confluent.py"))
+	member := func(ctx context.Context, args ...string) *exec.Cmd {
+		return python("group_member.py")(ctx, append(args, "", "explicit")...)
+	}
 	for name, app := range map[string]application{
 		"own offsets":         {produce: franzProducer, consume: ownOffsets(), noGroup: true},
 		"librdkafka classic":  {produce: confluent, consume: groupMember(member, "range"), level: committed},

@@ -1,4 +1,4 @@
-"""One member of a group: BOOTSTRAP NAME PROTOCOL [GROUP]. See groupMember in consumer_members_test.go."""
+"""One member of a group: BOOTSTRAP NAME PROTOCOL [GROUP [explicit]]. See groupMember in consumer_members_test.go."""
 
 import select
 import sys
@@ -15,12 +15,14 @@ def say(what: str) -> Callable[[Consumer, list[TopicPartition]], None]:
     return callback
 
 
-def main(bootstrap: str, name: str, protocol: str, group: str = "") -> None:
+def main(bootstrap: str, name: str, protocol: str, group: str = "", store: str = "auto") -> None:
     config = {"bootstrap.servers": bootstrap, "group.id": group or name, "auto.offset.reset": "earliest", "auto.commit.interval.ms": 300}
     if protocol == "consumer":
         config["group.protocol"] = "consumer"
     else:
         config |= {"group.protocol": "classic", "partition.assignment.strategy": protocol, "heartbeat.interval.ms": 200}
+    # While it closes, librdkafka stores the offsets of prefetched transaction markers, and so skips the records before them.
+    config["enable.auto.offset.store"] = store == "auto"
     consumer = Consumer(config)
     consumer.subscribe([name], on_assign=say("assigned"), on_revoke=say("revoked"), on_lost=say("lost"))
     while not select.select([sys.stdin], [], [], 0)[0]:
@@ -30,6 +32,8 @@ def main(bootstrap: str, name: str, protocol: str, group: str = "") -> None:
         if record.error():
             raise KafkaException(record.error())
         print("read", record.partition(), record.offset(), flush=True)
+        if store != "auto":
+            consumer.store_offsets(record)
     consumer.close()
 
 
