@@ -115,7 +115,7 @@ func dependsOnImage(err error) bool {
 	}
 	switch r.reason {
 	case raftmeta.ErrUnknownTopic, raftmeta.ErrTopicExists, raftmeta.ErrInvalidPartitions, raftmeta.ErrInvalidAssignment,
-		ErrInvalidReplicationFactor:
+		ErrInvalidReplicationFactor, errNewConfig:
 		return true
 	}
 	return false

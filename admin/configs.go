@@ -3,6 +3,7 @@ package admin
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"strconv"
 
@@ -33,7 +34,7 @@ func (s *Service) AlterTopicConfig(ctx context.Context, e ConfigEdit) error {
 				return nil, err
 			}
 		}
-		if err := checkChange(config.Topic, old, change); err != nil {
+		if err := checkChange(img, config.Topic, old, change); err != nil {
 			return nil, err
 		}
 		next := change.Applied(old)
@@ -57,7 +58,7 @@ func (s *Service) AlterGroupConfig(ctx context.Context, e ConfigEdit) error {
 			return nil, reject(ErrInvalidRequest, "a group has a name")
 		}
 		old := img.ConfigOf(raftmeta.ConfigKey{Type: raftmeta.GroupResource, Name: e.Name, Tenant: e.Tenant})
-		if err := checkChange(config.Group, old, e.Change); err != nil {
+		if err := checkChange(img, config.Group, old, e.Change); err != nil {
 			return nil, err
 		}
 		if err := config.CheckGroup(e.Change.Applied(old), s.o.Settings.Layers()); err != nil {
@@ -85,7 +86,7 @@ func (s *Service) AlterBrokerConfig(ctx context.Context, e ConfigEdit, isSuper f
 		}
 		old := img.Config(raftmeta.BrokerResource, name)
 		change := resolveSuperUsers(old, e.Change)
-		if err := checkBrokerChange(old, change); err != nil {
+		if err := checkBrokerChange(img, old, change); err != nil {
 			return nil, err
 		}
 		if err := s.checkSecurity(img, name, change, isSuper); err != nil {
@@ -135,7 +136,7 @@ func planDraining(img *raftmeta.Image, name string, change raftmeta.ConfigChange
 	if _, ok := img.Broker(int32(id)); !ok {
 		return nil, reject(ErrInvalidRequest, "broker %d is not registered", id)
 	}
-	if err := checkChange(config.Broker, nil, change); err != nil {
+	if err := checkChange(img, config.Broker, nil, change); err != nil {
 		return nil, err
 	}
 	draining := change.Applied(nil)[config.Draining] == "true"
@@ -144,7 +145,7 @@ func planDraining(img *raftmeta.Image, name string, change raftmeta.ConfigChange
 
 // checkChange validates each key and the resulting config. An unknown key can be deleted: MirrorMaker deletes every
 // default of its source, which may be of any release.
-func checkChange(keys *config.Schema, old map[string]string, change raftmeta.ConfigChange) error {
+func checkChange(img *raftmeta.Image, keys *config.Schema, old map[string]string, change raftmeta.ConfigChange) error {
 	for _, op := range change.Ops {
 		key, known := keys.Lookup(op.Key)
 		switch {
@@ -153,6 +154,8 @@ func checkChange(keys *config.Schema, old map[string]string, change raftmeta.Con
 			return reject(ErrInvalidConfig, "unknown config name: %s", op.Key)
 		case editsList(op) && key.Type != config.TypeList:
 			return reject(ErrInvalidConfig, "config %s is no list: it cannot be appended to or subtracted from", op.Key)
+		case key.Level > img.FeatureLevel():
+			return rejectNewConfig(key)
 		}
 	}
 	if err := keys.ValidateAll(change.Applied(old)); err != nil {
@@ -161,18 +164,25 @@ func checkChange(keys *config.Schema, old map[string]string, change raftmeta.Con
 	return nil
 }
 
+// errNewConfig is an ErrInvalidConfig that a higher feature level lifts.
+var errNewConfig = fmt.Errorf("%w", ErrInvalidConfig)
+
+func rejectNewConfig(key *config.Key) error {
+	return reject(errNewConfig, "config %s needs feature level %d: upgrade all nodes, then run `chronik cluster upgrade`", key.Name, key.Level)
+}
+
 func editsList(op raftmeta.ConfigOp) bool {
 	return op.Kind == raftmeta.ConfigAppend || op.Kind == raftmeta.ConfigSubtract
 }
 
-func checkBrokerChange(old map[string]string, change raftmeta.ConfigChange) error {
+func checkBrokerChange(img *raftmeta.Image, old map[string]string, change raftmeta.ConfigChange) error {
 	for _, op := range change.Ops {
 		if key, known := config.Broker.Lookup(op.Key); known && key.ReadOnly && op.Kind != raftmeta.ConfigDelete {
 			return reject(ErrInvalidRequest,
 				"config %s cannot be changed while the broker runs: set it with --set and restart", op.Key)
 		}
 	}
-	return checkChange(config.Broker, old, change)
+	return checkChange(img, config.Broker, old, change)
 }
 
 // checkTier validates a change of a topic's overrides against the rules of tiered storage.

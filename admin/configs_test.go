@@ -2,6 +2,9 @@ package admin
 
 import (
 	"errors"
+	"os"
+	"slices"
+	"strings"
 	"testing"
 
 	"github.com/chronik-stream/chronik/internal/config"
@@ -55,6 +58,48 @@ func TestAlterConfig(t *testing.T) {
 			err := c.alter(w, ConfigEdit{c.tenant, c.resource, c.change, dryRun})
 			if !errors.Is(err, c.want) || (w.proposals > 0) != (err == nil && !dryRun) {
 				t.Errorf("%s, dry run %t: %v after %d proposals, want %v", name, dryRun, err, w.proposals, c.want)
+			}
+		}
+	}
+}
+
+// A node of release 0.3 rejects every change to a resource that has a config which it does not know.
+func TestNewConfigsNeedTheFeatureLevel(t *testing.T) {
+	text, err := os.ReadFile("testdata/configs-0.3.txt")
+	if err != nil {
+		t.Fatal(err)
+	}
+	released := strings.Split(string(text), "\n")
+	for kind, schema := range map[string]*config.Schema{"topic": config.Topic, "group": config.Group, "broker": config.Broker} {
+		for _, key := range schema.Keys() {
+			isNew := !slices.Contains(released, kind+" "+key.Name)
+			if !isNew && key.Level != 0 {
+				t.Errorf("%s config %s is in release 0.3, but needs level %d", kind, key.Name, key.Level)
+			}
+			if !isNew || key.ReadOnly {
+				continue
+			}
+			w := newWorld(t, raftmeta.ComparisonLevel)
+			edit := ConfigEdit{Name: "a.b", Change: set(key.Name, key.Default)}
+			attempts := func() []error {
+				switch kind {
+				case "topic":
+					topic := NewTopic{Name: "new", Partitions: 1, ReplicationFactor: 1, Config: map[string]*string{key.Name: &key.Default}}
+					_, err := w.NewBatch("", true, nil).PlanTopic(t.Context(), topic)
+					return []error{err, w.AlterTopicConfig(t.Context(), edit)}
+				case "group":
+					return []error{w.AlterGroupConfig(t.Context(), edit)}
+				}
+				return []error{w.AlterBrokerConfig(t.Context(), ConfigEdit{Change: edit.Change}, yes)}
+			}
+			for _, err := range attempts() {
+				if !errors.Is(err, ErrInvalidConfig) || !strings.Contains(err.Error(), "chronik cluster upgrade") {
+					t.Errorf("%s config %s is new, so it needs the option since: %v", kind, key.Name, err)
+				}
+			}
+			w.elsewhere(&raftmeta.RaiseFeatureLevel{Level: raftmeta.IntegrityLevel})
+			if err := errors.Join(attempts()...); errors.Is(err, errNewConfig) {
+				t.Errorf("after the upgrade: %v", err)
 			}
 		}
 	}

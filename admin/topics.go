@@ -197,6 +197,9 @@ func (b *Batch) planTopic(t NewTopic) (*raftmeta.CreateTopic, error) {
 		if value == nil {
 			return nil, reject(ErrInvalidConfig, "config %s is null", key)
 		}
+		if k, known := config.Topic.Lookup(key); known && k.Level > img.FeatureLevel() {
+			return nil, rejectNewConfig(k)
+		}
 		overrides[key] = *value
 	}
 	if err := config.Topic.ValidateAll(overrides); err != nil {

@@ -68,6 +68,9 @@ type Key struct {
 	Sensitive  bool   // never shown, not in errors either
 	ReadOnly   bool   // cannot be altered while the broker runs; only broker keys
 	PerBroker  bool   // can be altered for one broker only, and not set at start; only broker keys
+	// Level is the feature level from which the key may be stored in the metadata. A node of an earlier release rejects
+	// every change to a resource that has a key which it does not know.
+	Level uint16
 	// Flag names the command-line flag that sets this key. The broker reports it as a static value, and it cannot be
 	// set by name.
 	Flag string

@@ -18,6 +18,11 @@ const (
 	MirrorCaughtUp  = "mirror.caught.up.ms"
 	MirrorStale     = "mirror.stale"
 	MirrorDiverged  = "mirror.diverged"
+	MirrorUnchecked = "mirror.unchecked"
+
+	// A promoted topic has these, and the source's ids, until the source has been checked for late writes.
+	MirrorPromotedFrom = "mirror.promoted.from"
+	MirrorPromotedEnds = "mirror.promoted.end.offsets"
 )
 
 // Mirror is the schema of that state.
@@ -31,6 +36,9 @@ var Mirror = newSchema("mirror", []*Key{
 	nullable(MirrorCaughtUp, TypeLong, "A time at which all partitions had caught up, in ms since the epoch.", readOnly),
 	nullable(MirrorStale, TypeBoolean, "Whether the source may have removed tombstones or markers before they were copied.", readOnly),
 	nullable(MirrorDiverged, TypeList, "Partitions that have stopped because their log differs from the source's.", readOnly),
+	nullable(MirrorUnchecked, TypeList, "Partitions whose first copy has not been checked for missed tombstones yet.", readOnly),
+	nullable(MirrorPromotedFrom, TypeString, "Name of the source that the topic was copied from.", readOnly),
+	nullable(MirrorPromotedEnds, TypeList, "End offsets at the source when the topic was promoted, as PARTITION:OFFSET.", readOnly),
 })
 
 // ErrMirrorTopic rejects a change to the records or partitions of a mirror topic.
@@ -70,10 +78,11 @@ func MirrorValues(overrides map[string]string) []Value {
 
 func mirrorBrokerKeys() []*Key {
 	return []*Key{
-		key("mirror.max.bytes.per.second", TypeLong, maxLong, "Most bytes per second that a node copies from the sources of mirror topics.", atLeast(1)),
+		key("mirror.max.bytes.per.second", TypeLong, maxLong,
+			"Most bytes per second that a node copies from the sources of mirror topics.", atLeast(1), since(5)),
 		key("mirror.sync.interval.ms", TypeLong, "30000",
-			"How often mirror topics take the partition count and the configs of their source, in ms.", between(100, 3_600_000)),
+			"How often mirror topics take the partition count and the configs of their source, in ms.", between(100, 3_600_000), since(5)),
 		key("mirror.promote.quiet.ms", TypeLong, "10000",
-			"How long the source must have had no writes before a mirror topic is promoted, in ms.", between(0, 20_000)),
+			"How long the source must have had no writes before a mirror topic is promoted, in ms.", between(0, 20_000), since(5)),
 	}
 }

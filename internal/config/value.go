@@ -179,6 +179,9 @@ func only(why string) option {
 
 func readOnly(k *Key) { k.ReadOnly = true }
 
+// since sets Key.Level. Every key that release 0.3 does not know needs it, unless it is read-only.
+func since(level uint16) option { return func(k *Key) { k.Level = level } }
+
 func perBroker(k *Key) { k.PerBroker = true }
 
 // byFlag marks a broker key that is set by a command-line flag.
