@@ -70,6 +70,7 @@ var codes = []struct {
 	{raftmeta.ErrStaleBrokerEpoch, kerr.StaleBrokerEpoch},
 	{raftmeta.ErrStaleCoordinator, kerr.NotCoordinator},
 	{raftmeta.ErrUnknownGroup, kerr.GroupIDNotFound},
+	{raftmeta.ErrGroupType, kerr.GroupIDNotFound},
 	{raftmeta.ErrNonEmptyGroup, kerr.NonEmptyGroup},
 	{raftmeta.ErrUnknownMember, kerr.UnknownMemberID},
 	{raftmeta.ErrIllegalGeneration, kerr.IllegalGeneration},

@@ -87,6 +87,9 @@ func exampleCommands() []Command {
 			CreateTopic{ID: testID(4), Name: "back", Assignments: [][]int32{{1}}}, 7, []Tier{{TopicID: testID(4), End: 9}},
 			[]CommitOffsets{{Group: "g", Offsets: []CommittedOffset{{TopicID: testID(4), Offset: 3}}}}, "state", map[string]string{"k": "v"},
 		},
+		&AlterConsumerGroup{CoordEpoch: 7, Tenant: "tenant", ID: "queue", Share: true},
+		&ResetShares{"tenant", "queue", ShareReset, []SharePosition{{TopicPartition{testID(4), 1}, 90}}},
+		&PutShare{6, Share{"tenant", "queue", TopicPartition{testID(4), 1}, 12, 90, epochs.History{{Epoch: 5, Start: 3}}, []ShareRange{{10, 20, 2, Rejected}}}},
 		&ElectCompared{testID(4), []LeaderChoice{{1, 6, 2, 301, true}}},
 	}, append(exampleTxnCommands(), exampleSchemaCommands()...)...)
 }

@@ -88,11 +88,13 @@ const (
 	kindSetSubjectSettings
 	kindAlterTier
 	kindRestoreTopic
+	kindResetShares
+	kindPutShare
 )
 
 // newestVersion returns the newest encoding of a kind that this release can read.
 func (k kind) newestVersion() byte {
-	if k == kindRegisterBroker || k == kindSetConfig {
+	if k == kindRegisterBroker || k == kindSetConfig || k == kindAlterConsumerGroup {
 		return 2
 	}
 	return 1
@@ -108,6 +110,10 @@ func versionOf(cmd Command) byte {
 		}
 	case *SetConfig:
 		if x.Tenant != "" {
+			return 2
+		}
+	case *AlterConsumerGroup:
+		if x.Share {
 			return 2
 		}
 	}
@@ -211,6 +217,10 @@ func newCommand(k kind) Command {
 		return &AlterTier{}
 	case kindRestoreTopic:
 		return &RestoreTopic{}
+	case kindResetShares:
+		return &ResetShares{}
+	case kindPutShare:
+		return &PutShare{}
 	}
 	return nil
 }

@@ -24,6 +24,8 @@ type AlterConsumerGroup struct {
 
 	Remove []string // IDs of members to remove first; unknown ones are ignored
 	Put    []ConsumerChange
+
+	Share bool // it is a share group; a group never changes to or from that type
 }
 
 // ConsumerChange replaces parts of a member. A new member needs all of them.
@@ -43,8 +45,14 @@ const (
 	AllParts = ProfilePart | StatePart | TargetPart
 )
 
-func (*AlterConsumerGroup) kind() kind    { return kindAlterConsumerGroup }
-func (*AlterConsumerGroup) level() uint16 { return TransactionLevel }
+func (*AlterConsumerGroup) kind() kind { return kindAlterConsumerGroup }
+
+func (x *AlterConsumerGroup) level() uint16 {
+	if x.Share {
+		return IntegrityLevel
+	}
+	return TransactionLevel
+}
 
 func (x *AlterConsumerGroup) fields(c *coder) {
 	c.int32(&x.CoordEpoch)
@@ -68,6 +76,9 @@ func (x *AlterConsumerGroup) fields(c *coder) {
 		}
 		consumerFields(c, &m.Consumer, m.Parts)
 	})
+	if c.decoding {
+		x.Share = c.version == 2
+	}
 }
 
 func (x *AlterConsumerGroup) apply(e *edit) (Result, error) {
@@ -79,6 +90,9 @@ func (x *AlterConsumerGroup) apply(e *edit) (Result, error) {
 	}
 	var next ConsumerGroup
 	old, exists := e.group(x.Tenant, x.ID)
+	if exists && old.IsShare() != x.Share {
+		return Result{}, ErrGroupType
+	}
 	if exists && old.Consumer != nil {
 		next = *old.Consumer
 	}
@@ -93,8 +107,12 @@ func (x *AlterConsumerGroup) apply(e *edit) (Result, error) {
 	if !x.changeMembers(&next) {
 		return Result{}, ErrInvalidRequest
 	}
+	protocolType := ConsumerProtocolType
+	if x.Share {
+		protocolType = ShareProtocolType
+	}
 	e.putGroup(&Group{
-		Tenant: x.Tenant, ID: x.ID, Generation: x.Epoch, ProtocolType: ConsumerProtocolType, Protocol: x.Assignor,
+		Tenant: x.Tenant, ID: x.ID, Generation: x.Epoch, ProtocolType: protocolType, Protocol: x.Assignor,
 		EmptySince: x.EmptySince, Consumer: &next,
 	})
 	return Result{}, nil

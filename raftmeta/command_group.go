@@ -44,7 +44,10 @@ func (x *PutGroup) apply(e *edit) (Result, error) {
 	if err := e.checkTenant(x.Group.Tenant); err != nil {
 		return Result{}, err
 	}
-	if old, ok := e.group(x.Group.Tenant, x.Group.ID); ok && old.Generation > x.Group.Generation {
+	switch old, ok := e.group(x.Group.Tenant, x.Group.ID); {
+	case old.IsShare():
+		return Result{}, ErrGroupType
+	case ok && old.Generation > x.Group.Generation:
 		return Result{}, ErrIllegalGeneration
 	}
 	g := x.Group // no copy is needed, because the decoded command is not shared
@@ -82,7 +85,8 @@ func (x *DeleteGroup) apply(e *edit) (Result, error) {
 	case g.HasMembers():
 		return Result{}, ErrNonEmptyGroup
 	}
-	if prefix := appendOffsetPrefix(nil, x.Tenant, x.ID); x.IfNoOffsets && (hasPrefix(e.offsets.root(), prefix) || hasPrefix(e.staged.root(), prefix)) {
+	prefix := appendOffsetPrefix(nil, x.Tenant, x.ID)
+	if x.IfNoOffsets && (hasPrefix(e.offsets.root(), prefix) || hasPrefix(e.staged.root(), prefix) || hasPrefix(e.shares.root(), prefix)) {
 		return Result{}, ErrGroupHasOffsets
 	}
 	e.deleteGroup(g)
@@ -174,6 +178,9 @@ func (e *edit) keepGroup(tenant, id string, offsets []CommittedOffset) {
 }
 
 func (x *CommitOffsets) checkMember(g *Group, exists bool) error {
+	if g.IsShare() {
+		return ErrGroupType
+	}
 	if x.Generation < 0 {
 		if exists && g.HasMembers() {
 			return ErrUnknownMember

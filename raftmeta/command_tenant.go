@@ -18,6 +18,10 @@ func (im *Image) tenantOf(cmd Command) string {
 		return c.Tenant
 	case *DeleteGroup:
 		return c.Tenant
+	case *ResetShares:
+		return c.Tenant
+	case *PutShare:
+		return c.Share.Tenant
 	case *InitTxn:
 		return c.Tenant
 	case *EnrolTxn:

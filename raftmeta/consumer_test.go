@@ -20,7 +20,7 @@ func exampleConsumer(id string, epoch int32) Consumer {
 func exampleConsumerChange() Command {
 	return &AlterConsumerGroup{
 		7, "tenant", "group", 9, 4, 3, 1 << 60, "uniform", -1, true, []Pattern{{"c.*", []string{"cc"}}}, []string{"gone"},
-		[]ConsumerChange{{AllParts, exampleConsumer("m", 3)}, {StatePart, Consumer{ID: "n", ConsumerState: ConsumerState{Away: true}}}},
+		[]ConsumerChange{{AllParts, exampleConsumer("m", 3)}, {StatePart, Consumer{ID: "n", ConsumerState: ConsumerState{Away: true}}}}, false,
 	}
 }
 

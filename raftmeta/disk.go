@@ -276,7 +276,7 @@ func classOf(cmd Command) diskClass {
 	case *CreateTopic, *CreatePartitions, *CommitOffsets, *StageOffsets, *InitTxn, *EnrolTxn, *PutToken, *PutTenant,
 		*RegisterSchema, *SetSubjectSettings, *Reassign, *RestoreTopic:
 		return adding
-	case *DeleteGroup, *DeleteOffsets, *RemoveTokens, *DeleteSchemas, *EndTxn, *ElectLeader, nil:
+	case *DeleteGroup, *DeleteOffsets, *RemoveTokens, *DeleteSchemas, *EndTxn, *ElectLeader, *PutShare, nil:
 		return freeing
 	case *SetTopicConfig:
 		return addsIf(slices.ContainsFunc(x.Change.Ops, func(op ConfigOp) bool { return op.adds() && !op.setsRetention() }))
@@ -288,6 +288,8 @@ func classOf(cmd Command) diskClass {
 		return addsIf(len(x.Group.Members) > 0)
 	case *AlterConsumerGroup:
 		return addsIf(len(x.Put) > 0)
+	case *ResetShares:
+		return addsIf(x.Step != ShareDelete)
 	case *AlterUser:
 		return addsIf(len(x.Put) > 0)
 	case *AlterACLs:

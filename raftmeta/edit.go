@@ -35,6 +35,7 @@ type edit struct {
 	unfinished   table[*Transaction]
 	staged       table[string]
 	tiers        table[*Tier]
+	shares       table[*Share]
 	offsetGroups table[int]
 
 	partitionCounts table[int64]
@@ -103,6 +104,7 @@ func newEdit(im *Image) *edit {
 		unfinished:   table[*Transaction]{tree: im.unfinished},
 		staged:       table[string]{tree: im.staged},
 		tiers:        table[*Tier]{tree: im.tiers},
+		shares:       table[*Share]{tree: im.shares},
 		offsetGroups: table[int]{tree: im.offsetGroups},
 
 		partitionCounts: table[int64]{tree: im.partitionCounts},
@@ -144,6 +146,7 @@ func (e *edit) done() *Image {
 	im.unfinished = e.unfinished.commit()
 	im.staged = e.staged.commit()
 	im.tiers = e.tiers.commit()
+	im.shares = e.shares.commit()
 	im.offsetGroups = e.offsetGroups.commit()
 	im.partitionCounts = e.partitionCounts.commit()
 	im.usages = e.usages.commit()
@@ -398,13 +401,14 @@ func (e *edit) countOffset(tenant, group string, topic uuid.ID, delta int) {
 	e.offsetGroups.set(key, count)
 }
 
-// removeOffsets drops a group's offsets for a topic, or all of them if the ID is zero. It collects them first, because
-// the tree must not change under an iterator.
+// removeOffsets drops a group's offsets or shares for a topic, or all of them if the ID is zero. It collects them first,
+// because the tree must not change under an iterator.
 func (e *edit) removeOffsets(tenant, group string, topic uuid.ID) {
 	prefix := appendOffsetPrefix(nil, tenant, group)
 	if !topic.IsZero() {
 		prefix = append(prefix, topic[:]...)
 	}
+	e.removeShares(prefix)
 	var doomed []CommittedOffset
 	for o := range values(e.offsets.root(), prefix) {
 		doomed = append(doomed, o)

@@ -72,6 +72,8 @@ const (
 	ErrSchemaConflict                            // 42205 in the schema registry's API
 	ErrSchemaReferenced                          // 42206
 	ErrSchemaIDsExhausted                        // 42205
+	ErrGroupType                                 // GROUP_ID_NOT_FOUND
+	ErrShareEpoch                                // the leader loads the state again
 	rejectionEnd
 )
 
@@ -133,6 +135,8 @@ var rejectionText = [rejectionEnd]string{
 	ErrSchemaConflict:       "the id, GUID or version belongs to another schema",
 	ErrSchemaReferenced:     "another schema references the version",
 	ErrSchemaIDsExhausted:   "schema ids are exhausted",
+	ErrGroupType:            "the group id is in use by a group of another type",
+	ErrShareEpoch:           "the offsets of the share group were reset or deleted",
 	ErrLimitExceeded:        "metadata limit exceeded",
 	ErrTooManyTxns:          fmt.Sprintf("there would be more than %d transactional ids: use them again, or lower transactional.id.expiration.ms", MaxTransactions),
 }

@@ -52,6 +52,8 @@ func (im *Image) growthOf(cmd Command) (growth, error) {
 		return x.growth(im), nil
 	case *StageOffsets:
 		return x.growth(im), nil
+	case *ResetShares:
+		return x.growth(im), nil
 	case *InitTxn:
 		if im.Transaction(x.Tenant, x.ID) == nil {
 			return growth{usage: txnIDUsage(x.ID)}, nil
@@ -86,6 +88,8 @@ func (im *Image) growthOf(cmd Command) (growth, error) {
 		// These commit or drop offsets that StageOffsets has already reserved space for.
 	case *AlterTier:
 		// A partition's head has a bounded size, and a full disk needs uploads in order to free space.
+	case *PutShare:
+		// The leader bounds the unfinished records, and an acknowledgment must not be rejected.
 	case *Reassign:
 		// A partition has at most one replica on each broker, and a full cluster must be able to drain one.
 	case *InitCluster, *RaiseFeatureLevel, *AllocateProducerIDs, *MoveShard, *AlterPartition, *ElectLeader,

@@ -45,6 +45,7 @@ type Image struct {
 	unfinished *radix.Tree[*Transaction]      // nameKey: the subset of txns that is unfinished
 	staged     *radix.Tree[string]            // offsetKey and transactional ID of each StagedOffset; the value is that ID
 	tiers      *radix.Tree[*Tier]             // tierKey
+	shares     *radix.Tree[*Share]            // offsetKey
 	// offsetGroups counts each group's offsets in each topic, by topicGroupKey. It finds the offsets of a deleted topic
 	// without scanning all groups.
 	offsetGroups *radix.Tree[int]
@@ -77,6 +78,7 @@ func newImage() *Image {
 		unfinished:   radix.New[*Transaction](),
 		staged:       radix.New[string](),
 		tiers:        radix.New[*Tier](),
+		shares:       radix.New[*Share](),
 		offsetGroups: radix.New[int](),
 
 		partitionCounts: radix.New[int64](),

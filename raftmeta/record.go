@@ -23,5 +23,6 @@ const (
 	recordSchema
 	recordSubjectVersion
 	recordTier
+	recordShare
 	recordTypes // the number of types
 )

@@ -40,6 +40,11 @@ func (x *RestoreTopic) apply(e *edit) (Result, error) {
 	if x.LeaderEpoch < 0 || x.StateName == "" || slices.ContainsFunc(x.Tiers, foreign) {
 		return Result{}, ErrInvalidRequest
 	}
+	for _, commit := range x.Offsets {
+		if g, _ := e.group(x.Topic.Tenant, commit.Group); g.IsShare() {
+			return Result{}, ErrGroupType
+		}
+	}
 	created, err := x.Topic.apply(e)
 	if err != nil {
 		return Result{}, err

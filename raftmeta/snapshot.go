@@ -156,6 +156,9 @@ func writeSnapshot(w io.Writer, im *Image) error {
 		s.record(recordGroup, func(c *coder) { storedGroupFields(c, g) })
 		s.groupOffsets(im, g)
 	}
+	for share := range im.AllShares() {
+		s.record(recordShare, share.fields)
+	}
 	for u := range values(im.users.Root(), nil) {
 		s.record(recordUser, func(c *coder) { userFields(c, u) })
 	}
@@ -350,6 +353,8 @@ func (e *edit) load(kind byte, body []byte) error {
 			func() bool { _, ok := e.group(g.Tenant, g.ID); return ok || !validTenant(g.Tenant) }, func() { e.putGroup(g) })
 	case recordOffsets:
 		return e.loadOffsets(body)
+	case recordShare:
+		return e.loadShare(body)
 	case recordTenant:
 		t := &Tenant{}
 		return loadObject(body, func(c *coder) { tenantFields(c, t) },

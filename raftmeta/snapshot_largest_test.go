@@ -69,6 +69,7 @@ func largestObjects() map[byte][]Command {
 			TopicID: topic.ID, Step: TierCommitLog, End: 1, Epochs: make(epochs.History, epochs.MaxEntries),
 			List: TierList{1, name[:maxTenant], 1},
 		}),
+		recordShare:     inTenant(topic, &ResetShares{tenant, name, ShareReset, []SharePosition{{TopicPartition{TopicID: topic.ID}, 1 << 62}}}),
 		recordTombstone: inTenant(topic, &DeleteTopic{topic.ID}),
 		recordGroup: inTenant(&PutGroup{firstOwner, Group{
 			Tenant: tenant, ID: name, ProtocolType: name, Protocol: name, Leader: name,

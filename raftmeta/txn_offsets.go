@@ -88,10 +88,11 @@ func (x *StageOffsets) check(e *edit, t *Transaction) error {
 	if t.State != TxnOngoing || !x.Enrol && !slices.Contains(t.Groups, x.Group) {
 		return ErrNotEnrolled
 	}
-	if x.Generation < 0 {
+	g, exists := e.group(x.Tenant, x.Group)
+	if x.Generation < 0 && !g.IsShare() {
 		return nil
 	}
-	return x.checkMember(e.group(x.Tenant, x.Group))
+	return x.checkMember(g, exists)
 }
 
 // stage adds offsets to t, replacing those for the same partitions. It returns the approximate size of all staged

@@ -29,6 +29,7 @@ func brokerKeys(topic *Schema) []*Key {
 	keys = append(keys, replicationKeys()...)
 	keys = append(keys, groupCoordinatorKeys()...)
 	keys = append(keys, consumerGroupKeys()...)
+	keys = append(keys, shareGroupKeys()...)
 	keys = append(keys, searchBrokerKeys()...)
 	keys = append(keys, ingestKeys()...)
 	keys = append(keys, backupKeys()...)

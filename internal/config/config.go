@@ -3,7 +3,7 @@
 //
 // An accepted config always takes effect, and an unknown one is rejected. A key for a feature that Chronik lacks exists
 // so that tools can read it, but accepts only the value that turns the feature off
-// (errors.deadletterqueue.group.enable=false).
+// (errors.deadletterqueue.auto.create.topics.enable=false).
 //
 // Values are strings in Kafka's notation. All functions are pure and the schemas are immutable, so everything is safe
 // for concurrent use.
@@ -137,8 +137,8 @@ var (
 	Topic  = newSchema("topic", topicKeys(), compactionLags("min.compaction.lag.ms", "max.compaction.lag.ms"))
 	Broker = newSchema("broker", brokerKeys(Topic),
 		compactionLags("log.cleaner.min.compaction.lag.ms", "log.cleaner.max.compaction.lag.ms"),
-		sessionTimeouts, consumerTimesFit, searchTimeouts, sameNodeID, tokensForUs)
-	Group = newSchema("group", groupKeys())
+		sessionTimeouts, consumerTimesFit, shareTimesFit, searchTimeouts, sameNodeID, tokensForUs)
+	Group = newSchema("group", append(groupKeys(), shareKeys()...))
 )
 
 // newSchema panics if the table is inconsistent, which shows as soon as the package is loaded.

@@ -69,12 +69,20 @@ func heartbeatsInTime(get func(string) value, prefix string) error {
 func CheckGroup(overrides map[string]string, b Layers) error {
 	group, broker := ResolveGroup(overrides, b), ResolveBroker(b)
 	for _, t := range consumerTimes {
-		name, low, high := "consumer."+t.name, "group.consumer.min."+t.name, "group.consumer.max."+t.name
-		if _, set := overrides[name]; set && (group.Int(name) < broker.Int(low) || group.Int(name) > broker.Int(high)) {
-			return fmt.Errorf("config %s must be from %d to %d: the brokers' %s and %s say so", name, broker.Int(low), broker.Int(high), low, high)
+		if err := withinBounds("consumer.", t.name, overrides, group, broker); err != nil {
+			return err
 		}
 	}
-	return heartbeatsInTime(group.value, "consumer.")
+	return errors.Join(heartbeatsInTime(group.value, "consumer."), checkShare(overrides, group, broker))
+}
+
+// withinBounds checks the group config protocol + setting, if it is set.
+func withinBounds(protocol, setting string, overrides map[string]string, group, broker *Resolved) error {
+	name, low, high := protocol+setting, "group."+protocol+"min."+setting, "group."+protocol+"max."+setting
+	if _, set := overrides[name]; set && (group.Int(name) < broker.Int(low) || group.Int(name) > broker.Int(high)) {
+		return fmt.Errorf("config %s must be from %d to %d: the brokers' %s and %s say so", name, broker.Int(low), broker.Int(high), low, high)
+	}
+	return nil
 }
 
 // ConsumerGroup is the effective config of a group of the consumer protocol.

@@ -160,6 +160,7 @@ func TestTopicConfigFields(t *testing.T) {
 
 		"remote.storage.enable": "true", "remote.log.copy.disable": "true", "remote.log.delete.on.disable": "true",
 		"local.retention.ms": "17", "local.retention.bytes": "18", "remote.copy.lag.ms": "19", "remote.copy.lag.bytes": "20",
+		DeadLetterTarget: "true",
 	}
 	if err := Topic.ValidateAll(overrides); err != nil {
 		t.Fatal(err)
@@ -174,6 +175,8 @@ func TestTopicConfigFields(t *testing.T) {
 		UncleanLeaderElection: true, UncleanRecovery: RecoveryNone, LeaderThrottled: "0:1,2:3", FollowerThrottled: "*",
 		Schemas: SchemaValidation{RecordNameStrategy, TopicRecordNameStrategy, true},
 		Tier:    TierConfig{true, true, true, 17 * ms, 18, 19 * ms, 20},
+
+		TakesDeadLetters: true,
 	}
 	if diff := cmp.Diff(want, ResolveTopic(overrides, Layers{}).Topic()); diff != "" {
 		t.Errorf("-want +got:\n%s", diff)
@@ -206,7 +209,11 @@ func TestBrokerConfig(t *testing.T) {
 		CheckpointInterval: 5 * time.Second, ProducerIDExpiration: 24 * time.Hour,
 		GroupInitialRebalanceDelay: 3 * time.Second, GroupMinSessionTimeout: 6 * time.Second, GroupMaxSessionTimeout: 30 * time.Minute,
 		ConsumerGroup: ConsumerGroup{45 * time.Second, 5 * time.Second, time.Second, []string{"uniform", "range"}, 1<<31 - 1, true, true},
-		GroupMaxSize:  math.MaxInt32, OffsetMetadataMaxBytes: 4096, OffsetsRetention: 7 * 24 * time.Hour, OffsetsRetentionCheckInterval: 10 * time.Minute,
+		ShareGroup: ShareGroup{
+			Membership:   ConsumerGroup{45 * time.Second, 5 * time.Second, time.Second, []string{"simple"}, 200, false, false},
+			LockDuration: 30 * time.Second, DeliveryLimit: 5, RecordLocks: 2000, StartAge: StartLatest, Renew: true, MaxBackoff: 15 * time.Minute, MaxSessions: 2000,
+		},
+		GroupMaxSize: math.MaxInt32, OffsetMetadataMaxBytes: 4096, OffsetsRetention: 7 * 24 * time.Hour, OffsetsRetentionCheckInterval: 10 * time.Minute,
 		Tokens: TokenConfig{Claim: "sub", Skew: 30 * time.Second}, Security: SecurityOpen, PrincipalRules: "DEFAULT",
 		Delegation:   DelegationConfig{MaxLife: 7 * 24 * time.Hour, RenewLife: 24 * time.Hour, CheckInterval: time.Hour},
 		Transactions: TransactionConfig{MaxTimeout: 15 * time.Minute, IDExpiration: 7 * 24 * time.Hour},

@@ -10,8 +10,7 @@ const (
 	maxInt   = "2147483647"
 	weekInMs = "604800000"
 
-	noShareGroups = "share groups are not supported"
-	ownBounds     = "the limit is the same for all topics"
+	ownBounds = "the limit is the same for all topics"
 )
 
 // topicKeys is Kafka 4's table of topic configs, and Chronik's flush.mode and search.*. Keys that 4.0 removed
@@ -57,7 +56,7 @@ func messageKeys() []*Key {
 			"Largest record batch as stored, header included and after compression, in bytes.",
 			atLeast(0), from("message.max.bytes")),
 		key("max.decompressed.message.bytes", TypeInt, "2147483639", "Largest record batch after decompression, in bytes.", only(ownBounds)),
-		key("errors.deadletterqueue.group.enable", TypeBoolean, "false", "Whether share groups may use this topic as a dead letter queue.", only(noShareGroups)),
+		key(DeadLetterTarget, TypeBoolean, "false", "Whether share groups may use this topic as a dead letter queue."),
 		key("min.insync.replicas", TypeInt, "1",
 			"How many replicas must be in sync for a produce request with acks=all to be accepted.",
 			atLeast(1), from("min.insync.replicas")),

@@ -66,6 +66,8 @@ type TopicConfig struct {
 	LeaderThrottled, FollowerThrottled ReplicaList // for leader. and follower.replication.throttled.rate
 
 	Schemas SchemaValidation
+
+	TakesDeadLetters bool
 }
 
 // Topic parses a result of ResolveTopic. It panics for any other Resolved.
@@ -107,6 +109,7 @@ func (r *Resolved) Topic() TopicConfig {
 		LeaderThrottled:        ReplicaList(r.value("leader.replication.throttled.replicas").text),
 		FollowerThrottled:      ReplicaList(r.value("follower.replication.throttled.replicas").text),
 		Schemas:                r.schemaValidation(),
+		TakesDeadLetters:       r.value(DeadLetterTarget).b,
 	}
 }
 
@@ -186,6 +189,7 @@ type BrokerConfig struct {
 	GroupMinSessionTimeout        time.Duration
 	GroupMaxSessionTimeout        time.Duration
 	ConsumerGroup                 ConsumerGroup
+	ShareGroup                    ShareGroup
 	GroupMaxSize                  int
 	OffsetMetadataMaxBytes        int
 	OffsetsRetention              time.Duration
@@ -240,6 +244,7 @@ func (r *Resolved) Broker() BrokerConfig {
 		GroupMinSessionTimeout:        r.Millis("group.min.session.timeout.ms"),
 		GroupMaxSessionTimeout:        r.Millis("group.max.session.timeout.ms"),
 		ConsumerGroup:                 r.consumerGroup(),
+		ShareGroup:                    r.shareGroup(),
 		GroupMaxSize:                  r.Int("group.max.size"),
 		OffsetMetadataMaxBytes:        r.Int("offset.metadata.max.bytes"),
 		OffsetsRetention:              millis(r.value("offsets.retention.minutes").i * time.Minute.Milliseconds()),
