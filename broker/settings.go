@@ -76,6 +76,6 @@ func (b *Broker) groupConfig() groups.Config {
 		MinSessionTimeout: c.GroupMinSessionTimeout, MaxSessionTimeout: c.GroupMaxSessionTimeout,
 		InitialRebalanceDelay: c.GroupInitialRebalanceDelay, MaxSize: c.GroupMaxSize,
 		OffsetsRetention: c.OffsetsRetention, OffsetsRetentionCheckInterval: c.OffsetsRetentionCheckInterval,
-		OffsetMetadataMaxBytes: c.OffsetMetadataMaxBytes, Consumer: c.ConsumerGroup,
+		OffsetMetadataMaxBytes: c.OffsetMetadataMaxBytes, Consumer: c.ConsumerGroup, Share: c.ShareGroup,
 	}
 }

@@ -171,6 +171,9 @@ func TestTwoTenants(t *testing.T) {
 				if join, ok := req.(*kmsg.ConsumerGroupHeartbeatRequest); ok {
 					join.Group += fmt.Sprintf("-%x", id) // in one group each probe would raise the epoch
 				}
+				if join, ok := req.(*kmsg.ShareGroupHeartbeatRequest); ok {
+					join.GroupID += fmt.Sprintf("-%x", id)
+				}
 				return bytes.ReplaceAll(acme.raw().ask(req, v).AppendTo(nil), id[:], make([]byte, 16)), true
 			}
 			none, asked := probe(nowhere, [16]byte{9})

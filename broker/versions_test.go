@@ -86,6 +86,12 @@ func plausible(n *testNode, key, version int16) kmsg.Request {
 		join := plausible(n, int16(kmsg.ConsumerGroupHeartbeat), 1).(*kmsg.ConsumerGroupHeartbeatRequest)
 		n.raw().ask(join, 1)
 		req.Groups = []string{join.Group}
+	case *kmsg.ShareGroupHeartbeatRequest:
+		req.GroupID, req.MemberID, req.SubscribedTopicNames = "share-"+unique, member, []string{"there"}
+	case *kmsg.ShareGroupDescribeRequest:
+		join := plausible(n, int16(kmsg.ShareGroupHeartbeat), 1).(*kmsg.ShareGroupHeartbeatRequest)
+		n.raw().ask(join, 1)
+		req.GroupIDs = []string{join.GroupID}
 	case *kmsg.DescribeACLsRequest:
 		req.ResourceType, req.ResourcePatternType, req.Operation, req.PermissionType = 1, 1, 1, 1 // any
 	case *kmsg.CreateACLsRequest:

@@ -58,6 +58,7 @@ func (n *testNode) fillState() {
 	for i := range 20 {
 		join.Group, join.MemberID, join.SubscribedTopicNames = "members", fmt.Sprint(i), []string{"there", text}
 		succeed(join, 1)
+		succeed(&kmsg.ShareGroupHeartbeatRequest{GroupID: "sharers", MemberID: join.MemberID, SubscribedTopicNames: join.SubscribedTopicNames}, 1)
 	}
 }
 
@@ -74,6 +75,8 @@ func costly(n *testNode, key, version int16) kmsg.Request {
 		req.Groups = []string{"members"}
 	case *kmsg.ConsumerGroupDescribeRequest:
 		req.Groups = []string{"members"}
+	case *kmsg.ShareGroupDescribeRequest:
+		req.GroupIDs = []string{"sharers"}
 	case *kmsg.DeleteACLsRequest:
 		req.Filters[0].Principal = new("User:filled")
 	case *kmsg.CreateTopicsRequest:

@@ -23,7 +23,10 @@ type wantedTopic struct {
 // result has the next one, in any order.
 type assignor func(topics []wantedTopic, former [][]partition) [][]partition
 
-var assignors = map[string]assignor{"range": assignRanges, "uniform": assignUniformly}
+// shareAssignor is Kafka's name for the only assignor of share groups.
+const shareAssignor = "simple"
+
+var assignors = map[string]assignor{"range": assignRanges, "uniform": assignUniformly, shareAssignor: assignShares}
 
 // assignRanges divides each topic into one range per subscriber, so that topics of equal size are divided alike and can
 // be joined. The first subscribers get the remainder.

@@ -26,6 +26,7 @@ type surroundings struct {
 // It changes in memory first, and holds back its responses until the Store has the change: see saveConsumers.
 type consumerGroup struct {
 	surroundings
+	share bool // it is a share group; see share.go
 
 	epoch, targetEpoch int32
 	assignor           string // that computed the targets
@@ -60,6 +61,14 @@ func newConsumerGroup() *consumerGroup {
 	return &consumerGroup{
 		members: map[string]*reader{}, statics: map[string]*reader{}, patterns: map[string]*pattern{}, held: map[partition]struct{}{},
 	}
+}
+
+// kind returns the group's type, which is also its protocol type and a part of the names of its configs.
+func (c *consumerGroup) kind() string {
+	if c.share {
+		return ShareType
+	}
+	return ConsumerType
 }
 
 // see updates the group's view of the cluster. Call it before every step.
@@ -128,7 +137,7 @@ func (c *consumerGroup) admit(now time.Time, id string, p raftmeta.ConsumerProfi
 		inherited.ID = id
 		m = c.insert(now, inherited)
 	case len(c.members) >= c.config.MaxSize:
-		return nil, refuse(errGroupMaxSizeReached, "the group has %d members, as many as group.consumer.max.size allows", len(c.members))
+		return nil, refuse(errGroupMaxSizeReached, "the group has %d members, as many as group.%s.max.size allows", len(c.members), c.kind())
 	default:
 		m = c.insert(now, raftmeta.Consumer{ID: id, ConsumerProfile: p})
 		c.nextEpoch(m.because("a new member joined", ""), fx)
@@ -208,6 +217,8 @@ func (c *consumerGroup) state() State {
 	switch {
 	case len(c.members) == 0:
 		return Empty
+	case c.share:
+		return Stable
 	case c.epoch > c.targetEpoch:
 		return Assigning
 	}
@@ -283,6 +294,9 @@ func (c *consumerGroup) checkCommit(e *commitEvent) error {
 
 // checkFetch checks that a member that fetches offsets knows its current assignment.
 func (c *consumerGroup) checkFetch(memberID string, epoch int32) error {
+	if c.share { // it has no offsets, like a group that does not exist
+		return nil
+	}
 	m, err := c.find(memberID, "")
 	if err == nil && !m.Classic() && !c.isCurrent(m, epoch) {
 		return errStaleMemberEpoch

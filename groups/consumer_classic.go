@@ -15,6 +15,10 @@ import (
 // joinConsumers handles a JoinGroup.
 func (g *group) joinConsumers(now time.Time, e *joinEvent, fx *effects) {
 	c := g.consumers
+	if c.share {
+		e.refuse(errInconsistentGroupProtocol, fx)
+		return
+	}
 	if len(c.members) == 0 && e.MemberID == "" {
 		g.downgrade(e, fx)
 		return

@@ -52,7 +52,10 @@ func (c *consumerGroup) named(partitions []partition) (topics []TopicPartitions)
 // describe describes the group. With encoded, it also gives each member in the classic form, for older tools.
 func (c *consumerGroup) describe(encoded bool) Description {
 	d := Description{
-		Type: ConsumerType, State: c.state(), ProtocolType: consumerProtocolType, Protocol: cmp.Or(c.assignor, "uniform"), Epoch: c.epoch, TargetEpoch: c.targetEpoch,
+		Type: c.kind(), State: c.state(), ProtocolType: c.kind(), Protocol: cmp.Or(c.assignor, "uniform"), Epoch: c.epoch, TargetEpoch: c.targetEpoch,
+	}
+	if c.share {
+		d.Protocol = shareAssignor
 	}
 	for _, m := range c.sorted() {
 		x := &ConsumerDescription{

@@ -99,6 +99,7 @@ func answerAll(answers []heldAnswer, saving error, fx *effects) {
 func (c *consumerGroup) change(u *unsaved) *raftmeta.AlterConsumerGroup {
 	x := &raftmeta.AlterConsumerGroup{
 		Revision: u.revision, Epoch: c.epoch, TargetEpoch: c.targetEpoch, TopicsHash: c.topicsHash, Assignor: c.assignor, Remove: u.removed,
+		Share: c.share,
 	}
 	for _, m := range u.members {
 		if c.members[m.ID] == m {
@@ -121,6 +122,7 @@ func (c *consumerGroup) change(u *unsaved) *raftmeta.AlterConsumerGroup {
 // restart.
 func restoreConsumers(s *raftmeta.Group, now time.Time) *consumerGroup {
 	c := newConsumerGroup()
+	c.share = s.IsShare()
 	c.epoch, c.targetEpoch, c.topicsHash, c.assignor = s.Generation, s.Consumer.TargetEpoch, s.Consumer.TopicsHash, s.Protocol
 	for _, p := range s.Consumer.Patterns {
 		c.patterns[p.Regex] = &pattern{topics: p.Topics}

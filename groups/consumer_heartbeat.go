@@ -26,6 +26,7 @@ var (
 // beatEvent is a validated ConsumerGroupHeartbeat with a member ID. It owns its lists, which are sorted.
 type beatEvent struct {
 	ConsumerHeartbeatRequest
+	share  bool         // it is a ShareGroupHeartbeat
 	around surroundings // needed if the heartbeat converts a classic group
 	match  *match       // the topics that match the member's expression, if a match was due
 	reply  func(ConsumerHeartbeatReply)
@@ -36,17 +37,9 @@ func (e *beatEvent) refuse(err error, fx *effects) {
 }
 
 func (e *beatEvent) apply(g *group, now time.Time, fx *effects) {
-	if g.consumers == nil {
-		// The group may have reverted to the classic protocol because this member was silent. UNKNOWN_MEMBER_ID makes
-		// the member rejoin, whereas GROUP_ID_NOT_FOUND would be fatal to its application.
-		err := errUnknownMemberID
-		if e.Epoch == joinEpoch {
-			err = g.upgrade(now, e.around, fx)
-		}
-		if err != nil {
-			e.refuse(err, fx)
-			return
-		}
+	if err := g.settleType(now, e, fx); err != nil {
+		e.refuse(err, fx)
+		return
 	}
 	r := g.consumers.beat(now, e, fx)
 	g.consumers.answerOnceSaved(e, func() { e.reply(r) })
@@ -88,7 +81,7 @@ func (c *consumerGroup) beat(now time.Time, e *beatEvent, fx *effects) ConsumerH
 	}
 	if !m.told || e.Epoch < m.Epoch || e.full() {
 		r.Assignment, m.told, m.asked = m.assigned(), true, now
-	} else if !m.holdsJust(m.claimed) && now.Sub(m.asked) >= r.Interval/2 {
+	} else if !c.share && !m.holdsJust(m.claimed) && now.Sub(m.asked) >= r.Interval/2 {
 		r.Assignment = m.assigned() // resent until confirmed: librdkafka does not report a missed response
 	}
 	return r

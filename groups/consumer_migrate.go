@@ -15,8 +15,8 @@ import (
 var stockAssignors = []string{"range", "roundrobin", "sticky", "cooperative-sticky"}
 
 // upgrade converts a classic group, in any state, to the consumer protocol. Its members keep their generation and
-// partitions. After an error, the group is unchanged.
-func (g *group) upgrade(now time.Time, around surroundings, fx *effects) error {
+// partitions. After an error, the group is unchanged. With share, it turns a new group into a share group.
+func (g *group) upgrade(now time.Time, around surroundings, share bool, fx *effects) error {
 	switch {
 	case len(g.members) == 0:
 	case g.protocolType != consumerProtocolType:
@@ -27,7 +27,7 @@ func (g *group) upgrade(now time.Time, around surroundings, fx *effects) error {
 		return refuse(errGroupIDNotFound, "the group has more classic members than group.consumer.max.size allows")
 	}
 	c := newConsumerGroup()
-	c.surroundings = around
+	c.surroundings, c.share = around, share
 	c.epoch = max(g.generation, g.floor, 1) // as in Kafka, a new group is in epoch 1 before its first join
 	c.targetEpoch = c.epoch
 	if err := c.adopt(now, g); err != nil {
@@ -42,7 +42,7 @@ func (g *group) upgrade(now time.Time, around surroundings, fx *effects) error {
 		fx.migrations++
 	}
 	next := newGroup(g.tenant, g.id)
-	next.consumers, next.protocolType, next.saved = c, consumerProtocolType, g.saved
+	next.consumers, next.protocolType, next.saved = c, c.kind(), g.saved
 	g.become(next)
 	return nil
 }

@@ -136,6 +136,10 @@ func has(set []partition, p partition) bool {
 // ones, and gets only partitions that no other member holds. A revocation is never canceled, even if the target returns
 // the partition, because the member may be in the middle of revoking it. believed is the epoch that the member sent.
 func (c *consumerGroup) reconcile(now time.Time, m *reader, believed int32, owned claim) {
+	if c.share {
+		c.takeTarget(m, believed)
+		return
+	}
 	// A joining member's epoch is always saved, because that invalidates its earlier epochs.
 	if m.hasTarget() && believed > 0 ||
 		slices.ContainsFunc(m.Held, func(h raftmeta.HeldPartition) bool { return h.Revoking && owned.mayOwn(h.TopicPartition) }) {

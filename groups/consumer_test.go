@@ -308,7 +308,7 @@ func FuzzClassicMember(f *testing.F) {
 		g := restoreGroup(&raftmeta.Group{Generation: 1, ProtocolType: "consumer", Protocol: "mine", Members: []raftmeta.GroupMember{
 			{ID: "m", Protocols: []raftmeta.GroupProtocol{{Name: "mine", Metadata: subscription}}, Assignment: assignment},
 		}}, time.Time{})
-		if err := g.upgrade(time.Time{}, around, &effects{}); (err == nil) != (g.consumers != nil) || g.size() != 1 {
+		if err := g.upgrade(time.Time{}, around, false, &effects{}); (err == nil) != (g.consumers != nil) || g.size() != 1 {
 			t.Fatalf("%v, and the group is %+v", err, g.describe(true))
 		}
 	})

@@ -50,7 +50,7 @@ type ConsumerHeartbeatReply struct {
 // group is durable.
 func (c *Coordinator) ConsumerHeartbeat(req ConsumerHeartbeatRequest, reply func(ConsumerHeartbeatReply)) {
 	key := groupKey{req.Tenant, req.Group}
-	ev := &beatEvent{ConsumerHeartbeatRequest: req, around: c.surroundings(key), reply: reply}
+	ev := &beatEvent{ConsumerHeartbeatRequest: req, around: c.surroundings(key, false), reply: reply}
 	if err := c.prepareBeat(key, ev); err != nil {
 		reply(ConsumerHeartbeatReply{Err: err})
 	} else if !c.submit(key, req.Epoch == joinEpoch, ev) {
@@ -125,9 +125,12 @@ func (c *Coordinator) askConsumers(key groupKey, ask func(*consumerGroup) error)
 	return ask(e.g.consumers)
 }
 
-func (c *Coordinator) surroundings(key groupKey) surroundings {
+func (c *Coordinator) surroundings(key groupKey, share bool) surroundings {
 	img := c.opts.Store.Image()
 	overrides := img.ConfigOf(raftmeta.ConfigKey{Type: raftmeta.GroupResource, Tenant: key.tenant, Name: key.id})
+	if share {
+		return surroundings{img.Catalog(key.tenant), c.opts.Config().Share.With(overrides).Membership}
+	}
 	return surroundings{img.Catalog(key.tenant), c.opts.Config().Consumer.With(overrides)}
 }
 
@@ -135,6 +138,6 @@ func (c *Coordinator) surroundings(key groupKey) surroundings {
 // go back in time.
 func (c *Coordinator) refreshLocked(e *entry) {
 	if g := e.g.consumers; g != nil {
-		g.see(c.opts.Now(), c.surroundings(e.key))
+		g.see(c.opts.Now(), c.surroundings(e.key, g.share))
 	}
 }

@@ -27,7 +27,7 @@
 // A group of the consumer protocol (KIP-848; type consumerGroup) has no leader: the coordinator assigns, and never
 // gives a member a partition that another still holds. Everything except its timers is durable. It changes in memory
 // first, writes the difference, and responds after the write. Heartbeats that arrive meanwhile share the next write.
-// After a failed write it is reloaded.
+// After a failed write it is reloaded. A share group (KIP-932) is a mode of it; see share.go.
 //
 // Lock order: entry.mu, then shard.mu, then the timers' lock or persister.mu. None is held across a write to the Store.
 package groups

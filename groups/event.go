@@ -76,6 +76,9 @@ type operation struct {
 // memory unusable. That does not apply to a save that is retried until its outcome is known, or to offsets, which are
 // not part of the group.
 func (op *operation) outcomeUnknown(err error) bool {
+	if errors.Is(err, raftmeta.ErrGroupType) { // raftmeta.ResetShares creates groups without the coordinator
+		return true
+	}
 	switch op.kind {
 	case opSave:
 		return errors.Is(err, raftmeta.ErrIllegalGeneration) || !op.repeats && errors.Is(err, raftmeta.ErrOutcomeUnknown)

@@ -80,6 +80,9 @@ func (c *Coordinator) proposeExpiry(key groupKey, reply func(error)) (ev event, 
 
 // expiry returns the expiry event that is due for a group, or nil.
 func (c *Coordinator) expiry(g *group, now time.Time, reply func(error)) (event, int) {
+	if g.isShare() && c.keepsShares(g) {
+		return nil, 0
+	}
 	retention := c.opts.Config().OffsetsRetention
 	subscribed := func(topics map[string]struct{}, o raftmeta.CommittedOffset) bool {
 		name, ok := c.opts.TopicName(g.tenant, o.TopicID)

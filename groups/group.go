@@ -329,7 +329,7 @@ func (g *group) joinMembers() []JoinMember {
 func (g *group) listing() Listing {
 	l := Listing{Group: g.id, ProtocolType: g.protocolType, State: g.state, Type: ClassicType}
 	if g.consumers != nil && g.state != Dead {
-		l.State, l.Type = g.consumers.state(), ConsumerType
+		l.State, l.Type = g.consumers.state(), g.consumers.kind()
 	}
 	return l
 }

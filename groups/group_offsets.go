@@ -76,6 +76,9 @@ func (g *group) checkCommit(now time.Time, e *commitEvent) error {
 	if g.state == Dead {
 		return errCoordinatorNotAvailable
 	}
+	if g.isShare() {
+		return errOtherType
+	}
 	if generation < 0 && g.state == Empty {
 		return nil
 	}
@@ -119,6 +122,10 @@ func (e *deleteOffsetsEvent) refuse(err error, fx *effects) {
 // apply keeps the offsets of topics that the group's members subscribe to. For other protocol types the subscription is
 // unknown, so all offsets are kept while the group has members.
 func (e *deleteOffsetsEvent) apply(g *group, _ time.Time, fx *effects) {
+	if g.isShare() {
+		e.refuse(errOtherType, fx)
+		return
+	}
 	if g.state != Empty && g.protocolType != consumerProtocolType {
 		e.refuse(errNonEmptyGroup, fx)
 		return

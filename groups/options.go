@@ -37,9 +37,11 @@ type Config struct {
 	// Consumer holds the defaults for groups of the consumer protocol, which group configs can override
 	// (group.consumer.*).
 	Consumer config.ConsumerGroup
+	// Share is the same for share groups (group.share.*).
+	Share config.ShareGroup
 }
 
-var defaultConsumer = sync.OnceValue(func() config.ConsumerGroup { return config.ResolveBroker(config.Layers{}).Broker().ConsumerGroup })
+var brokerDefaults = sync.OnceValue(func() *config.BrokerConfig { return new(config.ResolveBroker(config.Layers{}).Broker()) })
 
 // DefaultConfig returns Kafka's defaults.
 func DefaultConfig() Config {
@@ -51,7 +53,8 @@ func DefaultConfig() Config {
 		OffsetsRetention:              7 * 24 * time.Hour,
 		OffsetsRetentionCheckInterval: 10 * time.Minute,
 		OffsetMetadataMaxBytes:        4096,
-		Consumer:                      defaultConsumer(),
+		Consumer:                      brokerDefaults().ConsumerGroup,
+		Share:                         brokerDefaults().ShareGroup,
 	}
 }
 

@@ -173,7 +173,7 @@ type Description struct {
 	Protocol     string
 	Members      []MemberDescription
 	Type         string
-	// Epoch and TargetEpoch are set for a group of ConsumerType. Protocol is then the group's assignor.
+	// Epoch and TargetEpoch are set for a group of ConsumerType or ShareType. Protocol is then the group's assignor.
 	Epoch, TargetEpoch int32
 }
 
@@ -199,6 +199,7 @@ type ListFilter struct {
 const (
 	ClassicType  = "classic"
 	ConsumerType = "consumer"
+	ShareType    = raftmeta.ShareProtocolType
 )
 
 // Listing is one group of a ListGroups.

@@ -1,6 +1,7 @@
 package kafkaapi
 
 import (
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-stream/chronik/auth"
@@ -11,7 +12,7 @@ import (
 // DescribeGroups (15), v0-v6. KIP-345, 430, 1043.
 //
 // A group of the consumer protocol is shown as if it were classic. Kafka reports that it does not exist, which hides it
-// from older tools.
+// from older tools. A share group is not found, as in Kafka.
 func (a *API) describeGroups(r *wire.Request) {
 	req := r.Body.(*kmsg.DescribeGroupsRequest)
 	resp, who := kmsg.NewDescribeGroupsResponse(), a.caller(r)
@@ -24,6 +25,12 @@ func (a *API) describeGroups(r *wire.Request) {
 			continue
 		}
 		d := a.groups.Describe(groups.DescribeRequest{Tenant: r.Session.Tenant, Group: name, Version: req.Version})
+		if d.Type == groups.ShareType {
+			d = groups.Description{State: groups.Dead}
+			if req.Version >= 6 {
+				d.Err, d.Message = kerr.GroupIDNotFound, "Group "+name+" is of the share protocol."
+			}
+		}
 		if err := who.onAssignedTopics(d); err != nil {
 			d = groups.Description{Err: err, Message: err.Error(), State: groups.Dead}
 		}

@@ -8,7 +8,7 @@ import (
 	"github.com/chronik-stream/chronik/wire"
 )
 
-// ListGroups (16), v0-v5. KIP-518, 848.
+// ListGroups (16), v0-v5. KIP-518, 848, 932.
 func (a *API) listGroups(r *wire.Request) {
 	req := r.Body.(*kmsg.ListGroupsRequest)
 	resp, who := kmsg.NewListGroupsResponse(), a.caller(r)

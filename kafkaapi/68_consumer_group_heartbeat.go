@@ -61,10 +61,3 @@ func (a *API) consumerHeartbeatResponse(reply groups.ConsumerHeartbeatReply) *km
 	}
 	return resp
 }
-
-// withholds reports whether ApiVersions omits an API of the consumer protocol, which it does until all brokers serve
-// them. A client that saw them on one broker would try them on a coordinator of an older release, instead of using the
-// classic protocol.
-func (a *API) withholds(key kmsg.Key) bool {
-	return (key == kmsg.ConsumerGroupHeartbeat || key == kmsg.ConsumerGroupDescribe) && a.meta.Image().FeatureLevel() < raftmeta.TransactionLevel
-}

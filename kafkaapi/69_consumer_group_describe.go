@@ -18,7 +18,7 @@ func (a *API) consumerGroupDescribe(r *wire.Request) {
 	asked, _ := distinct(req.Groups, itself)
 	a.owners.AwaitOwner(who.tenant, asked...)
 	for _, name := range asked {
-		d, err := a.describeConsumerGroup(who, name)
+		d, err := a.describeGroupOfType(who, name, groups.ConsumerType)
 		g := kmsg.ConsumerGroupDescribeResponseGroup{Group: name, ErrorCode: a.codeOf(err), ErrorMessage: messageOf(err), AuthorizedOperations: notAsked}
 		if err == nil {
 			g.State, g.Epoch, g.AssignmentEpoch, g.AssignorName = d.State.String(), d.Epoch, d.TargetEpoch, d.Protocol
@@ -34,7 +34,7 @@ func (a *API) consumerGroupDescribe(r *wire.Request) {
 	r.Reply(&resp)
 }
 
-func (a *API) describeConsumerGroup(who caller, name string) (d groups.Description, err error) {
+func (a *API) describeGroupOfType(who caller, name, kind string) (d groups.Description, err error) {
 	if err := who.onGroup(auth.Describe, name); err != nil {
 		return d, err
 	}
@@ -47,8 +47,8 @@ func (a *API) describeConsumerGroup(who caller, name string) (d groups.Descripti
 		return d, d.Err
 	case d.State == groups.Dead:
 		return d, refuse(kerr.GroupIDNotFound, "Group "+name+" not found.")
-	case d.Type != groups.ConsumerType:
-		return d, refuse(kerr.GroupIDNotFound, "Group "+name+" is of the classic protocol.")
+	case d.Type != kind:
+		return d, refuse(kerr.GroupIDNotFound, "Group "+name+" is of the "+d.Type+" protocol.")
 	}
 	return d, who.onAssignedTopics(d)
 }

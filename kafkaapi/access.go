@@ -233,6 +233,8 @@ func groupOf(req kmsg.Request) string {
 		return req.Group
 	case *kmsg.ConsumerGroupHeartbeatRequest:
 		return req.Group
+	case *kmsg.ShareGroupHeartbeatRequest:
+		return req.GroupID
 	case *kmsg.LeaveGroupRequest:
 		return req.Group
 	case *kmsg.SyncGroupRequest:

@@ -13,7 +13,8 @@ import (
 // semantics its handler implements. That the library can decode a newer version is not a reason to advertise it.
 //
 // Every API is served from version 0, although Kafka 4 dropped the old versions. Very old clients send them, and so do
-// libraries that ignore the advertised minimum (kafka-go, kafkajs, kafka-python 2.0).
+// libraries that ignore the advertised minimum (kafka-go, kafkajs, kafka-python 2.0). The exception is
+// version 0 of the share group APIs that Kafka has withdrawn after its early access.
 func (a *API) List() []wire.API {
 	var list []wire.API
 	for _, g := range a.all() {
@@ -86,6 +87,8 @@ func (a *API) all() []guarded {
 		{answers(kmsg.ConsumerGroupDescribe, 1, a.consumerGroupDescribe), onEach(auth.Describe, auth.Group).andEach(auth.Describe, auth.Topic)},
 		{answers(kmsg.ListConfigResources, 1, a.listConfigResources), onCluster(auth.DescribeConfigs)},
 		{answers(kmsg.DescribeTopicPartitions, 0, a.describeTopicPartitions), onEach(auth.Describe, auth.Topic)},
+		{from(1, answers(kmsg.ShareGroupHeartbeat, 1, a.coordinated(a.shareGroupHeartbeat))), onGroup(auth.Read).andEach(auth.Describe, auth.Topic)},
+		{from(1, answers(kmsg.ShareGroupDescribe, 1, a.shareGroupDescribe)), onEach(auth.Describe, auth.Group).andEach(auth.Describe, auth.Topic)},
 	}
 }
 

@@ -17,6 +17,7 @@ type kafkaFeature struct {
 var kafkaFeatures = []kafkaFeature{
 	{"group.version", 1, raftmeta.TransactionLevel},
 	{"transaction.version", 2, raftmeta.TransactionLevel},
+	{"share.version", 2, raftmeta.IntegrityLevel},
 }
 
 // addFeatures adds the feature levels that this release supports and, once metadata is available, the cluster's level.
@@ -44,4 +45,17 @@ func addFeatures(resp *kmsg.ApiVersionsResponse, version int16, levels raftmeta.
 			finalize(f.name, f.version)
 		}
 	}
+}
+
+// withholds reports whether ApiVersions omits an API, which it does until all brokers serve it. A client that saw the
+// consumer protocol on one broker would try it on a coordinator of an older release, instead of using the classic one.
+func (a *API) withholds(key kmsg.Key) bool {
+	switch key {
+	case kmsg.ConsumerGroupHeartbeat, kmsg.ConsumerGroupDescribe:
+		return a.meta.Image().FeatureLevel() < raftmeta.TransactionLevel
+	case kmsg.ShareGroupHeartbeat, kmsg.ShareGroupDescribe, kmsg.ShareFetch, kmsg.ShareAcknowledge,
+		kmsg.DescribeShareGroupOffsets, kmsg.AlterShareGroupOffsets, kmsg.DeleteShareGroupOffsets:
+		return a.meta.Image().FeatureLevel() < raftmeta.IntegrityLevel
+	}
+	return false
 }

@@ -90,6 +90,8 @@ var footprints = map[kmsg.Key]footprint{
 	kmsg.ConsumerGroupDescribe:        {item, (*estimate).describeConsumerGroups},
 	kmsg.ListConfigResources:          {scalar, (*estimate).listConfigResources},
 	kmsg.DescribeTopicPartitions:      {item, (*estimate).describeTopicPartitions},
+	kmsg.ShareGroupHeartbeat:          {scalar, nil},
+	kmsg.ShareGroupDescribe:           {item, (*estimate).describeShareGroups},
 }
 
 // reserve wraps an API so that its requests reserve their footprint before the handler runs.

@@ -154,6 +154,11 @@ func (e *estimate) describeConsumerGroups() {
 	e.groups(names)
 }
 
+func (e *estimate) describeShareGroups() {
+	names, _ := distinct(e.r.Body.(*kmsg.ShareGroupDescribeRequest).GroupIDs, itself)
+	e.groups(names)
+}
+
 func (e *estimate) groups(names []string) {
 	for i := 0; i < len(names) && !e.over(); i++ {
 		size := e.api.groups.DescriptionBytes(e.tenant, names[i])
