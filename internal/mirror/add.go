@@ -67,7 +67,7 @@ func (n *Node) Add(ctx context.Context, req AddRequest) (AddResult, error) {
 	configs := r.configs(ctx, names)
 	bounded, cancel := context.WithTimeout(ctx, requestWait)
 	defer cancel()
-	starts, _ := kadm.NewClient(r.Client).ListStartOffsets(bounded, names...) // encodeStarts finds the partitions that failed
+	starts, _ := kadm.NewClient(r.Client).ListStartOffsets(bounded, names...) // encodeOffsets finds the partitions that failed
 	for _, name := range names {
 		a := Addition{Name: name, Partitions: len(found.topics[name].Partitions), Result: "added"}
 		if t, exists := n.o.Meta.Image().Topic(req.Tenant, name); exists {
@@ -162,7 +162,7 @@ func (n *Node) create(
 	if id.IsZero() {
 		return errors.New("the source has no topic ids, which need Kafka 2.8 or later and the same inter.broker.protocol.version")
 	}
-	firstStarts, err := encodeStarts(starts, text(origin.Topic), len(origin.Partitions))
+	firstStarts, err := encodeOffsets(starts, text(origin.Topic), len(origin.Partitions))
 	if err != nil {
 		return err
 	}

@@ -67,7 +67,7 @@ func (n *Node) MoveGroup(ctx context.Context, req MoveRequest) (MoveResult, erro
 	if err != nil {
 		return result, err
 	}
-	quietUntil := n.o.Now().Add(n.quietTime()) // a consumer that assigns its partitions is no member, but it commits
+	quietUntil := n.o.Now().Add(n.quietTime()) // a consumer that assigns its partitions is not a member, but it commits
 	if err := n.awaitOffsets(ctx, r, topics, committed); err != nil {
 		return result, err
 	}

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strconv"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -53,7 +52,7 @@ type route struct {
 	topic         string
 	topicID       uuid.ID
 	broker, epoch int32
-	floor         int64 // see firstStart
+	floor         int64 // the source's log start offset when the topic was added
 }
 
 // signal wakes one goroutine.
@@ -176,14 +175,15 @@ func (l *link) plan(topics []*raftmeta.Topic, found catalog) (routes map[leaders
 		for i, p := range origin.Partitions {
 			leaders[int(p.Partition)] = &origin.Partitions[i]
 		}
+		diverged, starts := itemsOf(t.Config[config.MirrorDiverged]), itemsOf(t.Config[config.MirrorStarts])
 		offline := unrouted{topic: t, err: errors.New("the partition has no leader at the source")}
 		for _, number := range l.node.ledPartitions(t) {
 			switch p := leaders[number]; {
-			case hasDiverged(t, number):
+			case diverged[int32(number)] != "":
 			case p == nil || p.Leader < 0:
 				offline.numbers = append(offline.numbers, number)
 			default:
-				routes[leadershipOf(t, number)] = route{t.Name, origin.TopicID, p.Leader, p.LeaderEpoch, firstStart(t, int32(number))}
+				routes[leadershipOf(t, number)] = route{t.Name, origin.TopicID, p.Leader, p.LeaderEpoch, offsetIn(starts[int32(number)])}
 			}
 		}
 		if offline.numbers != nil {
@@ -191,10 +191,6 @@ func (l *link) plan(topics []*raftmeta.Topic, found catalog) (routes map[leaders
 		}
 	}
 	return routes, stopped
-}
-
-func hasDiverged(t *raftmeta.Topic, number int) bool {
-	return slices.Contains(config.SplitList(t.Config[config.MirrorDiverged]), strconv.Itoa(number))
 }
 
 func (l *link) restart(ctx context.Context, routes map[leadership]route) {
@@ -228,9 +224,9 @@ func (l *link) disconnect() {
 
 // fail stops some partitions of a topic, and logs that once.
 func (l *link) fail(t *raftmeta.Topic, numbers []int, err error) {
-	changed := 0
+	changed, diverged := 0, itemsOf(t.Config[config.MirrorDiverged])
 	for _, number := range numbers {
-		if !hasDiverged(t, number) && l.node.progressOf(leadershipOf(t, number)).fail(err) {
+		if diverged[int32(number)] == "" && l.node.progressOf(leadershipOf(t, number)).fail(err) {
 			changed++
 		}
 	}

@@ -147,7 +147,7 @@ func (p *promotion) check(ctx context.Context, s Selection) error {
 		for _, moved := range p.moved(before, p.ends) {
 			lasting = append(lasting, moved+"; stop its producers")
 		}
-		for _, group := range slices.Sorted(maps.Keys(p.groups.offsets)) { // a consumer that assigns its partitions is no member
+		for _, group := range slices.Sorted(maps.Keys(p.groups.offsets)) { // a consumer that assigns its partitions is not a member
 			changed := func(t *raftmeta.Topic) bool {
 				return !maps.Equal(committed[group][t.Name], p.groups.offsets[group][t.Name])
 			}

@@ -66,8 +66,8 @@ func (n *Node) Describe(ctx context.Context, topics []*raftmeta.Topic) []Topic {
 		list[i] = Topic{
 			Name: t.Name, Source: t.Config[config.MirrorSource], Keep: t.Config[config.MirrorKeep] == "true", Stale: t.Config[config.MirrorStale] != "",
 		}
-		for number, p := range t.Partitions {
-			list[i].Partitions = append(list[i].Partitions, n.unknownPartition(t, number))
+		list[i].Partitions = n.unknownPartitions(t)
+		for _, p := range t.Partitions {
 			asks[p.Leader] = cmp.Or(asks[p.Leader], &peerRequest{})
 			if ask := asks[p.Leader]; len(ask.Describe) == 0 || ask.Describe[len(ask.Describe)-1] != t.ID {
 				ask.Describe = append(ask.Describe, t.ID)
@@ -105,24 +105,33 @@ func (t *Topic) summarize() {
 	}
 }
 
-func (n *Node) unknownPartition(t *raftmeta.Topic, number int) Partition {
-	p := Partition{
-		Partition: int32(number), Leader: t.Partitions[number].Leader, HighWatermark: -1, SourceHighWatermark: -1, Lag: -1,
-		SkippedOffsets: n.skippedOffsets(t, int32(number)),
-		State:          Unknown, Detail: "the partition has no leader in this cluster that responds; see `chronik status`",
+// unknownPartitions returns what the metadata alone shows.
+func (n *Node) unknownPartitions(t *raftmeta.Topic) []Partition {
+	list := make([]Partition, len(t.Partitions))
+	diverged, skipped := itemsOf(t.Config[config.MirrorDiverged]), itemsOf(t.Config[config.MirrorSkipped])
+	for number := range int32(len(list)) {
+		p := Partition{
+			Partition: number, Leader: t.Partitions[number].Leader, HighWatermark: -1, SourceHighWatermark: -1, Lag: -1,
+			State: Unknown, Detail: "the partition has no leader in this cluster that responds; see `chronik status`",
+		}
+		if skipped[number] != "" {
+			p.SkippedOffsets = n.skippedOffsets(t, skipOf(skipped[number]))
+		}
+		if diverged[number] != "" {
+			p.State, p.Detail = Diverged, "the source has lost or replaced records that were copied from it; "+
+				"delete the topic here and add it again, or promote it with --force"
+		}
+		list[number] = p
 	}
-	if hasDiverged(t, number) {
-		p.State, p.Detail = Diverged, "the source has lost or replaced records that were copied from it; "+
-			"delete the topic here and add it again, or promote it with --force"
-	}
-	return p
+	return list
 }
 
 // describeLed returns the partitions of a topic that this node leads, and the earliest time up to which all were current.
 func (n *Node) describeLed(t *raftmeta.Topic) (part Topic, current time.Time) {
 	current = n.o.Now()
+	unknown := n.unknownPartitions(t)
 	for _, number := range n.ledPartitions(t) {
-		led, p := leadershipOf(t, number), n.unknownPartition(t, number)
+		led, p := leadershipOf(t, number), unknown[number]
 		r := n.progressOf(led).snapshot()
 		if n.o.Sources == "" {
 			r.state, r.detail = SourceFile, errNoSources.Error()
