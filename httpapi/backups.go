@@ -36,20 +36,20 @@ func (s *server) startBackup(w http.ResponseWriter, r *http.Request, _ string) {
 }
 
 func (s *server) store(w http.ResponseWriter, r *http.Request, _ string) {
-	if s.Store == nil {
-		fail(w, http.StatusNotFound, "this node has no object store")
-		return
-	}
-	result, err := s.Store(r)
-	respond(w, http.StatusOK, result, err)
+	delegate(w, r, s.Store, "this node has no object store")
 }
 
 func (s *server) mirrors(w http.ResponseWriter, r *http.Request, _ string) {
-	if s.Mirrors == nil {
-		fail(w, http.StatusNotFound, "this node has no mirror topics")
+	delegate(w, r, s.Mirrors, "this node has no mirror topics")
+}
+
+// delegate responds with the result of an optional handler.
+func delegate(w http.ResponseWriter, r *http.Request, handle func(*http.Request) (any, error), ifAbsent string) {
+	if handle == nil {
+		fail(w, http.StatusNotFound, ifAbsent)
 		return
 	}
-	result, err := s.Mirrors(r)
+	result, err := handle(r)
 	respond(w, http.StatusOK, result, err)
 }
 
