@@ -56,7 +56,7 @@ func (n *Node) Promote(ctx context.Context, req PromoteRequest) (PromoteResult, 
 		err = p.check(ctx, req.Selection)
 	}
 	if err == nil {
-		err = p.copyOffsets(ctx, req.Tenant)
+		err = p.copyOffsets(ctx, req.Tenant, req.Force)
 	}
 	if err == nil {
 		err = p.detach(ctx, req.Force)
@@ -196,7 +196,7 @@ func (p *promotion) obstacles() (lasting, passing []string) {
 			}
 		}
 	}
-	lasting = append(lasting, p.outdatedOffsets()...)
+	lasting = append(lasting, p.unusableOffsets()...)
 	for _, group := range p.unstable {
 		passing = append(passing, fmt.Sprintf("group %s is still committing offsets at the source, perhaps in an open transaction", group))
 	}
@@ -209,23 +209,34 @@ func (p *promotion) obstacles() (lasting, passing []string) {
 	return lasting, passing
 }
 
-// outdatedOffsets describes the groups that have read on at the source since their offsets were copied.
-func (p *promotion) outdatedOffsets() (list []string) {
+// unusableOffsets describes the groups that would not continue here where they stopped at the source.
+func (p *promotion) unusableOffsets() (list []string) {
 	img := p.node.o.Meta.Image()
 	for _, group := range slices.Sorted(maps.Keys(p.groups.offsets)) {
 		for _, t := range p.topics {
-			behind := func(o raftmeta.CommittedOffset) bool {
-				here, moved := img.Offset(t.Tenant, group, t.ID, o.Partition)
-				end, _ := offsetOf(p.ends, t.Name, o.Partition)
-				return moved && here.Offset < min(o.Offset, end)
-			}
-			if slices.ContainsFunc(offsetsIn(t, p.groups.offsets[group]), behind) {
+			here, exists := img.Group(t.Tenant, group)
+			switch missing, lower := p.compareOffsets(t, group, p.groups.offsets[group]); {
+			case lower:
 				list = append(list, fmt.Sprintf("group %s has lower offsets in %s here than at the source; "+
 					"copy them again with `chronik mirror move-group --overwrite`, or delete the group in one cluster", group, t.Name))
+			case missing && exists && here.HasMembers():
+				list = append(list, fmt.Sprintf("group %s has members here, so its offsets in %s cannot be copied; "+
+					"stop them, or delete these offsets at the source", group, t.Name))
 			}
 		}
 	}
 	return list
+}
+
+// compareOffsets reports whether any of a group's offsets at the source is missing here, and whether any is lower here.
+func (p *promotion) compareOffsets(t *raftmeta.Topic, group string, committed groupOffsets) (missing, lower bool) {
+	img := p.node.o.Meta.Image()
+	for _, o := range offsetsIn(t, committed) {
+		here, moved := img.Offset(t.Tenant, group, t.ID, o.Partition)
+		end, _ := offsetOf(p.ends, t.Name, o.Partition)
+		missing, lower = missing || !moved, lower || moved && here.Offset < min(o.Offset, end)
+	}
+	return missing, lower
 }
 
 // moved describes the partitions whose end at the source has changed.
@@ -256,7 +267,7 @@ func (p *promotion) warnOfForce(inspection error) {
 }
 
 // copyOffsets commits the offsets of each group in the topics where it has none here.
-func (p *promotion) copyOffsets(ctx context.Context, tenant string) error {
+func (p *promotion) copyOffsets(ctx context.Context, tenant string, force bool) error {
 	for _, group := range slices.Sorted(maps.Keys(p.groups.offsets)) {
 		var offsets []raftmeta.CommittedOffset
 		for i := range p.topics {
@@ -266,7 +277,7 @@ func (p *promotion) copyOffsets(ctx context.Context, tenant string) error {
 			continue
 		}
 		switch err := p.node.commit(ctx, tenant, group, offsets); {
-		case errors.Is(err, errHasMembers):
+		case errors.Is(err, errHasMembers) && force:
 			p.Warnings = append(p.Warnings, fmt.Sprintf("the offsets of group %s were not copied, because it has members here", group))
 		case err != nil:
 			return fmt.Errorf("nothing was promoted, because the offsets of group %s could not be copied: %w", group, err)

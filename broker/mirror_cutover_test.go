@@ -1,0 +1,41 @@
+package broker
+
+import (
+	"net/http"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// mirrorWithGroup mirrors topics of three records, in which the group g is at offset 1.
+func (s *mirrorSite) mirrorWithGroup(topics ...string) {
+	s.t.Helper()
+	for _, topic := range topics {
+		s.source.createTopic(topic, 1)
+		s.source.write(topic, "a", "b", "c")
+		until(s.t, "the source rejects the commit", func() bool { return s.source.commitAt("g", topic, 1) })
+		s.add(`"topics":"` + topic + `"`)
+		s.awaitCopy(topic)
+	}
+}
+
+func TestMirrorIsNotPromotedWithoutTheOffsetsOfARunningGroup(t *testing.T) {
+	t.Parallel()
+	s := newMirrorSite(t, 1)
+	s.mirrorWithGroup("t")
+	heartbeat := func(epoch int32) bool {
+		req := kmsg.NewPtrConsumerGroupHeartbeatRequest()
+		req.Group, req.MemberID, req.MemberEpoch = "g", "member", epoch
+		if epoch == 0 {
+			req.RebalanceTimeoutMillis, req.SubscribedTopicNames, req.Topics = 60_000, []string{"other"}, []kmsg.ConsumerGroupHeartbeatRequestTopic{}
+		}
+		return len(errorsIn(s.raw().ask(req, 1))) == 0
+	}
+	until(t, "the member cannot join", func() bool { return heartbeat(0) })
+	s.command("/promote", `"topics":"t"`, http.StatusConflict, "group g has members here, so its offsets in t cannot be copied")
+	until(t, "the member cannot leave", func() bool { return heartbeat(-1) })
+	s.command("/promote", `"topics":"t"`, http.StatusOK, `"g"`)
+	if got, _ := s.b.meta.Image().Offset("", "g", s.topicID("t"), 0); got.Offset != 1 {
+		t.Errorf("the group is at offset %d", got.Offset)
+	}
+}
