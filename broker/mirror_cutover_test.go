@@ -5,6 +5,9 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/chronik-stream/chronik/auth"
+	"github.com/chronik-stream/chronik/kafkaapi"
 )
 
 // mirrorWithGroup mirrors topics of three records, in which the group g is at offset 1.
@@ -37,5 +40,37 @@ func TestMirrorIsNotPromotedWithoutTheOffsetsOfARunningGroup(t *testing.T) {
 	s.command("/promote", `"topics":"t"`, http.StatusOK, `"g"`)
 	if got, _ := s.b.meta.Image().Offset("", "g", s.topicID("t"), 0); got.Offset != 1 {
 		t.Errorf("the group is at offset %d", got.Offset)
+	}
+}
+
+func TestMirrorNoticesHiddenGroups(t *testing.T) {
+	t.Parallel()
+	s := newMirrorSiteOf(t, enforcing(t), 1)
+	allow := func(kinds ...auth.Kind) {
+		list := []kafkaapi.Right{{Operation: auth.Read, Kind: auth.Topic}, {Operation: auth.DescribeConfigs, Kind: auth.Topic}}
+		for _, kind := range kinds {
+			list = append(list, kafkaapi.Right{Operation: auth.Describe, Kind: kind})
+		}
+		s.source.allow(list...)
+	}
+	allow()
+	s.writeFile("password", "right")
+	s.point(s.source.addr, "user: alice", "password-file: password")
+	s.mirrorWithGroup("t", "u")
+	s.command("/move-group", `"group":"g"`, http.StatusConflict, "lacks the permission Describe")
+	s.command("/promote", `"topics":"t"`, http.StatusConflict, "Describe on the cluster")
+	allow(auth.Cluster)
+	s.command("/promote", `"topics":"t"`, http.StatusConflict, "needs the permission Describe: g;")
+	allow(auth.Group)
+	s.command("/promote", `"topics":"t","visible_groups_only":true`, http.StatusOK, "only the visible groups")
+	s.source.allow(kafkaapi.Right{Operation: auth.Describe, Kind: auth.Group})
+	s.command("/move-group", `"group":"g"`, http.StatusConflict, "topic u: the source's user needs the permission Describe")
+	allow(auth.Cluster, auth.Group)
+	s.awaitCopy("u")
+	s.command("/promote", `"topics":"u"`, http.StatusOK, `"g"`)
+	for _, topic := range []string{"t", "u"} {
+		if got, _ := s.b.meta.Image().Offset("", "g", s.topicID(topic), 0); got.Offset != 1 {
+			t.Errorf("the group is at offset %d in %s", got.Offset, topic)
+		}
 	}
 }

@@ -34,7 +34,12 @@ type mirrorSite struct {
 
 func newMirrorSite(t *testing.T, nodes int, change ...func(*Options)) *mirrorSite {
 	t.Helper()
-	s := &mirrorSite{t: t, sources: t.TempDir(), source: startNode(t, map[string]string{"log.retention.ms": "-1"})}
+	return newMirrorSiteOf(t, startNode(t, map[string]string{"log.retention.ms": "-1"}), nodes, change...)
+}
+
+func newMirrorSiteOf(t *testing.T, source *testNode, nodes int, change ...func(*Options)) *mirrorSite {
+	t.Helper()
+	s := &mirrorSite{t: t, sources: t.TempDir(), source: source}
 	s.point(s.source.addr)
 	s.nodes = startCluster(t, nodes, map[string]string{
 		"mirror.sync.interval.ms": "200", "mirror.promote.quiet.ms": "200", "log.retention.check.interval.ms": "200",

@@ -195,6 +195,8 @@ type mirrorPromoteCmd struct {
 	mirrorFlags
 	confirmFlags
 	Force bool `help:"Skip the checks. Records that have not been copied are lost, and open transactions are aborted." env:"-"`
+
+	VisibleGroupsOnly bool `help:"Go on although the source's user may not see all groups. The others are neither checked nor copied." env:"-"`
 }
 
 func (c *mirrorPromoteCmd) question() string {
@@ -209,7 +211,10 @@ func (c *mirrorPromoteCmd) Run(a *app) (err error) {
 		a.note("checking", "the source must have no writes for mirror.promote.quiet.ms, 10 s by default")
 	}
 	var result mirror.PromoteResult
-	req := mirror.PromoteRequest{Selection: mirror.Selection{Tenant: c.tenant, Source: c.Source, Topics: c.Topics}, Force: c.Force}
+	req := mirror.PromoteRequest{
+		Selection: mirror.Selection{Tenant: c.tenant, Source: c.Source, Topics: c.Topics},
+		Force:     c.Force, VisibleGroupsOnly: c.VisibleGroupsOnly,
+	}
 	if err := c.post(a, "/promote", req, &result); err != nil {
 		return err
 	}

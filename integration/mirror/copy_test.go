@@ -277,6 +277,8 @@ func TestMissingPermissionsAndWrongPasswords(t *testing.T) {
 		l.rejects("permission Describe", "move-group", l.name)
 		l.must(l.kafka.grant(l.ctx, allow("scram", kadm.OpDescribe).Groups(l.name)))
 		l.succeeds("move-group", l.name)
+		l.rejects("Describe on the cluster", "promote", l.name, "--yes")
+		l.login("mirror", password, "")
 		l.checkNextOffset(5)
 	})
 }

@@ -74,7 +74,8 @@ func startKafka(version string, start func(*kafka, context.Context) error) (*kaf
 		err = poll(ctx, func() error { return k.addUser(ctx, "mirror", kadm.ScramSha512) })
 	}
 	if err == nil {
-		err = k.grant(ctx, allow("mirror", kadm.OpRead, kadm.OpDescribe, kadm.OpDescribeConfigs).Topics("*"), allow("mirror", kadm.OpDescribe).Groups("*"))
+		err = k.grant(ctx, allow("mirror", kadm.OpRead, kadm.OpDescribe, kadm.OpDescribeConfigs).Topics("*"),
+			allow("mirror", kadm.OpDescribe).Groups("*").Clusters())
 	}
 	return k, err
 }

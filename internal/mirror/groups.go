@@ -7,9 +7,12 @@ import (
 	"maps"
 	"reflect"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-stream/chronik/internal/deadline"
 	"github.com/chronik-stream/chronik/raftmeta"
@@ -57,6 +60,15 @@ func (n *Node) MoveGroup(ctx context.Context, req MoveRequest) (MoveResult, erro
 		return result, err
 	}
 	topics, _ := all.find(n.o.Meta.Image()) // begin has checked it
+	found, err := r.describe(ctx, namesOf(topics))
+	if err != nil {
+		return result, err
+	}
+	for _, t := range topics { // the source silently omits the offsets in a topic that its user may not describe
+		if _, err := found.origin(t); err != nil && (committed[t.Name] != nil || stateOf(err) == Permission) {
+			return result, reject("topic %s: %v", t.Name, err)
+		}
+	}
 	topics = slices.DeleteFunc(topics, func(t *raftmeta.Topic) bool { return committed[t.Name] == nil })
 	mirrored := namesOf(topics)
 	result.NotMirrored = slices.DeleteFunc(slices.Sorted(maps.Keys(committed)), func(name string) bool { return slices.Contains(mirrored, name) })
@@ -68,7 +80,7 @@ func (n *Node) MoveGroup(ctx context.Context, req MoveRequest) (MoveResult, erro
 		return result, err
 	}
 	quietUntil := n.o.Now().Add(n.quietTime()) // a consumer that assigns its partitions is not a member, but it commits
-	if err := n.awaitOffsets(ctx, r, topics, committed); err != nil {
+	if err := n.awaitOffsets(ctx, topics, committed); err != nil {
 		return result, err
 	}
 	if err := deadline.Sleep(ctx, quietUntil.Sub(n.o.Now())); err != nil {
@@ -176,16 +188,7 @@ func (r remote) stoppedGroup(ctx context.Context, group string) (groupOffsets, e
 }
 
 // awaitOffsets waits until the high watermarks have reached the offsets, in logs that are known to match the source's.
-func (n *Node) awaitOffsets(ctx context.Context, r remote, topics []*raftmeta.Topic, committed groupOffsets) error {
-	found, err := r.describe(ctx, namesOf(topics))
-	if err != nil {
-		return err
-	}
-	for _, t := range topics {
-		if _, err := found.origin(t); err != nil {
-			return reject("topic %s: %v", t.Name, err)
-		}
-	}
+func (n *Node) awaitOffsets(ctx context.Context, topics []*raftmeta.Topic, committed groupOffsets) error {
 	giveUp := n.o.Now().Add(catchUpWait)
 	for {
 		final, err := firstUnreached(n.Describe(ctx, n.current(topics)), committed)
@@ -232,6 +235,25 @@ func (n *Node) current(topics []*raftmeta.Topic) []*raftmeta.Topic {
 type sourceGroups struct {
 	offsets map[string]groupOffsets
 	reading map[string][]string // the topics of each group that has members
+	hidden  string              // why these may not be all groups, or ""
+}
+
+// whyUnlisted returns why ListGroups may omit groups, or "". It silently omits those that the user may not describe,
+// unless the user may describe the cluster.
+func (r remote) whyUnlisted(ctx context.Context) string {
+	req := kmsg.NewPtrDescribeClusterRequest()
+	req.IncludeClusterAuthorizedOperations = true
+	resp, err := req.RequestWith(ctx, r)
+	if err == nil {
+		err = kerr.ErrorForCode(resp.ErrorCode)
+	}
+	switch {
+	case err != nil:
+		return fmt.Sprintf("the source does not say whether it lists all groups: %v", err)
+	case resp.ClusterAuthorizedOperations&(1<<kmsg.ACLOperationDescribe) == 0:
+		return "the source may hide groups, because its user lacks the permission Describe on the cluster"
+	}
+	return ""
 }
 
 // unstable returns the groups without members whose offsets in the topics an open transaction may still change.
@@ -257,22 +279,28 @@ func (r remote) unstable(ctx context.Context, all sourceGroups, topics []string)
 func (r remote) groups(ctx context.Context) (sourceGroups, error) {
 	ctx, cancel := context.WithTimeout(ctx, requestWait)
 	defer cancel()
-	adm, all := kadm.NewClient(r.Client), sourceGroups{map[string]groupOffsets{}, map[string][]string{}}
+	adm, all := kadm.NewClient(r.Client), sourceGroups{map[string]groupOffsets{}, map[string][]string{}, r.whyUnlisted(ctx)}
 	listed, err := adm.ListGroups(ctx)
 	maps.DeleteFunc(listed, func(_ string, g kadm.ListedGroup) bool { return g.ProtocolType == "share" })
 	if err != nil || len(listed) == 0 {
 		return all, err
 	}
 	responses := adm.FetchManyOffsets(ctx, listed.Groups()...)
-	for name := range listed {
-		fetched, ok := responses[name]
-		if !ok { // from a source before Kafka 3.0, kadm omits a group whose request has failed
-			return all, fmt.Errorf("the source did not return the offsets of group %s", name)
+	var denied []string
+	for _, name := range listed.Groups() {
+		fetched, ok := responses[name] // from a source before Kafka 3.0, kadm omits a group whose request has failed
+		if !ok || errors.Is(fetched.Err, kerr.GroupAuthorizationFailed) {
+			denied = append(denied, name)
+			continue
 		}
 		all.offsets[name], err = validOffsets(fetched.Fetched)
 		if err := errors.Join(fetched.Err, err); err != nil {
-			return all, fmt.Errorf("the offsets of group %s, on which the source's user needs the permission Describe: %w", name, err)
+			return all, fmt.Errorf("the offsets of group %s: %w", name, err)
 		}
+	}
+	if denied != nil {
+		all.hidden = fmt.Sprintf("the source does not return the offsets of these groups, on which its user needs the permission Describe: %.1000s",
+			strings.Join(denied, ", "))
 	}
 	maps.DeleteFunc(listed, func(_ string, g kadm.ListedGroup) bool { return !isActive(g) })
 	if len(listed) == 0 {

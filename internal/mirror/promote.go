@@ -20,6 +20,8 @@ import (
 type PromoteRequest struct {
 	Selection
 	Force bool `json:"force"` // skip the checks, and accept the loss of what has not been copied
+	// VisibleGroupsOnly accepts that the source may have groups which its user cannot see.
+	VisibleGroupsOnly bool `json:"visible_groups_only"`
 }
 
 // PromoteResult says what was done.
@@ -34,7 +36,7 @@ type PromoteResult struct {
 // Promote copies the offsets of groups that have none here, and then removes the mirror state from each topic. It can be
 // repeated after a crash at any step.
 func (n *Node) Promote(ctx context.Context, req PromoteRequest) (PromoteResult, error) {
-	p := &promotion{node: n, PromoteResult: PromoteResult{[]string{}, []string{}, []string{}, []string{}}}
+	p := &promotion{node: n, visibleGroupsOnly: req.VisibleGroupsOnly, PromoteResult: PromoteResult{[]string{}, []string{}, []string{}, []string{}}}
 	if err := n.begin(ctx, req.Selection); err != nil {
 		return p.PromoteResult, err
 	}
@@ -54,6 +56,9 @@ func (n *Node) Promote(ctx context.Context, req PromoteRequest) (PromoteResult, 
 		err = nil
 	case err == nil:
 		err = p.check(ctx, req.Selection)
+	}
+	if p.groups.hidden != "" && p.visibleGroupsOnly {
+		p.Warnings = append(p.Warnings, "only the visible groups were checked and copied: "+p.groups.hidden)
 	}
 	if err == nil {
 		err = p.copyOffsets(ctx, req.Tenant, req.Force)
@@ -77,6 +82,8 @@ type promotion struct {
 	node   *Node
 	remote remote
 	topics []*raftmeta.Topic
+
+	visibleGroupsOnly bool
 
 	// What inspect last found.
 	found    catalog
@@ -195,6 +202,10 @@ func (p *promotion) obstacles() (lasting, passing []string) {
 				passing = append(passing, name+" has an open transaction")
 			}
 		}
+	}
+	if p.groups.hidden != "" && !p.visibleGroupsOnly {
+		lasting = append(lasting, p.groups.hidden+"; grant Describe on the cluster and on all groups, "+
+			"or add --visible-groups-only if the user may describe every group that reads these topics")
 	}
 	lasting = append(lasting, p.unusableOffsets()...)
 	for _, group := range p.unstable {
