@@ -34,3 +34,13 @@ func localChange(old map[string]string, change raftmeta.ConfigChange) (raftmeta.
 	}
 	return local, nil
 }
+
+// keepPromotionState makes a replacement keep what a promoted topic needs for its check for late writes.
+func keepPromotionState(old map[string]string, change raftmeta.ConfigChange) raftmeta.ConfigChange {
+	for _, key := range config.Mirror.Keys() {
+		if value, set := old[key.Name]; set && change.Replace {
+			change.Ops = append(slices.Clip(change.Ops), raftmeta.ConfigOp{Key: key.Name, Value: value})
+		}
+	}
+	return change
+}

@@ -1,12 +1,19 @@
 package broker
 
 import (
+	"bytes"
+	"context"
+	"fmt"
+	"log/slog"
 	"net/http"
+	"strings"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-stream/chronik/auth"
+	"github.com/chronik-stream/chronik/internal/config"
+	"github.com/chronik-stream/chronik/internal/mirror"
 	"github.com/chronik-stream/chronik/kafkaapi"
 )
 
@@ -71,6 +78,69 @@ func TestMirrorNoticesHiddenGroups(t *testing.T) {
 	for _, topic := range []string{"t", "u"} {
 		if got, _ := s.b.meta.Image().Offset("", "g", s.topicID(topic), 0); got.Offset != 1 {
 			t.Errorf("the group is at offset %d in %s", got.Offset, topic)
+		}
+	}
+}
+
+// onPromotion is the output of a logger. It runs right after a topic has become writable.
+type onPromotion func()
+
+func (f *onPromotion) Write(line []byte) (int, error) {
+	if bytes.Contains(line, []byte("mirror topic promoted")) {
+		(*f)()
+	}
+	return len(line), nil
+}
+
+func TestMirrorReportsWhatArrivesDuringTheCutOver(t *testing.T) {
+	t.Parallel()
+	s := newMirrorSite(t, 1)
+	var hook onPromotion
+	s.stop()
+	s.logTo = slog.New(slog.NewTextHandler(&hook, nil))
+	s.start()
+	s.mirrorWithGroup("committed", "late1", "late2", "quiet")
+	promote := func(ctx context.Context, topics string) (mirror.PromoteResult, error) {
+		return s.b.mirrors.Promote(ctx, mirror.PromoteRequest{Selection: mirror.Selection{Source: "old", Topics: topics}})
+	}
+	expect := func(topics, writes, commits string) {
+		t.Helper()
+		r, err := promote(t.Context(), topics)
+		if err != nil || strings.Join(r.LateWrites, ";") != writes || strings.Join(r.LateCommits, ";") != commits {
+			t.Fatalf("promote %s: %+v, %v", topics, r, err)
+		}
+	}
+	interrupt := func(topics string) {
+		t.Helper()
+		ctx, cancel := context.WithCancel(t.Context())
+		defer cancel()
+		hook = onPromotion(cancel)
+		if r, err := promote(ctx, topics); len(r.Topics) == 0 || err == nil && len(r.LateWrites) == 0 {
+			t.Fatalf("the interrupted promotion of %s: %+v, %v", topics, r, err)
+		}
+	}
+	const lateCommit = "group g has committed offsets in %s at the source that were not copied"
+
+	hook = func() { s.source.commitAt("g", "committed", 2) }
+	expect("committed", "", fmt.Sprintf(lateCommit, "committed"))
+
+	interrupt("late.*")
+	s.source.write("late1", "d")
+	s.source.commitAt("g", "late1", 2)
+	s.raw().ask(&kmsg.AlterConfigsRequest{Resources: []kmsg.AlterConfigsRequestResource{{
+		ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: "late1",
+	}}}, 2)
+	for range 2 { // the second time, no mirror topic is left
+		expect("late.*", "late1:0 has new records at the source, from offset 3 to 3", fmt.Sprintf(lateCommit, "late1"))
+	}
+	s.command("/promote", `"topics":"late.*|committed","force":true`, http.StatusOK, "no longer checked")
+
+	interrupt("quiet")
+	expect("quiet", "", "")
+	s.command("/promote", `"topics":".*"`, http.StatusConflict, "promoted already")
+	for topic := range s.b.meta.Image().Topics("") {
+		if len(config.WithoutMirror(topic.Config)) != len(topic.Config) {
+			t.Errorf("%s keeps the configs %v", topic.Name, topic.Config)
 		}
 	}
 }

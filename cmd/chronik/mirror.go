@@ -227,9 +227,9 @@ func (c *mirrorPromoteCmd) Run(a *app) (err error) {
 		}
 	}
 	a.warnAll(result.Warnings)
-	if len(result.LateWrites) > 0 {
-		return fmt.Errorf("the topics were promoted, but may lack records that reached the source during the cut-over:\n  %s",
-			escape(strings.Join(result.LateWrites, "\n  "), "\n"))
+	if late := slices.Concat(result.LateWrites, result.LateCommits); len(late) > 0 {
+		return fmt.Errorf("the topics were promoted, but may lack records or commits that reached the source during the cut-over:\n  %s",
+			escape(strings.Join(late, "\n  "), "\n"))
 	}
 	return err
 }

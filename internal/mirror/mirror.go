@@ -190,7 +190,12 @@ func (s Selection) pattern() (*regexp.Regexp, error) {
 }
 
 // find returns the selected topics by name. An empty Source or Topics selects all.
-func (s Selection) find(img *raftmeta.Image) (topics []*raftmeta.Topic, _ error) {
+func (s Selection) find(img *raftmeta.Image) ([]*raftmeta.Topic, error) {
+	return s.findBy(config.MirrorSource, img)
+}
+
+// findBy is like find, for the topics that name their source in a config.
+func (s Selection) findBy(key string, img *raftmeta.Image) (topics []*raftmeta.Topic, _ error) {
 	pattern, err := s.pattern()
 	if err != nil {
 		return nil, err
@@ -199,7 +204,7 @@ func (s Selection) find(img *raftmeta.Image) (topics []*raftmeta.Topic, _ error)
 		return nil, reject("tenant %s does not exist", s.Tenant)
 	}
 	for t := range img.Topics(s.Tenant) {
-		from := t.Config[config.MirrorSource]
+		from := t.Config[key]
 		if from != "" && (s.Source == "" || s.Source == from) && (s.Topics == "" || pattern.MatchString(t.Name)) {
 			topics = append(topics, t)
 		}

@@ -30,24 +30,43 @@ type PromoteResult struct {
 	Groups []string `json:"groups"` // whose offsets were copied
 	// LateWrites lists the partitions that may have been written to at the source after the checks.
 	LateWrites []string `json:"late_writes"`
-	Warnings   []string `json:"warnings"`
+	// LateCommits lists the groups that may have read on at the source after the checks.
+	LateCommits []string `json:"late_commits"`
+	Warnings    []string `json:"warnings"`
 }
 
 // Promote copies the offsets of groups that have none here, and then removes the mirror state from each topic. It can be
-// repeated after a crash at any step.
+// repeated after a crash at any step, and then also checks the source of the topics that are promoted already.
 func (n *Node) Promote(ctx context.Context, req PromoteRequest) (PromoteResult, error) {
-	p := &promotion{node: n, visibleGroupsOnly: req.VisibleGroupsOnly, PromoteResult: PromoteResult{[]string{}, []string{}, []string{}, []string{}}}
+	p := &promotion{node: n, visibleGroupsOnly: req.VisibleGroupsOnly}
+	p.PromoteResult = PromoteResult{[]string{}, []string{}, []string{}, []string{}, []string{}}
 	if err := n.begin(ctx, req.Selection); err != nil {
 		return p.PromoteResult, err
 	}
 	p.topics, _ = req.find(n.o.Meta.Image()) // begin has checked it
-	if len(p.topics) == 0 {
+	earlier, _ := req.findBy(config.MirrorPromotedFrom, n.o.Meta.Image())
+	if len(p.topics)+len(earlier) == 0 {
 		return p.PromoteResult, reject("no mirror topic of source %s matches '%s'; the topics may have been promoted already", req.Source, req.Topics)
 	}
 	r, err := n.open(req.Source)
 	if err == nil {
 		defer r.Close()
 		p.remote = r
+	}
+	if len(p.topics) > 0 {
+		err = p.promote(ctx, req, err)
+	} else if req.Force {
+		err = nil
+	}
+	if err == nil {
+		p.finish(ctx, earlier, req.Force)
+	}
+	return p.PromoteResult, err
+}
+
+// promote makes p.topics writable. err is that of the connection to the source.
+func (p *promotion) promote(ctx context.Context, req PromoteRequest, err error) error {
+	if err == nil {
 		err = p.inspect(ctx)
 	}
 	switch {
@@ -66,10 +85,7 @@ func (n *Node) Promote(ctx context.Context, req PromoteRequest) (PromoteResult, 
 	if err == nil {
 		err = p.detach(ctx, req.Force)
 	}
-	if err == nil && !req.Force {
-		p.findLateWrites(ctx)
-	}
-	return p.PromoteResult, err
+	return err
 }
 
 func (n *Node) quietTime() time.Duration {
@@ -151,8 +167,10 @@ func (p *promotion) check(ctx context.Context, s Selection) error {
 			return err
 		}
 		lasting, passing = p.obstacles()
-		for _, moved := range p.moved(before, p.ends) {
-			lasting = append(lasting, moved+"; stop its producers")
+		for _, t := range p.topics {
+			for _, moved := range movedEnds(t, before, p.ends) {
+				lasting = append(lasting, moved+"; stop its producers")
+			}
 		}
 		for _, group := range slices.Sorted(maps.Keys(p.groups.offsets)) { // a consumer that assigns its partitions is not a member
 			changed := func(t *raftmeta.Topic) bool {
@@ -250,17 +268,15 @@ func (p *promotion) compareOffsets(t *raftmeta.Topic, group string, committed gr
 	return missing, lower
 }
 
-// moved describes the partitions whose end at the source has changed.
-func (p *promotion) moved(before, after kadm.ListedOffsets) (list []string) {
-	for _, t := range p.topics {
-		for number := range int32(max(len(t.Partitions), len(after[t.Name]))) {
-			was, _ := offsetOf(before, t.Name, number)
-			switch is, known := offsetOf(after, t.Name, number); {
-			case !known:
-				list = append(list, fmt.Sprintf("%s:%d: the source does not list its end offset, so it may have new records", t.Name, number))
-			case is != was:
-				list = append(list, fmt.Sprintf("%s:%d has new records at the source, from offset %d to %d", t.Name, number, was, is-1))
-			}
+// movedEnds describes the partitions of a topic whose end at the source has changed.
+func movedEnds(t *raftmeta.Topic, before, after kadm.ListedOffsets) (list []string) {
+	for number := range int32(max(len(t.Partitions), len(after[t.Name]))) {
+		was, _ := offsetOf(before, t.Name, number)
+		switch is, known := offsetOf(after, t.Name, number); {
+		case !known:
+			list = append(list, fmt.Sprintf("%s:%d: the source does not list its end offset, so it may have new records", t.Name, number))
+		case is != was:
+			list = append(list, fmt.Sprintf("%s:%d has new records at the source, from offset %d to %d", t.Name, number, was, is-1))
 		}
 	}
 	return list
@@ -328,20 +344,18 @@ func (p *promotion) offsetsToCopy(tenant, group string, topic int) (offsets []ra
 
 // detach makes the topics writable, and returns when all nodes that respond know it.
 func (p *promotion) detach(ctx context.Context, force bool) error {
-	var ops []raftmeta.ConfigOp
-	for _, key := range config.Mirror.Keys() {
-		ops = append(ops, raftmeta.ConfigOp{Kind: raftmeta.ConfigDelete, Key: key.Name})
-	}
 	for _, t := range p.topics {
+		ops := removeState()
 		if t.Config[config.MirrorSkipped] != "" {
 			p.Warnings = append(p.Warnings, t.Name+" lacks records that the source deleted before they were copied")
 		}
 		if !force {
+			ops = append(ops, p.pendingCheck(t)...)
 			if err := p.node.takeConfigs(ctx, t, p.configs[t.Name]); err != nil {
 				p.Warnings = append(p.Warnings, fmt.Sprintf("%s keeps its configs: %v", t.Name, err))
 			}
 		}
-		if err := p.node.changeConfig(ctx, t, slices.Clip(ops)...); err != nil {
+		if err := p.node.changeConfig(ctx, t, ops...); err != nil {
 			return fmt.Errorf("%d of %d topics were promoted, and %s perhaps; repeat the command: %w", len(p.Topics), len(p.topics), t.Name, err)
 		}
 		p.Topics = append(p.Topics, t.Name)
@@ -353,13 +367,4 @@ func (p *promotion) detach(ctx context.Context, force bool) error {
 	}
 	p.node.askAll(ctx, asks)
 	return nil
-}
-
-func (p *promotion) findLateWrites(ctx context.Context) {
-	after, _, err := p.remote.ends(ctx, p.topics)
-	if err != nil {
-		p.LateWrites = append(p.LateWrites, fmt.Sprintf("the source's end offsets are unknown, so it may have new records: %v", err))
-		return
-	}
-	p.LateWrites = append(p.LateWrites, p.moved(p.ends, after)...)
 }

@@ -1,0 +1,111 @@
+package mirror
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/chronik-stream/chronik/internal/config"
+	"github.com/chronik-stream/chronik/raftmeta"
+)
+
+// removeState deletes all configs of config.Mirror.
+func removeState() (ops []raftmeta.ConfigOp) {
+	for _, key := range config.Mirror.Keys() {
+		ops = append(ops, raftmeta.ConfigOp{Kind: raftmeta.ConfigDelete, Key: key.Name})
+	}
+	return ops
+}
+
+// pendingCheck sets what a repeated command needs to look for late writes, if this one fails after it has promoted t.
+func (p *promotion) pendingCheck(t *raftmeta.Topic) []raftmeta.ConfigOp {
+	ends, _ := encodeOffsets(p.ends, t.Name, len(t.Partitions)) // check has found them all
+	return []raftmeta.ConfigOp{
+		{Key: config.MirrorPromotedFrom, Value: t.Config[config.MirrorSource]},
+		{Key: config.MirrorPromotedEnds, Value: ends},
+		{Key: config.MirrorClusterID, Value: t.Config[config.MirrorClusterID]},
+		{Key: config.MirrorTopicID, Value: t.Config[config.MirrorTopicID]},
+	}
+}
+
+// finish looks for what has reached the source since the checks, also in the topics that an earlier command promoted.
+// A finding leaves the check pending, because the response may get lost.
+func (p *promotion) finish(ctx context.Context, earlier []*raftmeta.Topic, force bool) {
+	p.Topics = append(namesOf(earlier), p.Topics...)
+	pending := earlier
+	if force {
+		for _, t := range earlier {
+			p.Warnings = append(p.Warnings, t.Name+" was promoted earlier, and is no longer checked for late writes at the source")
+		}
+	} else {
+		pending = slices.Concat(earlier, p.topics)
+		p.recallEnds(earlier)
+		p.LateWrites = append(p.LateWrites, p.lateWrites(ctx, pending)...)
+		p.LateCommits = append(p.LateCommits, p.lateCommits(ctx, pending)...)
+	}
+	if len(p.LateWrites)+len(p.LateCommits) > 0 {
+		return
+	}
+	for _, t := range p.node.current(pending) {
+		if err := p.node.changeConfig(ctx, t, removeState()...); err != nil {
+			p.Warnings = append(p.Warnings, fmt.Sprintf("the next promotion that matches %s will check it again: %v", t.Name, err))
+		}
+	}
+}
+
+// recallEnds adds the ends that topics had at the source when an earlier command promoted them.
+func (p *promotion) recallEnds(earlier []*raftmeta.Topic) {
+	if p.ends == nil {
+		p.ends = kadm.ListedOffsets{}
+	}
+	for _, t := range earlier {
+		p.ends[t.Name] = map[int32]kadm.ListedOffset{}
+		for number, item := range itemsOf(t.Config[config.MirrorPromotedEnds]) {
+			p.ends[t.Name][number] = kadm.ListedOffset{Offset: offsetIn(item)}
+		}
+	}
+}
+
+func (p *promotion) lateWrites(ctx context.Context, topics []*raftmeta.Topic) (list []string) {
+	after, found, err := p.remote.ends(ctx, topics)
+	if err != nil {
+		return []string{fmt.Sprintf("the source's end offsets are unknown, so it may have new records; repeat the command: %v", err)}
+	}
+	for _, t := range topics {
+		if _, err := found.origin(t); err != nil {
+			list = append(list, fmt.Sprintf("%s cannot be checked for new records: %v", t.Name, err))
+			continue
+		}
+		list = append(list, movedEnds(t, p.ends, after)...)
+	}
+	return list
+}
+
+func (p *promotion) lateCommits(ctx context.Context, topics []*raftmeta.Topic) (list []string) {
+	after, err := p.remote.groups(ctx)
+	switch {
+	case err != nil:
+		return []string{fmt.Sprintf("the source's groups are unknown, so they may have read on; repeat the command: %v", err)}
+	case after.hidden != "" && !p.visibleGroupsOnly:
+		list = append(list, after.hidden)
+	}
+	for _, group := range slices.Sorted(maps.Keys(after.offsets)) {
+		for _, t := range topics {
+			committed := after.offsets[group]
+			late := committed[t.Name] != nil && !maps.Equal(committed[t.Name], p.groups.offsets[group][t.Name])
+			if !config.IsMirror(t.Config) { // promoted earlier, so only the offsets here show what was copied
+				missing, lower := p.compareOffsets(t, group, committed)
+				late = missing || lower
+			}
+			if late {
+				list = append(list, fmt.Sprintf("group %s has committed offsets in %s at the source that were not copied", group, t.Name))
+			} else if slices.Contains(after.reading[group], t.Name) {
+				list = append(list, fmt.Sprintf("group %s has members at the source that read %s", group, t.Name))
+			}
+		}
+	}
+	return list
+}
