@@ -68,8 +68,12 @@ func (n *Node) Add(ctx context.Context, req AddRequest) (AddResult, error) {
 	bounded, cancel := context.WithTimeout(ctx, requestWait)
 	defer cancel()
 	starts, _ := kadm.NewClient(r.Client).ListStartOffsets(bounded, names...) // encodeOffsets finds the partitions that failed
+	old := r.lacksDeleteHorizon(ctx)
 	for _, name := range names {
 		a := Addition{Name: name, Partitions: len(found.topics[name].Partitions), Result: "added"}
+		if old {
+			state[config.MirrorUnchecked] = allPartitions(a.Partitions)
+		}
 		if t, exists := n.o.Meta.Image().Topic(req.Tenant, name); exists {
 			a.Result, a.Reason = "skipped", whyExists(t, found)
 		} else if err := n.create(ctx, req, found.topics[name], configs[name], starts, state); err != nil {

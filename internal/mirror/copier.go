@@ -38,6 +38,8 @@ type copier struct {
 	last     record.Batch // until then: the header of the last batch with records, to compare
 	probing  bool         // the source showed nothing at that batch, so the next fetch asks whether its log reaches ours
 	skipTo   int64        // the source has deleted what is before this offset
+	checking bool         // the fetches read the source again, for check
+	checked  int64        // up to this offset
 	retryAt  time.Time
 	pause    time.Duration
 
@@ -62,6 +64,9 @@ func (c *copier) prepare() (err error) {
 	if c.last != nil && !c.probing {
 		c.from = c.last.LastOffset()
 	}
+	if c.checking {
+		c.from = max(c.checked, c.offsets.Start, c.skipTo)
+	}
 	return err
 }
 
@@ -70,7 +75,7 @@ func (c *copier) fail(ctx context.Context, err error) {
 	if ctx.Err() != nil {
 		return
 	}
-	c.verified, c.last, c.probing, c.skipTo = false, nil, false, 0
+	c.verified, c.last, c.probing, c.checking, c.skipTo = false, nil, false, false, 0
 	c.pause = longer(c.pause)
 	c.retryAt = c.stream.node.o.Now().Add(c.pause)
 	state := stateOf(err)
@@ -142,6 +147,9 @@ func (c *copier) copy(ctx context.Context, t *raftmeta.Topic, p *kmsg.FetchRespo
 		c.update(func(r *report) { r.state, r.detail = Starting, "" })
 		return nil
 	}
+	if c.checking {
+		return c.check(ctx, t, got)
+	}
 	if err := c.append(ctx, t, got); err != nil {
 		return err
 	}
@@ -151,10 +159,11 @@ func (c *copier) copy(ctx context.Context, t *raftmeta.Topic, p *kmsg.FetchRespo
 	if c.pause > 0 && got.next <= c.offsets.End && got.end > c.offsets.End {
 		return nil // only an append shows that the cause of the last error has gone
 	}
-	c.pause = 0
+	caughtUp := max(got.next, c.offsets.End) >= got.end
+	c.pause, c.checking = 0, caughtUp && isUnchecked(t, c.led.Number)
 	c.update(func(r *report) {
 		r.state, r.detail, r.sourceEnd, r.heard = Copying, "", got.end, sent
-		if max(got.next, c.offsets.End) >= got.end {
+		if caughtUp {
 			r.caughtUp = sent
 		}
 	})
