@@ -20,6 +20,22 @@ type keySearcher struct {
 // SavedSearches returns those of the cluster.
 func (s keySearcher) SavedSearches() *savedsearch.Service { return s.n.saved }
 
+// Search adds the warnings about the topics that it has searched.
+func (s keySearcher) Search(ctx context.Context, r index.Request) (*index.Answer, error) {
+	answer, err := s.Searcher.Search(ctx, r)
+	if err != nil || s.n.o.Warnings == nil {
+		return answer, err
+	}
+	var topics []string
+	for _, shard := range answer.Shards {
+		if len(topics) == 0 || topics[len(topics)-1] != shard.Topic {
+			topics = append(topics, shard.Topic)
+		}
+	}
+	answer.Warnings = s.n.o.Warnings(ctx, r.Who.Tenant, topics)
+	return answer, nil
+}
+
 // Lookup also accepts a key as a serializer wrote it, with the id of its schema. The index has the decoded key.
 func (s keySearcher) Lookup(ctx context.Context, l index.Lookup) ([]index.Latest, error) {
 	decodes := func(t *index.Topic) bool { return t.Name == l.Topic && t.Config.Decodes() }

@@ -56,6 +56,9 @@ type Options struct {
 	Rights   *rights.Judge
 	Audit    *audit.Log // nil if there is none
 
+	// Warnings says which of a tenant's topics may lack records that they are meant to have. It may be nil.
+	Warnings func(ctx context.Context, tenant string, topics []string) []string
+
 	Searching, Indexing follow.Allowance // of tenants
 
 	Now        func() time.Time

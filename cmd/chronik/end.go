@@ -216,6 +216,15 @@ func (a *app) fail(err error, hint string) {
 	}
 }
 
+// caution prints a warning that is a sentence of its own, and so needs no label unless it is JSON.
+func (a *app) caution(format string, args ...any) {
+	if a.json {
+		a.note("warning", fmt.Sprintf(format, args...))
+	} else {
+		fmt.Fprintf(a.stderr, format+"\n", args...)
+	}
+}
+
 // note prints a remark, such as how an ambiguous flag value was interpreted. With --json it prints only warnings, each
 // as a line of JSON like an error.
 func (a *app) note(label, text string) {

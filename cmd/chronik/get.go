@@ -111,12 +111,12 @@ func (c *getCmd) values(a *app) (url.Values, error) {
 
 func (l *keyLookup) warn(a *app) {
 	for _, other := range l.AlsoIn {
-		fmt.Fprintf(a.stderr, "Partition %d also has this key, with an earlier timestamp. Add --partition %[1]d to see it.\n", other.Partition)
+		a.caution("Partition %d also has this key, with an earlier timestamp. Add --partition %[1]d to see it.", other.Partition)
 	}
 	if l.MayBeCompacted {
-		fmt.Fprintln(a.stderr, "The topic is compacted, so the record that was current at that time may have been removed.")
+		a.caution("The topic is compacted, so the record that was current at that time may have been removed.")
 	}
 	if l.Undecoded != "" {
-		fmt.Fprintf(a.stderr, "Not decoded: %s\n", l.Undecoded)
+		a.caution("Not decoded: %s", l.Undecoded)
 	}
 }

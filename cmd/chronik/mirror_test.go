@@ -55,7 +55,7 @@ func TestMirrorCommands(t *testing.T) {
 	fails(t, 1, "no such file", "mirror", "add", "old", "ord.*")
 	describeSource("bootstrap-server: " + source[1])
 	fails(t, 1, "add --keep", "mirror", "add", "old", "ord.*", "-c", "retention.ms=90d")
-	prints(`orders +1 +added`, "mirror", "add", "old", "ord.*")
+	prints(`orders +1 +added`, "mirror", "add", "old", "ord.*", "-c", "search.enable=true")
 	prints(`orders +1 +skipped`, "mirror", "add", "old", "ord.*")
 	prints(`orders +0 +2\n`, "mirror", "move-group", "old", "billing")
 	awaitMirrorStatus(t, `"high_watermark": 3`, "--json")
@@ -67,9 +67,19 @@ func TestMirrorCommands(t *testing.T) {
 		t.Errorf("produce to a mirror topic: %+v", r)
 	}
 
+	if r := command(t, "", "search", "orders", "two"); r.code != 0 || strings.Contains(r.stderr, "mirror") {
+		t.Errorf("search of a healthy mirror: %+v", r)
+	}
+
 	describeSource("misspelled: true")
 	awaitMirrorStatus(t, "orders, all partitions: source-file")
 	prints(`source-file +-\n`, "mirror", "status")
+	warnings := regexp.MustCompile(`(?m)^\{"warning":"mirror topic orders is in state source-file.*"\}\n\{"warning":"No record has a field .*"\}$`)
+	for _, flag := range []string{"--count", "--max=1"} {
+		if r := command(t, "", "search", "orders", "nofield:1", "--json", flag); r.code != 0 || !warnings.MatchString(r.stderr) {
+			t.Errorf("search %s of a stopped mirror: %+v", flag, r)
+		}
+	}
 	fails(t, 1, "1 problem", "mirror", "status", "--check")
 	prints(`Warning: +mirror topics with a problem: 1, such as orders`, "status")
 	ok(t, "", "status", "--check")

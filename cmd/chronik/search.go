@@ -150,13 +150,15 @@ func with(values url.Values, more ...string) url.Values {
 
 func (a *app) warnMissing(found *foundAnswer) {
 	if missing := found.missing(); missing != "" {
-		fmt.Fprintf(a.stderr, "Incomplete: %s\n", missing)
+		a.caution("Incomplete: %s", missing)
 	}
+	a.warnAll(found.Chronik.Warnings)
 	if found.Chronik.Reading != "" {
-		fmt.Fprintln(a.stderr, printableText(found.Chronik.Reading))
+		a.caution("%s", printableText(found.Chronik.Reading))
 	}
 	if unknown := found.Chronik.Unknown; len(unknown) > 0 {
-		fmt.Fprintf(a.stderr, "No record has a field %s in the index: is it misspelled, or left out by the topic's search.fields or search.max.fields?\n", strings.Join(unknown, " or "))
+		a.caution("No record has a field %s in the index: is it misspelled, or left out by the topic's search.fields or search.max.fields?",
+			strings.Join(unknown, " or "))
 	}
 }
 

@@ -81,6 +81,7 @@ type foundAnswer struct {
 		Snapshot map[string]map[int32]int64 `json:"snapshot"` // up to which offset each partition was searched
 		Unknown  []string                   `json:"unknown_fields"`
 		Reading  string                     `json:"reading"`
+		Warnings []string                   `json:"warnings"`
 	} `json:"_chronik"`
 }
 

@@ -2,7 +2,6 @@ package main
 
 import (
 	"errors"
-	"fmt"
 	"maps"
 	"net/http"
 	"net/url"
@@ -31,6 +30,7 @@ type tail struct {
 	values url.Values
 	seen   map[string]map[int32]int64 // the next offset to search, by topic and partition
 	said   string                     // the last error, which is printed only once
+	warned []string                   // likewise, the last warnings
 }
 
 // follow prints the newest matches, oldest first, and then new matches as they arrive.
@@ -89,7 +89,7 @@ func isFinal(err error) bool {
 
 func (t *tail) trouble(text string) {
 	if text != t.said && text != "" {
-		fmt.Fprintf(t.a.stderr, "Trying again: %s\n", text)
+		t.a.caution("Trying again: %s", text)
 	}
 	t.said = text
 }
@@ -99,6 +99,10 @@ func (t *tail) round() (news bool, err error) {
 	now, err := t.search(t.a.ctx, t.Timeout, t.Topic, "_search", url.Values{"size": {"0"}, "track_total_hits": {"false"}}, struct{}{})
 	if err != nil {
 		return false, err
+	}
+	if !slices.Equal(now.Chronik.Warnings, t.warned) {
+		t.warned = now.Chronik.Warnings
+		t.a.warnAll(t.warned)
 	}
 	for _, topic := range slices.Sorted(maps.Keys(now.Chronik.Snapshot)) {
 		partitions := now.Chronik.Snapshot[topic]

@@ -230,6 +230,9 @@ func (w *writer) chronik(a *index.Answer) {
 	if a.Search != nil && a.Search.Reading != "" {
 		w.key("reading").string(a.Search.Reading)
 	}
+	if len(a.Warnings) > 0 {
+		w.key("warnings").marshal(a.Warnings)
+	}
 	if len(a.Unknown) > 0 { // no record has these fields, so they are misspelled or not searchable
 		w.key("unknown_fields").open('[')
 		for _, name := range a.Unknown {

@@ -3,6 +3,8 @@ package mirror
 import (
 	"cmp"
 	"context"
+	"fmt"
+	"slices"
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/config"
@@ -89,6 +91,49 @@ func (n *Node) Describe(ctx context.Context, topics []*raftmeta.Topic) []Topic {
 		list[i].summarize()
 	}
 	return list
+}
+
+const (
+	// warningWait is how long a search waits for the leaders of mirror topics.
+	warningWait = time.Second
+	// tolerableLag is how long ago a mirror may have caught up before a search warns of it.
+	tolerableLag = 15 * time.Second
+)
+
+// Warnings describes those of the topics that are mirrors, and may differ from their source. Any reader of a topic may see
+// them, so they omit the source's name and errors.
+func (n *Node) Warnings(ctx context.Context, tenant string, names []string) (warnings []string) {
+	var topics []*raftmeta.Topic
+	for _, name := range names {
+		if t, ok := n.o.Meta.Image().Topic(tenant, name); ok && config.IsMirror(t.Config) {
+			topics = append(topics, t)
+		}
+	}
+	if topics == nil {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, warningWait)
+	defer cancel()
+	for _, t := range n.Describe(ctx, topics) {
+		if problem := t.problem(n.o.Now()); problem != "" {
+			warnings = append(warnings, fmt.Sprintf("mirror topic %s %s; see `chronik mirror status`", t.Name, problem))
+		}
+	}
+	return warnings
+}
+
+func (t *Topic) problem(now time.Time) string {
+	switch {
+	case t.State.Stopped():
+		return fmt.Sprintf("is in state %s, so it may lack new records", t.State)
+	case slices.ContainsFunc(t.Partitions, func(p Partition) bool { return now.Sub(time.UnixMilli(p.CaughtUpMS)) > tolerableLag }):
+		return "has not caught up with its source, so it may lack new records"
+	case slices.ContainsFunc(t.Partitions, func(p Partition) bool { return p.SkippedOffsets > 0 }):
+		return "lacks records that its source deleted before they were copied"
+	case t.Stale:
+		return "is stale, so it may have records that its source has deleted"
+	}
+	return ""
 }
 
 func (t *Topic) summarize() {
