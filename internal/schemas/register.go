@@ -146,7 +146,7 @@ func (r *Registry) planNew(ctx context.Context, v View, q *Request, at stage) (r
 			q.Subject, strings.Join(problems, "; "))
 	}
 	err = r.adopt(ctx, v, c)
-	if v.SchemaRegistry(v.Tenant).LastID < firstIDBesideMirrors && v.SchemaByGUID(v.Tenant, c.GUID) == nil && v.hasMirrors() {
+	if v.hasOnlyLowIDs() && v.SchemaByGUID(v.Tenant, c.GUID) == nil && v.hasMirrors() {
 		c.ID = firstIDBesideMirrors
 	}
 	return &raftmeta.RegisterSchema{Seen: v.SubjectRevision(v.Tenant, q.Subject), Schema: c.Schema}, err
@@ -155,6 +155,9 @@ func (r *Registry) planNew(ctx context.Context, v View, q *Request, at stage) (r
 // firstIDBesideMirrors is where new ids continue in a tenant with mirror topics. Their records have the ids of the
 // source's registry, which goes on assigning the low ones.
 const firstIDBesideMirrors = 1_000_000_000
+
+// hasOnlyLowIDs reports whether firstIDBesideMirrors is still free. Registrations in several subjects can race for it.
+func (v View) hasOnlyLowIDs() bool { return v.SchemaRegistry(v.Tenant).LastID < firstIDBesideMirrors }
 
 func (v View) hasMirrors() bool {
 	for t := range v.Topics(v.Tenant) {

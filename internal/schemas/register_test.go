@@ -8,9 +8,11 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/limits/budget"
 	"github.com/chronik-stream/chronik/internal/limits/fair"
 	"github.com/chronik-stream/chronik/internal/schemas/confluent"
+	"github.com/chronik-stream/chronik/internal/uuid"
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
@@ -141,5 +143,38 @@ func TestAnImportedSchemaIsCompatibleWithItself(t *testing.T) {
 	}
 	if _, err := r.Test(t.Context(), requestOf(t, "other", invalid, ""), 0); !confluent.Is(err, confluent.InvalidSchema) {
 		t.Errorf("as a new schema: %v", err)
+	}
+}
+
+func TestConcurrentFirstRegistrationsBesideAMirror(t *testing.T) {
+	r, meta, _ := registryWithOrder(t)
+	propose := func(cmd raftmeta.Command) raftmeta.Result {
+		result, err := meta.Propose(t.Context(), cmd)
+		if err != nil {
+			t.Fatalf("%T: %v", cmd, err)
+		}
+		return result
+	}
+	propose(&raftmeta.InitCluster{ClusterID: uuid.ID{1}})
+	broker := propose(&raftmeta.RegisterBroker{
+		ID: 1, Incarnation: uuid.ID{1}, StorageIDs: []uuid.ID{{1}}, KafkaHost: "host", KafkaPort: 1, Levels: raftmeta.SupportedLevels,
+	})
+	propose(&raftmeta.ActivateBroker{ID: 1, Epoch: broker.BrokerEpoch})
+	propose(&raftmeta.CreateTopic{ID: uuid.ID{2}, Name: "t", Assignments: [][]int32{{1}}, Config: map[string]string{config.MirrorSource: "old"}})
+
+	var winner Registered
+	q := requestOf(t, "loser", `"string"`, "")
+	q.Check = func(View) (err error) { // it runs after the loser has taken its view
+		if winner.Schema == nil {
+			winner, err = r.Register(t.Context(), requestOf(t, "winner", `"long"`, ""))
+		}
+		return err
+	}
+	loser, err := r.Register(t.Context(), q)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if winner.ID != firstIDBesideMirrors || loser.ID != firstIDBesideMirrors+1 {
+		t.Errorf("the ids are %d and %d", winner.ID, loser.ID)
 	}
 }

@@ -150,7 +150,8 @@ func (r *Registry) write(
 			return result, err
 		}
 		result, err = r.o.Meta.Propose(ctx, cmd)
-		if !errors.Is(err, raftmeta.ErrSubjectChanged) {
+		lostID := errors.Is(err, raftmeta.ErrSchemaConflict) && v.hasOnlyLowIDs() && !r.view(tenant).hasOnlyLowIDs()
+		if !errors.Is(err, raftmeta.ErrSubjectChanged) && !lostID {
 			return result, proposalError(err)
 		}
 	}
