@@ -49,7 +49,7 @@ func (f *protoFile) decode(w *walker, frame *schemaid.Frame) error {
 	m := s.message
 	if s.rival != nil {
 		w.doubt = fmt.Sprintf("its type is uncertain: it is shown as %.200s but may be %.200s, because clients number nested "+
-			"messages differently after a map; have the producer use a top-level message",
+			"messages differently beside a map; have the producer use a top-level message",
 			m.descriptor.FullName(), s.rival.descriptor.FullName())
 	}
 	w.in, w.heads, w.members, w.visited = s.payload, w.heads[:0], w.members[:0], 0

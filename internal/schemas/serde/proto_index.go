@@ -34,17 +34,24 @@ func pick(among []*protoMessage, index int64) *protoMessage {
 	return nil
 }
 
-// appendReadings adds the messages that any client may mean by an index. A printed schema has all maps and groups before
-// the nested messages, wherever they were declared, so a client may have counted any number of them.
+// appendReadings adds the messages that any client may mean by an index. The client may have been compiled from a text
+// that declares the maps and groups elsewhere than the schema does, so it may have counted any number of them.
 func appendReadings(dst, among []*protoMessage, index int64) []*protoMessage {
 	var certain, optional int64
 	for _, m := range among {
-		if !m.mapEntry && certain <= index && index <= certain+optional && len(dst) < maxReadings {
-			dst = append(dst, m)
-		}
 		if m.mapEntry || m.group {
 			optional++
-		} else {
+		}
+	}
+	for _, m := range among {
+		highest := certain + optional
+		if m.group {
+			highest-- // it does not count itself
+		}
+		if !m.mapEntry && certain <= index && index <= highest && len(dst) < maxReadings {
+			dst = append(dst, m)
+		}
+		if !m.mapEntry && !m.group {
 			certain++
 		}
 	}

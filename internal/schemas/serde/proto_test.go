@@ -145,7 +145,12 @@ func TestUncertainMessageIsReported(t *testing.T) {
 		{m + a + b, "\x04\x00\x02\x10\x05", "O.B", ""},
 		{m + a + b, "\x04\x00\x00\x08\x05", "O.A", ""},
 		{m + a + b, "\x04\x00\x04\x08\x05", "O.B", ""},
-		{a + b + m, "\x04\x00\x02\x08\x05", "O.B", ""},
+		{a + b + m, "\x04\x00\x02\x08\x05", "O.B", "O.A"}, // the client may have declared the map first
+		{a + b + m, "\x04\x00\x02\x10\x05", "O.B", ""},
+		{a + b + m, "\x04\x00\x04\x08\x05", "O.B", ""},
+		{b + a + m, "\x04\x00\x02\x10\x05", "O.B", ""},
+		{a + b + "optional group G = 1 {}", "\x04\x00\x02\x08\x05", "O.B", "O.A"},
+		{a + b, "\x04\x00\x02\x08\x05", "O.B", ""},
 		{m + n + a + b + c, "\x04\x00\x04\x10\x05", "O.B", ""}, // the client counted one of the two maps
 		{m + n + a + b + c, "\x04\x00\x04\x08\x05", "O.A", "O.B"},
 		{"optional group G = 1 {}" + a + b, "\x04\x00\x02\x08\x05", "O.A", "O.B"},
