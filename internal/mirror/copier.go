@@ -98,21 +98,29 @@ func (c *copier) take(ctx context.Context, p *kmsg.FetchResponseTopicPartition, 
 	}
 	err := confirm(t)
 	if err == nil {
-		err = kerr.ErrorForCode(p.ErrorCode)
+		err = errorOf(p)
 	}
 	switch {
 	case errors.Is(err, kerr.OffsetOutOfRange):
 		err = c.outOfRange(ctx)
-	case errors.Is(err, kerr.TopicAuthorizationFailed):
-		err = stop(Permission, errors.New("the source's user needs the permission Read on the topic"))
-	case err == nil && p.PreferredReadReplica >= 0:
-		err = errors.New("the source's replica.selector.class sends the mirror to a follower, but it reads only from leaders")
 	case err == nil:
 		err = c.copy(ctx, t, p, sent)
 	}
 	if stateOf(err) == Diverged { // durably, because the source may delete the batch that shows it
 		mark := raftmeta.ConfigOp{Kind: raftmeta.ConfigAppend, Key: config.MirrorDiverged, Value: fmt.Sprint(c.led.Number)}
 		return errors.Join(err, c.stream.node.changeConfig(ctx, t, mark))
+	}
+	return err
+}
+
+// errorOf returns why a partition's part of a response is unusable, or nil.
+func errorOf(p *kmsg.FetchResponseTopicPartition) error {
+	err := kerr.ErrorForCode(p.ErrorCode)
+	switch {
+	case errors.Is(err, kerr.TopicAuthorizationFailed):
+		return stop(Permission, errors.New("the source's user needs the permission Read on the topic"))
+	case err == nil && p.PreferredReadReplica >= 0:
+		return errors.New("the source's replica.selector.class sends the mirror to a follower, but it reads only from leaders")
 	}
 	return err
 }

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-stream/chronik/internal/uuid"
@@ -37,7 +36,7 @@ type stream struct {
 	link    *link
 	node    *Node
 	remote  remote
-	broker  *kgo.Broker
+	broker  kmsg.Requestor
 	copiers []*copier // one that has received records moves to the end, so that none starves
 	acked   signal
 	size    int64 // of the next fetch
@@ -118,12 +117,6 @@ func (s *stream) fetch(ctx context.Context, ready []*copier, wait time.Duration)
 	memory := s.node.o.Memory
 	size := max(min(max(s.size, minFetchBytes), maxFetchBytes, memory.Largest()/16, s.node.maxRate()), 1)
 	largest := largestBatch(ready)
-	if largest > maxFetchBytes {
-		wait = busyWait // run waits instead, without so much memory
-	}
-	if s.stalled {
-		wait = remoteWait
-	}
 	bounded, cancel := context.WithTimeout(ctx, lastRetry)
 	held, err := memory.Wait(bounded, s.link.tenant, min(2*max(size, largest), memory.Most())) // the response, and a copy of it
 	cancel()
@@ -132,7 +125,7 @@ func (s *stream) fetch(ctx context.Context, ready []*copier, wait time.Duration)
 	}
 	defer held.Release()
 	sent := s.node.o.Now()
-	answer, err := s.broker.Request(ctx, fetchRequest(ready, int32(size), wait))
+	answer, err := s.broker.Request(ctx, fetchRequest(ready, int32(size), s.pollTime(wait, largest)))
 	if err != nil {
 		return err
 	}
@@ -164,6 +157,17 @@ func (s *stream) fetch(ctx context.Context, ready []*copier, wait time.Duration)
 	}
 	s.rotate(served)
 	return nil
+}
+
+// pollTime returns how long the source may hold a fetch.
+func (s *stream) pollTime(wait time.Duration, largestBatch int64) time.Duration {
+	switch {
+	case s.stalled:
+		return remoteWait
+	case largestBatch > maxFetchBytes:
+		return busyWait // run waits instead, without so much memory
+	}
+	return wait
 }
 
 func (s *stream) rotate(served map[*copier]bool) {
