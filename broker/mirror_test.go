@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -104,9 +105,9 @@ func TestMirrorThroughRestartRestoreAndPromotion(t *testing.T) {
 	s.dir, s.options.Restore.From = t.TempDir(), store
 	s.start()
 	s.awaitCopy("t")
-	time.Sleep(2500 * time.Millisecond) // a restored node looks for orphaned transactions once a second
-	if end := s.replicaOf("t").Offsets().End; end != 2 {
-		t.Fatalf("the restore has written to the mirror, which ends at %d", end)
+	img, holds := s.b.meta.Image(), s.b.txns.Holds() // a restored node aborts hanging transactions that are older than the restore
+	if len(holds) != 1 || holds[0].Hanging || img.IssuedBeforeRollback(holds[0].Producer.ID) || !img.IssuedBeforeRollback(theirs.pid) {
+		t.Fatalf("the restore may abort the source's transaction: %+v", holds)
 	}
 	theirs.want(nil, theirs.end(5, true))
 	theirs.want(nil, theirs.write(12, "t", "never committed"))
@@ -442,10 +443,12 @@ func TestMirrorStaysBounded(t *testing.T) {
 		}
 		follower.stalled.Lock()
 	})
+	resume := sync.OnceFunc(follower.stalled.Unlock)
+	defer resume()
 	until(t, "the leader copies nothing", func() bool { return leader.replicaOf("t").Offsets().End > 16 })
-	time.Sleep(time.Second)
+	until(t, "the leader does not stop fetching", func() bool { return s.status("t").Lag == -1 }) // only a fetch shows the lag
 	offsets := leader.replicaOf("t").Offsets()
-	follower.stalled.Unlock()
+	resume()
 	if ahead := offsets.End - offsets.HighWatermark; ahead > 24 {
 		t.Errorf("the leader is %d MiB ahead of a stalled follower", ahead/2)
 	}
