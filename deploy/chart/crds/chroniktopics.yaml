@@ -110,3 +110,4 @@ spec:
                 partitions: {type: integer}
                 replicas: {type: integer}
                 configs: {type: array, items: {type: string}, description: The configs that the operator has set.}
+                mirrorSource: {type: string, description: The source of a mirror topic. The operator does not create such a topic again.}

@@ -40,4 +40,6 @@ type TopicStatus struct {
 	Partitions int      `json:"partitions,omitempty"`
 	Replicas   int      `json:"replicas,omitempty"`
 	Configs    []string `json:"configs,omitempty"`
+
+	MirrorSource string `json:"mirrorSource,omitempty"`
 }

@@ -109,9 +109,7 @@ func (p *topicPass) observe(ctx context.Context, resources []api.ChronikTopic) (
 	keys := map[string][]string{}
 	for _, r := range resources {
 		name := r.TopicName()
-		topic, ok := p.topics[name]
-		resized := r.Spec.Partitions != 0 && r.Spec.Partitions != len(topic.Partitions)
-		if ok && (resized || len(r.Spec.Config)+len(r.Status.Configs) > 0) {
+		if _, ok := p.topics[name]; ok {
 			keys[name] = append(keys[name], mirrorSourceKey, mirrorKeepKey)
 			keys[name] = append(keys[name], withKeys(r.Status.Configs, texts(r.Spec.Config))...)
 		}
@@ -206,7 +204,13 @@ func (p *topicPass) delete(ctx context.Context, r *api.ChronikTopic, c *api.Chro
 func (p *topicPass) apply(ctx context.Context, r *api.ChronikTopic) error {
 	name, s := r.TopicName(), &r.Status
 	topic, ok := p.topics[name]
+	if ok {
+		s.MirrorSource = p.configs[name][mirrorSourceKey]
+	}
 	switch {
+	case !ok && s.MirrorSource != "": // an ordinary topic would block `chronik mirror add`, and accept writes
+		return blocked(fmt.Sprintf("`chronik mirror add` to create topic %s again: it was a mirror topic of source %s. "+
+			"For an ordinary topic, delete this resource and create it again", name, s.MirrorSource))
 	case !ok:
 		return p.create(ctx, r)
 	case !manages(r, topic) && !r.Spec.Adopt:

@@ -51,6 +51,26 @@ func TestMirrorTopicIsLeftToItsSource(t *testing.T) {
 	}
 }
 
+// The pass has no session, so an attempt to create the topic fails the test.
+func TestDeletedMirrorTopicIsNotCreatedAgain(t *testing.T) {
+	for _, adopt := range []bool{false, true} {
+		r := &api.ChronikTopic{Spec: api.TopicSpec{Name: "orders", Adopt: adopt}}
+		existing := func(configs map[string]string) *topicPass {
+			return &topicPass{topics: map[string]admin.Topic{"orders": {}}, configs: map[string]map[string]string{"orders": configs}}
+		}
+		if err := existing(map[string]string{mirrorSourceKey: "old"}).apply(t.Context(), r); (err == nil) != adopt {
+			t.Fatalf("adopt is %t: %v", adopt, err)
+		}
+		reason, waitingFor := explain(new(topicPass).apply(t.Context(), r))
+		if reason != "Blocked" || !strings.Contains(waitingFor, "chronik mirror add") {
+			t.Errorf("%s, waiting for %q", reason, waitingFor)
+		}
+		if err := existing(nil).apply(t.Context(), r); (err == nil) != adopt || r.Status.MirrorSource != "" {
+			t.Errorf("after the promotion, the source is %q: %v", r.Status.MirrorSource, err)
+		}
+	}
+}
+
 func TestLocalConfigsOfAMirrorTopicChange(t *testing.T) {
 	change := admin.ConfigChange{"retention.ms": new("5"), "search.enable": nil, "cleanup.policy": nil}
 	must(t, yieldToMirror(map[string]string{mirrorSourceKey: "old", mirrorKeepKey: "true"}, change, 2, 0))
