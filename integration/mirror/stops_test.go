@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -213,4 +214,50 @@ func TestMissedTombstone(t *testing.T) {
 	l.eventually(func() error { // copying goes on
 		return differs("the end", l.read(l.kafka.cluster, l.name, uncommitted)[0].End, l.read(l.chronik.cluster, l.name, uncommitted)[0].End)
 	})
+}
+
+// Kafka 2.8 removes a copied record and its old tombstone between two fetches, in less than delete.retention.ms.
+func TestTombstoneMissedInTheFirstCopy(t *testing.T) {
+	onlyInFullRun(t)
+	t.Parallel()
+	const retention = 15 * time.Second
+	l := newLab(t, "2.8")
+	l.create(l.name, 1, "cleanup.policy=compact", "segment.bytes=300000", "min.cleanable.dirty.ratio=1",
+		fmt.Sprint("delete.retention.ms=", retention.Milliseconds()))
+	fillers := 0
+	beginSegment := func() {
+		fillers++
+		filler := &kgo.Record{Key: fmt.Append(nil, "filler", fillers), Value: make([]byte, 200_000)}
+		l.write(l.kafka.cluster, l.name, []*kgo.Record{filler}, kgo.ProducerBatchCompression(kgo.NoCompression()))
+	}
+	hasKey := func(c *cluster) bool {
+		return slices.ContainsFunc(l.read(c, l.name, uncommitted)[0].Records, func(r record) bool { return string(r.Key) == "key0" })
+	}
+	l.write(l.kafka.cluster, l.name, records("key", 1, 1))
+	beginSegment()
+	beginSegment()
+	l.write(l.kafka.cluster, l.name, []*kgo.Record{{Key: []byte("key0")}})
+	beginSegment()
+	time.Sleep(retention + time.Second) // the tombstone ages
+
+	removed := make(chan struct{})
+	l.watch(kmsg.Fetch, l.name, func(n int) {
+		if n > 1 {
+			select {
+			case <-removed:
+			case <-l.ctx.Done():
+			}
+		}
+	})
+	l.succeeds("add", l.name)
+	l.eventually(func() error { return differs("the record is copied", true, hasKey(l.chronik.cluster)) })
+	_, err := l.kafka.admin.AlterTopicConfigs(l.ctx, []kadm.AlterConfig{{Name: "min.cleanable.dirty.ratio", Value: new("0")}}, l.name)
+	l.must(err)
+	l.eventually(func() error {
+		beginSegment()
+		return differs("the source has the key", false, hasKey(l.kafka.cluster))
+	})
+	close(removed)
+	l.awaitStatus("is stale")
+	l.rejects("is stale", "promote", l.name, "--yes")
 }
