@@ -154,7 +154,7 @@ func checkChange(img *raftmeta.Image, keys *config.Schema, old map[string]string
 			return reject(ErrInvalidConfig, "unknown config name: %s", op.Key)
 		case editsList(op) && key.Type != config.TypeList:
 			return reject(ErrInvalidConfig, "config %s is no list: it cannot be appended to or subtracted from", op.Key)
-		case key.Level > img.FeatureLevel():
+		case op.Kind != raftmeta.ConfigExpect && key.IsTooNew(op.Value, img.FeatureLevel()):
 			return rejectNewConfig(key)
 		}
 	}

@@ -63,7 +63,7 @@ func TestAlterConfig(t *testing.T) {
 	}
 }
 
-// A node of release 0.3 rejects every change to a resource that has a config which it does not know.
+// A node of release 0.3 rejects every change to a resource that has a config or a value which it does not know.
 func TestNewConfigsNeedTheFeatureLevel(t *testing.T) {
 	text, err := os.ReadFile("testdata/configs-0.3.txt")
 	if err != nil {
@@ -72,19 +72,25 @@ func TestNewConfigsNeedTheFeatureLevel(t *testing.T) {
 	released := strings.Split(string(text), "\n")
 	for kind, schema := range map[string]*config.Schema{"topic": config.Topic, "group": config.Group, "broker": config.Broker} {
 		for _, key := range schema.Keys() {
-			isNew := !slices.Contains(released, kind+" "+key.Name)
-			if !isNew && key.Level != 0 {
+			value, wasFixed := key.Default, slices.Contains(released, kind+" "+key.Name+" fixed")
+			isNew := !wasFixed && !slices.Contains(released, kind+" "+key.Name)
+			if !isNew && key.IsTooNew(value, raftmeta.ComparisonLevel) {
 				t.Errorf("%s config %s is in release 0.3, but needs level %d", kind, key.Name, key.Level)
+			}
+			for _, other := range []string{"true", "false", "1", "1000000"} {
+				if wasFixed && other != key.Default && key.Validate(other) == nil {
+					value, isNew = other, true
+				}
 			}
 			if !isNew || key.ReadOnly {
 				continue
 			}
 			w := newWorld(t, raftmeta.ComparisonLevel)
-			edit := ConfigEdit{Name: "a.b", Change: set(key.Name, key.Default)}
+			edit := ConfigEdit{Name: "a.b", Change: set(key.Name, value)}
 			attempts := func() []error {
 				switch kind {
 				case "topic":
-					topic := NewTopic{Name: "new", Partitions: 1, ReplicationFactor: 1, Config: map[string]*string{key.Name: &key.Default}}
+					topic := NewTopic{Name: "new", Partitions: 1, ReplicationFactor: 1, Config: map[string]*string{key.Name: &value}}
 					_, err := w.NewBatch("", true, nil).PlanTopic(t.Context(), topic)
 					return []error{err, w.AlterTopicConfig(t.Context(), edit)}
 				case "group":
@@ -94,7 +100,7 @@ func TestNewConfigsNeedTheFeatureLevel(t *testing.T) {
 			}
 			for _, err := range attempts() {
 				if !errors.Is(err, ErrInvalidConfig) || !strings.Contains(err.Error(), "chronik cluster upgrade") {
-					t.Errorf("%s config %s is new, so it needs the option since: %v", kind, key.Name, err)
+					t.Errorf("%s config %s is new, so it needs the option since or fixedBefore: %v", kind, key.Name, err)
 				}
 			}
 			w.elsewhere(&raftmeta.RaiseFeatureLevel{Level: raftmeta.IntegrityLevel})

@@ -197,7 +197,7 @@ func (b *Batch) planTopic(t NewTopic) (*raftmeta.CreateTopic, error) {
 		if value == nil {
 			return nil, reject(ErrInvalidConfig, "config %s is null", key)
 		}
-		if k, known := config.Topic.Lookup(key); known && k.Level > img.FeatureLevel() {
+		if k, known := config.Topic.Lookup(key); known && k.IsTooNew(*value, img.FeatureLevel()) {
 			return nil, rejectNewConfig(k)
 		}
 		overrides[key] = *value
