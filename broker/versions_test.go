@@ -92,6 +92,16 @@ func plausible(n *testNode, key, version int16) kmsg.Request {
 		join := plausible(n, int16(kmsg.ShareGroupHeartbeat), 1).(*kmsg.ShareGroupHeartbeatRequest)
 		n.raw().ask(join, 1)
 		req.GroupIDs = []string{join.GroupID}
+	case *kmsg.DescribeShareGroupOffsetsRequest:
+		n.raw().ask(startAt("queue", "there", 0, 1), 0)
+		req.Groups = []kmsg.DescribeShareGroupOffsetsRequestGroup{
+			{GroupID: "queue", Topics: []kmsg.DescribeShareGroupOffsetsRequestGroupTopic{{Topic: "there", Partitions: []int32{0}}}},
+		}
+	case *kmsg.AlterShareGroupOffsetsRequest:
+		return startAt("queue", "there", 0, 1)
+	case *kmsg.DeleteShareGroupOffsetsRequest:
+		n.raw().ask(startAt("queue-"+unique, "there", 0, 1), 0)
+		req.GroupID, req.Topics = "queue-"+unique, []kmsg.DeleteShareGroupOffsetsRequestTopic{{Topic: "there"}}
 	case *kmsg.DescribeACLsRequest:
 		req.ResourceType, req.ResourcePatternType, req.Operation, req.PermissionType = 1, 1, 1, 1 // any
 	case *kmsg.CreateACLsRequest:

@@ -77,6 +77,8 @@ func costly(n *testNode, key, version int16) kmsg.Request {
 		req.Groups = []string{"members"}
 	case *kmsg.ShareGroupDescribeRequest:
 		req.GroupIDs = []string{"sharers"}
+	case *kmsg.DescribeShareGroupOffsetsRequest:
+		req.Groups = slices.Insert(req.Groups, 0, kmsg.DescribeShareGroupOffsetsRequestGroup{GroupID: "queue"})
 	case *kmsg.DeleteACLsRequest:
 		req.Filters[0].Principal = new("User:filled")
 	case *kmsg.CreateTopicsRequest:

@@ -143,6 +143,9 @@ func (g *group) classicBeat(now time.Time, req HeartbeatRequest, fx *effects) er
 
 // leave handles one member of a LeaveGroup, by which administrators remove members of either protocol.
 func (c *consumerGroup) leave(who LeaveMember, fx *effects) error {
+	if c.share { // as in Kafka, its members leave only by a heartbeat
+		return errUnknownMemberID
+	}
 	if m := c.statics[who.InstanceID]; m != nil && who.MemberID == "" {
 		who.MemberID = m.ID
 	}

@@ -13,10 +13,6 @@ func (e *leaveEvent) refuse(err error, fx *effects) {
 }
 
 func (e *leaveEvent) apply(g *group, now time.Time, fx *effects) {
-	if g.isShare() {
-		e.refuse(errUnknownMemberID, fx)
-		return
-	}
 	r := leaveReply(e.LeaveRequest, func(m LeaveMember) error { return g.leave(now, m, fx) })
 	if g.consumers != nil {
 		g.consumers.answerOnceSaved(e, func() { e.reply(r) })

@@ -142,7 +142,7 @@ func TestAGroupIDHasOneType(t *testing.T) {
 			wantErr(t, "consumer leave", r.beater("a").at(leaveEpoch).beat(), kerr.GroupIDNotFound)
 			wantErr(t, "commit", r.beater("").at(-1).commit(9, partition{TopicID: logsTopic}), kerr.GroupIDNotFound)
 			left := r.c.Leave(t.Context(), LeaveRequest{Group: "g", Version: 3, Members: []LeaveMember{{MemberID: "a"}}})
-			wantErr(t, "LeaveGroup", left.Err, kerr.UnknownMemberID)
+			wantErr(t, "LeaveGroup", left.Members[0].Err, kerr.UnknownMemberID)
 			_, err := r.c.DeleteOffsets(t.Context(), "", "g", nil)
 			wantErr(t, "OffsetDelete", err, kerr.GroupIDNotFound)
 			want := []Listing{{"g", "share", state, ShareType}}

@@ -27,6 +27,8 @@ type Cluster struct {
 	SingleReplicaTopics int `json:"single_replica_topics"`   // have a partition with one replica
 	MirrorTopics        int `json:"mirror_topics,omitempty"` // of the default tenant
 
+	DeadLettersOwed int64 `json:"dead_letters_owed,omitempty"` // by all share groups, and not written yet
+
 	// What is wrong with backups and tiered storage, and what may become so.
 	StoreProblems []string `json:"store_problems,omitempty"`
 	StoreWarnings []string `json:"store_warnings,omitempty"`

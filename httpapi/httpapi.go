@@ -139,7 +139,7 @@ type Group struct {
 type GroupDetail struct {
 	Group
 	Protocol string        `json:"protocol"`
-	Epoch    int32         `json:"epoch,omitempty"` // of a group of the consumer protocol
+	Epoch    int32         `json:"epoch,omitempty"` // of a share group or a group of the consumer protocol
 	Members  []GroupMember `json:"members"`
 	Offsets  []GroupOffset `json:"offsets"`
 }
@@ -150,7 +150,7 @@ type GroupMember struct {
 	InstanceID string `json:"instance_id,omitempty"`
 	ClientID   string `json:"client_id"`
 	ClientHost string `json:"client_host"`
-	// Only in a group of the consumer protocol: the member's protocol, its epoch, and its current and target partitions
+	// Not in a classic group: the member's protocol, its epoch, and its current and target partitions
 	// by topic.
 	Type     string             `json:"type,omitempty"`
 	Epoch    int32              `json:"epoch,omitempty"`
@@ -159,13 +159,15 @@ type GroupMember struct {
 }
 
 // GroupOffset is a committed offset, or -1 for a partition that has none yet. Lag is how many offsets the group has yet
-// to read, or -1 if that is unknown.
+// to read, or -1 if that is unknown. For a share group, Offset is the start offset, and Lag counts unfinished records.
 type GroupOffset struct {
 	Topic     string `json:"topic"`
 	Partition int32  `json:"partition"`
 	Offset    int64  `json:"offset"`
 	Lag       int64  `json:"lag"`
 	Metadata  string `json:"metadata,omitempty"`
+	// DeadLettersOwed counts the dead letters of a share group that are not written yet. They are a part of Lag.
+	DeadLettersOwed int64 `json:"dead_letters_owed,omitempty"`
 }
 
 // Options are what the HTTP port shows. All of it is needed, except Memory, Rebalance, Store and Mirrors.

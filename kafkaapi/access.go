@@ -241,6 +241,10 @@ func groupOf(req kmsg.Request) string {
 		return req.Group
 	case *kmsg.OffsetDeleteRequest:
 		return req.Group
+	case *kmsg.AlterShareGroupOffsetsRequest:
+		return req.GroupID
+	case *kmsg.DeleteShareGroupOffsetsRequest:
+		return req.GroupID
 	}
 	panic("kafkaapi: " + kmsg.NameForKey(req.Key()) + " names no group")
 }

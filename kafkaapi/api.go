@@ -25,6 +25,7 @@ import (
 	"github.com/chronik-stream/chronik/groups"
 	"github.com/chronik-stream/chronik/hosting"
 	"github.com/chronik-stream/chronik/internal/deadline"
+	"github.com/chronik-stream/chronik/internal/lag"
 	"github.com/chronik-stream/chronik/internal/limits/budget"
 	"github.com/chronik-stream/chronik/internal/limits/rate"
 	"github.com/chronik-stream/chronik/internal/loglevel"
@@ -112,6 +113,8 @@ type API struct {
 	groups  *groups.Coordinator
 	owners  *groups.Ownership
 	txns    *txn.Coordinator
+
+	askBounds func(ctx context.Context, tenant string, topics []string) lag.Bounds // nil until SetBounds
 
 	memory         *budget.Pool // nil for no limit
 	schemas        *schemas.Registry

@@ -91,6 +91,20 @@ func changesOf(req kmsg.Request, resp kmsg.Response) []changed {
 		}
 	case *kmsg.OffsetDeleteResponse:
 		add(resp.ErrorCode, "offsets of group %s", req.(*kmsg.OffsetDeleteRequest).Group)
+	case *kmsg.AlterShareGroupOffsetsResponse:
+		code := resp.ErrorCode
+		for _, t := range resp.Topics {
+			for _, p := range t.Partitions {
+				code = cmp.Or(code, p.ErrorCode)
+			}
+		}
+		add(code, "offsets of group %s", groupOf(req))
+	case *kmsg.DeleteShareGroupOffsetsResponse:
+		code := resp.ErrorCode
+		for _, t := range resp.Topics {
+			code = cmp.Or(code, t.ErrorCode)
+		}
+		add(code, "offsets of group %s", groupOf(req))
 	case *kmsg.AlterConfigsResponse:
 		for _, r := range resp.Resources {
 			add(r.ErrorCode, "configs of %s %s", strings.ToLower(r.ResourceType.String()), r.ResourceName)

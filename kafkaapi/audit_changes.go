@@ -158,6 +158,18 @@ func (r requested) partitions(req kmsg.Request) {
 				r.add(resource, "%s-%d", t.Topic, p.Partition)
 			}
 		}
+	case *kmsg.AlterShareGroupOffsetsRequest:
+		resource := "offsets of group " + req.GroupID
+		for _, t := range req.Topics {
+			for _, p := range t.Partitions {
+				r.add(resource, "%s-%d=%d", t.Topic, p.Partition, p.StartOffset)
+			}
+		}
+	case *kmsg.DeleteShareGroupOffsetsRequest:
+		resource := "offsets of group " + req.GroupID
+		for _, t := range req.Topics {
+			r.add(resource, "%s", t.Topic)
+		}
 	case *kmsg.AlterPartitionAssignmentsRequest:
 		for _, t := range req.Topics {
 			for _, p := range t.Partitions {

@@ -92,6 +92,9 @@ var footprints = map[kmsg.Key]footprint{
 	kmsg.DescribeTopicPartitions:      {item, (*estimate).describeTopicPartitions},
 	kmsg.ShareGroupHeartbeat:          {scalar, nil},
 	kmsg.ShareGroupDescribe:           {item, (*estimate).describeShareGroups},
+	kmsg.DescribeShareGroupOffsets:    {item, (*estimate).describeShareOffsets},
+	kmsg.AlterShareGroupOffsets:       {item, (*estimate).resetShares},
+	kmsg.DeleteShareGroupOffsets:      {item, (*estimate).resetShares},
 }
 
 // reserve wraps an API so that its requests reserve their footprint before the handler runs.

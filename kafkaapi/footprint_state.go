@@ -8,6 +8,7 @@ import (
 
 	"github.com/chronik-stream/chronik/admin"
 	"github.com/chronik-stream/chronik/internal/config"
+	"github.com/chronik-stream/chronik/internal/lag"
 	"github.com/chronik-stream/chronik/internal/uuid"
 	"github.com/chronik-stream/chronik/raftmeta"
 	"github.com/chronik-stream/chronik/wire"
@@ -157,6 +158,22 @@ func (e *estimate) describeConsumerGroups() {
 func (e *estimate) describeShareGroups() {
 	names, _ := distinct(e.r.Body.(*kmsg.ShareGroupDescribeRequest).GroupIDs, itself)
 	e.groups(names)
+}
+
+// describeShareOffsets leaves out the offsets of the leaders, which API.askBounds reserves itself.
+func (e *estimate) describeShareOffsets() {
+	for _, asked := range e.r.Body.(*kmsg.DescribeShareGroupOffsetsRequest).Groups {
+		if g, _ := e.img.Group(e.tenant, asked.GroupID); asked.Topics == nil && g.IsShare() && !e.over() {
+			for _, t := range lag.Topics(e.img, g) {
+				e.add(2+2*len(t.Partitions), t.Name)
+			}
+		}
+	}
+}
+
+// resetShares counts the description of the group, which API.resetShares checks.
+func (e *estimate) resetShares() {
+	e.bytes += e.api.groups.DescriptionBytes(e.tenant, groupOf(e.r.Body))
 }
 
 func (e *estimate) groups(names []string) {

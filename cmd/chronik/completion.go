@@ -141,6 +141,8 @@ func valuesOf(ctx context.Context, a *app, value *kong.Value, before []string) (
 	switch value.Tag.Get("complete") {
 	case "topic-config":
 		return configNames(config.Topic)
+	case "group-config":
+		return configNames(config.Group)
 	case "broker-config":
 		return configNames(config.Broker)
 	case "topic":

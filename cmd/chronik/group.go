@@ -10,13 +10,15 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/chronik-stream/chronik/internal/lag"
 )
 
 type groupCmd struct {
 	List     groupListCmd     `cmd:"" aliases:"ls,get" help:"List groups with their lag."`
-	Describe groupDescribeCmd `cmd:"" aliases:"show" help:"Show members, offsets and lag of a group."`
+	Describe groupDescribeCmd `cmd:"" aliases:"show" help:"Show members, configs, offsets and lag of a group."`
+	Alter    groupAlterCmd    `cmd:"" help:"Change the configs of a group."`
 	Reset    groupResetCmd    `cmd:"" aliases:"seek" help:"Reset the offsets of an empty group."`
 	Delete   groupDeleteCmd   `cmd:"" aliases:"rm" help:"Delete empty groups and their offsets."`
 }
@@ -24,7 +26,8 @@ type groupCmd struct {
 type groupListCmd struct{ clientFlags }
 
 func (c *groupListCmd) Run(a *app) error {
-	return c.admin(a, func(ctx context.Context, adm *kadm.Client) error {
+	return c.inTime(a, func(ctx context.Context, client *kgo.Client) error {
+		adm := kadm.NewClient(client)
 		groups, err := adm.ListGroups(ctx)
 		if err != nil {
 			return err
@@ -40,7 +43,9 @@ func (c *groupListCmd) Run(a *app) error {
 			Type     string `json:"type"`
 			Lag      int64  `json:"lag"` // -1: unknown
 		}
-		lines, lags := []line{}, totalLags(ctx, a, adm, groups.Groups())
+		isShare := func(name string) bool { return groupType(consumers, name) == shareType }
+		lines, lags := []line{}, totalLags(ctx, a, adm, slices.DeleteFunc(groups.Groups(), isShare))
+		addShareLags(ctx, a, client, slices.DeleteFunc(groups.Groups(), func(name string) bool { return !isShare(name) }), lags)
 		for _, g := range groups.Sorted() {
 			lines = append(lines, line{g.Group, g.State, g.ProtocolType, groupType(consumers, g.Group), lags[g.Group]})
 		}
@@ -60,10 +65,13 @@ const lagWait = 5 * time.Second
 
 // totalLags returns the lag of each group, or -1 unless that of all its partitions is known.
 func totalLags(ctx context.Context, a *app, adm *kadm.Client, groups []string) map[string]int64 {
+	totals := map[string]int64{}
+	if len(groups) == 0 { // kadm would describe all groups
+		return totals
+	}
 	ctx, cancel := context.WithTimeout(ctx, lagWait)
 	defer cancel()
 	described, failed := adm.Lag(ctx, slices.Clone(groups)...) // it overwrites the slice
-	totals := map[string]int64{}
 	for _, name := range groups {
 		group, found := described[name]
 		err := group.Error()
@@ -107,13 +115,16 @@ func groupError(group string, err error) error {
 	return fmt.Errorf("group %s: %w", group, err)
 }
 
-// consumerGroups lists the groups of the consumer protocol.
+// consumerGroups lists the share groups and the groups of the consumer protocol.
 func consumerGroups(ctx context.Context, adm *kadm.Client) (kadm.ListedGroups, error) {
-	return adm.ListGroupsByType(ctx, []string{"consumer"})
+	return adm.ListGroupsByType(ctx, []string{"consumer", shareType})
 }
 
 func groupType(consumers kadm.ListedGroups, name string) string {
-	if _, ok := consumers[name]; ok {
+	switch g, ok := consumers[name]; {
+	case g.ProtocolType == shareType:
+		return shareType
+	case ok:
 		return "consumer"
 	}
 	return "classic"
@@ -135,7 +146,14 @@ type groupPosition struct {
 }
 
 func (c *groupDescribeCmd) Run(a *app) error {
-	return c.admin(a, func(ctx context.Context, adm *kadm.Client) error {
+	return c.inTime(a, func(ctx context.Context, client *kgo.Client) error {
+		adm := kadm.NewClient(client)
+		switch share, err := findShareGroup(ctx, adm, c.Name); {
+		case err != nil:
+			return err
+		case share != nil:
+			return c.describeShare(ctx, a, client, share)
+		}
 		lags, err := adm.Lag(ctx, c.Name)
 		if err != nil {
 			return err
@@ -159,16 +177,43 @@ func (c *groupDescribeCmd) Run(a *app) error {
 			}
 			positions = append(positions, p)
 		}
-		if a.json {
-			return a.printJSON(map[string]any{"group": c.Name, "type": kind, "state": group.State, "protocol": group.Protocol, "members": len(group.Members), "offsets": positions})
-		}
-		fmt.Fprintf(a.stdout, "Group:     %s\nState:     %s\nProtocol:  %s\nMembers:   %d\nType:      %s\n\n", a.inline(c.Name), group.State, a.inline(group.Protocol), len(group.Members), kind)
 		t := newTable("TOPIC", "PARTITION", "OFFSET", "END", "LAG", "MEMBER", "HOST")
 		for _, p := range positions {
 			t.add(p.Topic, p.Partition, p.Offset, p.End, p.Lag, p.Member, p.Host)
 		}
-		return a.printTable(t)
+		return c.print(ctx, a, client, groupSummary{kind, group.State, group.Protocol, len(group.Members)}, positions, t)
 	})
+}
+
+type groupSummary struct {
+	kind, state, protocol string
+	members               int
+}
+
+// print shows the configs of a share group, and those of another group only if it has some.
+func (c *groupDescribeCmd) print(ctx context.Context, a *app, client *kgo.Client, g groupSummary, positions any, t *table) error {
+	overrides, err := groupOverrides(ctx, client, c.Name)
+	showConfigs := g.kind == shareType || len(overrides) > 0
+	if a.json {
+		fields := map[string]any{"group": c.Name, "type": g.kind, "state": g.state, "protocol": g.protocol, "members": g.members, "offsets": positions}
+		if showConfigs {
+			fields["configs"] = overrides // null if they are unknown
+		}
+		return a.printJSON(fields)
+	}
+	fmt.Fprintf(a.stdout, "Group:     %s\nState:     %s\nProtocol:  %s\nMembers:   %d\nType:      %s\n",
+		a.inline(c.Name), g.state, a.inline(g.protocol), g.members, g.kind)
+	configs := configLine(overrides)
+	if errors.Is(err, kerr.GroupAuthorizationFailed) {
+		configs = "hidden without the DescribeConfigs permission"
+	} else if err != nil {
+		configs = fmt.Sprint("unknown: ", err)
+	}
+	if showConfigs {
+		fmt.Fprintf(a.stdout, "Configs:   %s\n", a.inline(configs))
+	}
+	fmt.Fprintln(a.stdout)
+	return a.printTable(t)
 }
 
 type groupDeleteCmd struct {

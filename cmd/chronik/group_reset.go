@@ -11,6 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 )
 
 type groupResetCmd struct {
@@ -22,6 +23,7 @@ type groupResetCmd struct {
 	Partition int32  `short:"p" default:"-1" help:"Partition of --topic; -1: all." env:"-"`
 	To        string `help:"earliest, latest, an offset, or a time such as 2026-01-31, '2026-01-31 12:00', yesterday or -1h." placeholder:"WHERE" env:"-"`
 	ShiftBy   *int64 `help:"Instead of --to, move each committed offset by this much: -10 reads ten again, 10 skips ten." placeholder:"N" env:"-"`
+	Share     bool   `help:"If the group does not exist, create it as a share group." env:"-"`
 	DryRun    bool   `help:"Show the result without changing anything." env:"-"`
 }
 
@@ -53,7 +55,16 @@ func (c *groupResetCmd) Run(a *app) error {
 		}
 		return wrongUse("--to %w", err)
 	}
-	return c.admin(a, func(ctx context.Context, adm *kadm.Client) error {
+	return c.inTime(a, func(ctx context.Context, client *kgo.Client) error {
+		adm := kadm.NewClient(client)
+		switch share, err := findShareGroup(ctx, adm, c.Name); {
+		case err != nil:
+			return err
+		case share != nil || c.Share && c.isMissing(ctx, adm):
+			return c.resetShare(ctx, a, client, share == nil)
+		case c.Share:
+			return fmt.Errorf("group %s is not a share group: leave out --share, or choose another name", c.Name)
+		}
 		old, err := adm.FetchOffsets(ctx, c.Name)
 		err = errors.Join(err, old.Error())
 		if err != nil && (c.AllTopics || c.ShiftBy != nil) {
@@ -79,7 +90,7 @@ func (c *groupResetCmd) Run(a *app) error {
 }
 
 func (c *groupResetCmd) isMissing(ctx context.Context, adm *kadm.Client) bool {
-	described, _ := adm.DescribeGroups(ctx, c.Name) // only a warning depends on it
+	described, _ := adm.DescribeGroups(ctx, c.Name)
 	return described[c.Name].State == "Dead" || errors.Is(described[c.Name].Err, kerr.GroupIDNotFound)
 }
 

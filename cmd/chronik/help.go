@@ -108,6 +108,7 @@ chronik schema export >schemas.json
 chronik schema import http://127.0.0.1:8081
 chronik group list
 chronik group describe shop
+chronik group alter workers --set share.auto.offset.reset=earliest
 chronik group reset shop --topic orders --to -1h --dry-run
 chronik group reset shop --all-topics --shift-by -100
 chronik group delete shop

@@ -135,6 +135,7 @@ type clusterState struct {
 	StoreProblems       []string `json:"store_problems"`
 	StoreWarnings       []string `json:"store_warnings"`
 	MirrorTopics        int      `json:"mirror_topics"`
+	DeadLettersOwed     int64    `json:"dead_letters_owed"`
 
 	mirrorWarnings []string
 }
@@ -196,6 +197,10 @@ func (s *clusterState) warnings() []string {
 	if s.SingleReplicaTopics > 0 && len(s.Brokers) > 1 {
 		list = append(list, fmt.Sprintf("topics with a single replica: %d. They lose their records if one disk fails; add replicas with `chronik topic alter --replication-factor`",
 			s.SingleReplicaTopics))
+	}
+	if s.DeadLettersOwed > 0 {
+		list = append(list, fmt.Sprintf("dead letters that share groups have not written yet: %d. If this lasts, see `chronik group describe` and the leaders' logs",
+			s.DeadLettersOwed))
 	}
 	return append(append(list, s.StoreWarnings...), s.mirrorWarnings...)
 }

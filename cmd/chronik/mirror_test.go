@@ -57,6 +57,9 @@ func TestMirrorCommands(t *testing.T) {
 	fails(t, 1, "add --keep", "mirror", "add", "old", "ord.*", "-c", "retention.ms=90d")
 	prints(`orders +1 +added`, "mirror", "add", "old", "ord.*", "-c", "search.enable=true")
 	prints(`orders +1 +skipped`, "mirror", "add", "old", "ord.*")
+	ok(t, "", "group", "reset", "billing", "--share", "--topic", "orders", "--to", "0")
+	fails(t, 1, "is a share group in this cluster", "mirror", "move-group", "old", "billing")
+	ok(t, "", "group", "delete", "billing")
 	prints(`orders +0 +2\n`, "mirror", "move-group", "old", "billing")
 	awaitMirrorStatus(t, `"high_watermark": 3`, "--json")
 	prints(`orders +old +1 +copying +0\n$`, "mirror", "status", "--check")
@@ -86,7 +89,11 @@ func TestMirrorCommands(t *testing.T) {
 	describeSource("bootstrap-server: " + source[1])
 	awaitMirrorStatus(t, "copying")
 
-	prints(`Promoted topic orders`, "mirror", "promote", "old", "orders")
+	atSource("", "group", "reset", "workers", "--share", "--topic", "orders", "--to", "1")
+	r := command(t, "", "mirror", "promote", "old", "orders")
+	if r.code != 0 || !strings.Contains(r.stdout, "Promoted topic orders") || !strings.Contains(r.stderr, "share groups [workers]") {
+		t.Errorf("promote: %+v", r)
+	}
 	fails(t, 1, "no mirror topic matches", "mirror", "status", "old")
 	ok(t, "four\n", "produce", "orders")
 	prints(`^three\nfour\n$`, "consume", "orders", "--group", "billing")

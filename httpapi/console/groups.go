@@ -19,6 +19,7 @@ func coordinatorOf(img *raftmeta.Image, g *raftmeta.Group) int32 {
 // groupLine describes a group as its coordinator last saved it.
 type groupLine struct {
 	Name    string   `json:"name"`
+	Share   bool     `json:"share"` // it is a share group
 	Members int      `json:"members"`
 	Topics  []string `json:"topics"` // the first few
 	More    int      `json:"more"`   // topics beyond those
@@ -83,7 +84,7 @@ func (q *request) groupLines(l listing, topic string) ([]*groupLine, error) {
 		if !l.matches(g.ID) || !q.may.Sees(auth.Group, g.ID) {
 			continue
 		}
-		line := &groupLine{Name: g.ID, Members: memberCount(g), group: g}
+		line := &groupLine{Name: g.ID, Share: g.IsShare(), Members: memberCount(g), group: g}
 		topics := q.topicsOf(line)
 		if topic != "" && !slices.Contains(topics, topic) {
 			continue
@@ -118,6 +119,7 @@ func (q *request) topicsOf(line *groupLine) (names []string) {
 
 type groupDetail struct {
 	Name        string `json:"name"`
+	Share       bool   `json:"share"` // it is a share group
 	Coordinator int32  `json:"coordinator"`
 	// Failure is the reason why the coordinator did not describe the group. The next three fields are then empty.
 	Failure  string   `json:"failure"`
@@ -133,7 +135,8 @@ type groupDetail struct {
 	CanDelete bool `json:"can_delete"`
 }
 
-// offsetLine has null for End and Lag if the leader has not responded.
+// offsetLine has null for End and Lag if the leader has not responded. For a share group, Committed is the start
+// offset, and Lag is also null while that is not set.
 type offsetLine struct {
 	Topic       string `json:"topic"`
 	Partition   int32  `json:"partition"`
@@ -141,6 +144,7 @@ type offsetLine struct {
 	CommittedAt int64  `json:"committed_at"`
 	End         *int64 `json:"end"`
 	Lag         *int64 `json:"lag"`
+	Owed        int64  `json:"owed"` // dead letters of a share group that are not written yet
 }
 
 // maxOffsets bounds the offsets of a group that are shown, or reset at once.
@@ -164,7 +168,7 @@ func (c *Console) describeGroup(ctx context.Context, q *request) (any, error) {
 		return nil, err
 	}
 	detail := groupDetail{
-		Name: g.ID, Coordinator: coordinatorOf(q.image, g), Members: []member{}, Offsets: []offsetLine{},
+		Name: g.ID, Share: g.IsShare(), Coordinator: coordinatorOf(q.image, g), Members: []member{}, Offsets: []offsetLine{},
 		CanReset: q.can(auth.Read, auth.Group, g.ID), CanDelete: q.can(auth.Delete, auth.Group, g.ID),
 	}
 	line := groupLine{group: g}
@@ -194,10 +198,13 @@ func (c *Console) describeGroup(ctx context.Context, q *request) (any, error) {
 	return detail, nil
 }
 
-func offsetLineOf(t *raftmeta.Topic, o raftmeta.CommittedOffset, found tally) offsetLine {
-	line := offsetLine{Topic: t.Name, Partition: o.Partition, Committed: o.Offset, CommittedAt: o.CommittedAt}
+func offsetLineOf(t *raftmeta.Topic, o lag.Position, found tally) offsetLine {
+	line := offsetLine{Topic: t.Name, Partition: o.Partition, Committed: o.Offset, CommittedAt: o.CommittedAt, Owed: o.Owed()}
 	if f := found[partitionKey(t.Name, o.Partition)]; f.Partitions == 1 {
-		line.End, line.Lag = &f.End, new(lag.Records(o.Offset, f.Start, f.End))
+		line.End = &f.End
+		if records := o.Lag(f.Start, f.End); records != lag.Unknown {
+			line.Lag = &records
+		}
 	}
 	return line
 }

@@ -36,6 +36,9 @@ func memberCount(g *raftmeta.Group) int {
 func (c *Console) describeMembers(ctx context.Context, q *request, g *raftmeta.Group, into *groupDetail) error {
 	ctx, cancel := context.WithTimeout(ctx, surveyWait)
 	defer cancel()
+	if g.IsShare() {
+		return c.describeShareGroup(ctx, q, into)
+	}
 	if g.Consumer != nil {
 		return c.describeConsumerGroup(ctx, q, into)
 	}

@@ -138,6 +138,9 @@ func (c *Console) reset(ctx context.Context, q *request) (any, error) {
 				"preview; nothing was reset", m.Partition, m.From, now)
 		}
 	}
+	if g.IsShare() {
+		return struct{}{}, c.alterStartOffsets(ctx, q, g, plan)
+	}
 	return struct{}{}, c.commit(ctx, q, g, commit)
 }
 
@@ -150,7 +153,7 @@ func (c *Console) commit(ctx context.Context, q *request, g *raftmeta.Group, t k
 	c.fresh.Try(ctx)
 	for _, t := range resp.Topics {
 		if len(t.Partitions) > 0 && t.Partitions[0].ErrorCode == kerr.UnknownMemberID.Code {
-			return refuse(http.StatusConflict, "the group has active members: stop them first; nothing was reset")
+			return errActiveMembers
 		}
 	}
 	return firstError(reflect.ValueOf(resp))
@@ -170,6 +173,9 @@ func (c *Console) groupAndTopic(
 func (c *Console) fetchOffsets(
 	ctx context.Context, q *request, g *raftmeta.Group, t *raftmeta.Topic, partitions []int32,
 ) (map[int32]int64, error) {
+	if g.IsShare() {
+		return c.fetchStartOffsets(ctx, q, g, t, partitions)
+	}
 	req := &kmsg.OffsetFetchRequest{Version: 7, Group: g.ID, RequireStable: true}
 	req.Topics = []kmsg.OffsetFetchRequestTopic{{Topic: t.Name, Partitions: partitions}}
 	resp, err := ask[*kmsg.OffsetFetchResponse](ctx, c, q, coordinatorOf(q.image, g), req)

@@ -143,7 +143,7 @@ func (c *Console) addPartitions(to tally, t *raftmeta.Topic, separately bool) {
 func (c *Console) addLag(to tally, k key, img *raftmeta.Image, g *raftmeta.Group) {
 	for t, o := range lag.Partitions(img, g) {
 		if f, ok := c.led(t, o.Partition); ok {
-			to.add(k, figures{Partitions: 1, Lag: lag.Records(o.Offset, f.Start, f.End)})
+			to.add(k, figures{Partitions: 1, Lag: max(o.Lag(f.Start, f.End), 0)})
 		}
 	}
 }
@@ -165,4 +165,16 @@ func (c *Console) led(t *raftmeta.Topic, number int32) (figures, bool) {
 // partitionsOf surveys each partition of one topic.
 func (c *Console) partitionsOf(ctx context.Context, q *request, t *raftmeta.Topic) (tally, error) {
 	return c.survey(ctx, survey{Tenant: t.Tenant, By: byPartition, Topics: []string{t.Name}}, q.memory)
+}
+
+// Bounds asks the leaders of some topics for their offsets, also if the console is turned off. The caller applies the
+// ACLs.
+func (c *Console) Bounds(ctx context.Context, tenant string, topics []string) lag.Bounds {
+	memory := c.o.Budget.Memory.Meter(tenant)
+	defer memory.Release()
+	found, _ := c.survey(ctx, survey{Tenant: tenant, By: byPartition, Topics: topics}, memory) // without memory, they are unknown
+	return func(topic string, number int32) (start, end int64, known bool) {
+		f := found[partitionKey(topic, number)]
+		return f.Start, f.End, f.Partitions == 1
+	}
 }

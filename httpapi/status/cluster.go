@@ -50,6 +50,9 @@ func (s *Node) Cluster() httpapi.Cluster {
 			v.out.MirrorTopics++
 		}
 	}
+	for share := range img.AllShares() {
+		v.out.DeadLettersOwed += share.Owed()
+	}
 	v.countShards()
 	v.out.Brokers = []httpapi.Broker{}
 	for broker := range img.Brokers() {

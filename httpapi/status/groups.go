@@ -55,28 +55,28 @@ func (s *Node) Group(name string) (httpapi.GroupDetail, bool) {
 		Protocol: d.Protocol, Epoch: d.Epoch, Members: []httpapi.GroupMember{}, Offsets: []httpapi.GroupOffset{},
 	}
 	for _, m := range d.Members {
-		out.Members = append(out.Members, groupMember(m))
+		out.Members = append(out.Members, groupMember(m, d.Type))
 	}
 	saved, ok := img.Group(s.tenant, name)
 	if !ok {
 		return out, true
 	}
 	for t, o := range lag.Partitions(img, saved) {
-		line := httpapi.GroupOffset{Topic: t.Name, Partition: o.Partition, Offset: o.Offset, Lag: -1, Metadata: o.Metadata}
+		line := httpapi.GroupOffset{Topic: t.Name, Partition: o.Partition, Offset: o.Offset, Lag: -1, Metadata: o.Metadata, DeadLettersOwed: o.Owed()}
 		if h := s.host.Get(hosting.Key{Topic: o.TopicID, Number: o.Partition}); h != nil {
 			has := h.Replica.Offsets()
-			line.Lag = lag.Records(o.Offset, has.Start, has.HighWatermark)
+			line.Lag = o.Lag(has.Start, has.HighWatermark)
 		}
 		out.Offsets = append(out.Offsets, line)
 	}
 	return out, true
 }
 
-func groupMember(m groups.MemberDescription) httpapi.GroupMember {
+func groupMember(m groups.MemberDescription, groupType string) httpapi.GroupMember {
 	out := httpapi.GroupMember{ID: m.MemberID, InstanceID: m.InstanceID, ClientID: m.ClientID, ClientHost: m.ClientHost}
 	if x := m.Consumer; x != nil {
 		out.Epoch, out.Assigned, out.Target = x.Epoch, partitionsByTopic(x.Assigned), partitionsByTopic(x.Target)
-		out.Type = groups.ConsumerType
+		out.Type = groupType
 		if x.Classic {
 			out.Type = groups.ClassicType
 		}

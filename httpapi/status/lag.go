@@ -101,7 +101,7 @@ func (m lagMetrics) largestFirst(img *raftmeta.Image) []*topicLag {
 			if lags[key] == nil {
 				lags[key] = &topicLag{lagKey: key}
 			}
-			lags[key].add(p, o.Offset)
+			lags[key].add(p, o)
 		}
 	}
 	return slices.SortedFunc(maps.Values(lags), func(a, b *topicLag) int {
@@ -109,11 +109,14 @@ func (m lagMetrics) largestFirst(img *raftmeta.Image) []*topicLag {
 	})
 }
 
-// add counts what a partition still has behind a committed offset.
-func (l *topicLag) add(p *hosting.Partition, committed int64) {
+// add counts what a group has not finished in a partition.
+func (l *topicLag) add(p *hosting.Partition, at lag.Position) {
 	has := p.Replica.Offsets()
-	from := max(committed, has.Start)
-	l.records += lag.Records(committed, has.Start, has.HighWatermark)
+	from, records := at.Oldest(has.Start), at.Lag(has.Start, has.HighWatermark)
+	if records == lag.Unknown {
+		return
+	}
+	l.records += records
 	if from < has.LastStable {
 		l.unread = append(l.unread, stretch{p, from, has.LastStable})
 	}

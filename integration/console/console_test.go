@@ -21,6 +21,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/sasl/scram"
 
 	"github.com/chronik-stream/chronik/integration/fleet"
 )
@@ -141,6 +142,21 @@ func TestMirrorInBrowser(t *testing.T) {
 	must(t, client.ProduceSync(c.patience(), kgo.StringRecord("one"), kgo.StringRecord("two")).FirstErr())
 	t.Setenv("CHRONIK_SOURCE", fmt.Sprintf(`{"kafka": %q, "pid": %d}`, source.Kafka, source.Process().PID()))
 	c.run("mirror.test.js")
+}
+
+func TestShareGroupsInBrowser(t *testing.T) {
+	c := start(t)
+	c.enforce()
+	root := []kgo.Opt{kgo.SeedBrokers(c.Bootstrap()...), kgo.SASL(scram.Auth{User: "root", Pass: password}.AsSha256Mechanism())}
+	client, err := kgo.NewClient(append(root, kgo.DefaultProduceTopic("jobs"))...)
+	must(t, err)
+	defer client.Close()
+	c.create(client, 1, nil, "jobs")
+	must(t, client.ProduceSync(c.patience(), kgo.StringRecord("a"), kgo.StringRecord("b"), kgo.StringRecord("c")).FirstErr())
+	worker, err := kgo.NewClient(append(root, kgo.ShareGroup("workers"), kgo.ConsumeTopics("jobs"))...)
+	must(t, err)
+	defer worker.Close()
+	c.run("share.test.js")
 }
 
 func TestPictures(t *testing.T) {

@@ -23,6 +23,7 @@ func askAboutGroups(s *session) {
 	askAboutMembers(s)
 	askToForget(s, topic)
 	askAboutConsumers(s, topic)
+	askAboutShareGroups(s, topic)
 	askForProducerIDs(s)
 }
 

@@ -10,12 +10,12 @@ type knownDifference struct {
 var known = []knownDifference{
 	// Features that only one of the brokers has.
 	{`sasl\.oauthbearer\.tenant\.claim\.name`, "Kafka has no tenants"},
-	{`Configs\[(backup\.|mirror\.|search\.|schema\.|confluent\.|http\.ingest\.|flush\.mode|log\.flush\.mode|unclean\.recovery\.|log\.journal|log\.scrub|metadata\.snapshot\.entries|metrics\.max\.groups|quota\.scope|chronik\.)[^]]*\]: Kafka has not`, "Chronik's own configs"},
+	{`Configs\[(backup\.|mirror\.|share\.retry\.|search\.|schema\.|confluent\.|http\.ingest\.|flush\.mode|log\.flush\.mode|unclean\.recovery\.|log\.journal|log\.scrub|metadata\.snapshot\.entries|metrics\.max\.groups|quota\.scope|chronik\.)[^]]*\]: Kafka has not`, "Chronik's own configs"},
 	{`Configs\[(log\.)?message\.downconversion\.enable\]: Kafka has not`, "Kafka 4 has no clients that need older record formats"},
 	{`Configs\[(log\.message\.format\.version|inter\.broker\.protocol\.version|super\.users|allow\.everyone\.if\.no\.acl\.found|producer\.id\.expiration\.check\.interval\.ms)\]: Kafka has not`,
 		"tools for Kafka 3 read them"},
 	{`Configs\[[a-z.]*(throttled\.rate|replica\.alter\.log\.dirs\.io\.max\.bytes\.per\.second)\]: Kafka has not`, "Kafka shows them once they are set"},
-	{`Resources\[GROUP_CONFIG [^]]*\]\.Configs\[(share\.|streams\.|errors\.|consumer\.assignor\.offload)`, "there are no share and streams groups, and assignors have no threads of their own"},
+	{`Resources\[GROUP_CONFIG [^]]*\]\.Configs\[(streams\.|(consumer|share)\.assignor\.offload)`, "there are no streams groups, and assignors have no threads of their own"},
 	{`ApiVersions.*ApiKeys\[\d+\]: Kafka has it`, "docs/apis.md lists the APIs that are served"},
 	{`ApiKeys\[\d+\]\.MinVersion`, "Chronik serves clients that are older than Kafka 4 allows"},
 	{`ApiVersions.*(Supported|Finalized)Features(Epoch)?(\[|:)`, "the features of Kafka's metadata log are not those of this one"},
@@ -69,7 +69,8 @@ var known = []knownDifference{
 	{`: log\.(flush\.interval|retention)\.ms="-[0-9]*"`, "-1 is the one way to say without a limit"},
 	{`: min\.insync\.replicas="[^"]*": .*Kafka INVALID_CONFIG, Chronik no error`, "Kafka 4.4 takes it for all brokers only, when eligible leader replicas are on"},
 	{`: log\.cleanup\.policy="delete,delete"`, "a topic may say it twice, in Kafka too"},
-	{`edges of (errors\.deadletterqueue|max\.decompressed)`, "share groups are not part of this broker, and batches are bounded for all topics"},
+	{`edges of max\.decompressed`, "batches are bounded for all topics"},
+	{`: errors\.deadletterqueue\.auto\.create\.topics\.enable="(true|TRUE)"`, "an administrator creates dead letter topics"},
 	{`edges of message\.downconversion`, "Kafka 4 has no clients that need older record formats"},
 	{`DescribeQuorum.*\.(LeaderEpoch|HighWatermark|LogEndOffset|Listeners|ReplicaDirectoryID)`, "each has its own metadata log"},
 }

@@ -1,4 +1,4 @@
-// Package lag defines how far a consumer group is behind. The metrics, the HTTP API, the console and the command line all
+// Package lag defines how far a group is behind. The metrics, the HTTP API, the console and the command line all
 // use it, so that they agree.
 package lag
 
@@ -20,18 +20,46 @@ const NotCommitted = -1
 // without a committed offset all do.
 func Records(committed, start, end int64) int64 { return max(end-max(committed, start), 0) }
 
-// Partitions yields the partitions that count toward the lag of a group, topic by topic: all of each topic in which it
-// has committed an offset or has an assignment. If only committed ones counted, a consumer that is stuck on its first
-// record would have no lag.
-func Partitions(img *raftmeta.Image, g *raftmeta.Group) iter.Seq2[*raftmeta.Topic, raftmeta.CommittedOffset] {
-	return func(yield func(*raftmeta.Topic, raftmeta.CommittedOffset) bool) {
-		for _, t := range topicsOf(img, g) {
-			for p := range int32(len(t.Partitions)) {
-				o, committed := img.Offset(g.Tenant, g.ID, t.ID, p)
-				if !committed || o.Offset < 0 {
-					o = raftmeta.CommittedOffset{TopicID: t.ID, Partition: p, Offset: NotCommitted}
-				}
-				if !yield(t, o) {
+// Unknown is the lag of a share group in a partition for which no leader has applied share.auto.offset.reset yet. It
+// adds nothing to a total.
+const Unknown = -1
+
+// Position is how far a group is in a partition. For a share group, Offset is the start offset.
+type Position struct {
+	raftmeta.CommittedOffset
+	share *raftmeta.Share // nil for other groups
+}
+
+// Lag returns how many offsets of a partition [start, end) the group has not finished, or Unknown.
+func (p Position) Lag(start, end int64) int64 {
+	switch {
+	case p.share == nil:
+		return Records(p.Offset, start, end)
+	case p.share.Next < 0:
+		return Unknown
+	}
+	return p.share.Lag(start, end)
+}
+
+// Oldest returns the first offset from start on that the group has not finished.
+func (p Position) Oldest(start int64) int64 {
+	if p.share == nil {
+		return max(p.Offset, start)
+	}
+	for _, r := range p.share.Unfinished {
+		if r.End > start {
+			return max(r.First, start)
+		}
+	}
+	return max(p.share.Next, start)
+}
+
+// Partitions yields the partitions that count toward the lag of a group: all of each of its Topics.
+func Partitions(img *raftmeta.Image, g *raftmeta.Group) iter.Seq2[*raftmeta.Topic, Position] {
+	return func(yield func(*raftmeta.Topic, Position) bool) {
+		for _, t := range Topics(img, g) {
+			for number := range int32(len(t.Partitions)) {
+				if !yield(t, positionOf(img, g, raftmeta.TopicPartition{TopicID: t.ID, Partition: number})) {
 					return
 				}
 			}
@@ -39,7 +67,20 @@ func Partitions(img *raftmeta.Image, g *raftmeta.Group) iter.Seq2[*raftmeta.Topi
 	}
 }
 
-func topicsOf(img *raftmeta.Image, g *raftmeta.Group) []*raftmeta.Topic {
+func positionOf(img *raftmeta.Image, g *raftmeta.Group, p raftmeta.TopicPartition) Position {
+	if g.IsShare() {
+		return InShareGroup(img, g.Tenant, g.ID, p)
+	}
+	o, committed := img.Offset(g.Tenant, g.ID, p.TopicID, p.Partition)
+	if !committed || o.Offset < 0 {
+		o = raftmeta.CommittedOffset{TopicID: p.TopicID, Partition: p.Partition, Offset: NotCommitted}
+	}
+	return Position{CommittedOffset: o}
+}
+
+// Topics returns the topics in which a group has offsets or an assignment, by name. If only committed offsets counted, a
+// consumer that is stuck on its first record would have no lag.
+func Topics(img *raftmeta.Image, g *raftmeta.Group) []*raftmeta.Topic {
 	byName := map[string]*raftmeta.Topic{}
 	add := func(t *raftmeta.Topic, exists bool) {
 		if exists {
@@ -48,6 +89,9 @@ func topicsOf(img *raftmeta.Image, g *raftmeta.Group) []*raftmeta.Topic {
 	}
 	for o := range img.Offsets(g.Tenant, g.ID) {
 		add(img.TopicByID(o.TopicID))
+	}
+	for s := range img.Shares(g.Tenant, g.ID) {
+		add(img.TopicByID(s.TopicID))
 	}
 	if g.Consumer != nil {
 		for _, m := range g.Consumer.Members {

@@ -236,6 +236,7 @@ type sourceGroups struct {
 	offsets map[string]groupOffsets
 	reading map[string][]string // the topics of each group that has members
 	hidden  string              // why these may not be all groups, or ""
+	shares  []string            // the share groups, which are in neither map
 }
 
 // whyUnlisted returns why ListGroups may omit groups, or "". It silently omits those that the user may not describe,
@@ -279,9 +280,14 @@ func (r remote) unstable(ctx context.Context, all sourceGroups, topics []string)
 func (r remote) groups(ctx context.Context) (sourceGroups, error) {
 	ctx, cancel := context.WithTimeout(ctx, requestWait)
 	defer cancel()
-	adm, all := kadm.NewClient(r.Client), sourceGroups{map[string]groupOffsets{}, map[string][]string{}, r.whyUnlisted(ctx)}
+	adm, all := kadm.NewClient(r.Client), sourceGroups{map[string]groupOffsets{}, map[string][]string{}, r.whyUnlisted(ctx), nil}
 	listed, err := adm.ListGroups(ctx)
-	maps.DeleteFunc(listed, func(_ string, g kadm.ListedGroup) bool { return g.ProtocolType == "share" })
+	for _, g := range listed.Sorted() {
+		if g.ProtocolType == raftmeta.ShareProtocolType {
+			all.shares = append(all.shares, g.Group)
+			delete(listed, g.Group)
+		}
+	}
 	if err != nil || len(listed) == 0 {
 		return all, err
 	}

@@ -118,6 +118,9 @@ var errHasMembers = errors.New("the group has members in this cluster")
 func (n *Node) commit(ctx context.Context, tenant, group string, offsets []raftmeta.CommittedOffset) error {
 	ctx, cancel := context.WithTimeout(ctx, proposalWait)
 	defer cancel()
+	if g, _ := n.o.Meta.Image().Group(tenant, group); g.IsShare() {
+		return reject("%s is a share group in this cluster: delete it, so that the consumer group can have its id", group)
+	}
 	coordinator := n.o.Meta.Image().Shard(raftmeta.ShardOf(tenant, group)).Owner
 	resp, err := n.ask(ctx, coordinator, &peerRequest{CatchUp: true, Tenant: tenant, Group: group, Offsets: offsets})
 	if resp.HasMembers {

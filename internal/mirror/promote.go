@@ -76,6 +76,10 @@ func (p *promotion) promote(ctx context.Context, req PromoteRequest, err error) 
 	case err == nil:
 		err = p.check(ctx, req.Selection)
 	}
+	if len(p.groups.shares) > 0 {
+		p.Warnings = append(p.Warnings, fmt.Sprintf("the source's share groups %.500s were neither checked nor copied: if one reads these topics, "+
+			"set its start offsets with `chronik group reset --share` before you start its consumers here", fmt.Sprint(p.groups.shares)))
+	}
 	if p.groups.hidden != "" && p.visibleGroupsOnly {
 		p.Warnings = append(p.Warnings, "only the visible groups were checked and copied: "+p.groups.hidden)
 	}

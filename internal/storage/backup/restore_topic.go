@@ -365,6 +365,9 @@ func (n *Node) restoredOffsets(
 		}
 	}
 	for _, name := range req.Groups {
+		if g, _ := old.Group(source.Tenant, name); g.IsShare() {
+			return nil, nil, reject("%q is a share group: restore the topic without it, and then set its start offsets with `chronik group reset`", name)
+		}
 		if !slices.Contains(groups, name) {
 			return nil, nil, reject("in that point, group %q has no offsets in topic %s", name, source.Name)
 		}

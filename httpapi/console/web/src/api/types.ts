@@ -64,6 +64,7 @@ export interface GroupList {
 
 export interface GroupDetail {
   name: string;
+  share: boolean;
   coordinator: number;
   failure: string;
   state: string;
@@ -114,6 +115,7 @@ export interface Cluster {
   truncated?: boolean;
   single_replica_topics: number;
   mirror_topics?: number;
+  dead_letters_owed?: number;
   store_problems?: string[];
   store_warnings?: string[];
 }
@@ -209,6 +211,7 @@ export interface NewRecord {
 
 export interface GroupLine {
   name: string;
+  share: boolean;
   members: number;
   topics: string[];
   more: number;
@@ -231,6 +234,7 @@ export interface OffsetLine {
   committed_at: number;
   end: number | null;
   lag: number | null;
+  owed: number;
 }
 
 export interface LagHistory {

@@ -1,20 +1,22 @@
 import { get } from "../api/client";
 import { kafka } from "../api/kafka";
 import type { GroupDetail, OffsetLine } from "../api/types";
-import { count, toSecond, unknown } from "../lib/format";
+import { count, plural, toSecond, unknown } from "../lib/format";
 import { live, useResource } from "../lib/resource";
 import { href, navigate, query, replaceParams, topicHref, useParams } from "../lib/router";
 import { Badge, Button, Card, Loaded, Meter, Notice, Page, Segments, Stats } from "../ui/basics";
 import { LagChart } from "../ui/charts";
 import { confirm, openDialog } from "../ui/Dialog";
-import { Table } from "../ui/Table";
+import { type Column, Table } from "../ui/Table";
 import { ResetDialog } from "./ResetDialog";
 
-const confirmDelete = ({ name, coordinator }: GroupDetail) =>
+const confirmDelete = ({ name, share, coordinator }: GroupDetail) =>
   confirm({
-    title: "Delete consumer group",
+    title: share ? "Delete share group" : "Delete consumer group",
     submit: "Delete",
-    body: `This deletes the committed offsets of ${name}. Its consumers will start where their auto.offset.reset says.`,
+    body: share
+      ? `This deletes the progress of ${name}, and the dead letters that it has not written yet. Its consumers will start where its share.auto.offset.reset says.`
+      : `This deletes the committed offsets of ${name}. Its consumers will start where their auto.offset.reset says.`,
     run: () => kafka("DeleteGroups", { Groups: [name] }, coordinator).then(() => navigate(href("groups"))),
     done: `Deleted group ${name}`,
   });
@@ -37,10 +39,23 @@ function History({ group: { history } }: { group: GroupDetail }) {
   );
 }
 
-function Offsets({ group: { offsets, members, omitted } }: { group: GroupDetail }) {
+function Offsets({ group: { share, offsets, members, omitted } }: { group: GroupDetail }) {
   const largest = Math.max(...offsets.map((o) => o.lag ?? 0));
-  const owner = (o: OffsetLine) =>
-    members.find((m) => m.assigned.some((a) => a.topic === o.topic && a.partitions.includes(o.partition)));
+  const owners = (o: OffsetLine) =>
+    members.filter((m) => m.assigned.some((a) => a.topic === o.topic && a.partitions.includes(o.partition)));
+  const ofType: Column<OffsetLine>[] = share
+    ? [
+        { title: "Members", kind: "number", minor: true, cell: (o) => owners(o).length },
+        { title: "Dead letters owed", kind: "number", minor: true, cell: (o) => count(o.owed) },
+      ]
+    : [
+        { title: "Member", minor: true, cell: (o) => owners(o)[0]?.client ?? unknown },
+        {
+          title: "Last commit",
+          minor: true,
+          cell: (o) => <span class="muted">{o.committed === "-1" ? "Never" : toSecond(o.committed_at)}</span>,
+        },
+      ];
   const next = (o: OffsetLine) =>
     topicHref(o.topic, { partition: o.partition, start: "offset", at: o.committed === "-1" ? 0 : o.committed });
   return (
@@ -48,18 +63,13 @@ function Offsets({ group: { offsets, members, omitted } }: { group: GroupDetail 
       <Table
         label="Offsets"
         rows={offsets}
-        empty="The group has not committed an offset."
+        empty={share ? "The group has not started in any topic." : "The group has not committed an offset."}
         columns={[
           { title: "Topic", cell: (o) => <a href={topicHref(o.topic)}>{o.topic}</a> },
           { title: "Partition", kind: "number", cell: (o) => o.partition },
-          { title: "Member", minor: true, cell: (o) => owner(o)?.client ?? unknown },
+          ...ofType,
           {
-            title: "Last commit",
-            minor: true,
-            cell: (o) => <span class="muted">{o.committed === "-1" ? "Never" : toSecond(o.committed_at)}</span>,
-          },
-          {
-            title: "Committed",
+            title: share ? "Start offset" : "Committed",
             kind: "number",
             cell: (o) => (
               <a href={next(o)} title="Show the next records">
@@ -88,12 +98,19 @@ function Offsets({ group: { offsets, members, omitted } }: { group: GroupDetail 
 
 function Content({ group }: { group: GroupDetail }) {
   const { offsets, members, failure } = group;
-  const known = group.omitted === 0 && offsets.every((o) => o.lag !== null);
+  // A partition in which a share group has not started has an end, but no lag.
+  const known = group.omitted === 0 && offsets.every((o) => o.end !== null);
+  const owed = offsets.reduce((sum, o) => sum + o.owed, 0);
   const lag = known ? count(offsets.reduce((sum, o) => sum + (o.lag ?? 0), 0)) : unknown;
   const coordinator = group.coordinator < 0 ? "None" : `Broker ${group.coordinator}`;
   return (
     <>
       {failure && <Notice tone="warn">The members are not known: {failure}</Notice>}
+      {owed > 0 && (
+        <Notice tone="warn">
+          The group has yet to write {plural(owed, "dead letter")}. If this lasts, the leaders' logs have the reason.
+        </Notice>
+      )}
       <Stats
         of={{
           "Total lag": lag,
@@ -142,6 +159,12 @@ export function GroupPage({ name }: { name: string }) {
   const state = group?.state && (
     <Badge tone={group.state === "Stable" ? "good" : group.state === "Empty" ? "plain" : "warn"}>{group.state}</Badge>
   );
+  const badges = (
+    <>
+      {group?.share && <Badge tone="accent">Share group</Badge>}
+      {state}
+    </>
+  );
   const actions = group && (
     <>
       {group.can_delete && (
@@ -157,7 +180,7 @@ export function GroupPage({ name }: { name: string }) {
     </>
   );
   return (
-    <Page title={name || "(empty name)"} under={["groups", "Consumer groups"]} badges={state} actions={actions}>
+    <Page title={name || "(empty name)"} under={["groups", "Consumer groups"]} badges={badges} actions={actions}>
       <Loaded from={detail}>{(found) => <Content group={found} />}</Loaded>
     </Page>
   );

@@ -37,7 +37,12 @@ export function GroupTable({ topic }: { topic?: string }) {
                 {
                   title: "Name",
                   sort: "name",
-                  cell: (g) => <a href={groupHref(g.name)}>{g.name || "(empty name)"}</a>,
+                  cell: (g) => (
+                    <>
+                      <a href={groupHref(g.name)}>{g.name || "(empty name)"}</a>{" "}
+                      {g.share && <Badge tone="accent">Share</Badge>}
+                    </>
+                  ),
                 },
                 {
                   title: "State",

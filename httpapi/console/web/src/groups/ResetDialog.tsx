@@ -26,7 +26,7 @@ function Effect({ from, to, records }: Move) {
   );
 }
 
-function Preview({ moves }: ResetPlan) {
+function Preview({ moves, share }: ResetPlan & { share: boolean }) {
   const total = (sign: number) => moves.reduce((sum, move) => sum + Math.max(sign * (move.records ?? 0), 0), 0);
   return (
     <Card title={`Skips ${plural(total(1), "record")}, and reads ${count(total(-1))} again`}>
@@ -36,7 +36,7 @@ function Preview({ moves }: ResetPlan) {
         columns={[
           { title: "Partition", cell: (m) => m.partition },
           {
-            title: "Committed",
+            title: share ? "Start offset" : "Committed",
             minor: true,
             kind: "number",
             cell: (m) => (m.from === "-1" ? "None" : BigInt(m.from).toLocaleString("en-US")),
@@ -84,6 +84,12 @@ export function ResetDialog({ group }: { group: GroupDetail }) {
           The group has {plural(group.members.length, "active member")}. Stop its consumers first.
         </Notice>
       )}
+      {group.share && (
+        <Notice tone="warn">
+          A share group gets every record from the new offset on, even those that it has accepted. The numbers below
+          count from its start offset. Dead letters that it has not written yet are discarded.
+        </Notice>
+      )}
       <div class="columns">
         <Select
           label="Topic"
@@ -118,7 +124,11 @@ export function ResetDialog({ group }: { group: GroupDetail }) {
         />
       )}
       {preview.error && <Notice tone="bad">{sentence(preview.error.message)}</Notice>}
-      {plan ? <Preview {...plan} /> : <p class="muted">Choose a topic and a target to see what would change.</p>}
+      {plan ? (
+        <Preview {...plan} share={group.share} />
+      ) : (
+        <p class="muted">Choose a topic and a target to see what would change.</p>
+      )}
     </FormDialog>
   );
 }

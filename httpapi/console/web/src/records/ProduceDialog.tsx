@@ -4,8 +4,10 @@ import type { Base64, Header, Produced, ProduceRequest, RawRecord, SchemaRef } f
 import { decodeText, encodeText, fromBase64, fromHex, isPrintable, toBase64, toHex } from "../lib/bytes";
 import { label as labelOf } from "../lib/format";
 import { useResource } from "../lib/resource";
-import { Button } from "../ui/basics";
-import { FormDialog, Input, type Values } from "../ui/Dialog";
+import { topicHref } from "../lib/router";
+import { Button, Notice } from "../ui/basics";
+import { closeDialog, FormDialog, Input, type Values } from "../ui/Dialog";
+import { type DeadLetter, deadLetterOf } from "./deadLetter";
 import { idOf } from "./row";
 
 export const produce = (topic: string, request: ProduceRequest) =>
@@ -107,9 +109,22 @@ function useSchema(subject: string, original: RawRecord | undefined, own?: Schem
 const encodedWith = (draft: Draft, schema?: SchemaRef) =>
   draft.as === "schema" && !draft.unedited ? schema : undefined;
 
-/** With original, replays that record. */
+const WithoutCopy = ({ source, missing }: DeadLetter) => (
+  <FormDialog title="Replay record" submit="Produce" disabled onSubmit={async () => ""}>
+    <Notice tone="warn">
+      This dead letter has no copy of the record ({missing}). If retention has not deleted the original, replay it from{" "}
+      <a href={topicHref(source.topic, { r: idOf(source) })} onClick={closeDialog}>
+        {idOf(source)}
+      </a>
+      .
+    </Notice>
+  </FormDialog>
+);
+
+/** With original, replays that record. A dead letter goes back to its source. */
 export function ProduceDialog({ topic, original }: { topic: string; original?: RawRecord }) {
   const decoded = original?.decoded;
+  const dead = original && deadLetterOf(original);
   const keySchema = useSchema(`${topic}-key`, original, decoded?.key_schema);
   const valueSchema = useSchema(`${topic}-value`, original, decoded?.value_schema);
   const [key, setKey] = useState(() => draftOf(original?.key ?? null, keySchema && decoded?.key));
@@ -118,7 +133,7 @@ export function ProduceDialog({ topic, original }: { topic: string; original?: R
     if (valueSchema && !original) setValue((draft) => ({ as: "schema", text: draft.text }));
   }, [valueSchema?.id]);
   const [headers, setHeaders] = useState(() =>
-    (original?.headers ?? []).map((h) => ({ name: draftOf(h.name ?? ""), value: draftOf(h.value) })),
+    ((dead ?? original)?.headers ?? []).map((h) => ({ name: draftOf(h.name ?? ""), value: draftOf(h.value) })),
   );
   const change = (index: number, part: object) =>
     setHeaders(headers.map((h, at) => (at === index ? { ...h, ...part } : h)));
@@ -128,7 +143,8 @@ export function ProduceDialog({ topic, original }: { topic: string; original?: R
     if (original)
       sent.push({ name: encodeText("chronik-replayed-from"), value: encodeText(idOf({ ...original, topic })) });
     // The original's producer may hash keys differently, and a key must stay in one partition.
-    const home = original && values("topic") === topic && bytesOf(key) === original.key ? original.partition : null;
+    const from = dead?.source ?? (original && { topic, partition: original.partition });
+    const home = from && values("topic") === from.topic && bytesOf(key) === original?.key ? from.partition : null;
     const { partition, offset } = await produce(values("topic"), {
       partition: values("partition") === "" ? home : Number(values("partition")),
       records: [
@@ -144,10 +160,17 @@ export function ProduceDialog({ topic, original }: { topic: string; original?: R
     });
     return `Produced to ${values("topic")}, partition ${partition}, offset ${offset}`;
   };
+  if (dead?.missing !== undefined) return <WithoutCopy {...dead} />;
   return (
     <FormDialog wide title={original ? "Replay record" : "Produce record"} submit="Produce" onSubmit={send}>
+      {dead && (
+        <Notice tone="warn">
+          Every group that reads {dead.source.topic} sees the copy, not only {dead.group}. The copy has no __dlq.errors
+          headers.
+        </Notice>
+      )}
       <div class="columns">
-        <Input label="Topic" name="topic" defaultValue={topic} required />
+        <Input label="Topic" name="topic" defaultValue={dead?.source.topic ?? topic} required />
         <Input label="Partition" name="partition" type="number" min={0} placeholder="Automatic" />
       </div>
       <DraftInput label="Key" rows={1} draft={key} schema={keySchema} onChange={setKey} />

@@ -1,0 +1,70 @@
+package main
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+type groupAlterCmd struct {
+	clientFlags
+	Name   string            `arg:"" complete:"group" help:"Name of the group, which need not exist yet."`
+	Config map[string]string `short:"c" aliases:"set" complete:"group-config" help:"Group config to set, repeatable. Also --set." placeholder:"KEY=VALUE" env:"-"`
+	Delete []string          `help:"Config to reset to its default, repeatable." placeholder:"KEY" env:"-"`
+}
+
+func (c *groupAlterCmd) Run(a *app) error {
+	if len(c.Config)+len(c.Delete) == 0 {
+		return wrongUse("nothing to change: give --config or --delete")
+	}
+	group := kmsg.IncrementalAlterConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: c.Name}
+	for k, v := range a.configNumbers(c.Config) {
+		group.Configs = append(group.Configs, kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: k, Value: &v})
+	}
+	for _, k := range c.Delete {
+		group.Configs = append(group.Configs, kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: k, Op: kmsg.IncrementalAlterConfigOpDelete})
+	}
+	return c.inTime(a, func(ctx context.Context, client *kgo.Client) error {
+		req := kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{group}}
+		resp, err := req.RequestWith(ctx, client)
+		if err != nil {
+			return err
+		}
+		for _, r := range resp.Resources {
+			if err := detailed(kerr.ErrorForCode(r.ErrorCode), said(r.ErrorMessage)); err != nil {
+				return groupError(c.Name, err)
+			}
+		}
+		if a.json {
+			return a.printJSON(map[string]string{"altered": c.Name})
+		}
+		_, err = fmt.Fprintf(a.stdout, "Altered group %s.\n", a.inline(c.Name))
+		return err
+	})
+}
+
+// groupOverrides returns the configs that are set on a group.
+func groupOverrides(ctx context.Context, client *kgo.Client, name string) (map[string]string, error) {
+	req := kmsg.DescribeConfigsRequest{
+		Resources: []kmsg.DescribeConfigsRequestResource{{ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: name}},
+	}
+	resp, err := req.RequestWith(ctx, client)
+	if err != nil {
+		return nil, err
+	}
+	overrides := map[string]string{}
+	for _, r := range resp.Resources {
+		if err := kerr.ErrorForCode(r.ErrorCode); err != nil {
+			return nil, err
+		}
+		for _, config := range r.Configs {
+			if config.Source == kmsg.ConfigSourceGroupConfig {
+				overrides[config.Name] = said(config.Value)
+			}
+		}
+	}
+	return overrides, nil
+}

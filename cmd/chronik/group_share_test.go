@@ -1,0 +1,57 @@
+package main
+
+import (
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+func TestGroupCommandsCoverShareGroups(t *testing.T) {
+	flags, _ := nodeOn(t, t.TempDir())
+	with := func(line string) []string { return append(strings.Fields(line), flags...) }
+	prints := func(want, line string) {
+		t.Helper()
+		if got := ok(t, "", with(line)...); !regexp.MustCompile(want).MatchString(got) {
+			t.Errorf("%s prints %q, want %s", line, got, want)
+		}
+	}
+	ok(t, "", with("topic create jobs -p 2")...)
+	ok(t, "a\nb\nc\nd\n", with("produce jobs -p 0")...)
+	prints(`jobs +0 +1 +-\n$`, "group reset q --share --topic jobs -p 0 --to 1")
+	prints(`\nq +Empty +share +share +3\n`, "group list")
+	prints(`Type: +share\nConfigs: +none set\n\n.*START OFFSET.*\njobs +0 +1 +4 +3 +0 +0\njobs +1 +- +0 +- +0 +0\n`, "group describe q")
+	prints(`jobs +0 +3 +1\n$`, "group reset q --topic jobs --shift-by 2")
+	prints(`jobs +0 +4 +3\njobs +1 +0 +-\n`, "group reset q --all-topics --to latest --dry-run")
+	prints(`(?s)"offset": 0,\s+"end_offset": 4,\s+"lag": 4,\s+"old_offset": 3`, "group reset q --all-topics --to -1h --json")
+
+	prints("Altered group q", "group alter q --set share.delivery.count.limit=3 -c share.record.lock.duration.ms=20s")
+	prints("Altered group q", "group alter q --delete share.delivery.count.limit")
+	prints(`Configs: +share.record.lock.duration.ms=20000\n`, "group describe q")
+	fails(t, 1, "unknown config", with("group alter q --set nonsense=1")...)
+
+	prints(`NEW OFFSET`, "group reset c --topic jobs --to 0")
+	prints(`Type: +classic\n\nTOPIC +PARTITION +OFFSET `, "group describe c")
+	prints(`\nc +Empty +\S* *classic +4\nq +Empty +share +share +4\n`, "group list")
+	fails(t, 1, "not a share group", with("group reset c --share --topic jobs --to 0")...)
+
+	client, err := kgo.NewClient(kgo.SeedBrokers(flags[1]))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer client.Close()
+	beat := func(epoch int32) {
+		req := kmsg.ShareGroupHeartbeatRequest{GroupID: "q", MemberID: "m", MemberEpoch: epoch, SubscribedTopicNames: []string{"jobs"}}
+		if resp, err := req.RequestWith(t.Context(), client); err != nil || resp.ErrorCode != 0 {
+			t.Fatal(resp, err)
+		}
+	}
+	beat(0)
+	prints(`(?s)"members": 1,.*"dead_letters_owed": 0,\s+"members": \[\s+"m"\s+\].*"state": "Stable"`, "group describe q --json")
+	fails(t, 1, "only while the group has no members", with("group reset q --all-topics --to 0")...)
+	beat(-1)
+	prints("Deleted group q", "group delete q")
+	fails(t, 1, "does not exist", with("group describe q")...)
+}
