@@ -161,11 +161,11 @@ benchmarks: # each once, so that they keep working
 clients: # that the integration tests use
 	./integration/setup.sh
 
-sim: ## Play SEEDS seeds of the replication simulator, and a tenth as many of transactions, and fewer of backups and tiered storage
-	CHRONIK_SIM_SEEDS=$(SEEDS) $(TEST) -count=1 -timeout 0 -v -run TestSeeds ./partition/sim ./txn/sim ./internal/storage/backup ./internal/storage/tier
+sim: ## Play SEEDS seeds of the replication simulator, and a tenth as many of transactions, and fewer of backups, tiered storage and share groups
+	CHRONIK_SIM_SEEDS=$(SEEDS) $(TEST) -count=1 -timeout 0 -v -run TestSeeds ./partition/sim ./txn/sim ./internal/storage/backup ./internal/storage/tier ./internal/share
 
 mutants: ## Let the simulator catch every seeded bug
-	$(TEST) -count=1 -tags mutant -run TestMutants ./partition/sim ./txn/sim ./internal/storage/backup ./internal/storage/tier
+	$(TEST) -count=1 -tags mutant -run TestMutants ./partition/sim ./txn/sim ./internal/storage/backup ./internal/storage/tier ./internal/share
 	cd deploy/operator && $(TEST) -count=1 -tags mutant -run TestMutants ./internal/plan
 
 fuzz: ## Run every fuzz target for FUZZTIME, guided by coverage

@@ -89,6 +89,9 @@ func TestAccessMatrix(t *testing.T) {
 			}
 			req := plausible(n, key, v)
 			ask := func(rights ...kafkaapi.Right) kmsg.Response {
+				if key == int16(kmsg.ShareAcknowledge) { // a denied one may have advanced the session
+					req = plausible(n, key, v)
+				}
 				n.allow(rights...)
 				if key == int16(kmsg.SASLHandshake) || key == int16(kmsg.SASLAuthenticate) {
 					return n.raw().ask(req, v)

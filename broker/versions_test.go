@@ -2,7 +2,10 @@ package broker
 
 import (
 	"fmt"
+	"strconv"
+	"strings"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -201,6 +204,16 @@ func plausible(n *testNode, key, version int16) kmsg.Request {
 	case *kmsg.DescribeTopicPartitionsRequest:
 		req.ResponsePartitionLimit = 1
 		req.Topics = []kmsg.DescribeTopicPartitionsRequestTopic{{Topic: "there"}}
+	case *kmsg.ShareFetchRequest:
+		n.b.openQueue(n.t, n.tenant, "there")
+		return (&worker{member: unique, topic: id}).request(1, 0)
+	case *kmsg.ShareAcknowledgeRequest:
+		n.raw().produce(9, -1, "there", 0, testBatch(n.t, nil, "job"))
+		n.b.openQueue(n.t, n.tenant, "there")
+		w := n.worker(unique, "there")
+		acquired, _, _ := strings.Cut(w.fetch(1, 10*time.Second), "-")
+		offset, _ := strconv.ParseInt(acquired, 10, 64)
+		return w.ackRequest(offset, offset, ackAccept)
 	default:
 		n.t.Fatalf("say what a request of %s is like that succeeds", kmsg.NameForKey(key))
 	}

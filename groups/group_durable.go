@@ -141,7 +141,7 @@ func clientError(err error) error {
 	if errors.As(err, &no) {
 		switch no {
 		case raftmeta.ErrUnknownMember, raftmeta.ErrIllegalGeneration, raftmeta.ErrUnknownGroup, raftmeta.ErrNonEmptyGroup,
-			raftmeta.ErrUnknownTopic, raftmeta.ErrUnknownPartition, raftmeta.ErrGroupType:
+			raftmeta.ErrUnknownTopic, raftmeta.ErrUnknownPartition, raftmeta.ErrGroupType, raftmeta.ErrOwesDeadLetters:
 			return no
 		}
 	}

@@ -227,6 +227,10 @@ func groupOf(req kmsg.Request) string {
 	switch req := req.(type) {
 	case *kmsg.OffsetCommitRequest:
 		return req.Group
+	case *kmsg.ShareFetchRequest:
+		return deref(req.GroupID)
+	case *kmsg.ShareAcknowledgeRequest:
+		return deref(req.GroupID)
 	case *kmsg.JoinGroupRequest:
 		return req.Group
 	case *kmsg.HeartbeatRequest:

@@ -31,6 +31,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/loglevel"
 	"github.com/chronik-stream/chronik/internal/schemas"
 	"github.com/chronik-stream/chronik/internal/security/audit"
+	"github.com/chronik-stream/chronik/internal/share"
 	"github.com/chronik-stream/chronik/internal/storage/tier"
 	"github.com/chronik-stream/chronik/internal/tasks"
 	"github.com/chronik-stream/chronik/partition/log"
@@ -120,6 +121,7 @@ type API struct {
 	schemas        *schemas.Registry
 	sessions       *fetchSessions
 	peerSessions   *fetchSessions
+	shares         *share.Node
 	sending        rate.Bucket // limits the bytes sent from here to throttled replicas
 	producerIDs    *producerIDs
 	livenessProbes *livenessProbes // of the other brokers
@@ -162,6 +164,7 @@ func New(life context.Context, o Options) *API {
 		a.memory = o.Budget.Memory
 		a.sessions.memory = o.Budget.NewPool("fetch_session_bytes", o.Budget.Process.ScalableBytes()/32)
 	}
+	a.shares = a.newShares(life, o)
 	a.producerIDs = newProducerIDs(a.reserveProducerIDs)
 	a.livenessProbes = &livenessProbes{
 		nodeID: o.NodeID, meta: o.Meta, link: o.Cluster.Peers().Link, tasks: o.Tasks, now: o.Now, life: life,
@@ -171,11 +174,12 @@ func New(life context.Context, o Options) *API {
 	return a
 }
 
-// Run serves the deadlines of fetches, and removes expired tokens, until ctx ends.
+// Run serves the deadlines of fetches, follows the share-partitions, and removes expired tokens, until ctx ends.
 func (a *API) Run(ctx context.Context) error {
 	var work errgroup.Group
 	work.Go(func() error { return a.polls.Run(ctx) })
 	work.Go(func() error { return a.removeExpired(ctx) })
+	work.Go(func() error { return a.shares.Run(ctx) })
 	return work.Wait()
 }
 

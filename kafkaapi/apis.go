@@ -89,6 +89,8 @@ func (a *API) all() []guarded {
 		{answers(kmsg.DescribeTopicPartitions, 0, a.describeTopicPartitions), onEach(auth.Describe, auth.Topic)},
 		{from(1, answers(kmsg.ShareGroupHeartbeat, 1, a.coordinated(a.shareGroupHeartbeat))), onGroup(auth.Read).andEach(auth.Describe, auth.Topic)},
 		{from(1, answers(kmsg.ShareGroupDescribe, 1, a.shareGroupDescribe)), onEach(auth.Describe, auth.Group).andEach(auth.Describe, auth.Topic)},
+		{from(1, answers(kmsg.ShareFetch, 2, a.shareFetch)), onGroup(auth.Read).andEach(auth.Read, auth.Topic)},
+		{from(1, answers(kmsg.ShareAcknowledge, 2, interrupting(a.shareAcknowledge))), onGroup(auth.Read).andEach(auth.Read, auth.Topic)},
 		{waits(kmsg.DescribeShareGroupOffsets, 1, a.coordinated(a.describeShareGroupOffsets)), onEach(auth.Describe, auth.Group).andEach(auth.Describe, auth.Topic)},
 		{waits(kmsg.AlterShareGroupOffsets, 0, a.coordinated(a.alterShareGroupOffsets)), onGroup(auth.Read).andEach(auth.Read, auth.Topic)},
 		{waits(kmsg.DeleteShareGroupOffsets, 0, a.coordinated(a.deleteShareGroupOffsets)), onGroup(auth.Delete).andEach(auth.Read, auth.Topic)},

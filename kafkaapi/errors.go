@@ -9,6 +9,7 @@ import (
 
 	"github.com/chronik-stream/chronik/admin"
 	"github.com/chronik-stream/chronik/internal/config"
+	"github.com/chronik-stream/chronik/internal/share"
 	"github.com/chronik-stream/chronik/partition"
 	"github.com/chronik-stream/chronik/partition/log"
 	"github.com/chronik-stream/chronik/raftmeta"
@@ -50,6 +51,8 @@ var codes = []struct {
 	{admin.ErrInvalidReplicationFactor, kerr.InvalidReplicationFactor},
 	{admin.ErrSuperUsersOnly, kerr.ClusterAuthorizationFailed},
 
+	{share.ErrNotHeld, kerr.InvalidRecordState},
+
 	{txn.ErrUnavailable, kerr.CoordinatorNotAvailable},
 
 	{record.ErrTooLarge, kerr.MessageTooLarge},
@@ -72,6 +75,7 @@ var codes = []struct {
 	{raftmeta.ErrUnknownGroup, kerr.GroupIDNotFound},
 	{raftmeta.ErrGroupType, kerr.GroupIDNotFound},
 	{raftmeta.ErrNonEmptyGroup, kerr.NonEmptyGroup},
+	{raftmeta.ErrOwesDeadLetters, kerr.NonEmptyGroup},
 	{raftmeta.ErrUnknownMember, kerr.UnknownMemberID},
 	{raftmeta.ErrIllegalGeneration, kerr.IllegalGeneration},
 	{raftmeta.ErrSuperseded, kerr.NotController}, // a newer incarnation of this broker has registered

@@ -92,6 +92,8 @@ var footprints = map[kmsg.Key]footprint{
 	kmsg.DescribeTopicPartitions:      {item, (*estimate).describeTopicPartitions},
 	kmsg.ShareGroupHeartbeat:          {scalar, nil},
 	kmsg.ShareGroupDescribe:           {item, (*estimate).describeShareGroups},
+	kmsg.ShareFetch:                   {shareAckBytes, (*estimate).shareFetch},
+	kmsg.ShareAcknowledge:             {shareAckBytes, (*estimate).shareAcknowledge},
 	kmsg.DescribeShareGroupOffsets:    {item, (*estimate).describeShareOffsets},
 	kmsg.AlterShareGroupOffsets:       {item, (*estimate).resetShares},
 	kmsg.DeleteShareGroupOffsets:      {item, (*estimate).resetShares},

@@ -84,6 +84,8 @@ func (x *DeleteGroup) apply(e *edit) (Result, error) {
 		return Result{}, ErrUnknownGroup
 	case g.HasMembers():
 		return Result{}, ErrNonEmptyGroup
+	case e.owesDeadLetters(x.Tenant, x.ID):
+		return Result{}, ErrOwesDeadLetters
 	}
 	prefix := appendOffsetPrefix(nil, x.Tenant, x.ID)
 	if x.IfNoOffsets && (hasPrefix(e.offsets.root(), prefix) || hasPrefix(e.staged.root(), prefix) || hasPrefix(e.shares.root(), prefix)) {

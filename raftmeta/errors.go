@@ -74,6 +74,7 @@ const (
 	ErrSchemaIDsExhausted                        // 42205
 	ErrGroupType                                 // GROUP_ID_NOT_FOUND
 	ErrShareEpoch                                // the leader loads the state again
+	ErrOwesDeadLetters                           // NON_EMPTY_GROUP
 	rejectionEnd
 )
 
@@ -137,8 +138,10 @@ var rejectionText = [rejectionEnd]string{
 	ErrSchemaIDsExhausted:   "schema ids are exhausted",
 	ErrGroupType:            "the group id is in use by a group of another type",
 	ErrShareEpoch:           "the offsets of the share group were reset or deleted",
-	ErrLimitExceeded:        "metadata limit exceeded",
-	ErrTooManyTxns:          fmt.Sprintf("there would be more than %d transactional ids: use them again, or lower transactional.id.expiration.ms", MaxTransactions),
+	ErrOwesDeadLetters: "the group has dead letters that are not written yet: repair its dead letter topic, or clear " +
+		"errors.deadletterqueue.topic.name to discard them",
+	ErrLimitExceeded: "metadata limit exceeded",
+	ErrTooManyTxns:   fmt.Sprintf("there would be more than %d transactional ids: use them again, or lower transactional.id.expiration.ms", MaxTransactions),
 }
 
 // Error describes the rejection. The caller adds the name of the object.

@@ -100,7 +100,7 @@ func (im *Image) AllShares() iter.Seq[*Share] { return values(im.shares.Root(), 
 // ShareStep is what a ResetShares does.
 type ShareStep byte
 
-// The steps. ShareOpen needs a group with members, and the others need one without.
+// The steps. ShareOpen needs a group with members, and the others need one that has none and owes no dead letters.
 const (
 	// ShareOpen creates the states that the group lacks in a topic. If the topic is new to the group, Next stays unset.
 	// Otherwise the partitions were added later, and they start at 0.
@@ -149,6 +149,8 @@ func (x *ResetShares) check(e *edit) error {
 		return ErrUnknownMember
 	case x.Step != ShareOpen && exists && g.HasMembers():
 		return ErrNonEmptyGroup
+	case x.Step != ShareOpen && e.owesDeadLetters(x.Tenant, x.Group):
+		return ErrOwesDeadLetters
 	}
 	for _, p := range x.Positions {
 		t, _, err := e.partition(p.TopicID, p.Partition)
@@ -160,6 +162,15 @@ func (x *ResetShares) check(e *edit) error {
 		}
 	}
 	return e.checkTenant(x.Tenant)
+}
+
+func (e *edit) owesDeadLetters(tenant, group string) bool {
+	for s := range values(e.shares.root(), appendOffsetPrefix(nil, tenant, group)) {
+		if s.Owed() > 0 {
+			return true
+		}
+	}
+	return false
 }
 
 func (x *ResetShares) apply(e *edit) (Result, error) {

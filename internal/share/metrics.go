@@ -1,0 +1,76 @@
+package share
+
+import (
+	"strings"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/promauto"
+
+	"github.com/chronik-stream/chronik/raftmeta"
+)
+
+type metrics struct {
+	delivered, accepted, deadLetters, discarded, expired prometheus.Counter
+}
+
+func newMetrics(reg prometheus.Registerer, n *Node) *metrics {
+	factory := promauto.With(reg)
+	counter := func(name, help string) prometheus.Counter {
+		return factory.NewCounter(prometheus.CounterOpts{Name: "chronik_share_" + name + "_total", Help: help})
+	}
+	factory.NewGaugeFunc(prometheus.GaugeOpts{
+		Name: "chronik_share_sessions", Help: "Open share sessions. A share consumer has one on each node that it fetches from.",
+	}, func() (sessions float64) {
+		n.mu.Lock()
+		defer n.mu.Unlock()
+		for _, ofTenant := range n.sessions {
+			sessions += float64(len(ofTenant))
+		}
+		return sessions
+	})
+	if reg != nil {
+		reg.MustRegister(owedCollector{n})
+	}
+	return &metrics{
+		delivered:   counter("delivered_records", "Deliveries to share consumers. Rising faster than the accepted records: consumers fail."),
+		accepted:    counter("accepted_records", "Records that share consumers have accepted."),
+		deadLetters: counter("dead_letters", "Records written to dead letter topics."),
+		discarded:   counter("discarded_records", "Records that were rejected or used up their deliveries in a group without a dead letter topic."),
+		expired:     counter("expired_records", "Offsets that retention or a deletion removed before a share group had finished them."),
+	}
+}
+
+func (m *metrics) add(c counts) {
+	if c == (counts{}) {
+		return
+	}
+	m.delivered.Add(float64(c.delivered))
+	m.accepted.Add(float64(c.accepted))
+	m.discarded.Add(float64(c.discarded))
+	m.expired.Add(float64(c.expired))
+}
+
+var owedDesc = prometheus.NewDesc("chronik_share_dead_letters_owed",
+	"Dead letters of the partitions that this node leads which are not written yet. Staying above 0: the dead letter topic rejects them.",
+	[]string{"tenant", "group"}, nil)
+
+// maxGroupLabel is the length to which the lag metrics cut a group id too.
+const maxGroupLabel = 255
+
+// owedCollector has a series only for the groups that owe dead letters.
+type owedCollector struct{ node *Node }
+
+func (owedCollector) Describe(to chan<- *prometheus.Desc) { to <- owedDesc }
+
+func (c owedCollector) Collect(to chan<- prometheus.Metric) {
+	img, owed := c.node.o.Meta.Image(), map[raftmeta.GroupKey]int64{}
+	for s := range img.AllShares() {
+		if n := s.Owed(); n > 0 && leaderOf(img, s.TopicPartition).Leader == c.node.o.NodeID {
+			label := strings.ToValidUTF8(s.Group[:min(len(s.Group), maxGroupLabel)], "\uFFFD")
+			owed[raftmeta.GroupKey{Tenant: s.Tenant, ID: label}] += n
+		}
+	}
+	for g, n := range owed {
+		to <- prometheus.MustNewConstMetric(owedDesc, prometheus.GaugeValue, float64(n), g.Tenant, g.ID)
+	}
+}

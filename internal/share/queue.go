@@ -1,0 +1,340 @@
+package share
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/chronik-stream/chronik/hosting"
+	"github.com/chronik-stream/chronik/internal/config"
+	"github.com/chronik-stream/chronik/internal/deadline"
+	"github.com/chronik-stream/chronik/internal/limits/budget"
+	"github.com/chronik-stream/chronik/internal/storage/epochs"
+	"github.com/chronik-stream/chronik/partition"
+	"github.com/chronik-stream/chronik/raftmeta"
+)
+
+// queue is a share-partition on its leader, for one leader epoch and one state epoch. It adds timers, waiting fetches
+// and writes to a progress.
+type queue struct {
+	node        *Node
+	group       raftmeta.GroupKey
+	id          raftmeta.TopicPartition
+	topic       string
+	host        *hosting.Partition
+	leaderEpoch int32
+	stateEpoch  uint64
+	closed      context.Context
+	markClosed  context.CancelFunc
+
+	// reading lets one fetch at a time select records. It is held during reads of the log, and taken before mu.
+	reading sync.Mutex
+
+	mu sync.Mutex // guards the fields below; taken before the lock of the replica
+	progress
+	// settled means that the metadata has the offset at which this leader has started. Before that, a successor could
+	// choose a later one, and skip records that were delivered here.
+	settled   bool
+	epochs    epochs.History
+	savedNext int64
+	memory    budget.Reservation
+
+	waiters  []chan struct{} // of fetches, oldest first
+	timer    *deadline.Entry
+	timerAt  time.Time
+	download context.Context // the last one from tiered storage that wakes a waiter
+
+	pending *Commit // covers the changes that no PutShare has yet
+	latest  *Commit // covers all changes
+	saving  bool    // a goroutine runs save
+	writing bool    // a goroutine runs writeDeadLetters
+}
+
+// A share-partition may always have freeRecords unfinished records. Each further one takes recordBytes of the budget.
+const freeRecords, recordBytes = 16, 64
+
+func (q *queue) isCurrent(img *raftmeta.Image) bool {
+	stored := img.Share(q.group.Tenant, q.group.ID, q.id)
+	return stored != nil && stored.Epoch == q.stateEpoch && leaderOf(img, q.id).LeaderEpoch == q.leaderEpoch && q.closed.Err() == nil
+}
+
+func (q *queue) policy(c *config.ShareGroup) policy {
+	return policy{
+		lock: c.LockDuration, deliveries: c.DeliveryLimit, backoff: c.Backoff, maxBackoff: c.MaxBackoff,
+		deadLetters: c.DeadLetterTopic != "" && c.DeadLetterTopic != q.topic, // such a record is in that topic already
+	}
+}
+
+func (q *queue) currentPolicy() policy {
+	c := q.node.Config(q.group)
+	return q.policy(&c)
+}
+
+// load fits the stored state to the log. No other goroutine has q yet.
+func (q *queue) load(stored *raftmeta.Share, log partition.Offsets) {
+	q.progress = load(stored, q.currentPolicy(), q.node.o.Now())
+	q.memory, _ = q.node.o.Records.Try(q.group.Tenant, 0)
+	q.epochs = stored.LeaderEpochs
+	if end := divergence(stored, log.End, q.host.Replica.History().EpochEnd); end < q.next {
+		q.warn("the log ends before the position of a share group, which continues at the end of the log", "from", q.next, "to", end)
+		q.cut(end)
+		q.epochs = nil
+	}
+	if len(stored.LeaderEpochs) == 0 && q.next >= 0 { // an offset that an administrator has chosen
+		q.next = max(q.next, log.Start)
+	}
+	q.settled, q.savedNext = len(q.epochs) > 0, q.next
+}
+
+// begin starts the work that a loaded state needs.
+func (q *queue) begin() {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if !q.settled && q.next >= 0 {
+		q.saveLocked()
+	}
+	q.updateLocked()
+}
+
+func (q *queue) warn(message string, attributes ...any) {
+	where := []any{"tenant", q.group.Tenant, "group", q.group.ID, "topic", q.topic, "partition", q.id.Partition}
+	q.node.o.Logger.Warn(message, append(where, attributes...)...)
+}
+
+// close fails the waiting acknowledgments, and wakes all fetches.
+func (q *queue) close() {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.markClosed()
+	q.memory.Release()
+	q.node.o.Deadlines.Stop(q.timer)
+	q.host.Replica.Forget(q)
+	for _, w := range q.waiters {
+		notify(w)
+	}
+}
+
+// updateLocked follows every change of the progress with the budget, the metrics, the timer and the dead letters.
+func (q *queue) updateLocked() {
+	if q.closed.Err() != nil {
+		return
+	}
+	q.memory.Set(recordBytes * max(q.unfinished-freeRecords, 0))
+	q.node.metrics.add(q.counts)
+	q.counts = counts{}
+	if at := q.nextEvent(q.node.o.Now()); !at.IsZero() && (q.timerAt.IsZero() || at.Before(q.timerAt)) {
+		q.node.o.Deadlines.Stop(q.timer)
+		q.timer, q.timerAt = q.node.o.Deadlines.At(at, func() { q.node.o.Tasks.Go(q.tick) }), at
+	}
+	if !q.writing && len(q.owedSpans(1)) > 0 {
+		q.writing = true
+		q.node.o.Tasks.Go(q.writeDeadLetters)
+	}
+}
+
+// changedLocked follows a change that must be stored, and that may have made records or room available.
+func (q *queue) changedLocked() *Commit {
+	commit := q.saveLocked()
+	q.updateLocked()
+	q.signalLocked()
+	return commit
+}
+
+// tick handles the locks and backoffs that have ended.
+func (q *queue) tick() {
+	rules := q.currentPolicy()
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.timerAt = time.Time{}
+	if q.expireLocks(rules, q.node.o.Now()) {
+		q.saveLocked()
+	}
+	q.updateLocked()
+	q.signalLocked()
+}
+
+func (q *queue) acknowledge(runs []run, by *holder, rules policy) (*Commit, error) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if err := q.progress.acknowledge(runs, by, rules, q.node.o.Now()); err != nil {
+		return nil, err
+	}
+	if !slices.ContainsFunc(runs, func(r run) bool { return r.ack != ackRenew }) {
+		return nil, nil // the timer fires for the earlier lock, and then finds the later one
+	}
+	return q.changedLocked(), nil
+}
+
+func (q *queue) releaseAll(of *holder) {
+	rules := q.currentPolicy()
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if q.release(func(s *span) bool { return s.holder == of }, rules, q.node.o.Now()) {
+		q.changedLocked()
+	}
+}
+
+// Only the oldest waiting fetch is woken. It wakes the next one when it leaves, so a single record costs one wakeup
+// whatever the number of consumers.
+
+func notify(waiter chan struct{}) {
+	select {
+	case waiter <- struct{}{}:
+	default:
+	}
+}
+
+func (q *queue) join(waiter chan struct{}) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.waiters = append(q.waiters, waiter)
+}
+
+func (q *queue) leave(waiter chan struct{}) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.waiters = slices.DeleteFunc(q.waiters, func(w chan struct{}) bool { return w == waiter })
+	q.signalLocked()
+}
+
+// Wake implements partition.Waker.
+func (q *queue) Wake() {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.wakeLocked()
+}
+
+func (q *queue) wakeLocked() {
+	if len(q.waiters) > 0 {
+		notify(q.waiters[0])
+	}
+}
+
+// signalLocked wakes a fetch if it may find records, and otherwise waits for the log to grow.
+func (q *queue) signalLocked() {
+	if len(q.waiters) == 0 {
+		return
+	}
+	c, log := q.node.Config(q.group), q.host.Replica.Offsets()
+	if q.hasWork(log.Visible(isolationOf(&c)), c.RecordLocks, q.node.o.Now()) {
+		q.wakeLocked()
+		return
+	}
+	q.watchLocked(log)
+}
+
+func (q *queue) watchLocked(seen partition.Offsets) {
+	if q.closed.Err() == nil && !q.host.Replica.WakeAbove(seen.HighWatermark, q) {
+		q.wakeLocked()
+	}
+}
+
+// Commit is a write of a share-partition to the metadata log. All changes that come while one is in flight share the
+// next, so the number of writes does not grow with the number of consumers.
+type Commit struct {
+	stored chan struct{}
+	closed context.Context // of its queue
+}
+
+// Wait returns nil once the write is committed. A nil Commit needs no write.
+func (c *Commit) Wait(ctx context.Context) error {
+	if c == nil {
+		return nil
+	}
+	err := partition.ErrNotLeader
+	select {
+	case <-c.stored:
+	case <-c.closed.Done():
+	case <-ctx.Done():
+		err = ctx.Err()
+	}
+	select {
+	case <-c.stored:
+		return nil
+	default:
+		return err
+	}
+}
+
+func (q *queue) saveLocked() *Commit {
+	if q.pending == nil {
+		q.pending = &Commit{make(chan struct{}), q.closed}
+		q.latest = q.pending
+	}
+	if !q.saving {
+		q.saving = true
+		q.node.o.Tasks.Go(q.save)
+	}
+	return q.pending
+}
+
+// save writes the state until no change is pending, or q is closed.
+func (q *queue) save() {
+	var commit *Commit
+	var put *raftmeta.PutShare
+	for q.enter(q.node.savers) {
+		if commit == nil {
+			commit, put = q.nextWrite()
+		}
+		if commit == nil {
+			<-q.node.savers
+			return
+		}
+		ctx, cancel := context.WithTimeout(q.closed, commitWait)
+		_, err := q.node.o.Meta.Propose(ctx, put)
+		cancel()
+		<-q.node.savers
+		switch rejection, rejected := errors.AsType[raftmeta.Rejection](err); {
+		case err == nil:
+			close(commit.stored)
+			commit = nil
+			q.settle()
+		case rejected && rejection != raftmeta.ErrSuperseded:
+			q.node.drop(q)
+		default:
+			_ = deadline.Sleep(q.closed, retryPause) // enter notices if q is closed
+		}
+	}
+}
+
+func (q *queue) settle() {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if !q.settled {
+		q.settled = true
+		q.signalLocked()
+	}
+}
+
+// enter takes a slot of a semaphore. It returns false if q is closed first.
+func (q *queue) enter(semaphore chan struct{}) bool {
+	if q.closed.Err() != nil {
+		return false
+	}
+	select {
+	case semaphore <- struct{}{}:
+		return true
+	case <-q.closed.Done():
+		return false
+	}
+}
+
+// nextWrite returns nil if no change is pending. The saver must then end.
+func (q *queue) nextWrite() (*Commit, *raftmeta.PutShare) {
+	history := q.host.Replica.History()
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	commit := q.pending
+	q.pending, q.saving = nil, commit != nil
+	if commit == nil {
+		return nil, nil
+	}
+	q.epochs = withEpoch(q.epochs, history.EpochAt(max(q.next-1, history.StartOffset())), q.savedNext)
+	q.savedNext = q.next
+	return commit, &raftmeta.PutShare{LeaderEpoch: q.leaderEpoch, Share: raftmeta.Share{
+		Tenant: q.group.Tenant, Group: q.group.ID, TopicPartition: q.id, Epoch: q.stateEpoch,
+		Next: q.next, LeaderEpochs: q.epochs, Unfinished: q.stored(),
+	}}
+}
