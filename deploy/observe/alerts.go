@@ -64,6 +64,8 @@ var Alerts = []Alert{
 		"An index of TOPIC is more than 15 s behind"},
 	{"ChronikGroupFallsBehind", ticket, groupLag("") + ` > seconds(1m) > ` + groupLag(" offset 5m"), 30 * time.Minute,
 		"GROUP is more than a minute behind in TOPIC, and the lag is growing"},
+	{"ChronikDeadLettersOwed", ticket, `sum by (job, tenant, group) (chronik_share_dead_letters_owed) > 0`, 10 * time.Minute,
+		"The dead letters of GROUP cannot be written"},
 	{"ChronikBackupStale", ticket,
 		`min by (job) (chronik_backup_age_seconds) > 3 * (max by (job) (chronik_backup_interval_seconds) > 0)`, 10 * time.Minute,
 		"The newest complete backup of JOB is older than three intervals"},

@@ -119,6 +119,15 @@ groups:
         annotations:
           summary: "{{ $labels.group }} is more than a minute behind in {{ $labels.topic }}, and the lag is growing"
           runbook_url: https://github.com/chronik-stream/chronik/blob/main/docs/runbooks/ChronikGroupFallsBehind.md
+      - alert: ChronikDeadLettersOwed
+        expr: >-
+          sum by (job, tenant, group) (chronik_share_dead_letters_owed) > 0
+        for: 10m
+        labels:
+          severity: ticket
+        annotations:
+          summary: "The dead letters of {{ $labels.group }} cannot be written"
+          runbook_url: https://github.com/chronik-stream/chronik/blob/main/docs/runbooks/ChronikDeadLettersOwed.md
       - alert: ChronikBackupStale
         expr: >-
           min by (job) (chronik_backup_age_seconds) > 3 * (max by (job) (chronik_backup_interval_seconds) > 0)

@@ -78,6 +78,11 @@ var ruleCases = map[string][]ruleCase{
 		silent("it keeps its distance", 60, "chronik_group_lag_seconds@a 600x60"),
 		silent("by seconds", 50, "chronik_group_lag_seconds@a 0+1x60"),
 	},
+	"ChronikDeadLettersOwed": {
+		fires("the topic is missing", 10, "chronik_share_dead_letters_owed@a 3x30"),
+		fires("the leader changes meanwhile", 10, "chronik_share_dead_letters_owed@a 3x4 stale", "chronik_share_dead_letters_owed@b _x5 3x30"),
+		silent("they are written in between", 12, "chronik_share_dead_letters_owed@a 3x5 stale 3x10"),
+	},
 	"ChronikBackupStale": {
 		fires("backups fail", 26, "chronik_backup_age_seconds@a 0+60x30", "chronik_backup_interval_seconds@a 300x30"),
 		silent("a daily backup", 60, "chronik_backup_age_seconds@a 80000+60x60", "chronik_backup_interval_seconds@a 86400x60"),
