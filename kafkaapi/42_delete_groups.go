@@ -1,10 +1,13 @@
 package kafkaapi
 
 import (
+	"errors"
+
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-stream/chronik/auth"
+	"github.com/chronik-stream/chronik/raftmeta"
 	"github.com/chronik-stream/chronik/wire"
 )
 
@@ -24,7 +27,9 @@ func (a *API) deleteGroups(r *wire.Request) {
 			err = a.groups.Delete(ctx, who.tenant, name)
 		}
 		g.ErrorCode = a.codeOf(err)
-		if g.ErrorCode != 0 {
+		if errors.Is(err, raftmeta.ErrOwesDeadLetters) {
+			g.ErrorMessage = messageOf(err)
+		} else if g.ErrorCode != 0 {
 			g.ErrorMessage = nullable(kerr.TypedErrorForCode(g.ErrorCode).Description)
 		}
 		resp.Groups = append(resp.Groups, g)

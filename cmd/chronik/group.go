@@ -227,8 +227,8 @@ func (c *groupDeleteCmd) question() string {
 }
 
 func (c *groupDeleteCmd) Run(a *app) error {
-	return c.admin(a, func(ctx context.Context, adm *kadm.Client) error {
-		deleted, err := adm.DeleteGroups(ctx, c.Names...)
+	return c.inTime(a, func(ctx context.Context, client *kgo.Client) error {
+		deleted, err := kadm.NewClient(client).DeleteGroups(ctx, c.Names...)
 		if err != nil {
 			return err
 		}
@@ -236,7 +236,7 @@ func (c *groupDeleteCmd) Run(a *app) error {
 		done := []string{}
 		for _, r := range deleted.Sorted() {
 			if r.Err != nil {
-				failed = append(failed, groupError(r.Group, r.Err))
+				failed = append(failed, cmp.Or(explainOwed(ctx, client, r.Group, r.Err), groupError(r.Group, r.Err)))
 				continue
 			}
 			done = append(done, r.Group)

@@ -152,16 +152,23 @@ func (c *groupResetCmd) resetShare(ctx context.Context, a *app, client *kgo.Clie
 		altered, err := adm.AlterShareGroupOffsets(ctx, c.Name, offsets)
 		switch err := cmp.Or(err, altered.Error()); {
 		case errors.Is(err, kerr.NonEmptyGroup):
-			return fmt.Errorf("%w: offsets can be moved only while the group has no members", err)
+			return cmp.Or(explainOwed(ctx, client, c.Name, err), fmt.Errorf("%w: offsets can be moved only while the group has no members", err))
 		case err != nil:
 			return groupError(c.Name, err)
 		}
 	}
-	for _, p := range found[c.Name] {
-		if _, moved := offsets.Lookup(p.Topic, p.Partition); moved && p.Owed > 0 {
-			a.note("warning", fmt.Sprintf("a reset discards the %s that the group owes in %s:%d",
-				counted(int(p.Owed), "dead letter"), p.Topic, p.Partition))
-		}
-	}
 	return c.print(ctx, a, adm, old, offsets, creates)
+}
+
+// explainOwed returns a more precise error than NON_EMPTY_GROUP for a share group that owes dead letters, or nil.
+func explainOwed(ctx context.Context, client *kgo.Client, group string, err error) error {
+	if !errors.Is(err, kerr.NonEmptyGroup) {
+		return nil
+	}
+	found, _ := sharePositions(ctx, client, group) // err stands if this fails
+	if !slices.ContainsFunc(found[group], func(p sharePosition) bool { return p.Owed > 0 }) {
+		return nil
+	}
+	return fmt.Errorf("group %s has dead letters that are not written yet: repair its dead letter topic, or discard them with "+
+		"`chronik group alter --delete errors.deadletterqueue.topic.name`. The group must also have no members", group)
 }

@@ -4,6 +4,7 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -52,6 +53,28 @@ func TestGroupCommandsCoverShareGroups(t *testing.T) {
 	prints(`(?s)"members": 1,.*"dead_letters_owed": 0,\s+"members": \[\s+"m"\s+\].*"state": "Stable"`, "group describe q --json")
 	fails(t, 1, "only while the group has no members", with("group reset q --all-topics --to 0")...)
 	beat(-1)
+
+	prints("Altered", "group alter q --set errors.deadletterqueue.topic.name=dlq.missing")
+	worker, err := kgo.NewClient(kgo.SeedBrokers(flags[1]), kgo.ShareGroup("q"), kgo.ConsumeTopics("jobs"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	worker.PollFetches(t.Context()).EachRecord(func(r *kgo.Record) { r.Ack(kgo.AckReject) })
+	if err := worker.FlushAcks(t.Context()); err != nil {
+		t.Error(err)
+	}
+	worker.Close()
+	prints(`\njobs +0 +0 +4 +4 +4 +0\n`, "group describe q")
+	prints(`Warning: +dead letters that share groups have not written yet: 4`, "status")
+	fails(t, 1, "dead letters that are not written yet", with("group reset q --all-topics --to 0")...)
+	fails(t, 1, "dead letters that are not written yet", with("group delete q")...)
+	fails(t, 1, "INCONSISTENT_GROUP_PROTOCOL", with("consume jobs --group q")...)
+	prints("Altered", "group alter q --delete errors.deadletterqueue.topic.name")
+	for end := time.Now().Add(time.Minute); strings.Contains(ok(t, "", with("status")...), "dead letters"); time.Sleep(50 * time.Millisecond) {
+		if time.Now().After(end) {
+			t.Fatal("the dead letters are not discarded")
+		}
+	}
 	prints("Deleted group q", "group delete q")
 	fails(t, 1, "does not exist", with("group describe q")...)
 }

@@ -66,7 +66,7 @@ func (c *Console) alterStartOffsets(ctx context.Context, q *request, g *raftmeta
 		return err
 	}
 	c.fresh.Try(ctx)
-	if resp.ErrorCode == kerr.NonEmptyGroup.Code {
+	if resp.ErrorCode == kerr.NonEmptyGroup.Code && g.HasMembers() { // otherwise the message says that it owes dead letters
 		return errActiveMembers
 	}
 	return firstError(reflect.ValueOf(resp))

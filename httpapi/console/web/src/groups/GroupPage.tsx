@@ -15,7 +15,7 @@ const confirmDelete = ({ name, share, coordinator }: GroupDetail) =>
     title: share ? "Delete share group" : "Delete consumer group",
     submit: "Delete",
     body: share
-      ? `This deletes the progress of ${name}, and the dead letters that it has not written yet. Its consumers will start where its share.auto.offset.reset says.`
+      ? `This deletes the progress of ${name}. Its consumers will start where its share.auto.offset.reset says.`
       : `This deletes the committed offsets of ${name}. Its consumers will start where their auto.offset.reset says.`,
     run: () => kafka("DeleteGroups", { Groups: [name] }, coordinator).then(() => navigate(href("groups"))),
     done: `Deleted group ${name}`,
@@ -108,7 +108,8 @@ function Content({ group }: { group: GroupDetail }) {
       {failure && <Notice tone="warn">The members are not known: {failure}</Notice>}
       {owed > 0 && (
         <Notice tone="warn">
-          The group has yet to write {plural(owed, "dead letter")}. If this lasts, the leaders' logs have the reason.
+          The group has yet to write {plural(owed, "dead letter")}. Until then, it cannot be reset or deleted. If this
+          lasts, the leaders' logs have the reason.
         </Notice>
       )}
       <Stats

@@ -87,7 +87,7 @@ export function ResetDialog({ group }: { group: GroupDetail }) {
       {group.share && (
         <Notice tone="warn">
           A share group gets every record from the new offset on, even those that it has accepted. The numbers below
-          count from its start offset. Dead letters that it has not written yet are discarded.
+          count from its start offset.
         </Notice>
       )}
       <div class="columns">
