@@ -81,7 +81,9 @@ func shareGroupKeys() []*Key {
 	return allSince(5, keys)
 }
 
-func shareTimesFit(get func(string) value) error { return heartbeatsInTime(get, "group.share.") }
+func shareTimesFit(get func(string) value) error {
+	return errors.Join(heartbeatsInTime(get, "group.share."), notAbove(get, "group.share."+assignmentInterval, "group.share.max."+assignmentInterval))
+}
 
 // checkShare is the part of CheckGroup for share groups.
 func checkShare(overrides map[string]string, group, broker *Resolved) error {
