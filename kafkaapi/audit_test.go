@@ -16,7 +16,7 @@ func TestEveryAPIIsAuditedOrExempt(t *testing.T) {
 		kmsg.SASLHandshake, kmsg.SASLAuthenticate, kmsg.OffsetCommit,
 		kmsg.Produce, kmsg.InitProducerID, kmsg.AddPartitionsToTxn, kmsg.AddOffsetsToTxn, kmsg.EndTxn, // traffic
 		kmsg.TxnOffsetCommit, kmsg.JoinGroup, kmsg.SyncGroup, kmsg.Heartbeat, kmsg.LeaveGroup,
-		kmsg.ConsumerGroupHeartbeat, kmsg.ShareGroupHeartbeat, kmsg.ShareGroupDescribe,
+		kmsg.ConsumerGroupHeartbeat, kmsg.ShareGroupHeartbeat, kmsg.ShareGroupDescribe, kmsg.ShareFetch, kmsg.ShareAcknowledge,
 	}
 	for _, api := range (*API)(nil).List() {
 		name := kmsg.NameForKey(api.Key)
