@@ -348,7 +348,7 @@ func (b *Broker) initServices(background, requests context.Context) (err error) 
 	b.searching, err = searching.New(requests, searching.Options{
 		NodeID: b.nodeID, Version: b.options.Version, Dir: indexDir, MaxOpen: b.files.chunks,
 		Budget: b.budget, Schemas: b.schemas.Of, Tier: b.tier,
-		Warnings: func(ctx context.Context, tenant string, topics []string) []string {
+		Warnings: func(ctx context.Context, tenant string, topics []string) (all, behind []string) {
 			return b.mirrors.Warnings(ctx, tenant, topics)
 		},
 		Epoch: b.brokerEpoch.Load, Meta: b.meta, Settings: b.settings, Host: b.host, Ready: b.health.Ready, Call: b.callSearch, Tasks: &b.tasks,

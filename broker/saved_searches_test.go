@@ -134,3 +134,18 @@ func TestSavedSearchFailsBehindAnOldTransaction(t *testing.T) {
 		})
 	}
 }
+
+func TestSavedSearchFailsOnAStoppedMirror(t *testing.T) {
+	t.Parallel()
+	s := newMirrorSite(t, 1)
+	s.source.createTopic("t", 1)
+	s.source.write("t", "a")
+	s.add(`"topics":"t","configs":{"search.enable":"true"}`)
+	s.awaitCopy("t")
+	s.outage("t", func() {
+		s.expectWeb("", "PUT /v1/searches/all", `{"topics":["t"],"window":"5m"}`, http.StatusOK, "")
+		until(t, "the search does not fail", func() bool {
+			return strings.Contains(s.askAs(http.MethodGet, "/v1/searches/all", "", "").Body.String(), `"count":null,"error":"mirror topic t is in state`)
+		})
+	})
+}

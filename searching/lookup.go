@@ -23,17 +23,29 @@ func (s keySearcher) SavedSearches() *savedsearch.Service { return s.n.saved }
 // Search adds the warnings about the topics that it has searched.
 func (s keySearcher) Search(ctx context.Context, r index.Request) (*index.Answer, error) {
 	answer, err := s.Searcher.Search(ctx, r)
-	if err != nil || s.n.o.Warnings == nil {
-		return answer, err
+	if err == nil {
+		answer.Warnings, _ = s.n.warnings(ctx, r.Who.Tenant, answer.Shards)
+	}
+	return answer, err
+}
+
+// Warnings returns those that a search of a topic would have.
+func (s keySearcher) Warnings(ctx context.Context, tenant, topic string) []string {
+	all, _ := s.n.warnings(ctx, tenant, []index.Shard{{Topic: topic}})
+	return all
+}
+
+func (n *Node) warnings(ctx context.Context, tenant string, shards []index.Shard) (all, behind []string) {
+	if n.o.Warnings == nil {
+		return nil, nil
 	}
 	var topics []string
-	for _, shard := range answer.Shards {
+	for _, shard := range shards {
 		if len(topics) == 0 || topics[len(topics)-1] != shard.Topic {
 			topics = append(topics, shard.Topic)
 		}
 	}
-	answer.Warnings = s.n.o.Warnings(ctx, r.Who.Tenant, topics)
-	return answer, nil
+	return n.o.Warnings(ctx, tenant, topics)
 }
 
 // Lookup also accepts a key as a serializer wrote it, with the id of its schema. The index has the decoded key.

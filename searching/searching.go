@@ -5,6 +5,7 @@ package searching
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"net/http"
 	"slices"
@@ -56,8 +57,9 @@ type Options struct {
 	Rights   *rights.Judge
 	Audit    *audit.Log // nil if there is none
 
-	// Warnings says which of a tenant's topics may lack records that they are meant to have. It may be nil.
-	Warnings func(ctx context.Context, tenant string, topics []string) []string
+	// Warnings says which of a tenant's topics may lack records that they are meant to have, and which of those lack
+	// the newest ones. It may be nil.
+	Warnings func(ctx context.Context, tenant string, topics []string) (all, behind []string)
 
 	Searching, Indexing follow.Allowance // of tenants
 
@@ -300,14 +302,21 @@ func (n *Node) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	n.api.ServeHTTP(w, r.WithContext(ctx))
 }
 
-// search runs a search that no client waits for.
+// search runs a search that no client waits for. It fails on a topic that is behind, because an alert reads no warnings.
 func (n *Node) search(ctx context.Context, r index.Request) (*index.Answer, error) {
 	ctx, leave := n.enter(ctx)
 	defer leave()
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
-	return n.searcher.Search(ctx, r)
+	answer, err := n.searcher.Search(ctx, r)
+	if err != nil {
+		return answer, err
+	}
+	if _, behind := n.warnings(ctx, r.Who.Tenant, answer.Shards); len(behind) > 0 {
+		return nil, errors.New(behind[0])
+	}
+	return answer, nil
 }
 
 // enter registers a search, which the node waits for before it closes its indexes and logs. The returned context is

@@ -40,10 +40,11 @@ type keyLookup struct {
 		Partition int32 `json:"partition"`
 		Deleted   bool  `json:"deleted"`
 	} `json:"also_in"`
-	MayBeCompacted   bool   `json:"may_be_compacted"`
-	Undecoded        string `json:"undecoded"`
-	MaxCompactionLag *int64 `json:"max_compaction_lag_ms"` // nil unless the topic is compacted and has one
-	DeleteRetention  int64  `json:"delete_retention_ms"`
+	Warnings         []string `json:"warnings"`
+	MayBeCompacted   bool     `json:"may_be_compacted"`
+	Undecoded        string   `json:"undecoded"`
+	MaxCompactionLag *int64   `json:"max_compaction_lag_ms"` // nil unless the topic is compacted and has one
+	DeleteRetention  int64    `json:"delete_retention_ms"`
 
 	raw json.RawMessage
 }
@@ -110,6 +111,7 @@ func (c *getCmd) values(a *app) (url.Values, error) {
 }
 
 func (l *keyLookup) warn(a *app) {
+	a.warnAll(l.Warnings)
 	for _, other := range l.AlsoIn {
 		a.caution("Partition %d also has this key, with an earlier timestamp. Add --partition %[1]d to see it.", other.Partition)
 	}

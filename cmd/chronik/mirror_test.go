@@ -83,6 +83,7 @@ func TestMirrorCommands(t *testing.T) {
 			t.Errorf("search %s of a stopped mirror: %+v", flag, r)
 		}
 	}
+	fails(t, 1, "orders is in state source-file", "get", "orders", "key")
 	fails(t, 1, "1 problem", "mirror", "status", "--check")
 	prints(`Warning: +mirror topics with a problem: 1, such as orders`, "status")
 	ok(t, "", "status", "--check")

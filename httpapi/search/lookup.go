@@ -18,6 +18,8 @@ type keySearcher interface {
 	Lookup(ctx context.Context, l index.Lookup) ([]index.Latest, error)
 	// Compaction reports whether a topic is compacted, with its max.compaction.lag.ms and delete.retention.ms.
 	Compaction(tenant, topic string) (compacts bool, maxLag, deleteRetention time.Duration)
+	// Warnings says why a topic may lack records that it is meant to have.
+	Warnings(ctx context.Context, tenant, topic string) []string
 }
 
 // lookupResult is the response to a lookup by key. It has a record unless no partition has the key.
@@ -27,6 +29,7 @@ type lookupResult struct {
 	*recordjson.Record
 	Undecoded string           `json:"undecoded,omitempty"`
 	AlsoIn    []otherPartition `json:"also_in,omitempty"`
+	Warnings  []string         `json:"warnings,omitempty"`
 	// MayBeCompacted is set with the parameter before: the record that was current then may have been removed.
 	MayBeCompacted *bool `json:"may_be_compacted,omitempty"`
 	// These are set if a tombstone would remove the values within a known time; see docs/deleting.md.
@@ -57,6 +60,7 @@ func (h *handler) latestRecord(ctx context.Context, q *request) (reply, error) {
 		return reply{}, err
 	}
 	result, status := lookupResult{Error: "no record has this key", Deleted: new(false)}, http.StatusNotFound
+	result.Warnings = keys.Warnings(ctx, q.who.Tenant, l.Topic)
 	compacts, maxLag, deleteRetention := keys.Compaction(q.who.Tenant, l.Topic)
 	if compacts && maxLag < math.MaxInt64 {
 		result.MaxCompactionLag, result.DeleteRetention = maxLag.Milliseconds(), deleteRetention.Milliseconds()

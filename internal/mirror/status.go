@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/config"
@@ -101,8 +102,8 @@ const (
 )
 
 // Warnings describes those of the topics that are mirrors, and may differ from their source. Any reader of a topic may see
-// them, so they omit the source's name and errors.
-func (n *Node) Warnings(ctx context.Context, tenant string, names []string) (warnings []string) {
+// them, so they omit the source's name and errors. behind has those of the warnings that are about new records.
+func (n *Node) Warnings(ctx context.Context, tenant string, names []string) (warnings, behind []string) {
 	var topics []*raftmeta.Topic
 	for _, name := range names {
 		if t, ok := n.o.Meta.Image().Topic(tenant, name); ok && config.IsMirror(t.Config) {
@@ -110,24 +111,30 @@ func (n *Node) Warnings(ctx context.Context, tenant string, names []string) (war
 		}
 	}
 	if topics == nil {
-		return nil
+		return nil, nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, warningWait)
 	defer cancel()
 	for _, t := range n.Describe(ctx, topics) {
-		if problem := t.problem(n.o.Now()); problem != "" {
+		problem := t.problem(n.o.Now())
+		if problem != "" {
 			warnings = append(warnings, fmt.Sprintf("mirror topic %s %s; see `chronik mirror status`", t.Name, problem))
 		}
+		if strings.HasSuffix(problem, lacksNewRecords) {
+			behind = append(behind, warnings[len(warnings)-1])
+		}
 	}
-	return warnings
+	return warnings, behind
 }
+
+const lacksNewRecords = ", so it may lack new records"
 
 func (t *Topic) problem(now time.Time) string {
 	switch {
 	case t.State.Stopped():
-		return fmt.Sprintf("is in state %s, so it may lack new records", t.State)
+		return "is in state " + string(t.State) + lacksNewRecords
 	case slices.ContainsFunc(t.Partitions, func(p Partition) bool { return now.Sub(time.UnixMilli(p.CaughtUpMS)) > tolerableLag }):
-		return "has not caught up with its source, so it may lack new records"
+		return "has not caught up with its source" + lacksNewRecords
 	case slices.ContainsFunc(t.Partitions, func(p Partition) bool { return p.SkippedOffsets > 0 }):
 		return "lacks records that its source deleted before they were copied"
 	case t.Stale:
