@@ -87,7 +87,7 @@ type world struct {
 	members     [3]*holder
 
 	memory, durable model
-	late           []*raftmeta.PutShare // of leaders that have lost the partition or missed a reset
+	late            []*raftmeta.PutShare // of leaders that have lost the partition or missed a reset
 }
 
 var modelPartition = raftmeta.TopicPartition{TopicID: uuid.ID{7}}
