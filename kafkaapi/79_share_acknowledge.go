@@ -26,7 +26,6 @@ func (a *API) shareAcknowledge(r *wire.Request) {
 	for _, t := range req.Topics {
 		for _, p := range t.Partitions {
 			id := raftmeta.TopicPartition{TopicID: t.TopicID, Partition: p.Partition}
-			op.result(id)
 			for _, b := range p.AcknowledgementBatches {
 				acks[id] = append(acks[id], share.Ack{First: b.FirstOffset, Last: b.LastOffset, Types: b.AcknowledgeTypes})
 			}

@@ -86,6 +86,7 @@ func (c *comparison) structs(where string, kafka, chronik reflect.Value) {
 		switch k, h := kafka.Field(i), chronik.Field(i); {
 		case incomparable[name]:
 		case name == "ErrorMessage" && kafka.FieldByName("ErrorCode").Int() != 0: // each has its own words
+		case name == "AcknowledgeErrorMessage" && kafka.FieldByName("AcknowledgeErrorCode").Int() != 0:
 		case drawn[name] || name == "ErrorMessage":
 			if given(k) != given(h) {
 				c.add(at, show(k), show(h))

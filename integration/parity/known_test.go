@@ -78,4 +78,15 @@ var known = []knownDifference{
 // knownOfRights are the differences that only the ACL comparison finds.
 var knownOfRights = []knownDifference{
 	{`Produce.*Kafka TRANSACTIONAL_ID_AUTHORIZATION_FAILED, Chronik TOPIC_AUTHORIZATION_FAILED`, "both rights are missing, and Chronik reads no batch before it has checked the topic"},
+	{`^ShareFetch.*: Topics\[\]: Kafka has not, Chronik has it`, "Kafka leaves out a partition whose state it has not loaded yet"},
+}
+
+// knownOfQueues are the differences that only TestParityOfQueues finds.
+var knownOfQueues = []knownDifference{
+	{`^Share(Fetch|Acknowledge).*CurrentLeader\.LeaderEpoch: Kafka 0, Chronik -1`, "Kafka's unset leader hint is 0, which is a valid id and epoch"},
+	{`^ShareAcknowledge.*(offsets that were not delivered|a range that ends too late): .*Kafka INVALID_REQUEST, Chronik INVALID_RECORD_STATE`,
+		"an earlier leader may have delivered them, so the acknowledgment is late and not malformed"},
+	{`^ShareAcknowledge.*a record below the start offset: .*Kafka no error, Chronik INVALID_RECORD_STATE`,
+		"the record may be a dead letter by now, so an accept of it is not confirmed"},
+	{`^ShareFetch.*across two batches: .*AcquiredRecords\[( #2\]: Kafka has it|\]\.LastOffset: Kafka 2, Chronik 3)`, "Chronik lists the same records as one range"},
 }

@@ -72,8 +72,8 @@ type session struct {
 // startBoth starts Apache Kafka and Chronik, each with flags of its own.
 func startBoth(t *testing.T, toKafka, toChronik []string) *session {
 	t.Helper()
-	s := &session{t: t, needed: make([]bool, len(known)+len(knownOfRights))}
-	for _, row := range slices.Concat(known, knownOfRights) {
+	s := &session{t: t, needed: make([]bool, len(known)+len(knownOfRights)+len(knownOfQueues))}
+	for _, row := range slices.Concat(known, knownOfRights, knownOfQueues) {
 		s.known = append(s.known, regexp.MustCompile(row.where))
 	}
 	root, err := filepath.Abs(filepath.Join("..", ".."))

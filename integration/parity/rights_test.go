@@ -289,6 +289,14 @@ func aliceAsks(s *session) []question {
 	add(same(&kmsg.ConsumerGroupDescribeRequest{Groups: []string{unknownGroup}}))
 	add(same(&kmsg.ShareGroupHeartbeatRequest{GroupID: unknownGroup, MemberID: "nobody", MemberEpoch: 1, SubscribedTopicNames: []string{topic}}))
 	add(same(&kmsg.ShareGroupDescribeRequest{GroupIDs: []string{unknownGroup}}))
+	add(func(p *peer) kmsg.Request { // it opens the session that the next request continues
+		return &kmsg.ShareFetchRequest{GroupID: new(unknownGroup), MemberID: new("alice"), MaxBytes: 1000, MaxRecords: 1, BatchSize: 1, Topics: []kmsg.ShareFetchRequestTopic{{
+			TopicID: p.id(topic), Partitions: []kmsg.ShareFetchRequestTopicPartition{{}},
+		}}}
+	})
+	add(func(p *peer) kmsg.Request {
+		return acknowledgment(unknownGroup, "alice", -1, p.id(topic), acks(0, 0, accept))
+	})
 	add(same(&kmsg.DescribeShareGroupOffsetsRequest{Groups: []kmsg.DescribeShareGroupOffsetsRequestGroup{{GroupID: unknownGroup}}}))
 	add(same(&kmsg.AlterShareGroupOffsetsRequest{GroupID: group}))
 	add(same(&kmsg.DeleteShareGroupOffsetsRequest{GroupID: unknownGroup, Topics: []kmsg.DeleteShareGroupOffsetsRequestTopic{{Topic: topic}}}))
