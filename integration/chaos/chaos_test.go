@@ -132,6 +132,9 @@ func breakCluster(t *testing.T, seed uint64, n int, kinds []FaultKind) {
 	if n > 5 && min(report.txns[Acked], report.txns[Refused]) == 0 {
 		t.Error("no transaction was committed, or none aborted")
 	}
+	if q := report.queue; n > 5 && min(q.deadLetters, q.deliveries-q.unconfirmed) == 0 {
+		t.Error("the share group has no dead letter, or no confirmed acknowledgment")
+	}
 	if t.Failed() {
 		t.Logf("the schedule:\n%s", describe(Schedule(report.Seed, kinds, n+5)))
 	}

@@ -35,9 +35,15 @@ func (r *run) judge(ctx context.Context, load *Workload) error {
 	if err != nil {
 		return r.broken(ctx, "I1", err)
 	}
+	deadLetters, err := load.queue.settle(ctx, final)
+	if err != nil {
+		return r.broken(ctx, queuePromise, err)
+	}
 	load.Stop()
 	if r.Tiered {
-		if err := r.judgeStore(reading); err != nil {
+		verifying, cancel := context.WithTimeout(ctx, 2*drainDeadline)
+		defer cancel()
+		if err := r.judgeStore(verifying); err != nil {
 			return r.broken(ctx, "I56", err)
 		}
 	}
@@ -47,6 +53,10 @@ func (r *run) judge(ctx context.Context, load *Workload) error {
 	r.report.Violations = append(r.report.Violations, h.Check()...)
 	r.report.countTransactions(load.txns.book)
 	r.report.Violations = append(r.report.Violations, load.txns.book.check(load.txns.source.Name, load.txns.copy.Name, transacted)...)
+	r.report.countQueue(load.queue.deliveries, len(deadLetters))
+	for _, p := range load.queue.topic.partitions() {
+		r.report.Violations = append(r.report.Violations, checkQueue(p, final[p], deadLetters, load.queue.deliveries)...)
+	}
 	return r.judgeFiles(ctx, h)
 }
 

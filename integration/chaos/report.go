@@ -16,6 +16,7 @@ type Report struct {
 	bitten int
 	kinds  map[string]*kindReport
 	totals struct{ sent, acked, refused, unknown, reads, commits, admin int }
+	queue  struct{ records, deliveries, unconfirmed, deadLetters int }
 	txns   map[Outcome]int
 	held   time.Duration // the longest that a last stable offset lagged
 }
@@ -79,6 +80,19 @@ func (r *Report) countTransactions(b *txnBook) {
 	}
 }
 
+func (r *Report) countQueue(deliveries map[ID][]delivery, deadLetters int) {
+	r.queue.records += len(deliveries)
+	r.queue.deadLetters += deadLetters
+	for _, all := range deliveries {
+		for _, d := range all {
+			r.queue.deliveries++
+			if d.confirmed == 0 {
+				r.queue.unconfirmed++
+			}
+		}
+	}
+}
+
 // Bitten counts the cycles whose fault bit.
 func (r *Report) Bitten() int { return r.bitten }
 
@@ -114,5 +128,7 @@ func (r *Report) String() string {
 		n.sent, n.acked, n.refused, n.unknown, n.reads, n.commits, n.admin)
 	fmt.Fprintf(&b, "transactions: %d committed, %d aborted, %d without a clear answer; a last stable offset stayed for %v at most\n",
 		r.txns[Acked], r.txns[Refused], r.txns[Unknown], r.held)
+	fmt.Fprintf(&b, "share group: %d records in %d deliveries, of which %d had no confirmed acknowledgment; %d dead letters\n",
+		r.queue.records, r.queue.deliveries, r.queue.unconfirmed, r.queue.deadLetters)
 	return b.String()
 }

@@ -89,6 +89,9 @@ func settings() []string {
 		"group.initial.rebalance.delay.ms=0", "auto.create.topics.enable=false", "log.segment.delete.delay.ms=1000",
 		"log.cleaner.backoff.ms=200",
 		"group.consumer.session.timeout.ms=6000", "group.consumer.heartbeat.interval.ms=200", "group.consumer.assignment.interval.ms=200",
+		"group.share.min.session.timeout.ms=4000", "group.share.session.timeout.ms=4000",
+		"group.share.min.heartbeat.interval.ms=500", "group.share.heartbeat.interval.ms=500",
+		"group.share.min.record.lock.duration.ms=1000", fmt.Sprint("group.share.record.lock.duration.ms=", recordLock.Milliseconds()),
 	}
 }
 

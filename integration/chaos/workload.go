@@ -51,6 +51,7 @@ type Workload struct {
 	closing          []func()
 	admin            *adminLoad
 	txns             *txnLoad
+	queue            *queueLoad
 
 	mu  sync.Mutex // guards rng
 	rng *rand.Rand // seeds each client's own random source
@@ -65,7 +66,7 @@ func StartWorkload(ctx context.Context, seeds []string, topics, transacted []Top
 	reading, stop := context.WithCancel(ctx)
 	writing, drain := context.WithCancel(reading)
 	w.reading, w.writing = stop, drain
-	for _, start := range []func(ctx, writing context.Context) error{w.startWriters, w.startReaders, w.startGroups, w.startProbes, w.startAdmins, w.startTransactions} {
+	for _, start := range []func(ctx, writing context.Context) error{w.startWriters, w.startReaders, w.startGroups, w.startProbes, w.startAdmins, w.startTransactions, w.startQueue} {
 		if err := start(reading, writing); err != nil {
 			w.Stop()
 			return nil, err
