@@ -39,6 +39,11 @@ func TestExamples(t *testing.T) {
 				dir = t.TempDir()
 				must(t, os.CopyFS(dir, source))
 			}
+			if strings.Contains(commands, "go build") {
+				for _, name := range []string{"go.mod", "go.sum"} {
+					must(t, os.Symlink(filepath.Join(repoRoot, name), filepath.Join(dir, name)))
+				}
+			}
 			home := unpacked(t)
 			for _, download := range regexp.MustCompile(`(?m)^.*(venv work|pip install|mvn ).*\n`).FindAllString(commands, -1) {
 				home.typeIn(t, dir, []block{{text: download}}) // while the network is available; the second run finds everything cached
