@@ -16,6 +16,7 @@ import (
 
 	"go.uber.org/goleak"
 
+	"github.com/chronik-stream/chronik/bench/host"
 	"github.com/chronik-stream/chronik/bench/load"
 	"github.com/chronik-stream/chronik/integration/fleet"
 )
@@ -91,7 +92,7 @@ func smokeCluster(t *testing.T, bin string) {
 
 func TestMedian(t *testing.T) {
 	for want, v := range map[float64][]float64{2: {3, 1, 2}, 2.5: {4, 1, 3, 2}, 7: {7}} {
-		if got := median(v); got != want {
+		if got := host.Median(v); got != want {
 			t.Errorf("median of %v is %v", v, got)
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/chronik-stream/chronik/bench/bar"
+	"github.com/chronik-stream/chronik/bench/host"
 )
 
 // comparison is one row of an experiment that ran on both brokers in interleaved pairs.
@@ -289,8 +290,8 @@ func ratios(w *workload, pairs []pair, i int) (list []ratio) {
 			continue
 		}
 		r := ratio{
-			Name: f.Name, Unit: f.Unit, Median: median(both), Low: slices.Min(both), High: slices.Max(both),
-			Ours: median(ours), Theirs: median(theirs),
+			Name: f.Name, Unit: f.Unit, Median: host.Median(both), Low: slices.Min(both), High: slices.Max(both),
+			Ours: host.Median(ours), Theirs: host.Median(theirs),
 		}
 		if b, judged := w.Bars[f.Name]; judged {
 			b.Judge(r.Median)
@@ -312,7 +313,7 @@ func own(w *workload, pairs []pair, i int) (list []ratio) {
 		for _, p := range pairs {
 			ours = append(ours, p.ours[i].figures()[at].Value)
 		}
-		r := ratio{Name: f.Name, Unit: f.Unit, Ours: median(ours)}
+		r := ratio{Name: f.Name, Unit: f.Unit, Ours: host.Median(ours)}
 		if judged {
 			b.Judge(r.Ours)
 			r.Bar = &b
@@ -320,9 +321,4 @@ func own(w *workload, pairs []pair, i int) (list []ratio) {
 		list = append(list, r)
 	}
 	return list
-}
-
-func median(v []float64) float64 {
-	sorted := slices.Sorted(slices.Values(v))
-	return (sorted[(len(sorted)-1)/2] + sorted[len(sorted)/2]) / 2
 }

@@ -6,16 +6,14 @@ import (
 	"io"
 	"os/exec"
 	"time"
+
+	"github.com/chronik-stream/chronik/bench/host"
 )
 
 const (
 	kafkaVersion  = "4.4.0"
 	fetchDeadline = 10 * time.Minute
 	kafkaScript   = "integration/reference.sh" // runs Kafka behind the command line of chronik
-
-	// kafkaJVM holds the JVM options of Kafka's own start script.
-	kafkaJVM = "-Xmx1G -Xms1G -server -XX:+UseG1GC -XX:MaxGCPauseMillis=20 -XX:InitiatingHeapOccupancyPercent=35 " +
-		"-XX:+ExplicitGCInvokesConcurrent -XX:MaxInlineLevel=15 -Djava.awt.headless=true"
 )
 
 // kafkas returns two configurations of Kafka: its defaults, and one thread per core of a small machine. Chronik is
@@ -23,7 +21,7 @@ const (
 func kafkas() []product {
 	kafka := product{
 		name: "Kafka " + kafkaVersion, bin: kafkaScript,
-		env:     []string{"CHRONIK_REFERENCE=" + kafkaVersion, "CHRONIK_REFERENCE_JVM=" + kafkaJVM},
+		env:     []string{"CHRONIK_REFERENCE=" + kafkaVersion, "CHRONIK_REFERENCE_JVM=" + host.KafkaJVM},
 		modes:   map[flushMode]string{flushOS: "log.flush.interval.messages=9223372036854775807", flushSync: "log.flush.interval.messages=1"},
 		cluster: kafkaCluster, replicates: func(m member) string { return m.replication },
 	}

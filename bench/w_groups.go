@@ -76,7 +76,7 @@ func (c rebalanceCase) run(ctx context.Context, l *lab, t Target, w *workload) (
 	joins := float64(c.groups * c.members * len(rounds))
 	return []Row{factRow(w, []Fact{
 		{"until all groups have formed", milliseconds(formed), "ms"},
-		{"until all groups have rebalanced, median", median(rounds), "ms"},
+		{"until all groups have rebalanced, median", host.Median(rounds), "ms"},
 		{"broker CPU per member that joins", milliseconds(after.Broker-before.Broker) / joins, "ms"},
 	})}, nil
 }

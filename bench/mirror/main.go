@@ -10,7 +10,6 @@ import (
 	"io"
 	"os"
 	"path/filepath"
-	"slices"
 
 	"github.com/chronik-stream/chronik/bench/host"
 	"github.com/chronik-stream/chronik/integration/fleet"
@@ -96,6 +95,5 @@ func median(n int, value func(int) float64) float64 {
 	for i := range values {
 		values[i] = value(i)
 	}
-	slices.Sort(values)
-	return (values[(n-1)/2] + values[n/2]) / 2
+	return host.Median(values)
 }
