@@ -93,7 +93,7 @@ test-replication: build test-long ## Replication and storage: simulators, seeded
 
 test-clients: build fuzz-seeded ## The protocol: stock clients, Apache Kafka beside Chronik, the manual's commands (needs root)
 	./integration/setup.sh clients
-	$(SUITE) ./integration ./integration/parity ./integration/schemas ./integration/mirror
+	$(SUITE) ./integration ./integration/parity ./integration/schemas ./integration/mirror ./integration/queues
 
 test-search: build ## Search and ingest under faults, against scans and the requests of log shippers
 	./integration/setup.sh search
@@ -237,6 +237,18 @@ mirror-test: build ## Mirror from Apache Kafka 4.4, 3.9 and 2.8 under faults, mo
 bench-mirror: build ## Copy a backlog from Apache Kafka with a mirror topic and with MirrorMaker 2: 4 minutes
 	./integration/setup.sh clients mirrormaker
 	$(GO) run ./bench/mirror $(BENCHFLAGS)
+
+.PHONY: queue-test bench-queues
+queue-test: export CHRONIK_QUEUES = 1
+queue-test: build ## Share groups with Kafka's tools, franz-go and confluent-kafka on three nodes, and beside Apache Kafka (needs root)
+	./integration/setup.sh clients
+	$(SUITE) -v ./integration/queues
+	$(SUITE) -v -run '^Test(ParityOfQueues|QueuesPage)$$' ./integration/parity ./integration
+	$(GO) run ./bench/queues --pairs 1 --records 50000 --consumers 2
+
+bench-queues: build ## Drain a backlog with 1, 16 and 64 share consumers, from Chronik and from Apache Kafka: 5 minutes
+	./integration/setup.sh clients
+	$(GO) run ./bench/queues $(BENCHFLAGS)
 
 soak: MINUTES = 80
 soak: ## Add MINUTES under load and faults, on CLUSTERS at once, to docs/soak.tsv, and say what its hours allow; RELEASE=TAG starts over
