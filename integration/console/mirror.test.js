@@ -10,7 +10,7 @@ const shows = (page, name, value) =>
   );
 
 browserTest("a mirror topic is read-only, and shows its lag and why it has stopped", "root", async (page) => {
-  cli("mirror", "add", "old", "events");
+  cli("mirror", "add", "old", "events", "-c", "search.enable=true");
   await api("users", { user: "reader", password });
   cli("acl", "create", "reader", "describe", "--topic", "events");
   await page.goto("topics");
@@ -30,6 +30,8 @@ browserTest("a mirror topic is read-only, and shows its lag and why it has stopp
   await shows(page, "Mirror lag", "Unknown");
   await press(page, "Runbook");
   await see(page, "Start the source");
+  await page.goto("search?topic=events");
+  await see(page, "mirror topic events is in state unreachable");
   await page.goto("topics");
   await see(page, "Mirror stopped");
   assert.doesNotMatch(await page.innerText("table"), /Healthy/);

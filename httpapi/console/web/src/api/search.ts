@@ -37,7 +37,13 @@ export interface SearchResponse {
   _shards: { failures?: { index: string; shard: number; reason: { reason: string } }[] };
   hits: { total?: { value: number }; hits: Hit[] };
   aggregations?: Record<string, Filtered<Terms | Timeline>>;
-  _chronik: { snapshot: Snapshot; unknown_fields?: string[]; reading?: string; partitions: { lag: number }[] };
+  _chronik: {
+    snapshot: Snapshot;
+    unknown_fields?: string[];
+    reading?: string;
+    warnings?: string[];
+    partitions: { lag: number }[];
+  };
 }
 
 /** Quotes a name that the API would take for many topics. */

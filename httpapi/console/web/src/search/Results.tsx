@@ -139,6 +139,11 @@ export function Results({ search, fields, tailing }: { search: Search; fields?: 
         <Incomplete failures={failures} />
         <Skipped records={feed.skipped} />
         {first?._chronik.reading && !feed.error && <Notice tone="warn">{neutral(first._chronik.reading)}</Notice>}
+        {first?._chronik.warnings?.map((warning) => (
+          <Notice key={warning} tone="warn">
+            {neutral(warning)}
+          </Notice>
+        ))}
         {needsHeaders && (
           <Notice tone="accent" action={!many && <IndexHeaders topic={search.topic} />}>
             Headers can be searched only in a topic with search.headers=true.

@@ -31,7 +31,7 @@ function problemsOf(mirror: MirrorLine): { title: string; detail: string }[] {
   if (mirror.stale)
     problems.push({
       title: "The mirror is stale",
-      detail: "It was behind for longer than delete.retention.ms, and may keep records that the source has deleted.",
+      detail: "It may have missed tombstones, and so may keep records that the source has deleted.",
     });
   if (mirror.skipped_offsets > 0)
     problems.push({
