@@ -193,9 +193,9 @@ func TestDeadLettersOfUnusualRecords(t *testing.T) {
 	n.write("t", "x")
 	w.expect(1, "5-5/1")
 	w.ack(5, 5, ackReject)
-	if got := n.metric("chronik_share_dead_letters_owed"); got != 1 {
-		t.Errorf("%v letters are owed", got)
-	}
+	until(t, "the metrics show no owed letter", func() bool {
+		return strings.Contains(n.askAs(http.MethodGet, "/metrics", "", "").Body.String(), `chronik_share_dead_letters_owed{group="q",tenant=""} 1`)
+	})
 	if codes := errorsIn(n.raw().ask(&kmsg.DeleteGroupsRequest{Groups: []string{"q"}}, 2)); !slices.Equal(codes, []int16{kerr.NonEmptyGroup.Code}) {
 		t.Errorf("deleting a group that owes a letter: %v", codes)
 	}

@@ -116,6 +116,9 @@ func TestVirtualShareDeliversReusedOffsets(t *testing.T) {
 				if first > 1 {
 					t.Fatalf("the log has lost nothing: it continues at %d", first)
 				}
+				c.eventually(5*time.Second, "the lag leaves out the new records", func() bool {
+					return c.node(3).b.queueState("", "u").Lag(0, first+3000) == 3000
+				})
 				c.worker("a", "u").expect(2, fmt.Sprintf("%d-%d/1", first, first+1), "new", "new")
 			})
 		})

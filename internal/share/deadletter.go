@@ -51,6 +51,7 @@ func (q *queue) writeDeadLetters() {
 		}
 		err := q.writeSome(owed)
 		<-q.node.writers
+		q.lettersFail.Store(err != nil)
 		if err == nil {
 			pause = retryPause
 			continue

@@ -51,23 +51,26 @@ func (m *metrics) add(c counts) {
 }
 
 var owedDesc = prometheus.NewDesc("chronik_share_dead_letters_owed",
-	"Dead letters of the partitions that this node leads which are not written yet. Staying above 0: the dead letter topic rejects them.",
+	"Dead letters that wait in the partitions that this node leads, because the last attempt to write them has failed.",
 	[]string{"tenant", "group"}, nil)
 
 // maxGroupLabel is the length to which the lag metrics cut a group id too.
 const maxGroupLabel = 255
 
-// owedCollector has a series only for the groups that owe dead letters.
+// owedCollector has a series only for the groups whose dead letters fail. A busy group nearly always has some on
+// their way, which must not raise an alert.
 type owedCollector struct{ node *Node }
 
 func (owedCollector) Describe(to chan<- *prometheus.Desc) { to <- owedDesc }
 
 func (c owedCollector) Collect(to chan<- prometheus.Metric) {
 	img, owed := c.node.o.Meta.Image(), map[raftmeta.GroupKey]int64{}
-	for s := range img.AllShares() {
-		if n := s.Owed(); n > 0 && leaderOf(img, s.TopicPartition).Leader == c.node.o.NodeID {
-			label := strings.ToValidUTF8(s.Group[:min(len(s.Group), maxGroupLabel)], "\uFFFD")
-			owed[raftmeta.GroupKey{Tenant: s.Tenant, ID: label}] += n
+	for _, g := range c.node.groups() {
+		label := raftmeta.GroupKey{Tenant: g.Tenant, ID: strings.ToValidUTF8(g.ID[:min(len(g.ID), maxGroupLabel)], "\uFFFD")}
+		for _, q := range c.node.queuesOf(g) {
+			if stored := img.Share(g.Tenant, g.ID, q.id); stored != nil && q.lettersFail.Load() {
+				owed[label] += stored.Owed()
+			}
 		}
 	}
 	for g, n := range owed {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/chronik-stream/chronik/hosting"
@@ -28,6 +29,8 @@ type queue struct {
 	stateEpoch  uint64
 	closed      context.Context
 	markClosed  context.CancelFunc
+
+	lettersFail atomic.Bool // the last write of dead letters has failed
 
 	// reading lets one fetch at a time select records. It is held during reads of the log, and taken before mu.
 	reading sync.Mutex

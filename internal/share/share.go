@@ -15,6 +15,7 @@ package share
 import (
 	"context"
 	"errors"
+	"iter"
 	"log/slog"
 	"sync"
 	"time"
@@ -94,28 +95,34 @@ func (n *Node) Config(g raftmeta.GroupKey) config.ShareGroup {
 	return n.o.Settings.Broker().ShareGroup.With(overrides)
 }
 
-// Run follows the metadata until ctx ends. It drops the share-partitions that this node has lost, and loads those that
-// owe dead letters, because no consumer may come for them.
+// Run follows the metadata until ctx ends. It drops the share-partitions that this node has lost, and loads those that it
+// has gained. No consumer may come for them, but their dead letters are due, and their lag is right only once they
+// have been compared with the log.
 func (n *Node) Run(ctx context.Context) error {
 	subscription := n.o.Meta.Subscribe()
 	defer subscription.Close()
 	var retry <-chan time.Time
 	for {
+		changes := raftmeta.Changes{All: true}
 		select {
 		case <-ctx.Done():
 			return nil
 		case <-retry:
+			retry = nil
 		case <-subscription.Changed():
-			changes, _, _ := subscription.Take()
-			if !changes.All && len(changes.Topics) == 0 {
-				n.dropStale(changes.Groups)
-				continue
-			}
+			changes, _, _ = subscription.Take()
 		}
-		n.dropStale(n.groups())
-		retry = nil
-		if !n.resumeDeadLetters() {
-			retry = time.After(retryPause)
+		complete := true
+		if changes.All || len(changes.Topics) > 0 {
+			n.dropStale(n.groups())
+			complete = n.loadLed(n.o.Meta.Image().AllShares())
+		}
+		n.dropStale(changes.Groups)
+		for _, g := range changes.Groups {
+			complete = n.loadLed(n.o.Meta.Image().Shares(g.Tenant, g.ID)) && complete
+		}
+		if !complete && retry == nil {
+			retry = time.After(time.Second)
 		}
 	}
 }
@@ -161,12 +168,12 @@ func (n *Node) drop(q *queue) {
 	}
 }
 
-// resumeDeadLetters reports false if a replica is not ready for its role yet.
-func (n *Node) resumeDeadLetters() (complete bool) {
+// loadLed loads those of the shares that this node leads. It reports false if a replica is not ready for that role yet.
+func (n *Node) loadLed(shares iter.Seq[*raftmeta.Share]) (complete bool) {
 	img := n.o.Meta.Image()
 	complete = true
-	for s := range img.AllShares() {
-		if s.Owed() == 0 || leaderOf(img, s.TopicPartition).Leader != n.o.NodeID {
+	for s := range shares {
+		if leaderOf(img, s.TopicPartition).Leader != n.o.NodeID {
 			continue
 		}
 		h := n.o.Host.Get(hosting.Key{Topic: s.TopicID, Number: s.Partition})
@@ -196,6 +203,9 @@ func (n *Node) queue(g raftmeta.GroupKey, h *hosting.Partition) (*queue, error) 
 	n.mu.Lock()
 	q := n.queues[g][id]
 	n.mu.Unlock()
+	if n.life.Err() != nil {
+		return nil, partition.ErrNotLeader
+	}
 	if q != nil {
 		if q.host == h && q.isCurrent(n.o.Meta.Image()) {
 			return q, nil
