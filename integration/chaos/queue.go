@@ -61,8 +61,11 @@ func (q *queueLoad) configure(ctx context.Context) error {
 	defer cl.Close()
 	ctx, cancel := context.WithTimeout(ctx, startDeadline)
 	defer cancel()
-	configs := map[string]*string{"errors.deadletterqueue.group.enable": new("true"), "segment.bytes": new("1048576")}
-	if _, err := kadm.NewClient(cl).CreateTopic(ctx, q.deadLetters.Partitions, int16(min(3, len(q.seeds))), configs, q.deadLetters.Name); err != nil {
+	replicas := min(3, len(q.seeds))
+	configs := map[string]*string{
+		"errors.deadletterqueue.group.enable": new("true"), "segment.bytes": new("1048576"), "min.insync.replicas": new(fmt.Sprint(max(1, replicas-1))),
+	}
+	if _, err := kadm.NewClient(cl).CreateTopic(ctx, q.deadLetters.Partitions, int16(replicas), configs, q.deadLetters.Name); err != nil {
 		return err
 	}
 	return fleet.Eventually(ctx, func() error { // a node may not know the topic yet

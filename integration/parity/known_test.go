@@ -78,7 +78,7 @@ var known = []knownDifference{
 // knownOfRights are the differences that only the ACL comparison finds.
 var knownOfRights = []knownDifference{
 	{`Produce.*Kafka TRANSACTIONAL_ID_AUTHORIZATION_FAILED, Chronik TOPIC_AUTHORIZATION_FAILED`, "both rights are missing, and Chronik reads no batch before it has checked the topic"},
-	{`^ShareFetch.*: Topics\[\]: Kafka has not, Chronik has it`, "Kafka leaves out a partition whose state it has not loaded yet"},
+	{`^ShareFetch v\d: with \[.*: Topics\[\]: Kafka has not, Chronik has it`, "Kafka leaves out a partition whose state it has not loaded yet"},
 }
 
 // knownOfQueues are the differences that only TestParityOfQueues finds.

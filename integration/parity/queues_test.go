@@ -53,16 +53,16 @@ type ack struct {
 
 func acks(first, last int64, types ...int8) ack { return ack{first, last, types} }
 
-// queue is a share group that reads a topic of the same name, with one partition.
-type queue struct {
+// shareGroup is a share group that reads a topic of the same name, with one partition.
+type shareGroup struct {
 	*session
 	group  string
 	epochs map[string]int32 // by member: the next session epoch
 }
 
 // queue returns a share group whose member "a" has the partition. The topic has two batches, of three and two records.
-func (s *session) queue(name string, configs ...configOp) *queue {
-	q := &queue{s, s.name(name), map[string]int32{}}
+func (s *session) queue(name string, configs ...configOp) *shareGroup {
+	q := &shareGroup{s, s.name(name), map[string]int32{}}
 	s.create(newTopic(q.group))
 	q.produce("a", "b", "c")
 	q.produce("d", "e")
@@ -79,7 +79,7 @@ func (s *session) queue(name string, configs ...configOp) *queue {
 }
 
 // await repeats a request to one broker until done accepts the response.
-func (q *queue) await(p *peer, what string, req kmsg.Request, done func(kmsg.Response) bool) {
+func (q *shareGroup) await(p *peer, what string, req kmsg.Request, done func(kmsg.Response) bool) {
 	q.t.Helper()
 	for deadline := time.Now().Add(answerDeadline); ; time.Sleep(retryPause) {
 		resp, err := p.ask(req)
@@ -92,12 +92,12 @@ func (q *queue) await(p *peer, what string, req kmsg.Request, done func(kmsg.Res
 	}
 }
 
-func (q *queue) configure(configs ...configOp) {
+func (q *shareGroup) configure(configs ...configOp) {
 	q.ask("configure the group", alter(false, changes(groupResource, q.group, configs...)))
 	q.ask("what came of it", describe(keysOf(groupResource, q.group, configs[0].Name)))
 }
 
-func (q *queue) produce(values ...string) {
+func (q *shareGroup) produce(values ...string) {
 	q.askEach("jobs", func(p *peer) kmsg.Request {
 		return &kmsg.ProduceRequest{Acks: -1, TimeoutMillis: patience, Topics: []kmsg.ProduceRequestTopic{{
 			Topic: q.group, TopicID: p.id(q.group), Partitions: []kmsg.ProduceRequestTopicPartition{{Records: q.batch(values...)}},
@@ -131,18 +131,44 @@ func carrying(list ...ack) fetchOption {
 	}
 }
 
-func (q *queue) fetch(what, member string, options ...fetchOption) {
+func (q *shareGroup) fetchRequest(p *peer, member string, options ...fetchOption) *kmsg.ShareFetchRequest {
+	req := &kmsg.ShareFetchRequest{
+		Version: q.version(int16(kmsg.ShareFetch)), GroupID: &q.group, MemberID: &member, ShareSessionEpoch: q.epochs[member],
+		MaxWaitMillis: patience, MinBytes: 1, MaxBytes: 1 << 20, MaxRecords: 500, BatchSize: 500,
+		Topics: []kmsg.ShareFetchRequestTopic{{TopicID: p.id(q.group), Partitions: []kmsg.ShareFetchRequestTopicPartition{{}}}},
+	}
+	for _, change := range options {
+		change(req)
+	}
+	return req
+}
+
+// open opens sessions until one gets records, and compares those. Kafka loads a state, and releases the records of an ended
+// session, in the background. A fetch can come back empty meanwhile.
+func (q *shareGroup) open(what, member string, options ...fetchOption) {
+	q.t.Helper()
+	var got [2]kmsg.Response
+	for i, p := range []*peer{q.kafka, q.chronik} {
+		q.await(p, what, q.fetchRequest(p, member, append(options, inEpoch(0), briefly)...), func(r kmsg.Response) bool {
+			got[i] = r
+			topics := r.(*kmsg.ShareFetchResponse).Topics
+			return len(topics) > 0 && len(topics[0].Partitions[0].AcquiredRecords) > 0
+		})
+	}
+	for _, d := range compare(got[0], got[1]) {
+		d.where = fmt.Sprintf("ShareFetch v%d: %s: %s", got[0].GetVersion(), what, d.where)
+		if !q.isKnown(d) {
+			q.t.Error(d)
+		}
+	}
+	q.epochs[member] = 1
+}
+
+func (q *shareGroup) fetch(what, member string, options ...fetchOption) {
 	q.t.Helper()
 	var epoch int32
 	resp, _ := q.askEach(what, func(p *peer) kmsg.Request {
-		req := &kmsg.ShareFetchRequest{
-			GroupID: &q.group, MemberID: &member, ShareSessionEpoch: q.epochs[member],
-			MaxWaitMillis: patience, MinBytes: 1, MaxBytes: 1 << 20, MaxRecords: 500, BatchSize: 500,
-			Topics: []kmsg.ShareFetchRequestTopic{{TopicID: p.id(q.group), Partitions: []kmsg.ShareFetchRequestTopicPartition{{}}}},
-		}
-		for _, change := range options {
-			change(req)
-		}
+		req := q.fetchRequest(p, member, options...)
 		epoch = req.ShareSessionEpoch
 		return req
 	})
@@ -150,7 +176,7 @@ func (q *queue) fetch(what, member string, options ...fetchOption) {
 }
 
 // advance counts a request that Kafka has not rejected as a whole.
-func (q *queue) advance(member string, epoch int32, resp kmsg.Response) {
+func (q *shareGroup) advance(member string, epoch int32, resp kmsg.Response) {
 	if resp != nil && refusal(resp) == 0 {
 		q.epochs[member] = epoch + 1
 	}
@@ -168,12 +194,12 @@ func acknowledgment(group, member string, epoch int32, topic [16]byte, list ...a
 	}}}
 }
 
-func (q *queue) acknowledge(what, member string, list ...ack) {
+func (q *shareGroup) acknowledge(what, member string, list ...ack) {
 	q.t.Helper()
 	q.acknowledgeWith(what, member, func(*kmsg.ShareAcknowledgeRequest) {}, list...)
 }
 
-func (q *queue) acknowledgeWith(what, member string, change func(*kmsg.ShareAcknowledgeRequest), list ...ack) {
+func (q *shareGroup) acknowledgeWith(what, member string, change func(*kmsg.ShareAcknowledgeRequest), list ...ack) {
 	q.t.Helper()
 	var epoch int32
 	resp, _ := q.askEach(what, func(p *peer) kmsg.Request {
@@ -185,7 +211,7 @@ func (q *queue) acknowledgeWith(what, member string, change func(*kmsg.ShareAckn
 	q.advance(member, epoch, resp)
 }
 
-func askAboutShareSessions(q *queue) {
+func askAboutShareSessions(q *shareGroup) {
 	ackInEpoch := func(what string, epoch int32, list ...ack) {
 		q.acknowledgeWith(what, "a", func(r *kmsg.ShareAcknowledgeRequest) { r.ShareSessionEpoch = epoch }, list...)
 	}
@@ -198,7 +224,7 @@ func askAboutShareSessions(q *queue) {
 	q.fetch("no member", "a", func(r *kmsg.ShareFetchRequest) { r.MemberID = nil })
 	q.fetch("an empty member id", "")
 	q.fetch("open with an acknowledgment", "a", carrying(acks(0, 0, accept)))
-	q.fetch("open", "a")
+	q.open("open", "a")
 	q.fetch("all records are held", "a", briefly)
 	q.fetch("an old epoch", "a", inEpoch(1))
 	q.fetch("an epoch to come", "a", inEpoch(9))
@@ -208,10 +234,10 @@ func askAboutShareSessions(q *queue) {
 	q.acknowledge("a record from the session before", "a", acks(0, 0, accept))
 	ackInEpoch("close", -1, acks(1, 2, accept))
 	q.fetch("after the close", "a", inEpoch(2))
-	q.fetch("what the close has released", "a", inEpoch(0))
+	q.open("what the close has released", "a")
 	q.kafka.hangUp()
 	q.chronik.hangUp()
-	q.fetch("what a disconnect has released", "b")
+	q.open("what a disconnect has released", "b")
 	q.fetch("after the disconnect", "a")
 
 	q.fetch("a topic that is not there", "c", briefly, func(r *kmsg.ShareFetchRequest) { r.Topics[0].TopicID = q.kafka.id(unknownTopic) })
@@ -226,8 +252,8 @@ func askAboutShareSessions(q *queue) {
 	q.fetch("close with an acknowledgment", "b", inEpoch(-1), carrying(acks(3, 5, accept)))
 }
 
-func askToAcknowledge(q *queue) {
-	q.fetch("open", "a")
+func askToAcknowledge(q *shareGroup) {
+	q.open("open", "a")
 	q.fetch("open a second session", "b", briefly)
 	q.acknowledge("nothing", "a")
 	q.acknowledge("the record of another member", "b", acks(0, 0, accept))
@@ -261,12 +287,12 @@ func askToAcknowledge(q *queue) {
 	q.fetch("accept them", "a", briefly, carrying(acks(5, 6, accept)))
 }
 
-func askToRenew(q *queue) {
+func askToRenew(q *shareGroup) {
 	announced := func(r *kmsg.ShareAcknowledgeRequest) { r.IsRenewAck = true }
 	onlyRenewing := func(r *kmsg.ShareFetchRequest) {
 		r.IsRenewAck, r.MaxWaitMillis, r.MinBytes, r.MaxBytes, r.MaxRecords = true, 0, 0, 0, 0
 	}
-	q.fetch("open", "a")
+	q.open("open", "a")
 	q.produce("f")
 	q.acknowledgeWith("renew", "a", announced, acks(0, 4, renew))
 	q.acknowledgeWith("renew and accept", "a", announced, acks(0, 1, renew, accept))
@@ -274,14 +300,16 @@ func askToRenew(q *queue) {
 	q.acknowledgeWith("announce a renewal, and accept", "a", announced, acks(2, 2, accept))
 	q.fetch("renew", "a", onlyRenewing, carrying(acks(3, 4, renew)))
 	q.fetch("renew and ask for records", "a", func(r *kmsg.ShareFetchRequest) { r.IsRenewAck = true }, carrying(acks(3, 4, renew)))
-	q.configure(set("share.renew.acknowledge.enable", "false"), set("share.record.lock.duration.ms", "20000"))
-	q.acknowledgeWith("renew against the group's config", "a", announced, acks(0, 0, renew))
 	q.fetch("accept after a renewal", "a", carrying(acks(0, 0, accept)))
+
+	q = q.queue("not-renewed", set("share.renew.acknowledge.enable", "false"), set("share.record.lock.duration.ms", "20000"))
+	q.open("open", "a")
+	q.acknowledgeWith("renew against the group's config", "a", announced, acks(0, 0, renew))
 }
 
-func askForRecordLimits(q *queue) {
+func askForRecordLimits(q *shareGroup) {
 	const batchOptimized, recordLimit = 0, 1
-	q.fetch("a part of a batch", "a", atMost(2, recordLimit))
+	q.open("a part of a batch", "a", atMost(2, recordLimit))
 	q.fetch("across two batches", "b", atMost(2, recordLimit))
 	q.fetch("the rest", "a", atMost(2, recordLimit))
 	q.acknowledge("release", "a", acks(0, 1, release))
@@ -302,7 +330,7 @@ func askForDeadLetters(s *session) {
 		s.create(configured(target, "errors.deadletterqueue.group.enable", "true"))
 		q := s.queue("copied-"+copied, set("errors.deadletterqueue.topic.name", target),
 			set("errors.deadletterqueue.copy.record.enable", copied), set("share.delivery.count.limit", "2"))
-		q.fetch("open", "a")
+		q.open("open", "a")
 		q.acknowledge("reject one, and release one", "a", acks(0, 4, accept, reject, accept, release, gap))
 		q.fetch("the last delivery", "a")
 		q.acknowledge("release it again", "a", acks(3, 3, release))

@@ -180,6 +180,15 @@ func TestClientsSurviveAKilledNode(t *testing.T) {
 		}
 	}
 
+	beat := kmsg.ShareGroupHeartbeatRequest{GroupID: "foreign", MemberID: "a", SubscribedTopicNames: []string{"jobs"}}
+	resp, err := beat.RequestWith(s.bounded(), s.clientOf("worker"))
+	if err == nil {
+		err = kerr.ErrorForCode(resp.ErrorCode)
+	}
+	if !errors.Is(err, kerr.GroupAuthorizationFailed) {
+		t.Errorf("the worker joins a group without an ACL: %v", err)
+	}
+
 	coordinator := kadm.NewClient(s.client()).FindGroupCoordinators(s.bounded(), "work-java")["work-java"]
 	testutil.Must(t, coordinator.Err)
 	s.produce("jobs", jobs("during", backlog)...)
@@ -201,15 +210,6 @@ func TestClientsSurviveAKilledNode(t *testing.T) {
 			}
 			rejecters[string(r.Headers[group].Value)] = true
 		}
-	}
-
-	beat := kmsg.ShareGroupHeartbeatRequest{GroupID: "foreign", MemberID: "a", SubscribedTopicNames: []string{"jobs"}}
-	resp, err := beat.RequestWith(s.bounded(), s.clientOf("worker"))
-	if err == nil {
-		err = kerr.ErrorForCode(resp.ErrorCode)
-	}
-	if !errors.Is(err, kerr.GroupAuthorizationFailed) {
-		t.Errorf("the worker joins a group without an ACL: %v", err)
 	}
 }
 
