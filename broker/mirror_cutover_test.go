@@ -8,13 +8,16 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-stream/chronik/auth"
 	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/mirror"
+	"github.com/chronik-stream/chronik/internal/testkit/testutil"
 	"github.com/chronik-stream/chronik/kafkaapi"
+	"github.com/chronik-stream/chronik/raftmeta"
 )
 
 // mirrorWithGroup mirrors topics of three records, in which the group g is at offset 1.
@@ -139,8 +142,88 @@ func TestMirrorReportsWhatArrivesDuringTheCutOver(t *testing.T) {
 	expect("quiet", "", "")
 	s.command("/promote", `"topics":".*"`, http.StatusConflict, "promoted already")
 	for topic := range s.b.meta.Image().Topics("") {
-		if len(config.WithoutMirror(topic.Config)) != len(topic.Config) {
+		if len(config.WithoutMirror(topic.Config)) != len(topic.Config)-1 { // the cluster id stays
 			t.Errorf("%s keeps the configs %v", topic.Name, topic.Config)
 		}
 	}
+}
+
+func TestMirrorIsNotPromotedOverLocalLookalikes(t *testing.T) {
+	t.Parallel()
+	s := newMirrorSite(t, 1)
+	s.mirrorWithGroup("t1", "t2")
+	until(t, "the trial cannot commit", func() bool { return s.commitAt("g", "t1", 3) })
+	s.command("/promote", `"topics":"t1"`, http.StatusConflict, "group g was not moved, but has higher offsets in t1")
+	s.command("/move-group", `"group":"g","overwrite":true`, http.StatusOK, `"t1"`)
+	until(t, "the moved group cannot commit", func() bool { return s.commitAt("g", "t1", 3) })
+	s.command("/promote", `"topics":"t1"`, http.StatusOK, `"t1"`)
+
+	s.source.createTopic("t3", 1)
+	s.createTopic("t3", 1)
+	s.command("/promote", `"topics":"t.*"`, http.StatusConflict, "t3 matches at the source, but the topic of that name here is not a copy")
+	s.command("/promote", `"topics":"t[12]"`, http.StatusOK, `"t2"`)
+}
+
+func TestPromotionMovesShareGroups(t *testing.T) {
+	t.Parallel()
+	s := newMirrorSite(t, 1)
+	s.mirrorWithGroup("t")
+	s.source.b.openQueue(t, "", "t")
+	w := s.source.worker("a", "t")
+	w.expect(2, "0-1/1")
+	w.ack(0, 0, ackAccept)
+	heartbeat := func(epoch int32) bool {
+		req := &kmsg.ShareGroupHeartbeatRequest{GroupID: "q", MemberID: "a", MemberEpoch: epoch, SubscribedTopicNames: []string{"t"}}
+		return len(errorsIn(s.source.raw().ask(req, 1))) == 0
+	}
+	until(t, "the member cannot join", func() bool { return heartbeat(0) })
+	s.command("/promote", `"topics":"t"`, http.StatusConflict, "group q has members at the source that read t")
+	until(t, "the member cannot leave", func() bool { return heartbeat(-1) })
+	s.command("/move-group", `"group":"q"`, http.StatusConflict, "is a share group")
+	s.command("/promote", `"topics":"t"`, http.StatusOK, `"q"`)
+	s.worker("a", "t").expect(1, "1-1/1", "b")
+}
+
+func TestMirrorNoticesPurgesUnderNewerConfigs(t *testing.T) {
+	t.Parallel()
+	s := newMirrorSite(t, 1, func(o *Options) { o.Config["mirror.sync.interval.ms"] = "3600000" })
+	s.source.createTopic("t", 1)
+	s.source.write("t", "secret")
+	s.add(`"topics":"t","configs":{}`)
+	s.awaitCopy("t")
+	s.propose(&raftmeta.SetConfig{Type: raftmeta.BrokerResource, Change: raftmeta.ConfigChange{
+		Ops: []raftmeta.ConfigOp{{Key: "mirror.max.bytes.per.second", Value: "1"}},
+	}})
+	s.b.host.CatchUp()
+	s.source.write("t", "holds the mirror back")
+	s.awaitCopy("t")
+	s.source.alterTopic("t", "cleanup.policy", "compact")
+	s.source.alterTopic("t", "delete.retention.ms", "1")
+	s.source.write("t", "b", "c")
+	l := s.source.replicaOf("t").Log()
+	testutil.Must(t, l.Roll())
+	until(t, "the source is not compacted", func() bool {
+		_, err := l.Compact(t.Context())
+		return err == nil && len(committedRecords(s.source.replicaOf("t"))) == 1
+	})
+	s.propose(&raftmeta.SetConfig{Type: raftmeta.BrokerResource, Change: raftmeta.ConfigChange{Replace: true}})
+	until(t, "the topic is not stale", func() bool { return s.status("t").Stale })
+}
+
+func TestMirrorStopsAtAGapThatIsTooSmallForItsAbortMarkers(t *testing.T) {
+	t.Parallel()
+	s := newMirrorSite(t, 1)
+	s.source.createTopic("t", 1)
+	first, second := s.source.transactor("first", time.Minute), s.source.transactor("second", time.Minute)
+	first.want(nil, first.write(12, "t", "a"))
+	second.want(nil, second.write(12, "t", "b"))
+	s.add(`"topics":"t"`)
+	s.awaitCopy("t")
+	s.outage("t", func() {
+		second.want(nil, second.end(5, false))
+		second.await("CompleteAbort")
+		s.source.deleteBefore("t", 3)
+		s.source.write("t", "c")
+	})
+	s.awaitState("t", mirror.Diverged)
 }

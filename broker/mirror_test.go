@@ -420,6 +420,8 @@ func TestMirrorPausesAtLimits(t *testing.T) {
 	if lag := s.status("t").Lag; lag != -1 {
 		t.Errorf("a paused topic has lag %d", lag)
 	}
+	s.source.deleteBefore("t", 1)
+	until(t, "a paused mirror keeps what its source has deleted", func() bool { return s.replicaOf("t").Offsets().Start == 1 })
 	disk.full.Store(false)
 	s.awaitCopy("t")
 }

@@ -92,7 +92,7 @@ func TestMirrorCommands(t *testing.T) {
 
 	atSource("", "group", "reset", "workers", "--share", "--topic", "orders", "--to", "1")
 	r := command(t, "", "mirror", "promote", "old", "orders")
-	if r.code != 0 || !strings.Contains(r.stdout, "Promoted topic orders") || !strings.Contains(r.stderr, "share groups [workers]") {
+	if r.code != 0 || !strings.Contains(r.stdout, "Promoted topic orders") || !strings.Contains(r.stdout, "group workers") {
 		t.Errorf("promote: %+v", r)
 	}
 	fails(t, 1, "no mirror topic matches", "mirror", "status", "old")

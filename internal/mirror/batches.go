@@ -115,10 +115,12 @@ func (f fetched) firstOffset() int64 {
 	return f.batches[0].BaseOffset()
 }
 
-// isDense reports whether each offset from end on has a record.
+// isDense reports whether each offset from end on has a record or a marker at the source.
 func (f fetched) isDense(end int64) bool {
 	for _, b := range f.batches {
-		end += int64(b.Count())
+		if !isSubstitute(b) {
+			end += int64(b.Count())
+		}
 	}
 	return end == f.next
 }
@@ -150,9 +152,9 @@ func (w *writer) fill(until int64) {
 
 // abort ends open transactions in the first of the offsets that the source has deleted, because their markers may have
 // been there. Otherwise they would block consumers, and then take the outcome of their producer's next transaction.
-func (w *writer) abort(open []log.ProducerInfo, deleted int64) {
+func (w *writer) abort(open []log.ProducerInfo) {
 	slices.SortFunc(open, func(a, b log.ProducerInfo) int { return cmp.Compare(a.TxnStartOffset, b.TxnStartOffset) })
-	for _, p := range open[:min(int64(len(open)), deleted)] {
+	for _, p := range open {
 		w.push(abortAt(w.end, p.ID, p.Epoch))
 	}
 }
@@ -163,6 +165,10 @@ func abortAt(offset, producerID int64, epoch int16) record.Batch {
 	invariant.Check(err == nil, "cannot build a marker: %v", err)
 	record.Batch(marker).Stamp(offset, 0)
 	return marker
+}
+
+func isSubstitute(b record.Batch) bool {
+	return b.IsControl() && b.MaxTimestamp() == record.NoTimestamp
 }
 
 func (w *writer) push(b record.Batch) {
@@ -232,8 +238,7 @@ func compare(ours record.Batch, source []record.Batch) error {
 	if theirs.BaseOffset() != ours.BaseOffset() || theirs.LastOffset() != ours.LastOffset() || theirs.IsControl() != ours.IsControl() {
 		return diverged
 	}
-	replaced := ours.IsControl() && min(ours.MaxTimestamp(), theirs.MaxTimestamp()) == record.NoTimestamp // see abortAt
-	if replaced || theirs.CRC() == ours.CRC() && bytes.Equal(theirs.Payload(), ours.Payload()) {
+	if isSubstitute(ours) || isSubstitute(theirs) || theirs.CRC() == ours.CRC() && bytes.Equal(theirs.Payload(), ours.Payload()) {
 		return nil
 	}
 	digests := map[int64][sha256.Size]byte{}

@@ -1,6 +1,7 @@
 package mirror
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -158,10 +159,12 @@ func (c *copier) copy(ctx context.Context, t *raftmeta.Topic, p *kmsg.FetchRespo
 	if c.checking {
 		return c.check(ctx, t, got)
 	}
-	if err := c.append(ctx, t, got); err != nil {
-		return err
+	appendError := c.append(ctx, t, got)
+	if appendError != nil && stateOf(appendError) != Paused {
+		return appendError
 	}
-	if err := c.followStart(ctx, t, got.start); err != nil {
+	// A partition that is paused for lack of space still deletes, which may end the pause.
+	if err := cmp.Or(appendError, c.followStart(ctx, t, got.start)); err != nil {
 		return stop(Paused, err)
 	}
 	if c.pause > 0 && got.next <= c.offsets.End && got.end > c.offsets.End {
@@ -198,10 +201,22 @@ func (c *copier) verify(got fetched) error {
 func (c *copier) append(ctx context.Context, t *raftmeta.Topic, got fetched) error {
 	end := c.offsets.End
 	got, err := got.after(end)
+	if err == nil && t.Tenant != "" && c.stream.node.o.MayStore(t.Tenant) != nil {
+		err = stop(Paused, errors.New("the tenant has reached its limit storage_bytes: raise it, delete a topic, or lower a retention, "+
+			"for this topic at the source unless it was added with --keep"))
+	}
 	if err != nil || got.next <= end {
 		return err
 	}
 	deleted := min(got.start, got.firstOffset()) // the source has nothing before it
+	var open []log.ProducerInfo
+	if deleted > end {
+		open = c.host.Replica.Log().OpenTransactions()
+	}
+	if int64(len(open)) > max(deleted-end, 0) { // one that stayed open would take the outcome of its producer's next transaction
+		return stop(Diverged, fmt.Errorf("the source has deleted offsets %d to %d, which may have ended any of %d open transactions, "+
+			"and are too few for their abort markers", end, deleted-1, len(open)))
+	}
 	err = c.markIfStale(ctx, t, got)
 	if err == nil && deleted > max(end, c.floor) {
 		err = c.noteSkip(ctx, t, max(end, c.floor), deleted)
@@ -210,9 +225,7 @@ func (c *copier) append(ctx context.Context, t *raftmeta.Topic, got fetched) err
 		return stop(Paused, err)
 	}
 	w := writer{buf: c.stream.buf[:0], base: end, end: end, put: c.put}
-	if deleted > end {
-		w.abort(c.host.Replica.Log().OpenTransactions(), deleted-end)
-	}
+	w.abort(open)
 	w.write(got)
 	c.stream.buf = w.buf
 	return w.err
@@ -250,12 +263,12 @@ func (a *appendAck) Acked(log.Appended, error) {
 // markIfStale sets mirror.stale before records are appended that may lack a tombstone or a marker. That takes both a
 // missing offset, and a lag long enough for the source's compaction to have removed one.
 func (c *copier) markIfStale(ctx context.Context, t *raftmeta.Topic, got fetched) error {
-	cfg := c.host.Config()
-	if !cfg.CleanupCompact || c.offsets.End <= c.floor || t.Config[config.MirrorStale] != "" || got.isDense(c.offsets.End) {
+	if c.offsets.End <= c.floor || t.Config[config.MirrorStale] != "" || got.isDense(c.offsets.End) {
 		return nil
 	}
-	caughtUp := max(notedCaughtUp(t), c.snapshot().caughtUp.UnixMilli())
-	if c.stream.node.o.Now().Sub(time.UnixMilli(caughtUp)) <= cfg.DeleteRetention {
+	behind := c.stream.node.o.Now().Sub(time.UnixMilli(max(notedCaughtUp(t), c.snapshot().caughtUp.UnixMilli())))
+	mayHavePurged := func(cfg *config.TopicConfig) bool { return cfg.CleanupCompact && behind > cfg.DeleteRetention }
+	if !mayHavePurged(c.host.Config()) && !mayHavePurged(c.stream.sourceConfig(ctx, t)) {
 		return nil
 	}
 	c.stream.node.o.Logger.Warn("a compacted mirror topic was behind for longer than delete.retention.ms, and may keep deleted records",

@@ -81,6 +81,9 @@ func TestAnEmptiedMarkerEndsItsTransaction(t *testing.T) {
 		t.Errorf("the marker is at offset %d, of producer %d: %v", b.BaseOffset(), b.ProducerID(), err)
 	}
 
+	if got.isDense(7) {
+		t.Error("the substitute hides that the source has compacted the transaction")
+	}
 	commit, err := record.AppendMarker(nil, producer, record.Marker{Commit: true}, 1000)
 	if err != nil {
 		t.Fatal(err)

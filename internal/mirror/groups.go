@@ -2,6 +2,7 @@ package mirror
 
 import (
 	"context"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"maps"
@@ -14,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/deadline"
 	"github.com/chronik-stream/chronik/raftmeta"
 )
@@ -99,7 +101,17 @@ func (n *Node) MoveGroup(ctx context.Context, req MoveRequest) (MoveResult, erro
 	if errors.Is(err, errHasMembers) {
 		err = reject("group %s has members in this cluster: stop them first", req.Group)
 	}
+	for i := 0; err == nil && i < len(topics); i++ {
+		err = n.changeConfig(ctx, topics[i], raftmeta.ConfigOp{Kind: raftmeta.ConfigAppend, Key: config.MirrorMoved, Value: groupHash(req.Group)})
+	}
 	return result, err
+}
+
+// groupHash stands for a group id in config.MirrorMoved, because an id can be long and have commas.
+func groupHash(group string) string { return fmt.Sprintf("%.8x", sha256.Sum256([]byte(group))) }
+
+func wasMoved(t *raftmeta.Topic, group string) bool {
+	return slices.Contains(config.SplitList(t.Config[config.MirrorMoved]), groupHash(group))
 }
 
 // unmoved drops the topics in which the group has other offsets here, as it does after it has moved with some topics and
@@ -172,6 +184,9 @@ func (r remote) stoppedGroup(ctx context.Context, group string) (groupOffsets, e
 	if !ok {
 		return nil, reject("the source has no group %s, or its user lacks the permission Describe on it", group)
 	}
+	if g.ProtocolType == raftmeta.ShareProtocolType {
+		return nil, reject("group %s is a share group, whose start offsets `chronik mirror promote` copies", group)
+	}
 	if isActive(g) {
 		return nil, reject("group %s has members at the source (state %s): stop them first. "+
 			"A member that did not leave counts until its session times out", group, g.State)
@@ -234,9 +249,9 @@ func (n *Node) current(topics []*raftmeta.Topic) []*raftmeta.Topic {
 // sourceGroups is what the source shows of its consumer groups.
 type sourceGroups struct {
 	offsets map[string]groupOffsets
-	reading map[string][]string // the topics of each group that has members
-	hidden  string              // why these may not be all groups, or ""
-	shares  []string            // the share groups, which are in neither map
+	reading map[string][]string          // the topics of each group that has members
+	hidden  string                       // why these may not be all groups, or ""
+	shares  map[string]kadm.ShareOffsets // the start offsets of share groups, which are not in offsets
 }
 
 // whyUnlisted returns why ListGroups may omit groups, or "". It silently omits those that the user may not describe,
@@ -280,13 +295,17 @@ func (r remote) unstable(ctx context.Context, all sourceGroups, topics []string)
 func (r remote) groups(ctx context.Context) (sourceGroups, error) {
 	ctx, cancel := context.WithTimeout(ctx, requestWait)
 	defer cancel()
-	adm, all := kadm.NewClient(r.Client), sourceGroups{map[string]groupOffsets{}, map[string][]string{}, r.whyUnlisted(ctx), nil}
+	adm, all := kadm.NewClient(r.Client), sourceGroups{map[string]groupOffsets{}, map[string][]string{}, r.whyUnlisted(ctx), map[string]kadm.ShareOffsets{}}
 	listed, err := adm.ListGroups(ctx)
+	var shares []string
 	for _, g := range listed.Sorted() {
 		if g.ProtocolType == raftmeta.ShareProtocolType {
-			all.shares = append(all.shares, g.Group)
+			shares = append(shares, g.Group)
 			delete(listed, g.Group)
 		}
+	}
+	if err == nil {
+		err = r.addShareGroups(ctx, &all, shares)
 	}
 	if err != nil || len(listed) == 0 {
 		return all, err

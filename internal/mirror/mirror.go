@@ -20,6 +20,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"os"
 	"regexp"
 	"slices"
 	"strings"
@@ -94,6 +95,9 @@ func New(life context.Context, o Options) *Node {
 func (n *Node) Run(ctx context.Context) error {
 	if n.o.Sources == "" {
 		return nil
+	}
+	if _, err := os.Stat(n.o.Sources); err != nil {
+		n.o.Logger.Warn("cannot read the directory of --mirror-sources, so this node knows no source yet", "err", err)
 	}
 	changes := n.o.Meta.Subscribe()
 	defer changes.Close()

@@ -76,15 +76,14 @@ func (p *promotion) promote(ctx context.Context, req PromoteRequest, err error) 
 	case err == nil:
 		err = p.check(ctx, req.Selection)
 	}
-	if len(p.groups.shares) > 0 {
-		p.Warnings = append(p.Warnings, fmt.Sprintf("the source's share groups %.500s were neither checked nor copied: if one reads these topics, "+
-			"set its start offsets with `chronik group reset --share` before you start its consumers here", fmt.Sprint(p.groups.shares)))
-	}
 	if p.groups.hidden != "" && p.visibleGroupsOnly {
 		p.Warnings = append(p.Warnings, "only the visible groups were checked and copied: "+p.groups.hidden)
 	}
 	if err == nil {
 		err = p.copyOffsets(ctx, req.Tenant, req.Force)
+	}
+	if err == nil {
+		err = p.copyShares(ctx, req.Tenant, req.Force)
 	}
 	if err == nil {
 		err = p.detach(ctx, req.Force)
@@ -158,8 +157,12 @@ func (p *promotion) check(ctx context.Context, s Selection) error {
 	}
 	lasting, passing := p.obstacles()
 	for _, name := range names {
-		if _, exists := p.node.o.Meta.Image().Topic(s.Tenant, name); !exists {
+		switch t, exists := p.node.o.Meta.Image().Topic(s.Tenant, name); {
+		case !exists:
 			lasting = append(lasting, name+" matches at the source, but is not mirrored; add it, or use a narrower pattern")
+		case t.Config[config.MirrorSource] != s.Source && t.Config[config.MirrorClusterID] != p.found.clusterID:
+			lasting = append(lasting, name+" matches at the source, but the topic of that name here is not a copy of it; "+
+				"delete it here and add it, or use a narrower pattern")
 		}
 	}
 	if len(lasting) == 0 {
@@ -250,7 +253,10 @@ func (p *promotion) unusableOffsets() (list []string) {
 	for _, group := range slices.Sorted(maps.Keys(p.groups.offsets)) {
 		for _, t := range p.topics {
 			here, exists := img.Group(t.Tenant, group)
-			switch missing, lower := p.compareOffsets(t, group, p.groups.offsets[group]); {
+			switch missing, lower, higher := p.compareOffsets(t, group, p.groups.offsets[group]); {
+			case higher && !wasMoved(t, group): // as after a trial
+				list = append(list, fmt.Sprintf("group %s was not moved, but has higher offsets in %s here than at the source; "+
+					"copy them with `chronik mirror move-group --overwrite`, or delete the group in one cluster", group, t.Name))
 			case lower:
 				list = append(list, fmt.Sprintf("group %s has lower offsets in %s here than at the source; "+
 					"copy them again with `chronik mirror move-group --overwrite`, or delete the group in one cluster", group, t.Name))
@@ -263,15 +269,16 @@ func (p *promotion) unusableOffsets() (list []string) {
 	return list
 }
 
-// compareOffsets reports whether any of a group's offsets at the source is missing here, and whether any is lower here.
-func (p *promotion) compareOffsets(t *raftmeta.Topic, group string, committed groupOffsets) (missing, lower bool) {
+// compareOffsets reports whether any of a group's offsets at the source is missing here, lower here, or higher here.
+func (p *promotion) compareOffsets(t *raftmeta.Topic, group string, committed groupOffsets) (missing, lower, higher bool) {
 	img := p.node.o.Meta.Image()
 	for _, o := range offsetsIn(t, committed) {
 		here, moved := img.Offset(t.Tenant, group, t.ID, o.Partition)
 		end, _ := offsetOf(p.ends, t.Name, o.Partition)
 		missing, lower = missing || !moved, lower || moved && here.Offset < min(o.Offset, end)
+		higher = higher || moved && here.Offset > o.Offset
 	}
-	return missing, lower
+	return missing, lower, higher
 }
 
 // movedEnds describes the partitions of a topic whose end at the source has changed.
@@ -313,7 +320,8 @@ func (p *promotion) copyOffsets(ctx context.Context, tenant string, force bool) 
 		case errors.Is(err, errHasMembers) && force:
 			p.Warnings = append(p.Warnings, fmt.Sprintf("the offsets of group %s were not copied, because it has members here", group))
 		case err != nil:
-			return fmt.Errorf("nothing was promoted, because the offsets of group %s could not be copied: %w", group, err)
+			return fmt.Errorf("no topic was promoted, because the offsets of group %s could not be copied; those of the %d groups before it "+
+				"were, so leave their consumers stopped until you have repeated the command: %w", group, len(p.Groups), err)
 		default:
 			p.Groups = append(p.Groups, group)
 		}

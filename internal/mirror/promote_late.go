@@ -12,10 +12,13 @@ import (
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
-// removeState deletes all configs of config.Mirror.
+// removeState deletes all configs of config.Mirror but the source's cluster id. That tells a later promotion that the
+// topic was copied, and does not just have the same name.
 func removeState() (ops []raftmeta.ConfigOp) {
 	for _, key := range config.Mirror.Keys() {
-		ops = append(ops, raftmeta.ConfigOp{Kind: raftmeta.ConfigDelete, Key: key.Name})
+		if key.Name != config.MirrorClusterID {
+			ops = append(ops, raftmeta.ConfigOp{Kind: raftmeta.ConfigDelete, Key: key.Name})
+		}
 	}
 	return ops
 }
@@ -26,7 +29,6 @@ func (p *promotion) pendingCheck(t *raftmeta.Topic) []raftmeta.ConfigOp {
 	return []raftmeta.ConfigOp{
 		{Key: config.MirrorPromotedFrom, Value: t.Config[config.MirrorSource]},
 		{Key: config.MirrorPromotedEnds, Value: ends},
-		{Key: config.MirrorClusterID, Value: t.Config[config.MirrorClusterID]},
 		{Key: config.MirrorTopicID, Value: t.Config[config.MirrorTopicID]},
 	}
 }
@@ -97,12 +99,17 @@ func (p *promotion) lateCommits(ctx context.Context, topics []*raftmeta.Topic) (
 			committed := after.offsets[group]
 			late := committed[t.Name] != nil && !maps.Equal(committed[t.Name], p.groups.offsets[group][t.Name])
 			if !config.IsMirror(t.Config) { // promoted earlier, so only the offsets here show what was copied
-				missing, lower := p.compareOffsets(t, group, committed)
+				missing, lower, _ := p.compareOffsets(t, group, committed)
 				late = missing || lower
 			}
 			if late {
 				list = append(list, fmt.Sprintf("group %s has committed offsets in %s at the source that were not copied", group, t.Name))
-			} else if slices.Contains(after.reading[group], t.Name) {
+			}
+		}
+	}
+	for _, group := range slices.Sorted(maps.Keys(after.reading)) {
+		for _, t := range topics {
+			if slices.Contains(after.reading[group], t.Name) {
 				list = append(list, fmt.Sprintf("group %s has members at the source that read %s", group, t.Name))
 			}
 		}

@@ -5,12 +5,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/uuid"
 	"github.com/chronik-stream/chronik/raftmeta"
 )
@@ -42,6 +44,9 @@ type stream struct {
 	size    int64 // of the next fetch
 	stalled bool  // see remoteWait
 	buf     []byte
+
+	configs     map[string]*config.TopicConfig // see sourceConfig
+	configsRead time.Time
 }
 
 func newStream(l *link, broker int32) *stream {
@@ -87,9 +92,7 @@ func (n *Node) maxRate() int64 { return n.o.Settings.Resolved().Long("mirror.max
 // gather returns the partitions that can be fetched now, and how soon another one may be.
 func (s *stream) gather(ctx context.Context) (ready []*copier, wait time.Duration) {
 	wait, now := fetchWait, s.node.o.Now()
-	full := s.link.tenant != "" && s.node.o.MayStore(s.link.tenant) != nil
 	for _, c := range s.copiers {
-		var err error
 		switch {
 		case now.Before(c.retryAt):
 			wait = min(wait, c.retryAt.Sub(now))
@@ -97,12 +100,8 @@ func (s *stream) gather(ctx context.Context) (ready []*copier, wait time.Duratio
 		case c.unacked.Load() > maxUnackedBytes:
 			wait = min(wait, busyWait)
 			continue
-		case full:
-			err = errors.New("the tenant has reached its limit storage_bytes: raise it, lower a retention, or delete a topic")
-		default:
-			err = c.prepare()
 		}
-		if err != nil {
+		if err := c.prepare(); err != nil {
 			c.fail(ctx, stop(Paused, err))
 			wait = min(wait, firstRetry)
 			continue
@@ -195,6 +194,9 @@ func fetchRequest(ready []*copier, size int32, wait time.Duration) *kmsg.FetchRe
 		}
 		p := kmsg.NewFetchRequestTopicPartition()
 		p.Partition, p.CurrentLeaderEpoch, p.FetchOffset, p.PartitionMaxBytes = c.led.Number, c.epoch, c.from, size
+		if c.pause > 0 { // the last attempt has failed, and this one may too
+			p.PartitionMaxBytes = min(size, minFetchBytes)
+		}
 		t := &req.Topics[len(req.Topics)-1]
 		t.Partitions = append(t.Partitions, p)
 	}
@@ -236,6 +238,21 @@ func (s *stream) confirmation(ctx context.Context, version int16, ready []*copie
 		_, err := found.origin(t)
 		return err
 	}, err
+}
+
+// sourceConfig returns a topic's config at the source, which may have changed while the mirror was behind. It is at most
+// a second old. What the source does not tell is taken from this cluster.
+func (s *stream) sourceConfig(ctx context.Context, t *raftmeta.Topic) *config.TopicConfig {
+	if now := s.node.o.Now(); now.Sub(s.configsRead) > time.Second {
+		s.configs, s.configsRead = map[string]*config.TopicConfig{}, now
+	}
+	if s.configs[t.Name] == nil {
+		current := *t
+		current.Config = maps.Clone(t.Config)
+		maps.Copy(current.Config, s.remote.configs(ctx, []string{t.Name})[t.Name].values)
+		s.configs[t.Name] = s.node.o.Settings.Topic(&current)
+	}
+	return s.configs[t.Name]
 }
 
 // listOffset asks for one end of the source's log, which a response with OFFSET_OUT_OF_RANGE does not carry.
