@@ -29,7 +29,24 @@ func translateSyntax(app *kong.Application, args []string) []string {
 	if len(node.Children) > 0 { // the command is incomplete: drop the flags that it lacks, so that the parser prints help or names the missing command
 		return append(slices.DeleteFunc(global, func(flag []string) bool { return flagOf(node, flag[0]) == nil }).words(), args...)
 	}
+	// A later flag replaces a leading one, as after an alias. Two lists of addresses would otherwise be merged.
+	global = slices.DeleteFunc(global, func(leading []string) bool {
+		flag := flagOf(node, leading[0])
+		return flag != nil && flag.IsCumulative() && hasFlag(node, args[depth:], flag)
+	})
 	return slices.Concat(args[:depth], translateFlags(node, append(global.words(), args[depth:]...)))
+}
+
+// hasFlag reports whether a command's arguments set a flag.
+func hasFlag(command *kong.Node, args []string, want *kong.Flag) bool {
+	for i := 0; i < len(args) && args[i] != "--"; i++ {
+		if flag := flagOf(command, args[i]); flag == want {
+			return true
+		} else if flag != nil {
+			i += wordsOfFlag(flag, args[i]) - 1
+		}
+	}
+	return false
 }
 
 // typedFlags are flags as they were typed, each with its value.

@@ -20,6 +20,7 @@ func TestSyntaxOfOtherTools(t *testing.T) {
 		// get is a verb wherever it was one before it became a command
 		"get topics -b h --json": "topics get -b h --json", "get acls alice": "acls get alice", "get schema s 1": "schema get s 1",
 		// rpk
+		"-b prod topic delete t --brokers=dev": "topic delete t --brokers=dev", "-b h produce t --key-separator -b": "produce -b h t --key-separator -b",
 		"--json topic list": "topic list --json", "-b h cluster --user=u config get x": "cluster config get -b h --user=u x",
 		"-bh --profile topic get topics": "topics get -bh --profile topic", "-b h nonsense": "nonsense", "-b h help topic": "topic --help",
 		"topic -b h produce t": "produce -b h t", "topic create consume": "topic create consume", "help topic consume": "consume --help",
