@@ -343,3 +343,43 @@ func (n *testNode) histogramSum(name string) float64 {
 	n.t.Fatalf("no metric %s", name)
 	return 0
 }
+
+func TestShareGroupWithoutConsumers(t *testing.T) {
+	t.Parallel()
+	n := startNode(t, nil)
+	n.createTopic("t", 1)
+	n.b.openQueue(t, "", "t")
+	n.propose(&raftmeta.CreatePartitions{ID: n.topicID("t"), ExpectedCount: 1, Assignments: [][]int32{{1}}})
+	n.b.host.CatchUp()
+	for partition := range int32(2) {
+		n.raw().produce(9, -1, "t", partition, testBatch(t, nil, "a", "b", "c"))
+		req := &kmsg.DeleteRecordsRequest{TimeoutMillis: 10_000, Topics: []kmsg.DeleteRecordsRequestTopic{{
+			Topic: "t", Partitions: []kmsg.DeleteRecordsRequestTopicPartition{{Partition: partition, Offset: 2}},
+		}}}
+		n.raw().ask(req, 2)
+	}
+	until(t, "the deleted records are not counted", func() bool { return n.metric("chronik_share_expired_records_total") == 4 })
+
+	// As in Kafka, a group can be reset to an offset that is still to come.
+	n.raw().ask(startAt("q", "t", 0, 5), 0)
+	n.stop()
+	n.start()
+	n.write("t", "3", "4", "5")
+	n.worker("a", "t").expect(10, "5-5/1", "5")
+}
+
+func TestShareGroupSkipsTheHolesOfCompactedBatches(t *testing.T) {
+	t.Parallel()
+	n := startNode(t, map[string]string{"log.cleaner.backoff.ms": "50"})
+	n.createTopic("t", 1, "cleanup.policy", "compact", "segment.ms", "1", "min.cleanable.dirty.ratio", "0")
+	n.raw().produce(9, -1, "t", 0, testBatch(t, nil, numbers(5000)...))
+	testutil.Must(t, n.replicaOf("t").Log().Roll())
+	until(t, "nothing is compacted", func() bool { return len(committedRecords(n.replicaOf("t"))) == 1 })
+	n.write("t", "last")
+	n.b.openQueue(t, "", "t")
+	w := n.worker("a", "t")
+	w.fetch(10, 5*time.Second)
+	if len(w.values) == 0 || w.values[len(w.values)-1] != "last" || n.metric("chronik_share_delivered_records_total") != float64(len(w.values)) {
+		t.Errorf("%v offsets were delivered for the records %v", n.metric("chronik_share_delivered_records_total"), w.values)
+	}
+}

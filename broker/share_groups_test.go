@@ -15,7 +15,6 @@ import (
 	"github.com/chronik-stream/chronik/hosting"
 	"github.com/chronik-stream/chronik/httpapi"
 	"github.com/chronik-stream/chronik/internal/lag"
-	"github.com/chronik-stream/chronik/internal/storage/epochs"
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
@@ -59,9 +58,9 @@ func (n *testNode) shareOffsets(group string) (lines []string) {
 
 func (n *testNode) wantShareOffsets(group string, want ...string) {
 	n.t.Helper()
-	if got := n.shareOffsets(group); !slices.Equal(got, want) {
-		n.t.Fatalf("start offset, lag and owed dead letters: %q, want %q", got, want)
-	}
+	until(n.t, fmt.Sprintf("start offset, lag and owed dead letters are not %q", want), func() bool {
+		return slices.Equal(n.shareOffsets(group), want) // the leaders choose start offsets in the background
+	})
 }
 
 func TestShareGroupOffsetsAreResetAndDeleted(t *testing.T) {
@@ -77,12 +76,12 @@ func TestShareGroupOffsetsAreResetAndDeleted(t *testing.T) {
 	n.wantCode("a long group id", startAt(strings.Repeat("q", 1<<15), "there", 0, 1), 0, kerr.InvalidRequest)
 	n.wantShareOffsets("q")
 	n.wantCode("a new group", startAt("q", "there", 0, 1), 0, nil)
-	n.wantShareOffsets("q", "1 2 0", "-1 -1 0")
+	n.wantShareOffsets("q", "1 2 0", "0 0 0")
 
 	widen := &kmsg.CreatePartitionsRequest{TimeoutMillis: 10_000, Topics: []kmsg.CreatePartitionsRequestTopic{{Topic: "there", Count: 3}}}
 	n.wantCode("more partitions", widen, 3, nil)
 	n.raw().produce(9, -1, "there", 2, testBatch(t, nil, "d"))
-	n.wantShareOffsets("q", "1 2 0", "-1 -1 0", "0 1 0")
+	n.wantShareOffsets("q", "1 2 0", "0 0 0", "0 1 0")
 
 	beat := &kmsg.ShareGroupHeartbeatRequest{GroupID: "q", MemberID: "a", SubscribedTopicNames: []string{"there"}}
 	n.wantCode("join", beat, 1, nil)
@@ -116,19 +115,16 @@ func TestTheLagOfAShareGroupIsTheSameEverywhere(t *testing.T) {
 	n.wantCode("config", &kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{{
 		ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: "q", Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{target},
 	}}}, 1, nil)
-	img := n.b.meta.Image()
-	topic, _ := img.Topic("", "there")
-	share := *img.Share("", "q", raftmeta.TopicPartition{TopicID: topic.ID})
-	share.Next, share.Unfinished = 8, []raftmeta.ShareRange{{First: 1, End: 2}, {First: 4, End: 6, Owed: raftmeta.Rejected}}
-	share.LeaderEpochs = epochs.History{{Epoch: topic.Partitions[0].LeaderEpoch}}
-	n.propose(&raftmeta.PutShare{LeaderEpoch: topic.Partitions[0].LeaderEpoch, Share: share})
+	w := n.worker("a", "there")
+	w.expect(8, "0-7/1")
+	w.ack(0, 7, ackAccept, ackRelease, ackAccept, ackAccept, ackReject, ackReject, ackAccept, ackAccept)
 
-	n.wantShareOffsets("q", "1 5 2", "-1 -1 0")
+	n.wantShareOffsets("q", "1 5 2", "0 0 0")
 	var detail httpapi.GroupDetail
 	if err := json.Unmarshal(n.askWeb(http.MethodGet, "/v1/groups/q", "").Body.Bytes(), &detail); err != nil {
 		t.Fatal(err)
 	}
-	want := []httpapi.GroupOffset{{Topic: "there", Offset: 1, Lag: 5, DeadLettersOwed: 2}, {Topic: "there", Partition: 1, Offset: -1, Lag: -1}}
+	want := []httpapi.GroupOffset{{Topic: "there", Offset: 1, Lag: 5, DeadLettersOwed: 2}, {Topic: "there", Partition: 1}}
 	if detail.Type != "share" || !slices.Equal(detail.Offsets, want) {
 		t.Errorf("/v1/groups/q: %+v", detail)
 	}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/testkit/testutil"
@@ -62,6 +63,9 @@ func TestVirtualShareLocks(t *testing.T) {
 				t.Errorf("%s after %v, want %+v", got, after, want)
 			}
 		}
+		a.ack(3, 3, ackRelease)
+		c.node(1).b.configureQueue(t, "", "share.retry.backoff.ms=0")
+		a.expect(10, "3-3/5")
 	})
 }
 
@@ -193,6 +197,26 @@ func TestVirtualDeadLettersSurvive(t *testing.T) {
 		}
 		if got := c.worker("reader", "dlq").deadLetters("dlq"); !slices.Equal(got, slices.Repeat(letters, 2)) {
 			t.Errorf("dead letters:\n%s", strings.Join(got, "\n"))
+		}
+	})
+}
+
+// A group starts in all partitions when it first reads a topic, although a consumer may not come for some of them.
+func TestVirtualShareGroupStartsOnAllLeaders(t *testing.T) {
+	virtually(t, func(t *testing.T, c *virtualCluster) {
+		b, id := c.node(1).b, [16]byte{7}
+		testutil.Must(t, b.propose(t.Context(), "create", &raftmeta.CreateTopic{ID: id, Name: "u", Assignments: [][]int32{{1}, {2}, {3}}}))
+		time.Sleep(time.Second)
+		for _, n := range c.nodes { // one of them is the coordinator
+			_, err := c.ask(n.id, &kmsg.ShareGroupHeartbeatRequest{GroupID: "q", MemberID: "a", SubscribedTopicNames: []string{"u"}}, 1, time.Second)
+			testutil.Must(t, err)
+		}
+		c.worker("a", "u").expect(1, "")
+		time.Sleep(time.Second)
+		for number := range int32(3) {
+			if s := b.meta.Image().Share("", "q", raftmeta.TopicPartition{TopicID: id, Partition: number}); s == nil || s.Next != 0 {
+				t.Errorf("partition %d: %+v", number, s)
+			}
 		}
 	})
 }

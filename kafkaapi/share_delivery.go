@@ -3,6 +3,7 @@ package kafkaapi
 import (
 	"context"
 	"maps"
+	"math"
 	"slices"
 	"sync"
 
@@ -26,7 +27,10 @@ func (a *API) newShares(life context.Context, o Options) *share.Node {
 			return errs[0]
 		},
 		Open: func(ctx context.Context, tenant string, size int, open func(record.Limits) error) error {
-			return a.withOpenRecords(tenantMemory{ctx, a.memory, tenant}, size, open)
+			return a.withOpenRecords(tenantMemory{ctx, a.memory, tenant}, size, func(limits record.Limits) error {
+				limits.MaxRatio = math.MaxInt32 // the records were accepted, so only memory may keep them from their queue
+				return open(limits)
+			})
 		},
 		Sessions: a.sessions.memory, Memory: a.memory,
 		Deadlines: o.Deadlines, Tasks: o.Tasks, Now: o.Now, Logger: o.Logger, Registerer: o.Registerer,

@@ -211,5 +211,8 @@ func (x *CreatePartitions) apply(e *edit) (Result, error) {
 	next := *t
 	next.Partitions = slices.Concat(t.Partitions, added)
 	e.putTopic(&next)
+	for _, g := range shareGroupsOf(t.ID, e.offsetGroups.root(), e.group) {
+		e.openShares(g, &next, 0)
+	}
 	return Result{Topic: &next}, nil
 }

@@ -29,7 +29,11 @@ func (im *Image) growthOf(cmd Command) (growth, error) {
 	case *RestoreTopic:
 		return x.growth(im)
 	case *CreatePartitions:
-		return growth{usage: replicasOf(x.Assignments)}, nil
+		u := replicasOf(x.Assignments)
+		for _, g := range shareGroupsOf(x.ID, im.offsetGroups.Root(), im.Group) {
+			u[groupBytes] += int64(len(x.Assignments)) * (&Share{Group: g.ID}).usage()[groupBytes]
+		}
+		return growth{usage: u}, nil
 	case *SetTopicConfig:
 		if t, ok := im.TopicByID(x.ID); ok {
 			return configGrowth("", t.Config, &x.Change)

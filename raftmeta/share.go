@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/chronik-stream/chronik/internal/mutant"
+	"github.com/chronik-stream/chronik/internal/radix"
 	"github.com/chronik-stream/chronik/internal/storage/epochs"
 	"github.com/chronik-stream/chronik/internal/uuid"
 )
@@ -102,11 +103,9 @@ type ShareStep byte
 
 // The steps. ShareOpen needs a group with members, and the others need one that has none and owes no dead letters.
 const (
-	// ShareOpen creates the states that the group lacks in a topic. If the topic is new to the group, Next stays unset.
-	// Otherwise the partitions were added later, and they start at 0.
-	ShareOpen   ShareStep = iota
-	ShareReset            // is like ShareOpen, and then restarts the named partitions at Next; it creates a missing group
-	ShareDelete           // removes the states of the named topics
+	ShareOpen   ShareStep = iota // creates the states of a topic that is new to the group, with Next unset
+	ShareReset                   // is like ShareOpen, and then restarts the named partitions at Next; it creates a missing group
+	ShareDelete                  // removes the states of the named topics
 )
 
 // ResetShares creates, resets or deletes the progress of a share group.
@@ -180,38 +179,46 @@ func (x *ResetShares) apply(e *edit) (Result, error) {
 	if _, exists := e.group(x.Tenant, x.Group); !exists {
 		e.putGroup(&Group{Tenant: x.Tenant, ID: x.Group, ProtocolType: ShareProtocolType, Consumer: &ConsumerGroup{}})
 	}
-	for topic := range x.topics() {
-		if x.Step == ShareDelete {
-			e.removeOffsets(x.Tenant, x.Group, topic)
+	group := GroupKey{x.Tenant, x.Group}
+	for id := range x.topics() {
+		if t, _ := e.topic(id); x.Step == ShareDelete {
+			e.removeOffsets(x.Tenant, x.Group, id)
 		} else {
-			x.open(e, topic)
+			e.openShares(group, t, -1)
 		}
 	}
 	if x.Step == ShareReset {
 		for _, p := range x.Positions {
-			e.putShare(x.start(e, p))
+			e.putShare(e.newShare(group, p))
 		}
 	}
-	e.dirty.group(GroupKey{x.Tenant, x.Group})
+	e.dirty.group(group)
 	return Result{}, nil
 }
 
-func (x *ResetShares) open(e *edit, topic uuid.ID) {
-	var next int64 = -1
-	if _, known := e.offsetGroups.get(appendTopicGroupKey(nil, topic, x.Tenant, x.Group)); known {
-		next = 0
-	}
-	t, _ := e.topic(topic)
+// openShares creates the states that a group lacks in a topic.
+func (e *edit) openShares(g GroupKey, t *Topic, next int64) {
 	for n := range int32(len(t.Partitions)) {
-		s := x.start(e, SharePosition{TopicPartition{topic, n}, next})
+		s := e.newShare(g, SharePosition{TopicPartition{t.ID, n}, next})
 		if _, exists := e.shares.get(s.key(nil)); !exists {
 			e.putShare(s)
 		}
 	}
+	e.dirty.group(g)
 }
 
-func (x *ResetShares) start(e *edit, p SharePosition) *Share {
-	return &Share{Tenant: x.Tenant, Group: x.Group, TopicPartition: p.TopicPartition, Epoch: e.base.index, Next: p.Next}
+func (e *edit) newShare(g GroupKey, p SharePosition) *Share {
+	return &Share{Tenant: g.Tenant, Group: g.ID, TopicPartition: p.TopicPartition, Epoch: e.base.index, Next: p.Next}
+}
+
+// shareGroupsOf returns the share groups that have states in a topic.
+func shareGroupsOf(topic uuid.ID, offsetGroups *radix.Node[int], group func(tenant, id string) (*Group, bool)) (keys []GroupKey) {
+	for key := range offsetGroups.All(topic[:]) {
+		if g, _ := group(splitTopicGroupKey(key)); g.IsShare() {
+			keys = append(keys, GroupKey{g.Tenant, g.ID})
+		}
+	}
+	return keys
 }
 
 // topics yields each topic once.

@@ -160,7 +160,11 @@ func (c *groupDescribeCmd) Run(a *app) error {
 		}
 		group := lags[c.Name]
 		if err := group.Error(); err != nil || group.State == "Dead" {
-			return groupError(c.Name, cmp.Or[error](err, kerr.GroupIDNotFound))
+			err = cmp.Or[error](err, kerr.GroupIDNotFound)
+			if overrides, _ := groupOverrides(ctx, client, c.Name); len(overrides) > 0 && errors.Is(err, kerr.GroupIDNotFound) {
+				return fmt.Errorf("group %s does not exist until a consumer joins it; its configs are %s", c.Name, a.inline(configLine(overrides)))
+			}
+			return groupError(c.Name, err)
 		}
 		consumers, _ := consumerGroups(ctx, adm) // the group's coordinator has just answered; other brokers need not
 		kind := groupType(consumers, c.Name)

@@ -3,10 +3,13 @@ package main
 import (
 	"context"
 	"fmt"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/chronik-stream/chronik/internal/config"
 )
 
 type groupAlterCmd struct {
@@ -25,6 +28,9 @@ func (c *groupAlterCmd) Run(a *app) error {
 		group.Configs = append(group.Configs, kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: k, Value: &v})
 	}
 	for _, k := range c.Delete {
+		if _, known := config.Group.Lookup(k); !known { // brokers ignore it
+			a.note("warning", fmt.Sprintf("groups have no config %s; check its spelling", k))
+		}
 		group.Configs = append(group.Configs, kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: k, Op: kmsg.IncrementalAlterConfigOpDelete})
 	}
 	return c.inTime(a, func(ctx context.Context, client *kgo.Client) error {
@@ -60,11 +66,22 @@ func groupOverrides(ctx context.Context, client *kgo.Client, name string) (map[s
 		if err := kerr.ErrorForCode(r.ErrorCode); err != nil {
 			return nil, err
 		}
-		for _, config := range r.Configs {
-			if config.Source == kmsg.ConfigSourceGroupConfig {
-				overrides[config.Name] = said(config.Value)
+		for _, c := range r.Configs {
+			if c.Source == kmsg.ConfigSourceGroupConfig {
+				overrides[c.Name] = said(c.Value)
 			}
 		}
 	}
 	return overrides, nil
+}
+
+// hasShareConfigs reports whether a group was prepared for share consumers, as far as the user may see.
+func hasShareConfigs(ctx context.Context, client *kgo.Client, name string) bool {
+	overrides, _ := groupOverrides(ctx, client, name)
+	for key := range overrides {
+		if !strings.HasPrefix(key, "consumer.") {
+			return true
+		}
+	}
+	return false
 }

@@ -23,7 +23,7 @@ type groupResetCmd struct {
 	Partition int32  `short:"p" default:"-1" help:"Partition of --topic; -1: all." env:"-"`
 	To        string `help:"earliest, latest, an offset, or a time such as 2026-01-31, '2026-01-31 12:00', yesterday or -1h." placeholder:"WHERE" env:"-"`
 	ShiftBy   *int64 `help:"Instead of --to, move each committed offset by this much: -10 reads ten again, 10 skips ten." placeholder:"N" env:"-"`
-	Share     bool   `help:"If the group does not exist, create it as a share group." env:"-"`
+	Share     bool   `help:"If the group does not exist, create it as a share group. That is the default if it has configs of a share group." env:"-"`
 	DryRun    bool   `help:"Show the result without changing anything." env:"-"`
 }
 
@@ -60,7 +60,7 @@ func (c *groupResetCmd) Run(a *app) error {
 		switch share, err := findShareGroup(ctx, adm, c.Name); {
 		case err != nil:
 			return err
-		case share != nil || c.Share && c.isMissing(ctx, adm):
+		case share != nil || c.isMissing(ctx, adm) && (c.Share || hasShareConfigs(ctx, client, c.Name)):
 			return c.resetShare(ctx, a, client, share == nil)
 		case c.Share:
 			return fmt.Errorf("group %s is not a share group: leave out --share, or choose another name", c.Name)
@@ -122,6 +122,9 @@ func (c *groupResetCmd) print(ctx context.Context, a *app, adm *kadm.Client, old
 		a.note("warning", fmt.Sprintf("group %s does not exist, and would be created", c.Name))
 	} else if creates {
 		a.note("warning", fmt.Sprintf("group %s did not exist, and was created; if the name is wrong, remove it with `chronik group delete`", c.Name))
+	}
+	if c.DryRun {
+		a.note("dry run", "no offset was changed")
 	}
 	t := newTable("TOPIC", "PARTITION", "NEW OFFSET", "OLD OFFSET") // scripts read the new offset from the third column
 	for _, l := range lines {

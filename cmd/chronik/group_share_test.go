@@ -8,6 +8,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/chronik-stream/chronik/internal/testkit/testutil"
 )
 
 func TestGroupCommandsCoverShareGroups(t *testing.T) {
@@ -22,10 +24,13 @@ func TestGroupCommandsCoverShareGroups(t *testing.T) {
 	ok(t, "", with("topic create jobs -p 2")...)
 	ok(t, "a\nb\nc\nd\n", with("produce jobs -p 0")...)
 	prints(`jobs +0 +1 +-\n$`, "group reset q --share --topic jobs -p 0 --to 1")
+	testutil.Eventually(t, time.Minute, "the other partition gets no start offset", func() bool {
+		return !strings.Contains(ok(t, "", with("group describe q")...), " - ")
+	})
 	prints(`\nq +Empty +share +share +3\n`, "group list")
-	prints(`Type: +share\nConfigs: +none set\n\n.*START OFFSET.*\njobs +0 +1 +4 +3 +0 +0\njobs +1 +- +0 +- +0 +0\n`, "group describe q")
-	prints(`jobs +0 +3 +1\n$`, "group reset q --topic jobs --shift-by 2")
-	prints(`jobs +0 +4 +3\njobs +1 +0 +-\n`, "group reset q --all-topics --to latest --dry-run")
+	prints(`Type: +share\nConfigs: +none set\n\n.*START OFFSET.*\njobs +0 +1 +4 +3 +0 +0\njobs +1 +0 +0 +0 +0 +0\n`, "group describe q")
+	prints(`jobs +0 +3 +1\n$`, "group reset q --topic jobs -p 0 --shift-by 2")
+	prints(`jobs +0 +4 +3\njobs +1 +0 +0\n`, "group reset q --all-topics --to latest --dry-run")
 	prints(`(?s)"offset": 0,\s+"end_offset": 4,\s+"lag": 4,\s+"old_offset": 3`, "group reset q --all-topics --to -1h --json")
 
 	prints("Altered group q", "group alter q --set share.delivery.count.limit=3 -c share.record.lock.duration.ms=20s")
@@ -77,4 +82,9 @@ func TestGroupCommandsCoverShareGroups(t *testing.T) {
 	}
 	prints("Deleted group q", "group delete q")
 	fails(t, 1, "does not exist", with("group describe q")...)
+
+	prints("Altered", "group alter prepared --set share.auto.offset.reset=earliest")
+	fails(t, 1, "its configs are share.auto.offset.reset=earliest", with("group describe prepared")...)
+	prints("NEW OFFSET", "group reset prepared --topic jobs --to 0")
+	prints(`\nprepared +Empty +share `, "group list")
 }

@@ -16,9 +16,6 @@ func InShareGroup(img *raftmeta.Image, tenant, group string, p raftmeta.TopicPar
 	s := img.Share(tenant, group, p)
 	if s == nil {
 		s = &raftmeta.Share{Next: NotCommitted}
-		if img.Share(tenant, group, raftmeta.TopicPartition{TopicID: p.TopicID}) != nil {
-			s.Next = 0 // the partition was added later; see raftmeta.ShareOpen
-		}
 	}
 	return Position{raftmeta.CommittedOffset{TopicID: p.TopicID, Partition: p.Partition, Offset: s.Start()}, s}
 }

@@ -6,12 +6,11 @@ import (
 	"fmt"
 
 	"github.com/chronik-stream/chronik/internal/config"
-	"github.com/chronik-stream/chronik/internal/storage/batches"
+	"github.com/chronik-stream/chronik/internal/deadline"
 	"github.com/chronik-stream/chronik/internal/storage/tier"
 	"github.com/chronik-stream/chronik/partition"
 	"github.com/chronik-stream/chronik/partition/log"
 	"github.com/chronik-stream/chronik/raftmeta"
-	"github.com/chronik-stream/chronik/wire/record"
 )
 
 // Fetched is one partition's part of a response.
@@ -71,7 +70,7 @@ func (q *queue) acquire(ctx context.Context, s *Session, c *config.ShareGroup, l
 		return f
 	}
 	sel := q.offer(c, offsets, left)
-	download, err := q.read(&sel, isolationOf(c), offsets, left, &f)
+	download, err := q.read(ctx, &sel, isolationOf(c), offsets.Visible(isolationOf(c)), left, &f)
 
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -106,7 +105,22 @@ func (q *queue) acquire(ctx context.Context, s *Session, c *config.ShareGroup, l
 	return f
 }
 
-// start applies share.auto.offset.reset, if that is still to do.
+// startWithoutFetch applies share.auto.offset.reset as soon as the group has opened the topic. If that waited for a
+// consumer of this partition, latest would skip the records that come in between.
+func (q *queue) startWithoutFetch() {
+	for started, pause := false, retryPause; !started; pause = min(2*pause, maxPause) {
+		c := q.node.Config(q.group)
+		q.reading.Lock()
+		offsets, err := q.host.Replica.LeaderOffsets(q.leaderEpoch)
+		started = err == nil && offsets.KnowsHW && q.start(q.closed, &c, offsets) == nil
+		q.reading.Unlock()
+		if !started && deadline.Sleep(q.closed, pause) != nil {
+			return
+		}
+	}
+}
+
+// start applies share.auto.offset.reset, if that is still to do. The caller holds reading.
 func (q *queue) start(ctx context.Context, c *config.ShareGroup, offsets partition.Offsets) error {
 	q.mu.Lock()
 	unset := q.next < 0
@@ -118,6 +132,10 @@ func (q *queue) start(ctx context.Context, c *config.ShareGroup, offsets partiti
 	if c.StartAge == config.StartEarliest {
 		next = offsets.Start
 	} else if c.StartAge != config.StartLatest {
+		if !q.enter(q.node.searchers) {
+			return partition.ErrNotLeader
+		}
+		defer func() { <-q.node.searchers }()
 		ctx, cancel := context.WithTimeout(ctx, commitWait)
 		defer cancel()
 		since := max(q.node.o.Now().Add(-c.StartAge).UnixMilli(), 0)
@@ -144,14 +162,7 @@ func (q *queue) offer(c *config.ShareGroup, offsets partition.Offsets, left *all
 		return selection{}
 	}
 	rules, now := q.policy(c), q.node.o.Now()
-	expired := q.expireLocks(rules, now)
-	if q.trim(offsets.Start) {
-		q.warn("retention or a deletion has removed records before a share group has finished them", "records", q.counts.expired)
-		expired = true
-	}
-	if expired {
-		q.saveLocked()
-	}
+	q.expireLocked(rules, offsets.Start, now)
 	room := min(c.RecordLocks-q.unfinished, max(offsets.HighWatermark-q.next, 0))
 	if free := freeRecords - q.unfinished; room > max(free, 0) && q.memory.Grow(recordBytes*room) != nil {
 		room = free
@@ -164,10 +175,7 @@ func (q *queue) offer(c *config.ShareGroup, offsets partition.Offsets, left *all
 }
 
 // read completes a selection, and adds its batches to f. If it must wait for tiered storage, download is not nil.
-//
-// Only the log skips offsets, because it verifies the batches that it skips. So a run of batches ends at a marker, an
-// aborted batch or a gap, and the next read starts there.
-func (q *queue) read(sel *selection, isolation partition.Isolation, offsets partition.Offsets, left *allowance, f *Fetched) (download context.Context, _ error) {
+func (q *queue) read(ctx context.Context, sel *selection, isolation partition.Isolation, visible int64, left *allowance, f *Fetched) (download context.Context, _ error) {
 	wanted := sel.left
 	defer func() {
 		left.records -= wanted - sel.left
@@ -175,32 +183,45 @@ func (q *queue) read(sel *selection, isolation partition.Isolation, offsets part
 			left.records = 0
 		}
 	}()
-	for left.reads > 0 {
+	for verify := false; left.reads > 0; left.reads-- {
 		from, ok := sel.wants()
-		if !ok || from >= offsets.Visible(isolation) {
+		if !ok || from >= visible {
 			break
 		}
-		view, next, err := q.readLog(from, left.bytes, left.empty && len(f.views) == 0, isolation)
+		maxBytes := left.bytes
+		if verify {
+			maxBytes = min(maxBytes, verifiedBytes)
+		}
+		view, next, err := q.readLog(from, maxBytes, verify || left.empty && len(f.views) == 0, isolation)
 		if pending, ok := errors.AsType[*tier.Pending](err); ok {
 			return pending.Done, nil
 		}
-		if err != nil {
+		if err != nil || view.Size() == 0 && next <= from {
 			return nil, err
 		}
-		sel.skip(next)
-		if view.Size() == 0 && next <= from {
-			break
+		sel.skip(next) // the log verifies the markers and empty batches that it skips
+		var taken log.Range
+		switch _, more := sel.wants(); {
+		case view.Size() == 0 || !more:
+		case verify:
+			taken, err = q.takeVerified(ctx, sel, view)
+		default:
+			taken, err = takeDense(sel, view)
 		}
-		left.reads--
-		taken, err := takeBatches(sel, view)
 		if taken.Len > 0 {
 			f.views, f.Batches, left.bytes = append(f.views, view), append(f.Batches, taken), left.bytes-int(taken.Len)
 		} else {
 			view.Release()
 		}
+		after, _ := sel.wants()
+		stuck := after == from
+		if errors.Is(err, errBusy) || err == nil && stuck && verify {
+			break
+		}
 		if err != nil {
 			return nil, err
 		}
+		verify = stuck // the first batch is known to fit into the response
 	}
 	return nil, nil
 }
@@ -221,44 +242,4 @@ func (q *queue) readLog(from int64, maxBytes int, atLeastOne bool, isolation par
 		From: max(from, result.Next), Limit: limit, MaxBytes: maxBytes, AtLeastOne: atLeastOne,
 		Reader: log.Reader{Committed: isolation == partition.ReadCommitted},
 	})
-}
-
-// headerReadBytes is read at once, so that small batches do not cost a system call each.
-const headerReadBytes = 4 << 10
-
-// takeBatches shows the selection the adjacent batches with records at the start of a view. It returns those from which
-// the selection has picked.
-func takeBatches(sel *selection, view log.View) (taken log.Range, err error) {
-	if view.Size() == 0 {
-		return taken, nil
-	}
-	all, aborted := view.Ranges()[0], log.SetOf(view.Aborted())
-	taken = log.Range{File: all.File, Off: all.Off}
-	buffer := make([]byte, min(headerReadBytes, all.Len))
-	var unread []byte
-	for sequence := batches.From(0); taken.Len < all.Len; {
-		if len(unread) < record.HeaderSize {
-			n, err := all.File.ReadAt(buffer, all.Off+taken.Len)
-			if n < record.HeaderSize {
-				return taken, fmt.Errorf("%w: read a batch header: %v", partition.ErrStorage, err)
-			}
-			unread = buffer[:n]
-		}
-		h := record.Batch(unread[:record.HeaderSize])
-		if taken.Len == 0 {
-			sel.skip(h.BaseOffset())
-		} else if h.BaseOffset() != sequence.End || h.IsControl() || h.Count() == 0 || aborted.Has(h) {
-			break
-		}
-		if err := sequence.Check(h); err != nil || taken.Len+int64(h.Size()) > all.Len {
-			return taken, fmt.Errorf("%w: invalid header of the batch at offset %d", log.ErrCorrupt, h.BaseOffset())
-		}
-		if from, ok := sel.wants(); !ok || from >= h.NextOffset() {
-			break
-		}
-		sel.take(h.NextOffset())
-		sequence, unread = batches.After(h), unread[min(h.Size(), len(unread)):]
-		taken.Len += int64(h.Size())
-	}
-	return taken, nil
 }

@@ -29,7 +29,6 @@ const (
 	// maxBatchBytes is below what one node can forward to another.
 	maxBatchBytes = 3 << 20
 	writeWait     = 30 * time.Second
-	maxWritePause = 5 * time.Second
 	warnInterval  = time.Minute
 )
 
@@ -41,6 +40,7 @@ var causeMessages = map[raftmeta.DeadLetterCause]string{
 // writeDeadLetters runs until nothing is owed, or q is closed.
 func (q *queue) writeDeadLetters() {
 	var warned time.Time
+	var reason string
 	for pause := retryPause; ; {
 		q.mu.Lock()
 		owed, stored := q.owedSpans(maxLetters), q.latest
@@ -56,14 +56,14 @@ func (q *queue) writeDeadLetters() {
 			pause = retryPause
 			continue
 		}
-		if now := q.node.o.Now(); now.Sub(warned) >= warnInterval && q.closed.Err() == nil {
-			warned = now
+		if now := q.node.o.Now(); (now.Sub(warned) >= warnInterval || err.Error() != reason) && q.closed.Err() == nil {
+			warned, reason = now, err.Error()
 			q.warn("failed to write dead letters; will retry", "err", err)
 		}
 		if deadline.Sleep(q.closed, pause) != nil {
 			return
 		}
-		pause = min(2*pause, maxWritePause)
+		pause = min(2*pause, maxPause)
 	}
 }
 

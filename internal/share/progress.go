@@ -179,6 +179,16 @@ func (p *progress) expireLocks(rules policy, now time.Time) bool {
 	return p.release(func(s *span) bool { return !s.until.After(now) }, rules, now)
 }
 
+// shortenBackoffs lets no record wait for longer than if it had failed now, under rules that may have changed.
+func (p *progress) shortenBackoffs(rules policy, now time.Time) {
+	for i := range p.spans {
+		s := &p.spans[i]
+		if latest := rules.retryAt(s.failures, now); s.holder == nil && s.until.After(latest) {
+			s.until = latest
+		}
+	}
+}
+
 // nextEvent returns when the next lock expires or backoff ends, or zero.
 func (p *progress) nextEvent(now time.Time) (at time.Time) {
 	for i := range p.spans {
@@ -315,7 +325,7 @@ func withEpoch(h epochs.History, epoch int32, from int64) epochs.History {
 // divergence returns the offset from which a log no longer has the records that a state was stored for. That is s.Next,
 // unless an unclean election, a power loss or a restore has taken records. epochEnd is log.Log.EpochEnd.
 func divergence(s *raftmeta.Share, logEnd int64, epochEnd func(int32) (int32, int64)) int64 {
-	if mutant.On(mutant.ShareOutlivesLog) {
+	if len(s.LeaderEpochs) == 0 || mutant.On(mutant.ShareOutlivesLog) { // an administrator may choose an offset that is still to come
 		return s.Next
 	}
 	end := min(s.Next, logEnd)

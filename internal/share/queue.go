@@ -85,9 +85,6 @@ func (q *queue) load(stored *raftmeta.Share, log partition.Offsets) {
 		q.cut(end)
 		q.epochs = nil
 	}
-	if len(stored.LeaderEpochs) == 0 && q.next >= 0 { // an offset that an administrator has chosen
-		q.next = max(q.next, log.Start)
-	}
 	q.settled, q.savedNext = len(q.epochs) > 0, q.next
 }
 
@@ -95,7 +92,9 @@ func (q *queue) load(stored *raftmeta.Share, log partition.Offsets) {
 func (q *queue) begin() {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if !q.settled && q.next >= 0 {
+	if q.next < 0 {
+		q.node.o.Tasks.Go(q.startWithoutFetch)
+	} else if !q.settled {
 		q.saveLocked()
 	}
 	q.updateLocked()
@@ -145,17 +144,35 @@ func (q *queue) changedLocked() *Commit {
 	return commit
 }
 
-// tick handles the locks and backoffs that have ended.
+// tick handles what changes without a request: locks, backoffs, configs and the log start offset.
 func (q *queue) tick() {
-	rules := q.currentPolicy()
+	rules, start := q.currentPolicy(), int64(0)
+	if q.reading.TryLock() { // otherwise a fetch has selected records, and does this itself
+		defer q.reading.Unlock()
+		start = q.host.Replica.History().StartOffset()
+	}
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	q.timerAt = time.Time{}
-	if q.expireLocks(rules, q.node.o.Now()) {
-		q.saveLocked()
+	now := q.node.o.Now()
+	q.timerAt = time.Time{} // updateLocked sets the timer again
+	q.shortenBackoffs(rules, now)
+	if q.settled && q.closed.Err() == nil {
+		q.expireLocked(rules, start, now)
 	}
 	q.updateLocked()
 	q.signalLocked()
+}
+
+// expireLocked releases the records whose locks have expired, and gives up those below the log start offset.
+func (q *queue) expireLocked(rules policy, start int64, now time.Time) {
+	changed := q.expireLocks(rules, now)
+	if q.trim(start) {
+		q.warn("retention or a deletion has removed records before a share group has finished them", "records", q.counts.expired)
+		changed = true
+	}
+	if changed {
+		q.saveLocked()
+	}
 }
 
 func (q *queue) acknowledge(runs []run, by *holder, rules policy) (*Commit, error) {
@@ -334,7 +351,9 @@ func (q *queue) nextWrite() (*Commit, *raftmeta.PutShare) {
 	if commit == nil {
 		return nil, nil
 	}
-	q.epochs = withEpoch(q.epochs, history.EpochAt(max(q.next-1, history.StartOffset())), q.savedNext)
+	if q.next <= history.EndOffset() {
+		q.epochs = withEpoch(q.epochs, history.EpochAt(max(q.next-1, history.StartOffset())), q.savedNext)
+	}
 	q.savedNext = q.next
 	return commit, &raftmeta.PutShare{LeaderEpoch: q.leaderEpoch, Share: raftmeta.Share{
 		Tenant: q.group.Tenant, Group: q.group.ID, TopicPartition: q.id, Epoch: q.stateEpoch,

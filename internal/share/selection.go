@@ -82,6 +82,18 @@ func (s *selection) take(end int64) {
 	}
 }
 
+// takeSome is take for a batch that has records only at these offsets.
+func (s *selection) takeSome(offsets []int64, end int64) {
+	for _, offset := range offsets {
+		s.skip(offset)
+		s.take(offset + 1)
+		if len(s.offered) > 0 && s.offered[0].first <= offset {
+			return // at a limit
+		}
+	}
+	s.skip(end)
+}
+
 // pick moves the first offered offsets, up to end, to picked.
 func (s *selection) pick(end int64, skip bool) {
 	r := s.offered[0]

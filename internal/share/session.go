@@ -43,6 +43,11 @@ const (
 
 const sessionBytes, sessionPartitionBytes = 1024, 24
 
+// reject returns an error that wraps a Kafka code, but has only its own text.
+func reject(code *kerr.Error, format string, args ...any) error {
+	return fmt.Errorf("%s%.0w", fmt.Sprintf(format, args...), code)
+}
+
 // Open starts a member's session, in place of an earlier one. The session ends when connection does.
 func (n *Node) Open(connection context.Context, g raftmeta.GroupKey, member string) (*Session, error) {
 	s := &Session{node: n, group: g, key: sessionKey{g.ID, member}, holder: new(holder), epoch: 1}
@@ -50,12 +55,12 @@ func (n *Node) Open(connection context.Context, g raftmeta.GroupKey, member stri
 	defer n.mu.Unlock()
 	old := n.sessions[g.Tenant][s.key]
 	if limit := n.o.Settings.Broker().ShareGroup.MaxSessions; old == nil && len(n.sessions[g.Tenant]) >= limit {
-		return nil, fmt.Errorf("%w: group.share.max.share.sessions is %d", kerr.ShareSessionLimitReached, limit)
+		return nil, reject(kerr.ShareSessionLimitReached, "this node has %d share sessions, as many as group.share.max.share.sessions allows", limit)
 	}
 	var err error
 	s.memory, err = n.o.Sessions.Reserve(g.Tenant, sessionBytes+int64(len(g.ID)+len(member)))
 	if err != nil {
-		return nil, fmt.Errorf("%w: %v", kerr.ShareSessionLimitReached, err)
+		return nil, reject(kerr.ShareSessionLimitReached, "%v", err)
 	}
 	if old != nil {
 		s.holder = old.holder
@@ -119,7 +124,7 @@ func (s *Session) Update(add, forget []raftmeta.TopicPartition) error {
 	s.node.mu.Unlock()
 	if err != nil {
 		s.Close()
-		return fmt.Errorf("%w: %v", kerr.ShareSessionLimitReached, err)
+		return reject(kerr.ShareSessionLimitReached, "%v", err)
 	}
 	return nil
 }
@@ -181,7 +186,7 @@ func runsOf(acks []Ack, mayRenew, groupRenews bool) (runs []run, _ error) {
 	var end int64
 	for _, a := range acks {
 		if a.First < end || a.Last < a.First || a.Last == math.MaxInt64 || len(a.Types) != 1 && int64(len(a.Types)) != a.Last-a.First+1 {
-			return nil, fmt.Errorf("%w: acknowledgments must ascend, and have one type or one for each offset", kerr.InvalidRequest)
+			return nil, reject(kerr.InvalidRequest, "acknowledgments must ascend, and have one type or one for each offset")
 		}
 		end = a.Last + 1
 		for i, ack := range a.Types {
@@ -191,9 +196,9 @@ func runsOf(acks []Ack, mayRenew, groupRenews bool) (runs []run, _ error) {
 			}
 			switch n := len(runs) - 1; {
 			case ack < ackGap || ack > ackRenew || ack == ackRenew && !mayRenew:
-				return nil, fmt.Errorf("%w: acknowledgment type %d", kerr.InvalidRequest, ack)
+				return nil, reject(kerr.InvalidRequest, "acknowledgment type %d is not valid in this request", ack)
 			case ack == ackRenew && !groupRenews:
-				return nil, fmt.Errorf("%w: the group's share.renew.acknowledge.enable is false", kerr.InvalidRecordState)
+				return nil, reject(kerr.InvalidRecordState, "the group's share.renew.acknowledge.enable is false")
 			case n >= 0 && runs[n].end == r.first && runs[n].ack == ack:
 				runs[n].end = r.end
 			default:

@@ -60,11 +60,12 @@ type Options struct {
 
 // Node holds the share-partitions and share sessions of one broker.
 type Node struct {
-	o       Options
-	life    context.Context
-	savers  chan struct{} // a semaphore, which keeps the Raft entries small
-	writers chan struct{} // a semaphore for the writers of dead letters
-	metrics *metrics
+	o         Options
+	life      context.Context
+	savers    chan struct{} // a semaphore, which keeps the Raft entries small
+	writers   chan struct{} // a semaphore for the writers of dead letters
+	searchers chan struct{} // a semaphore for searches by time, which may decompress or download
+	metrics   *metrics
 
 	mu       sync.Mutex // guards the fields below; never held with the lock of a queue
 	queues   map[raftmeta.GroupKey]map[raftmeta.TopicPartition]*queue
@@ -72,18 +73,23 @@ type Node struct {
 }
 
 const (
-	maxSavers  = 64
-	maxWriters = 8
+	maxSavers    = 64
+	maxWriters   = 8
+	maxSearchers = 2
 	// commitWait is how long a request waits for the metadata log.
 	commitWait = 5 * time.Second
-	retryPause = 100 * time.Millisecond
+	// sweepInterval is how soon records that retention has taken are counted, if no consumer fetches.
+	sweepInterval = 5 * time.Second
+	// The first and the longest pause before a retry.
+	retryPause, maxPause = 100 * time.Millisecond, 5 * time.Second
 )
 
 // New returns a Node. It stops writing and waiting when life ends.
 func New(life context.Context, o Options) *Node {
 	n := &Node{
 		o: o, life: life, savers: make(chan struct{}, maxSavers), writers: make(chan struct{}, maxWriters),
-		queues: map[raftmeta.GroupKey]map[raftmeta.TopicPartition]*queue{}, sessions: map[string]map[sessionKey]*Session{},
+		searchers: make(chan struct{}, maxSearchers),
+		queues:    map[raftmeta.GroupKey]map[raftmeta.TopicPartition]*queue{}, sessions: map[string]map[sessionKey]*Session{},
 	}
 	n.metrics = newMetrics(o.Registerer, n)
 	return n
@@ -101,7 +107,8 @@ func (n *Node) Config(g raftmeta.GroupKey) config.ShareGroup {
 func (n *Node) Run(ctx context.Context) error {
 	subscription := n.o.Meta.Subscribe()
 	defer subscription.Close()
-	var retry <-chan time.Time
+	var retry, sweep <-chan time.Time
+	var pause time.Duration
 	for {
 		changes := raftmeta.Changes{All: true}
 		select {
@@ -109,6 +116,9 @@ func (n *Node) Run(ctx context.Context) error {
 			return nil
 		case <-retry:
 			retry = nil
+		case <-sweep:
+			sweep, changes = nil, raftmeta.Changes{}
+			n.tick(n.groups()...)
 		case <-subscription.Changed():
 			changes, _, _ = subscription.Take()
 		}
@@ -121,8 +131,19 @@ func (n *Node) Run(ctx context.Context) error {
 		for _, g := range changes.Groups {
 			complete = n.loadLed(n.o.Meta.Image().Shares(g.Tenant, g.ID)) && complete
 		}
-		if !complete && retry == nil {
-			retry = time.After(time.Second)
+		for _, key := range changes.Configs {
+			n.tick(raftmeta.GroupKey{Tenant: key.Tenant, ID: key.Name})
+		}
+		if sweep == nil && len(n.groups()) > 0 {
+			sweep = time.After(sweepInterval)
+		}
+		switch {
+		case retry != nil:
+		case complete:
+			pause = 0
+		default:
+			pause = min(max(2*pause, time.Millisecond), maxPause)
+			retry = time.After(pause)
 		}
 	}
 }
@@ -143,6 +164,14 @@ func (n *Node) queuesOf(g raftmeta.GroupKey) (list []*queue) {
 		list = append(list, q)
 	}
 	return list
+}
+
+func (n *Node) tick(groups ...raftmeta.GroupKey) {
+	for _, g := range groups {
+		for _, q := range n.queuesOf(g) {
+			q.tick()
+		}
+	}
 }
 
 func (n *Node) dropStale(groups []raftmeta.GroupKey) {
