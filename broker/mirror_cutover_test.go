@@ -153,7 +153,11 @@ func TestMirrorIsNotPromotedOverLocalLookalikes(t *testing.T) {
 	s := newMirrorSite(t, 1)
 	s.mirrorWithGroup("t1", "t2")
 	until(t, "the trial cannot commit", func() bool { return s.commitAt("g", "t1", 3) })
-	s.command("/promote", `"topics":"t1"`, http.StatusConflict, "group g was not moved, but has higher offsets in t1")
+	s.command("/promote", `"topics":"t1"`, http.StatusConflict, "group g has higher offsets in t1 here")
+	s.command("/move-group", `"group":"g","overwrite":true`, http.StatusOK, `"t1"`)
+	until(t, "the moved group cannot commit", func() bool { return s.commitAt("g", "t1", 3) })
+	until(t, "the group cannot commit at the source", func() bool { return s.source.commitAt("g", "t1", 0) })
+	s.command("/promote", `"topics":"t1"`, http.StatusConflict, "its last ones at the source were not moved")
 	s.command("/move-group", `"group":"g","overwrite":true`, http.StatusOK, `"t1"`)
 	until(t, "the moved group cannot commit", func() bool { return s.commitAt("g", "t1", 3) })
 	s.command("/promote", `"topics":"t1"`, http.StatusOK, `"t1"`)
@@ -180,6 +184,9 @@ func TestPromotionMovesShareGroups(t *testing.T) {
 	s.command("/promote", `"topics":"t"`, http.StatusConflict, "group q has members at the source that read t")
 	until(t, "the member cannot leave", func() bool { return heartbeat(-1) })
 	s.command("/move-group", `"group":"q"`, http.StatusConflict, "is a share group")
+	until(t, "a consumer group cannot take the id", func() bool { return s.commitAt("q", "t", 0) })
+	s.command("/promote", `"topics":"t"`, http.StatusConflict, "of another type")
+	until(t, "the group cannot be deleted", func() bool { return len(errorsIn(s.raw().ask(&kmsg.DeleteGroupsRequest{Groups: []string{"q"}}, 2))) == 0 })
 	s.command("/promote", `"topics":"t"`, http.StatusOK, `"q"`)
 	s.worker("a", "t").expect(1, "1-1/1", "b")
 }
@@ -210,6 +217,27 @@ func TestMirrorNoticesPurgesUnderNewerConfigs(t *testing.T) {
 	until(t, "the topic is not stale", func() bool { return s.status("t").Stale })
 }
 
+func TestMirrorNoticesPurgesUnderOlderConfigs(t *testing.T) {
+	t.Parallel()
+	s := newMirrorSite(t, 1)
+	s.source.createTopic("t", 1)
+	s.source.alterTopic("t", "cleanup.policy", "compact")
+	s.source.alterTopic("t", "delete.retention.ms", "1")
+	s.add(`"topics":"t","configs":{}`)
+	s.awaitCopy("t")
+	s.propose(&raftmeta.SetConfig{Type: raftmeta.BrokerResource, Change: raftmeta.ConfigChange{
+		Ops: []raftmeta.ConfigOp{{Key: "mirror.max.bytes.per.second", Value: "1"}},
+	}})
+	s.b.host.CatchUp()
+	s.source.write("t", "holds the mirror back")
+	until(t, "the mirror is not behind", func() bool { return time.Since(time.UnixMilli(s.status("t").Partitions[0].CaughtUpMS)) > 4*time.Second })
+	if s.status("t").Stale {
+		t.Fatal("the topic is stale before its configs have changed")
+	}
+	s.source.alterTopic("t", "cleanup.policy", "delete")
+	until(t, "the topic is not stale", func() bool { return s.status("t").Stale })
+}
+
 func TestMirrorStopsAtAGapThatIsTooSmallForItsAbortMarkers(t *testing.T) {
 	t.Parallel()
 	s := newMirrorSite(t, 1)
@@ -226,4 +254,40 @@ func TestMirrorStopsAtAGapThatIsTooSmallForItsAbortMarkers(t *testing.T) {
 		s.source.write("t", "c")
 	})
 	s.awaitState("t", mirror.Diverged)
+}
+
+// The source's groups have read only the first of two partitions.
+func TestPromotionOfPartitionsWithoutOffsets(t *testing.T) {
+	t.Parallel()
+	s := newMirrorSite(t, 1)
+	s.source.createTopic("t", 2)
+	for partition := range int32(2) {
+		s.source.raw().produce(9, -1, "t", partition, testBatch(t, nil, "a", "b"))
+	}
+	until(t, "the source rejects the commit", func() bool { return s.source.commitAt("g", "t", 1) })
+	s.add(`"topics":"t"`)
+	s.awaitCopy("t")
+	trial := &kmsg.OffsetCommitRequest{Group: "g", Generation: -1, Topics: []kmsg.OffsetCommitRequestTopic{{
+		Topic: "t", Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Partition: 1, Offset: 2, LeaderEpoch: -1}},
+	}}}
+	until(t, "the trial cannot commit", func() bool { return len(errorsIn(s.raw().ask(trial, 9))) == 0 })
+	s.command("/move-group", `"group":"g","overwrite":true`, http.StatusConflict, "t:1 here, and none at the source")
+	s.command("/promote", `"topics":"t"`, http.StatusConflict, "t:1 here, and none at the source")
+	s.wantCode("delete the trial", &kmsg.DeleteGroupsRequest{Groups: []string{"g"}}, 2, nil)
+
+	s.source.createTopic("other", 1)
+	s.source.b.openQueue(t, "", "other")
+	s.b.openQueue(t, "", "t")
+	s.command("/promote", `"topics":"t"`, http.StatusConflict, "share group q has read t here, but not at the source")
+	s.wantCode("delete the trial", &kmsg.DeleteGroupsRequest{Groups: []string{"q"}}, 2, nil)
+
+	pending := s.source.transactor("pending", time.Minute)
+	pending.want(nil, pending.code(pending.groupEnrolment("new"), 3))
+	staged := pending.offsets("new", 1)
+	staged.Topics[0].Topic = "t"
+	pending.want(nil, pending.code(staged, 3))
+	s.command("/promote", `"topics":"t"`, http.StatusConflict, "group new is still committing")
+	pending.want(nil, pending.end(3, false))
+	pending.await("CompleteAbort")
+	s.command("/promote", `"topics":"t"`, http.StatusOK, `"g"`)
 }

@@ -65,7 +65,7 @@ func shareKeys() []*Key {
 func shareGroupKeys() []*Key {
 	keys := []*Key{
 		key("group.share.max.size", TypeInt, "200", "Maximum number of members in a share group.", between(1, 1000), readOnly),
-		key("group.share.max.share.sessions", TypeInt, "2000", "Maximum number of share sessions on one node. A consumer has one on each node that it fetches from.", atLeast(1), readOnly),
+		key("group.share.max.share.sessions", TypeInt, "2000", "Maximum number of share sessions of one tenant on one node. A consumer has one on each node that it fetches from.", atLeast(1), readOnly),
 		key(deadLetterPrefix, TypeString, "dlq.", "What the name of a dead letter topic must begin with."),
 		key("errors.deadletterqueue.auto.create.topics.enable", TypeBoolean, "false", "Whether a missing dead letter topic is created.",
 			only("create the dead letter topic, with the config "+DeadLetterTarget+"=true")),

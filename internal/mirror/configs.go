@@ -143,7 +143,24 @@ func (n *Node) takeConfigs(ctx context.Context, t *raftmeta.Topic, source source
 	if err := errors.Join(config.Topic.ValidateAll(next), config.CheckTier(old, next, n.o.Settings.Layers())); err != nil {
 		return fmt.Errorf("the source's configs are invalid here: %w", err)
 	}
+	if n.hidesPurge(ctx, t, next) {
+		change.Ops = append(change.Ops, raftmeta.ConfigOp{Key: config.MirrorStale, Value: "true"})
+	}
 	return n.changeConfig(ctx, t, change.Ops...)
+}
+
+// hidesPurge reports whether a topic is so far behind that the source may have removed tombstones, and the next configs
+// would keep markIfStale from noticing that.
+func (n *Node) hidesPurge(ctx context.Context, t *raftmeta.Topic, next map[string]string) bool {
+	changed := *t
+	changed.Config = next
+	was, is := n.o.Settings.Topic(t), n.o.Settings.Topic(&changed)
+	if !was.CleanupCompact || is.CleanupCompact && is.DeleteRetention <= was.DeleteRetention {
+		return false
+	}
+	return slices.ContainsFunc(n.Describe(ctx, []*raftmeta.Topic{t})[0].Partitions, func(p Partition) bool {
+		return n.o.Now().Sub(time.UnixMilli(max(p.CaughtUpMS, notedCaughtUp(t)))) > max(was.DeleteRetention, lagKnownFor)
+	})
 }
 
 // noteCaughtUp renews mirror.caught.up.ms of compacted topics, with which a new leader decides whether its copy may be

@@ -1,6 +1,7 @@
 package mirror
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"errors"
@@ -17,6 +18,7 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/deadline"
+	"github.com/chronik-stream/chronik/internal/uuid"
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
@@ -70,6 +72,12 @@ func (n *Node) MoveGroup(ctx context.Context, req MoveRequest) (MoveResult, erro
 		if _, err := found.origin(t); err != nil && (committed[t.Name] != nil || stateOf(err) == Permission) {
 			return result, reject("topic %s: %v", t.Name, err)
 		}
+		if err := checkNoTrial(n.o.Meta.Image(), t, req.Group, committed); err != nil {
+			return result, err
+		}
+	}
+	if err := r.checkStable(ctx, req.Group, topics); err != nil {
+		return result, reject("cannot read the offsets of group %s at the source, where a transaction may still be committing them: %v", req.Group, err)
 	}
 	topics = slices.DeleteFunc(topics, func(t *raftmeta.Topic) bool { return committed[t.Name] == nil })
 	mirrored := namesOf(topics)
@@ -102,16 +110,40 @@ func (n *Node) MoveGroup(ctx context.Context, req MoveRequest) (MoveResult, erro
 		err = reject("group %s has members in this cluster: stop them first", req.Group)
 	}
 	for i := 0; err == nil && i < len(topics); i++ {
-		err = n.changeConfig(ctx, topics[i], raftmeta.ConfigOp{Kind: raftmeta.ConfigAppend, Key: config.MirrorMoved, Value: groupHash(req.Group)})
+		hashes := moveHash(req.Group, nil) + "," + moveHash(req.Group, committed[topics[i].Name])
+		err = n.changeConfig(ctx, topics[i], raftmeta.ConfigOp{Kind: raftmeta.ConfigAppend, Key: config.MirrorMoved, Value: hashes})
 	}
 	return result, err
 }
 
-// groupHash stands for a group id in config.MirrorMoved, because an id can be long and have commas.
-func groupHash(group string) string { return fmt.Sprintf("%.8x", sha256.Sum256([]byte(group))) }
+// moveHash stands for a group and its offsets in config.MirrorMoved, because an id can be long and have commas.
+func moveHash(group string, offsets map[int32]kadm.Offset) string {
+	text := fmt.Appendf(nil, "%q", group)
+	for _, number := range slices.Sorted(maps.Keys(offsets)) {
+		text = fmt.Appendf(text, " %d:%d", number, offsets[number].At)
+	}
+	return fmt.Sprintf("%.8x", sha256.Sum256(text))
+}
 
-func wasMoved(t *raftmeta.Topic, group string) bool {
-	return slices.Contains(config.SplitList(t.Config[config.MirrorMoved]), groupHash(group))
+// wasMoved reports whether MoveGroup has copied these offsets of a group, or with nil, any.
+func wasMoved(t *raftmeta.Topic, group string, offsets map[int32]kadm.Offset) bool {
+	return slices.Contains(config.SplitList(t.Config[config.MirrorMoved]), moveHash(group, offsets))
+}
+
+// checkNoTrial rejects a group that has not moved yet, but has an offset here in a partition where it has none at the
+// source. No copy would replace that offset, so the group would skip the records before it.
+func checkNoTrial(img *raftmeta.Image, t *raftmeta.Topic, group string, committed groupOffsets) error {
+	if wasMoved(t, group, nil) {
+		return nil
+	}
+	for number := range int32(len(t.Partitions)) {
+		_, here := img.Offset(t.Tenant, group, t.ID, number)
+		if _, there := committed[t.Name][number]; here && !there {
+			return reject("group %s has an offset in %s:%d here, and none at the source; if that is from a trial, delete the group here, "+
+				"and otherwise at the source", group, t.Name, number)
+		}
+	}
+	return nil
 }
 
 // unmoved drops the topics in which the group has other offsets here, as it does after it has moved with some topics and
@@ -272,30 +304,80 @@ func (r remote) whyUnlisted(ctx context.Context) string {
 	return ""
 }
 
+// offsetsTopic is where Kafka stores groups. Its partitions' leaders are the coordinators.
+const offsetsTopic = "__consumer_offsets"
+
+// checkCoordinators fails if some groups have no coordinator, because ListGroups silently omits those. It returns why it
+// cannot tell, or "".
+func (r remote) checkCoordinators(ctx context.Context) (hidden string, _ error) {
+	found, err := r.describe(ctx, []string{offsetsTopic})
+	if err != nil {
+		return "", err
+	}
+	t := cmp.Or(found.topics[offsetsTopic], &kmsg.MetadataResponseTopic{})
+	if t.ErrorCode == kerr.TopicAuthorizationFailed.Code {
+		return "the source may hide groups whose coordinator is down, because its user lacks the permission Describe on " + offsetsTopic, nil
+	}
+	for _, p := range t.Partitions {
+		if p.Leader < 0 {
+			return "", fmt.Errorf("%s:%d has no leader, so some groups have no coordinator; start the source's brokers", offsetsTopic, p.Partition)
+		}
+	}
+	return "", nil
+}
+
+// checkStable fails if an open transaction may still change a group's offsets in the topics. It names their partitions,
+// because Kafka otherwise omits one whose first offset is pending.
+func (r remote) checkStable(ctx context.Context, group string, topics []*raftmeta.Topic) error {
+	ctx, cancel := context.WithTimeout(ctx, requestWait)
+	defer cancel()
+	asked := kmsg.NewOffsetFetchRequestGroup()
+	asked.Group = group
+	for _, t := range topics {
+		all := kmsg.OffsetFetchRequestGroupTopic{Topic: t.Name}
+		all.TopicID, _ = uuid.Parse(t.Config[config.MirrorTopicID]) // `mirror add` has written it
+		for number := range int32(len(t.Partitions)) {
+			all.Partitions = append(all.Partitions, number)
+		}
+		asked.Topics = append(asked.Topics, all)
+	}
+	req := kmsg.OffsetFetchRequest{Groups: []kmsg.OffsetFetchRequestGroup{asked}, RequireStable: true}
+	resp, err := req.RequestWith(ctx, r)
+	if err != nil {
+		return err
+	}
+	for _, g := range resp.Groups {
+		err = errors.Join(err, kerr.ErrorForCode(g.ErrorCode))
+		for _, t := range g.Topics {
+			if slices.ContainsFunc(t.Partitions, func(p kmsg.OffsetFetchResponseGroupTopicPartition) bool {
+				return p.ErrorCode == kerr.UnstableOffsetCommit.Code
+			}) {
+				return kerr.UnstableOffsetCommit
+			}
+		}
+	}
+	return err
+}
+
 // unstable returns the groups without members whose offsets in the topics an open transaction may still change.
-func (r remote) unstable(ctx context.Context, all sourceGroups, topics []string) (groups []string) {
-	for name, offsets := range all.offsets {
-		if _, active := all.reading[name]; !active && slices.ContainsFunc(topics, func(t string) bool { return offsets[t] != nil }) {
+func (r remote) unstable(ctx context.Context, all sourceGroups, topics []*raftmeta.Topic) (groups []string) {
+	for _, name := range slices.Sorted(maps.Keys(all.offsets)) {
+		if _, active := all.reading[name]; !active && r.checkStable(ctx, name, topics) != nil {
 			groups = append(groups, name)
 		}
 	}
-	if len(groups) == 0 {
-		return nil
-	}
-	slices.Sort(groups)
-	ctx, cancel := context.WithTimeout(ctx, requestWait)
-	defer cancel()
-	fetched := kadm.NewClient(r.Client).FetchManyOffsets(kadm.RequireStable(ctx), groups...)
-	return slices.DeleteFunc(groups, func(name string) bool {
-		stable, err := validOffsets(fetched[name].Fetched)
-		return err == nil && fetched[name].Err == nil && reflect.DeepEqual(stable, all.offsets[name])
-	})
+	return groups
 }
 
 func (r remote) groups(ctx context.Context) (sourceGroups, error) {
 	ctx, cancel := context.WithTimeout(ctx, requestWait)
 	defer cancel()
 	adm, all := kadm.NewClient(r.Client), sourceGroups{map[string]groupOffsets{}, map[string][]string{}, r.whyUnlisted(ctx), map[string]kadm.ShareOffsets{}}
+	hidden, err := r.checkCoordinators(ctx)
+	if err != nil {
+		return all, err
+	}
+	all.hidden = cmp.Or(all.hidden, hidden)
 	listed, err := adm.ListGroups(ctx)
 	var shares []string
 	for _, g := range listed.Sorted() {

@@ -126,6 +126,9 @@ func (l *link) refresh(ctx context.Context, topics []*raftmeta.Topic) (complete 
 		}
 		l.digest = s.digest
 	}
+	if l.remote.starved.Swap(false) && !l.isCopying() { // or each link could hold some connections, and none enough
+		return false, stop(Paused, errStarved)
+	}
 	found, err := l.remote.describe(ctx, namesOf(topics))
 	if err != nil && l.isCopying() {
 		return false, nil // the request went to a broker that is down, which must not stop the others

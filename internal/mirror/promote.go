@@ -110,7 +110,8 @@ type promotion struct {
 	unstable []string // groups
 	configs  map[string]sourceConfigs
 	ends     kadm.ListedOffsets
-	status   []Topic // in the order of topics
+	starts   kadm.ListedOffsets // only if the source has share groups
+	status   []Topic            // in the order of topics
 }
 
 func (p *promotion) inspect(ctx context.Context) (err error) {
@@ -120,8 +121,13 @@ func (p *promotion) inspect(ctx context.Context) (err error) {
 		p.groups = sourceGroups{}
 		return reject("cannot read the groups at the source: %v", err)
 	}
-	p.unstable = p.remote.unstable(ctx, p.groups, namesOf(p.topics))
+	p.unstable = p.remote.unstable(ctx, p.groups, p.topics)
 	p.configs = p.remote.configs(ctx, namesOf(p.topics))
+	if len(p.groups.shares) > 0 {
+		bounded, cancel := context.WithTimeout(ctx, requestWait)
+		defer cancel()
+		p.starts, _ = kadm.NewClient(p.remote.Client).ListStartOffsets(bounded, namesOf(p.topics)...) // a missing one counts as unknown
+	}
 	p.ends, p.found, err = p.remote.ends(ctx, p.topics)
 	if err != nil {
 		p.groups = sourceGroups{}
@@ -231,10 +237,13 @@ func (p *promotion) obstacles() (lasting, passing []string) {
 		}
 	}
 	if p.groups.hidden != "" && !p.visibleGroupsOnly {
-		lasting = append(lasting, p.groups.hidden+"; grant Describe on the cluster and on all groups, "+
+		lasting = append(lasting, p.groups.hidden+"; grant Describe on the cluster, on all groups and on the topic "+offsetsTopic+", "+
 			"or add --visible-groups-only if the user may describe every group that reads these topics")
 	}
 	lasting = append(lasting, p.unusableOffsets()...)
+	for _, group := range slices.Sorted(maps.Keys(p.groups.shares)) {
+		lasting = append(lasting, p.shareObstacles(group)...)
+	}
 	for _, group := range p.unstable {
 		passing = append(passing, fmt.Sprintf("group %s is still committing offsets at the source, perhaps in an open transaction", group))
 	}
@@ -253,13 +262,18 @@ func (p *promotion) unusableOffsets() (list []string) {
 	for _, group := range slices.Sorted(maps.Keys(p.groups.offsets)) {
 		for _, t := range p.topics {
 			here, exists := img.Group(t.Tenant, group)
+			trial := checkNoTrial(img, t, group, p.groups.offsets[group])
 			switch missing, lower, higher := p.compareOffsets(t, group, p.groups.offsets[group]); {
-			case higher && !wasMoved(t, group): // as after a trial
-				list = append(list, fmt.Sprintf("group %s was not moved, but has higher offsets in %s here than at the source; "+
+			case trial != nil:
+				list = append(list, trial.Error())
+			case higher && !wasMoved(t, group, p.groups.offsets[group][t.Name]): // as after a trial
+				list = append(list, fmt.Sprintf("group %s has higher offsets in %s here, and its last ones at the source were not moved; "+
 					"copy them with `chronik mirror move-group --overwrite`, or delete the group in one cluster", group, t.Name))
 			case lower:
 				list = append(list, fmt.Sprintf("group %s has lower offsets in %s here than at the source; "+
 					"copy them again with `chronik mirror move-group --overwrite`, or delete the group in one cluster", group, t.Name))
+			case missing && here.IsShare():
+				list = append(list, fmt.Sprintf("group %s is a share group here, but not at the source; delete it in one cluster", group))
 			case missing && exists && here.HasMembers():
 				list = append(list, fmt.Sprintf("group %s has members here, so its offsets in %s cannot be copied; "+
 					"stop them, or delete these offsets at the source", group, t.Name))

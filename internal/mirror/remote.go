@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"net"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -22,14 +23,18 @@ import (
 )
 
 // remote is a client of a source.
-type remote struct{ *kgo.Client }
+type remote struct {
+	*kgo.Client
+	starved *atomic.Bool // the budget has denied it a connection
+}
 
 // connect returns a client that has authenticated. The client stops working when life ends.
 func (s *source) connect(life context.Context, connections *budget.Pool, tenant string) (_ remote, failure error) {
 	for _, mechanism := range s.mechanisms {
-		r, err := s.try(life, mechanism, s.dialer(connections, tenant))
+		starved := new(atomic.Bool)
+		client, err := s.try(life, mechanism, s.dialer(connections, tenant, starved))
 		if err == nil {
-			return r, nil
+			return remote{client, starved}, nil
 		}
 		if failure == nil || !errors.Is(err, kerr.UnsupportedSaslMechanism) {
 			failure = err
@@ -41,8 +46,10 @@ func (s *source) connect(life context.Context, connections *budget.Pool, tenant 
 	return remote{}, failure
 }
 
+var errStarved = errors.New("no connection is left in the budget mirror_connections; raise this node's limit on open files")
+
 // dialer counts each connection, so that sources cannot take all descriptors.
-func (s *source) dialer(connections *budget.Pool, tenant string) kgo.Opt {
+func (s *source) dialer(connections *budget.Pool, tenant string, starved *atomic.Bool) kgo.Opt {
 	plain := &net.Dialer{Timeout: requestWait / 2}
 	dial := plain.DialContext
 	if s.tls != nil {
@@ -51,7 +58,8 @@ func (s *source) dialer(connections *budget.Pool, tenant string) kgo.Opt {
 	return kgo.Dialer(func(ctx context.Context, network, address string) (net.Conn, error) {
 		held, err := connections.Reserve(tenant, 1)
 		if err != nil {
-			return nil, stop(Paused, fmt.Errorf("raise this node's limit on open files: %w", err))
+			starved.Store(true)
+			return nil, stop(Paused, fmt.Errorf("%w: %w", errStarved, err))
 		}
 		conn, err := dial(ctx, network, address)
 		if err != nil {
@@ -72,7 +80,7 @@ func (c countedConn) Close() error {
 	return c.Conn.Close()
 }
 
-func (s *source) try(life context.Context, mechanism sasl.Mechanism, dialer kgo.Opt) (remote, error) {
+func (s *source) try(life context.Context, mechanism sasl.Mechanism, dialer kgo.Opt) (*kgo.Client, error) {
 	// While a client waits for a connection's first response, it obeys only its own context.
 	life, end := context.WithCancel(life)
 	giveUp := time.AfterFunc(requestWait, end)
@@ -84,12 +92,11 @@ func (s *source) try(life context.Context, mechanism sasl.Mechanism, dialer kgo.
 	client, err := kgo.NewClient(options...)
 	if err != nil {
 		end()
-		return remote{}, stop(SourceFile, err)
+		return nil, stop(SourceFile, err)
 	}
-	r := remote{client}
-	_, err = r.describe(life, []string{})
+	_, err = remote{Client: client}.describe(life, []string{})
 	if err == nil {
-		return r, nil
+		return client, nil
 	}
 	if life.Err() != nil {
 		err = fmt.Errorf("the source did not respond within %v; check bootstrap-server", requestWait)
@@ -98,7 +105,7 @@ func (s *source) try(life context.Context, mechanism sasl.Mechanism, dialer kgo.
 	if _, closed := errors.AsType[*kgo.ErrFirstReadEOF](err); closed {
 		err = fmt.Errorf("%w; if the source requires TLS or SASL, set tls-ca or user in its file", err)
 	}
-	return remote{}, err
+	return nil, err
 }
 
 // onClose is a kgo.HookClientClosed.

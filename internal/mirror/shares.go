@@ -39,31 +39,66 @@ func (r remote) addShareGroups(ctx context.Context, all *sourceGroups, names []s
 	return nil
 }
 
+// sharePositions returns where a share group of the source must continue here, and why some of that is unknown. A source
+// shows no start offset for a partition in which the group has acknowledged nothing. The group may then be at either
+// end, and the position is the one that skips nothing.
+func (p *promotion) sharePositions(img *raftmeta.Image, group string) (positions []raftmeta.SharePosition, unknown []string) {
+	for i, t := range p.topics {
+		listed := p.groups.shares[group][t.Name]
+		if _, err := p.found.origin(t); err != nil {
+			continue // the offsets belong to another topic
+		}
+		if len(listed) == 0 {
+			if img.Share(t.Tenant, group, raftmeta.TopicPartition{TopicID: t.ID}) != nil {
+				unknown = append(unknown, fmt.Sprintf("share group %s has read %s here, but not at the source; delete the group in one cluster", group, t.Name))
+			}
+			continue
+		}
+		for number, here := range p.status[i].Partitions {
+			o, ok := listed[int32(number)]
+			if !ok || o.Err != nil || o.StartOffset < 0 {
+				start, known := offsetOf(p.starts, t.Name, int32(number))
+				o.StartOffset = max(start, 0)
+				if !known || start < here.HighWatermark {
+					unknown = append(unknown, fmt.Sprintf("share group %s has no start offset in %s:%d at the source; "+
+						"set one there with kafka-share-groups.sh --reset-offsets", group, t.Name, number))
+				}
+			}
+			at := raftmeta.TopicPartition{TopicID: t.ID, Partition: int32(number)}
+			next := min(o.StartOffset, max(here.HighWatermark, 0)) // by force, the topic may end earlier
+			positions = append(positions, raftmeta.SharePosition{TopicPartition: at, Next: next})
+		}
+	}
+	return positions, unknown
+}
+
+// shareObstacles says why a share group would not continue here where it stopped at the source.
+func (p *promotion) shareObstacles(group string) []string {
+	img, tenant := p.node.o.Meta.Image(), p.topics[0].Tenant
+	positions, obstacles := p.sharePositions(img, group)
+	here, exists := img.Group(tenant, group)
+	if !exists || len(positions) == 0 {
+		return obstacles
+	}
+	owes := slices.ContainsFunc(slices.Collect(img.Shares(tenant, group)), func(s *raftmeta.Share) bool { return s.Owed() > 0 })
+	if !here.IsShare() || here.HasMembers() || owes {
+		obstacles = append(obstacles, fmt.Sprintf("the start offsets of share group %s cannot be copied while the group of that name here "+
+			"has members, owes dead letters or is of another type; stop its consumers here, or delete it in one cluster", group))
+	}
+	return obstacles
+}
+
 // copyShares restarts each share group of the source at its start offsets there. It replaces any progress here, which
 // can only be that of a trial, because no command moves a share group earlier.
 func (p *promotion) copyShares(ctx context.Context, tenant string, force bool) error {
 	for _, group := range slices.Sorted(maps.Keys(p.groups.shares)) {
-		reset := &raftmeta.ResetShares{Tenant: tenant, Group: group, Step: raftmeta.ShareReset}
-		var err error
-		for i, t := range p.topics {
-			_, foreign := p.found.origin(t)
-			for number, o := range p.groups.shares[group][t.Name] {
-				err = errors.Join(err, o.Err)
-				if foreign == nil && o.Err == nil && o.StartOffset >= 0 && t.Has(number) {
-					at := raftmeta.TopicPartition{TopicID: t.ID, Partition: number}
-					next := min(o.StartOffset, max(p.status[i].Partitions[number].HighWatermark, 0)) // by force, the topic may end earlier
-					reset.Positions = append(reset.Positions, raftmeta.SharePosition{TopicPartition: at, Next: next})
-				}
-			}
-		}
-		if err == nil && len(reset.Positions) == 0 {
+		positions, _ := p.sharePositions(p.node.o.Meta.Image(), group) // obstacles reports the rest
+		if len(positions) == 0 {
 			continue
 		}
-		if err == nil {
-			proposing, cancel := context.WithTimeout(ctx, proposalWait)
-			_, err = p.node.o.Meta.Propose(proposing, reset)
-			cancel()
-		}
+		proposing, cancel := context.WithTimeout(ctx, proposalWait)
+		_, err := p.node.o.Meta.Propose(proposing, &raftmeta.ResetShares{Tenant: tenant, Group: group, Step: raftmeta.ShareReset, Positions: positions})
+		cancel()
 		switch {
 		case err == nil:
 			p.Groups = append(p.Groups, group)
