@@ -383,3 +383,18 @@ func TestShareGroupSkipsTheHolesOfCompactedBatches(t *testing.T) {
 		t.Errorf("%v offsets were delivered for the records %v", n.metric("chronik_share_delivered_records_total"), w.values)
 	}
 }
+
+func TestLastDeliveryComesAloneToAClientThatFetchesAhead(t *testing.T) {
+	t.Parallel()
+	n := startNode(t, nil)
+	n.createTopic("t", 1)
+	n.b.openQueue(t, "", "t", "share.delivery.count.limit=2")
+	n.raw().produce(9, -1, "t", 0, testBatch(t, nil, "bad", "good"))
+	w := n.worker("a", "t")
+	w.expect(10, "0-1/1")
+	w.ack(0, 1, ackRelease)
+	w.expect(10, "0-0/2")
+	w.expect(10, "")
+	w.ack(0, 0, ackRelease)
+	w.expect(10, "1-1/2")
+}

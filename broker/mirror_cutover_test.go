@@ -186,7 +186,9 @@ func TestPromotionMovesShareGroups(t *testing.T) {
 	s.command("/move-group", `"group":"q"`, http.StatusConflict, "is a share group")
 	until(t, "a consumer group cannot take the id", func() bool { return s.commitAt("q", "t", 0) })
 	s.command("/promote", `"topics":"t"`, http.StatusConflict, "of another type")
-	until(t, "the group cannot be deleted", func() bool { return len(errorsIn(s.raw().ask(&kmsg.DeleteGroupsRequest{Groups: []string{"q"}}, 2))) == 0 })
+	until(t, "the group cannot be deleted", func() bool {
+		return len(errorsIn(s.raw().ask(&kmsg.DeleteGroupsRequest{Groups: []string{"q"}}, 2))) == 0
+	})
 	s.command("/promote", `"topics":"t"`, http.StatusOK, `"q"`)
 	s.worker("a", "t").expect(1, "1-1/1", "b")
 }

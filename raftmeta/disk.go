@@ -203,6 +203,9 @@ func (d *diskSpace) reserve(
 	if classOf(cmd) == freeing {
 		growth, exceeded.Share = usage{}, 2*limit
 	}
+	if put, ok := cmd.(*PutShare); ok {
+		growth = put.diskGrowth(im)
+	}
 	light := d.added[tenant]+size < limit/lightPart
 	if light {
 		exceeded.Share = lightFactor * limit

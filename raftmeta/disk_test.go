@@ -262,6 +262,33 @@ func TestAFullDiskTakesOnlyWhatFreesIt(t *testing.T) {
 	}
 }
 
+func TestAFullDiskStopsOnlyQueuesThatFragment(t *testing.T) {
+	n, disk := openOnSmallDisk(t, testDisk)
+	at := TopicPartition{TopicID: numberedID("greedy", -1)}
+	mustPropose(t, n, &ResetShares{"greedy", "q", ShareReset, []SharePosition{{TopicPartition: at}}})
+	put := func(ranges int64) error {
+		s := *n.Image().Share("greedy", "q", at)
+		s.Next, s.Unfinished = 1000, nil
+		for i := range ranges {
+			s.Unfinished = append(s.Unfinished, ShareRange{First: 2 * i, End: 2*i + 1})
+		}
+		_, err := n.Propose(testContext(t), &PutShare{Share: s})
+		return err
+	}
+	if err := put(100); err != nil {
+		t.Fatal(err)
+	}
+	disk.leave(testReserve / 3)
+	for _, c := range []struct {
+		ranges int64
+		want   error
+	}{{101, ErrDiskFull}, {100, nil}, {0, nil}, {16, nil}, {17, ErrDiskFull}} {
+		if err := put(c.ranges); !errors.Is(err, c.want) {
+			t.Errorf("%d ranges: %v, want %v", c.ranges, err, c.want)
+		}
+	}
+}
+
 func TestLogStopsGrowingWhileNoSnapshotFits(t *testing.T) {
 	const state = 100 * 30 << 10
 	n, disk := openOnSmallDisk(t, testDisk)

@@ -267,6 +267,16 @@ func (x *PutShare) fields(c *coder) {
 	x.Share.fields(c)
 }
 
+// diskGrowth counts only a state that becomes more fragmented than is usual, so that queues can drain on a full disk.
+func (x *PutShare) diskGrowth(im *Image) usage {
+	const usualRanges = 16
+	old := im.Share(x.Share.Tenant, x.Share.Group, x.Share.TopicPartition)
+	if old == nil || len(x.Share.Unfinished) <= max(len(old.Unfinished), usualRanges) {
+		return usage{}
+	}
+	return x.Share.usage().minus(old.usage())
+}
+
 func (x *PutShare) apply(e *edit) (Result, error) {
 	_, p, err := e.partition(x.Share.TopicID, x.Share.Partition)
 	old, exists := e.shares.get(x.Share.key(nil))

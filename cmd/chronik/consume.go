@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/chronik-stream/chronik/internal/schemas/confluent"
@@ -182,7 +183,10 @@ func (c *consumeCmd) consume(
 		} else if ctx.Err() != nil {
 			return context.Cause(ctx)
 		}
-		if err := fetches.Err(); err != nil && !errors.Is(err, context.DeadlineExceeded) {
+		switch err := fetches.Err(); {
+		case errors.Is(err, kerr.InconsistentGroupProtocol):
+			return fmt.Errorf("group %s is a share group, or its members use another protocol; read without --group: %w", c.Group, err)
+		case err != nil && !errors.Is(err, context.DeadlineExceeded):
 			return topicError(c.Topic, err)
 		}
 		took := false // records past the end do not count, because a busy partition must not hide a stalled one

@@ -75,8 +75,9 @@ func sharePositions(ctx context.Context, client *kgo.Client, groups ...string) (
 	return found, failed
 }
 
-// lagIsUnknown tells a leader that has not responded from a partition in which the group has not started.
-func (p sharePosition) lagIsUnknown() bool { return p.Lag < 0 && p.Offset >= 0 }
+func (p sharePosition) lagIsUnknown() bool { return p.Lag < 0 }
+
+const whyLagIsUnknown = "has no leader that responds, or the group has not fetched from its topic yet"
 
 // addShareLags is totalLags for share groups.
 func addShareLags(ctx context.Context, a *app, client *kgo.Client, groups []string, totals map[string]int64) {
@@ -92,7 +93,7 @@ func addShareLags(ctx context.Context, a *app, client *kgo.Client, groups []stri
 			totals[name] += max(p.Lag, 0)
 		}
 		if !ok || slices.ContainsFunc(positions, sharePosition.lagIsUnknown) {
-			totals[name], failed = -1, cmp.Or(failed, errors.New("a partition has no leader that responds"))
+			totals[name], failed = -1, cmp.Or(failed, errors.New("a partition "+whyLagIsUnknown))
 		}
 	}
 	if failed != nil {
@@ -119,7 +120,7 @@ func (c *groupDescribeCmd) describeShare(ctx context.Context, a *app, client *kg
 		p := &positions[i]
 		p.End = offsetOf(ends, p.Topic, p.Partition)
 		if p.lagIsUnknown() {
-			a.note("warning", fmt.Sprintf("the lag of %s:%d is unknown: it has no leader that responds", a.inline(p.Topic), p.Partition))
+			a.note("warning", fmt.Sprintf("the lag of %s:%d is unknown: it %s", a.inline(p.Topic), p.Partition, whyLagIsUnknown))
 		}
 		for _, m := range g.Members {
 			if m.Assignment.Lookup(p.Topic, p.Partition) {

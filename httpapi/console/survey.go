@@ -142,8 +142,8 @@ func (c *Console) addPartitions(to tally, t *raftmeta.Topic, separately bool) {
 
 func (c *Console) addLag(to tally, k key, img *raftmeta.Image, g *raftmeta.Group) {
 	for t, o := range lag.Partitions(img, g) {
-		if f, ok := c.led(t, o.Partition); ok {
-			to.add(k, figures{Partitions: 1, Lag: max(o.Lag(f.Start, f.End), 0)})
+		if f, ok := c.led(t, o.Partition); ok && o.Lag(f.Start, f.End) != lag.Unknown {
+			to.add(k, figures{Partitions: 1, Lag: o.Lag(f.Start, f.End)})
 		}
 	}
 }

@@ -45,6 +45,7 @@ type lagKey struct{ tenant, group, topic string }
 type topicLag struct {
 	lagKey
 	records int64
+	unknown bool // in some partition
 	unread  []stretch
 }
 
@@ -104,6 +105,7 @@ func (m lagMetrics) largestFirst(img *raftmeta.Image) []*topicLag {
 			lags[key].add(p, o)
 		}
 	}
+	maps.DeleteFunc(lags, func(_ lagKey, l *topicLag) bool { return l.unknown })
 	return slices.SortedFunc(maps.Values(lags), func(a, b *topicLag) int {
 		return cmp.Or(cmp.Compare(b.records, a.records), cmp.Compare(a.tenant, b.tenant), cmp.Compare(a.group, b.group), cmp.Compare(a.topic, b.topic))
 	})
@@ -114,6 +116,7 @@ func (l *topicLag) add(p *hosting.Partition, at lag.Position) {
 	has := p.Replica.Offsets()
 	from, records := at.Oldest(has.Start), at.Lag(has.Start, has.HighWatermark)
 	if records == lag.Unknown {
+		l.unknown = true
 		return
 	}
 	l.records += records

@@ -21,7 +21,7 @@ const NotCommitted = -1
 func Records(committed, start, end int64) int64 { return max(end-max(committed, start), 0) }
 
 // Unknown is the lag of a share group in a partition for which no leader has applied share.auto.offset.reset yet. It
-// adds nothing to a total.
+// makes a total unknown too.
 const Unknown = -1
 
 // Position is how far a group is in a partition. For a share group, Offset is the start offset.

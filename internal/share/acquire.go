@@ -93,6 +93,9 @@ func (q *queue) acquire(ctx context.Context, s *Session, c *config.ShareGroup, l
 	switch {
 	case len(f.Acquired) > 0: // an error comes again in the next fetch
 		left.empty = false
+		if sel.alone {
+			s.holder.suspects.Store(q)
+		}
 	case errors.Is(err, log.ErrOffsetOutOfRange), err == nil && download == nil && (skipped || left.reads == 0):
 		q.signalLocked() // retention was faster, or there is more to look at
 	case download != nil && download != q.download:

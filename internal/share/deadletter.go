@@ -240,7 +240,7 @@ func (l *letters) letter(r *record.Record, omitted string) *record.Record {
 	s := l.owed[0]
 	letter := &record.Record{Offset: int64(len(l.done)), Timestamp: l.now, Key: r.Key, Value: r.Value}
 	for _, h := range r.Headers {
-		if !bytes.HasPrefix(h.Key, []byte(contextPrefix)) { // the record may be a dead letter itself
+		if !bytes.HasPrefix(h.Key, []byte(contextPrefix)) && string(h.Key) != omittedHeader { // the record may be a dead letter itself
 			letter.Headers = append(letter.Headers, h)
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"math"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/mutant"
@@ -43,8 +44,10 @@ type spanState struct {
 	until time.Time
 }
 
-// holder identifies a member for as long as it has a session. It is not empty, so that its addresses differ.
-type holder struct{ _ byte }
+// holder identifies a member for as long as it has a session.
+type holder struct {
+	suspects atomic.Pointer[queue] // where it last got records that had to come alone; only Session uses it
+}
 
 type counts struct{ delivered, accepted, discarded, expired int64 }
 

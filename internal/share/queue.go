@@ -187,6 +187,13 @@ func (q *queue) acknowledge(runs []run, by *holder, rules policy) (*Commit, erro
 	return q.changedLocked(), nil
 }
 
+// isRetriedBy reports whether a member holds a record that has failed before.
+func (q *queue) isRetriedBy(h *holder) bool {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return q.closed.Err() == nil && slices.ContainsFunc(q.spans, func(s span) bool { return s.holder == h && s.failures > 0 })
+}
+
 func (q *queue) releaseAll(of *holder) {
 	rules := q.currentPolicy()
 	q.mu.Lock()

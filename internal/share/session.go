@@ -55,7 +55,7 @@ func (n *Node) Open(connection context.Context, g raftmeta.GroupKey, member stri
 	defer n.mu.Unlock()
 	old := n.sessions[g.Tenant][s.key]
 	if limit := n.o.Settings.Broker().ShareGroup.MaxSessions; old == nil && len(n.sessions[g.Tenant]) >= limit {
-		return nil, reject(kerr.ShareSessionLimitReached, "this node has %d share sessions, as many as group.share.max.share.sessions allows", limit)
+		return nil, reject(kerr.ShareSessionLimitReached, "the tenant has %d share sessions on this node, as many as group.share.max.share.sessions allows", limit)
 	}
 	var err error
 	s.memory, err = n.o.Sessions.Reserve(g.Tenant, sessionBytes+int64(len(g.ID)+len(member)))
@@ -231,7 +231,15 @@ func (s *Session) Fetch(ctx context.Context, req Request) []Fetched {
 	f := fetch{Session: s, Request: req, order: s.partitions, first: s.turn, wake: make(chan struct{}, 1), joined: map[*queue]bool{}}
 	n.mu.Unlock()
 	defer f.leave()
-	timeout := time.NewTimer(req.Until.Sub(n.o.Now()))
+	wait := req.Until.Sub(n.o.Now())
+	if q := s.holder.suspects.Load(); q != nil && q.isRetriedBy(s.holder) {
+		// A client that fetches ahead would take further records into the crash that these may cause. The wait is short,
+		// because its acknowledgment of them follows this response.
+		f.order, wait = nil, min(wait, retryPause)
+	} else {
+		s.holder.suspects.CompareAndSwap(q, nil)
+	}
+	timeout := time.NewTimer(wait)
 	defer timeout.Stop()
 	for last := false; ; {
 		found := f.look(ctx)
