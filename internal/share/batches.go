@@ -11,7 +11,7 @@ import (
 	"github.com/chronik-stream/chronik/wire/record"
 )
 
-// An offset that is acquired or skipped without having a record in the response is finished for good. So one flipped bit
+// An offset that is acquired or skipped without having a record in the response is finished permanently. So one flipped bit
 // in a header must not decide that. A header is trusted only if its batch follows the previous one without a gap, and
 // its count of records agrees with its offsets. Every other batch is read and verified.
 
