@@ -17,7 +17,7 @@ import (
 
 type groupCmd struct {
 	List     groupListCmd     `cmd:"" aliases:"ls,get" help:"List groups with their lag."`
-	Describe groupDescribeCmd `cmd:"" aliases:"show" help:"Show members, configs, offsets and lag of a group."`
+	Describe groupDescribeCmd `cmd:"" aliases:"show" help:"Show members, offsets and lag of a group."`
 	Alter    groupAlterCmd    `cmd:"" help:"Change the configs of a group."`
 	Reset    groupResetCmd    `cmd:"" aliases:"seek" help:"Reset the offsets of an empty group."`
 	Delete   groupDeleteCmd   `cmd:"" aliases:"rm" help:"Delete empty groups and their offsets."`
@@ -194,13 +194,12 @@ type groupSummary struct {
 	members               int
 }
 
-// print shows the configs of a share group, and those of another group only if it has some.
+// print shows the configs of a share group. Those of other groups are only in JSON, because scripts parse the text.
 func (c *groupDescribeCmd) print(ctx context.Context, a *app, client *kgo.Client, g groupSummary, positions any, t *table) error {
 	overrides, err := groupOverrides(ctx, client, c.Name)
-	showConfigs := g.kind == shareType || len(overrides) > 0
 	if a.json {
 		fields := map[string]any{"group": c.Name, "type": g.kind, "state": g.state, "protocol": g.protocol, "members": g.members, "offsets": positions}
-		if showConfigs {
+		if g.kind == shareType || len(overrides) > 0 {
 			fields["configs"] = overrides // null if they are unknown
 		}
 		return a.printJSON(fields)
@@ -213,7 +212,7 @@ func (c *groupDescribeCmd) print(ctx context.Context, a *app, client *kgo.Client
 	} else if err != nil {
 		configs = fmt.Sprint("unknown: ", err)
 	}
-	if showConfigs {
+	if g.kind == shareType {
 		fmt.Fprintf(a.stdout, "Configs:   %s\n", a.inline(configs))
 	}
 	fmt.Fprintln(a.stdout)
