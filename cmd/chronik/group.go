@@ -196,8 +196,8 @@ type groupSummary struct {
 
 // print shows the configs of a share group. Those of other groups are only in JSON, because scripts parse the text.
 func (c *groupDescribeCmd) print(ctx context.Context, a *app, client *kgo.Client, g groupSummary, positions any, t *table) error {
-	overrides, err := groupOverrides(ctx, client, c.Name)
 	if a.json {
+		overrides, _ := groupOverrides(ctx, client, c.Name)
 		fields := map[string]any{"group": c.Name, "type": g.kind, "state": g.state, "protocol": g.protocol, "members": g.members, "offsets": positions}
 		if g.kind == shareType || len(overrides) > 0 {
 			fields["configs"] = overrides // null if they are unknown
@@ -206,13 +206,14 @@ func (c *groupDescribeCmd) print(ctx context.Context, a *app, client *kgo.Client
 	}
 	fmt.Fprintf(a.stdout, "Group:     %s\nState:     %s\nProtocol:  %s\nMembers:   %d\nType:      %s\n",
 		a.inline(c.Name), g.state, a.inline(g.protocol), g.members, g.kind)
-	configs := configLine(overrides)
-	if errors.Is(err, kerr.GroupAuthorizationFailed) {
-		configs = "hidden without the DescribeConfigs permission"
-	} else if err != nil {
-		configs = fmt.Sprint("unknown: ", err)
-	}
 	if g.kind == shareType {
+		overrides, err := groupOverrides(ctx, client, c.Name)
+		configs := configLine(overrides)
+		if errors.Is(err, kerr.GroupAuthorizationFailed) {
+			configs = "hidden without the DescribeConfigs permission"
+		} else if err != nil {
+			configs = fmt.Sprint("unknown: ", err)
+		}
 		fmt.Fprintf(a.stdout, "Configs:   %s\n", a.inline(configs))
 	}
 	fmt.Fprintln(a.stdout)
