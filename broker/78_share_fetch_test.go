@@ -171,7 +171,9 @@ func TestDeadLettersOfUnusualRecords(t *testing.T) {
 	mixed := record.NewBuilder(record.Spec{})
 	for i, r := range []record.Record{
 		{Value: noise},
-		{Value: []byte("traced"), Headers: []record.Header{{Key: []byte("trace"), Value: []byte("7")}, {Key: []byte("__dlq.errors.topic"), Value: []byte("x")}}},
+		{Value: []byte("traced"), Headers: []record.Header{
+			{Key: []byte("trace"), Value: []byte("7")}, {Key: []byte("__dlq.errors.topic"), Value: []byte("x")}, {Key: []byte("chronik-dlq-omitted")},
+		}},
 		{},
 	} {
 		r.Offset, r.Timestamp = int64(i), 1

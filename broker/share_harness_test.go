@@ -69,7 +69,12 @@ func (c *virtualCluster) worker(member, topic string) *worker {
 		return slices.ContainsFunc(c.running(), func(b *Broker) bool { return b.nodeID == c.leader(topic) })
 	})
 	time.Sleep(time.Second)
-	conn, err := c.client.dial(c.t.Context(), "tcp", fmt.Sprintf("%s:%d", virtualIP(c.leader(topic)), kafkaPort))
+	return c.workerAt(c.leader(topic), member, topic)
+}
+
+func (c *virtualCluster) workerAt(node int32, member, topic string) *worker {
+	c.t.Helper()
+	conn, err := c.client.dial(c.t.Context(), "tcp", fmt.Sprintf("%s:%d", virtualIP(node), kafkaPort))
 	testutil.Must(c.t, err)
 	c.t.Cleanup(func() { _ = conn.Close() })
 	found, _ := c.running()[0].meta.Image().Topic("", topic)

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -90,6 +91,20 @@ func TestVirtualShareFailover(t *testing.T) {
 	})
 }
 
+// A follower cannot tell whether the client has seen a later election, so it must not send the client anywhere.
+func TestVirtualShareFollowerNamesNoLeader(t *testing.T) {
+	virtually(t, func(t *testing.T, c *virtualCluster) {
+		c.node(1).b.openQueue(t, "", "t")
+		w := c.workerAt(2, "a", "t")
+		fetched := w.ask(w.request(1, 0), 2).(*kmsg.ShareFetchResponse).Topics[0].Partitions[0]
+		acked := w.ask(w.ackRequest(0, 0, ackAccept), 2).(*kmsg.ShareAcknowledgeResponse).Topics[0].Partitions[0]
+		notLeader := kerr.NotLeaderForPartition.Code
+		if fetched.ErrorCode != notLeader || acked.ErrorCode != notLeader || fetched.CurrentLeader.LeaderID != -1 || acked.CurrentLeader.LeaderID != -1 {
+			t.Errorf("fetch: %+v\nacknowledgment: %+v", fetched, acked)
+		}
+	})
+}
+
 func TestVirtualShareDeliversReusedOffsets(t *testing.T) {
 	for name, lose := range map[string]func(c *virtualCluster){
 		"power loss": func(c *virtualCluster) {
@@ -131,7 +146,10 @@ func TestVirtualShareDeliversReusedOffsets(t *testing.T) {
 
 // The leader crashes before the reject is stored, before the letter is written, and before that is stored.
 func TestVirtualDeadLettersSurvive(t *testing.T) {
-	virtually(t, func(t *testing.T, c *virtualCluster) {
+	inBubble(t, func(t *testing.T) {
+		// Each step addresses one leader, so leadership must not return to a restarted node in the middle of a step.
+		c := startVirtual(t, 1, map[string]string{"auto.leader.rebalance.enable": "false"})
+		c.create("t", 1)
 		leader := func() *virtualNode { return c.node(c.leader("t")) }
 		owes := func(want int64, why string) {
 			t.Helper()

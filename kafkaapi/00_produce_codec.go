@@ -162,20 +162,15 @@ func appendEndpoints(b []byte, leaders []*raftmeta.Broker) []byte {
 	if len(leaders) == 0 {
 		return append(b, 0)
 	}
-	field := appendBrokers(nil, leaders)
+	field := kbin.AppendCompactArrayLen(nil, len(leaders))
+	for _, leader := range leaders {
+		field = kbin.AppendInt32(field, leader.ID)
+		field = kbin.AppendCompactString(field, leader.KafkaHost)
+		field = kbin.AppendInt32(field, leader.KafkaPort)
+		field = kbin.AppendCompactNullableString(field, rackOf(leader))
+		field = append(field, 0) // no tags
+	}
 	b = append(b, 1, 0)
 	b = binary.AppendUvarint(b, uint64(len(field)))
 	return append(b, field...)
-}
-
-func appendBrokers(b []byte, brokers []*raftmeta.Broker) []byte {
-	b = kbin.AppendCompactArrayLen(b, len(brokers))
-	for _, broker := range brokers {
-		b = kbin.AppendInt32(b, broker.ID)
-		b = kbin.AppendCompactString(b, broker.KafkaHost)
-		b = kbin.AppendInt32(b, broker.KafkaPort)
-		b = kbin.AppendCompactNullableString(b, rackOf(broker))
-		b = append(b, 0) // no tags
-	}
-	return b
 }

@@ -152,8 +152,7 @@ func (op *shareOp) encodeFetch() (parts []wire.Part, recordBytes int) {
 		b = kbin.AppendCompactArrayLen(append(b, partitions[0].TopicID[:]...), len(partitions))
 		for _, p := range partitions {
 			b = appendError(appendError(kbin.AppendInt32(b, p.Partition), p.Err), p.ackErr)
-			leader, epoch := op.redirect(p)
-			b = append(kbin.AppendInt32(kbin.AppendInt32(b, leader), epoch), 0) // no tags
+			b = append(kbin.AppendInt32(kbin.AppendInt32(b, noLeaderHint), noLeaderHint), 0) // no tags
 			size := 0
 			for _, batches := range p.Batches {
 				size += int(batches.Len)
@@ -173,6 +172,6 @@ func (op *shareOp) encodeFetch() (parts []wire.Part, recordBytes int) {
 		}
 		b = append(b, 0)
 	}
-	b = append(appendBrokers(b, op.leaders), 0)
+	b = append(kbin.AppendCompactArrayLen(b, 0), 0) // no endpoints, no tags
 	return append(parts, wire.Part{Bytes: b}), recordBytes
 }

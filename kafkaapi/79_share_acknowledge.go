@@ -47,13 +47,10 @@ func (op *shareOp) answerAcks(resp *kmsg.ShareAcknowledgeResponse) {
 		topic := kmsg.ShareAcknowledgeResponseTopic{TopicID: partitions[0].TopicID}
 		for _, p := range partitions {
 			out := kmsg.ShareAcknowledgeResponseTopicPartition{Partition: p.Partition, ErrorCode: op.api.codeOf(p.ackErr), ErrorMessage: messageOf(p.ackErr)}
-			out.CurrentLeader.LeaderID, out.CurrentLeader.LeaderEpoch = op.redirect(p)
+			out.CurrentLeader.LeaderID, out.CurrentLeader.LeaderEpoch = noLeaderHint, noLeaderHint
 			topic.Partitions = append(topic.Partitions, out)
 		}
 		resp.Topics = append(resp.Topics, topic)
-	}
-	for _, b := range op.leaders {
-		resp.NodeEndpoints = append(resp.NodeEndpoints, kmsg.ShareAcknowledgeResponseNodeEndpoint{NodeID: b.ID, Host: b.KafkaHost, Port: b.KafkaPort, Rack: rackOf(b)})
 	}
 	op.r.Reply(resp)
 }

@@ -49,7 +49,6 @@ type shareOp struct {
 	member  string
 	session *share.Session
 	results map[raftmeta.TopicPartition]*shareResult
-	leaders []*raftmeta.Broker // those that redirect has named
 
 	interrupt   chan struct{}
 	interrupted sync.Once
@@ -146,29 +145,10 @@ func (op *shareOp) resultsByTopic() (topics [][]*shareResult) {
 	return topics
 }
 
-// redirect returns the leader and its epoch for a client that has come to the wrong broker, and otherwise -1 for both.
-func (op *shareOp) redirect(p *shareResult) (leader, epoch int32) {
-	misdirected := func(err error) bool {
-		code := op.api.codeOf(err)
-		return code == kerr.NotLeaderForPartition.Code || code == kerr.FencedLeaderEpoch.Code
-	}
-	if !misdirected(p.Err) && !misdirected(p.ackErr) {
-		return -1, -1
-	}
-	topic, ok := op.api.meta.Image().TopicByID(p.TopicID)
-	if !ok || !topic.Has(p.Partition) || topic.Partitions[p.Partition].Leader == op.api.nodeID {
-		return -1, -1
-	}
-	current := &topic.Partitions[p.Partition]
-	endpoint := op.api.leaderSeen(op.r, current.Leader)
-	if endpoint == nil {
-		return -1, -1
-	}
-	if !slices.ContainsFunc(op.leaders, func(b *raftmeta.Broker) bool { return b.ID == endpoint.ID }) {
-		op.leaders = append(op.leaders, endpoint)
-	}
-	return current.Leader, current.LeaderEpoch
-}
+// noLeaderHint is the leader and the epoch in every response, so that a client at the wrong broker asks for metadata.
+// These requests have no leader epoch. A new leader that has not applied its election yet would therefore name its
+// crashed predecessor, and franz-go follows such a hint and stays there.
+const noLeaderHint = -1
 
 // shareAckBytes is the memory for an element of these requests. Most are the types of single acknowledgments.
 const shareAckBytes = 128

@@ -189,7 +189,8 @@ func TestClientsSurviveAKilledNode(t *testing.T) {
 		t.Errorf("the worker joins a group without an ACL: %v", err)
 	}
 
-	coordinator := kadm.NewClient(s.client()).FindGroupCoordinators(s.bounded(), "work-java")["work-java"]
+	admin := kadm.NewClient(s.client())
+	coordinator := admin.FindGroupCoordinators(s.bounded(), "work-java")["work-java"]
 	testutil.Must(t, coordinator.Err)
 	s.produce("jobs", jobs("during", backlog)...)
 	testutil.Must(t, s.Node(coordinator.NodeID).Kill())
@@ -198,6 +199,18 @@ func TestClientsSurviveAKilledNode(t *testing.T) {
 	for group := range workers {
 		s.awaitLag(group, 0)
 	}
+
+	// Leadership returns from a node that is still up, and whose responses do not name its successor.
+	testutil.Must(t, s.Node(coordinator.NodeID).Start(s.bounded()))
+	s.eventually(func() error {
+		topics, err := admin.ListTopics(s.bounded(), "jobs")
+		if !slices.ContainsFunc(topics["jobs"].Partitions.Sorted(), func(p kadm.PartitionDetail) bool { return p.Leader == coordinator.NodeID }) {
+			return errors.Join(err, errors.New("the restarted node leads nothing"))
+		}
+		return nil
+	})
+	s.produce("jobs", jobs("back", 300)...)
+	awaitJobs(jobs("back", 300))
 
 	reader, rejecters := s.client(kgo.ConsumeTopics("dlq.jobs")), map[string]bool{}
 	for ctx := s.bounded(); !rejecters["work-go"] || !rejecters["work-python"]; {
