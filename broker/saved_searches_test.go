@@ -135,7 +135,7 @@ func TestSavedSearchFailsBehindAnOldTransaction(t *testing.T) {
 	}
 }
 
-func TestSavedSearchFailsOnAStoppedMirror(t *testing.T) {
+func TestReadersNoticeAStoppedMirror(t *testing.T) {
 	t.Parallel()
 	s := newMirrorSite(t, 1)
 	s.source.createTopic("t", 1)
@@ -147,5 +147,9 @@ func TestSavedSearchFailsOnAStoppedMirror(t *testing.T) {
 		until(t, "the search does not fail", func() bool {
 			return strings.Contains(s.askAs(http.MethodGet, "/v1/searches/all", "", "").Body.String(), `"count":null,"error":"mirror topic t is in state`)
 		})
+		const warning = `"_chronik":{"warnings":["mirror topic t `
+		s.expectWeb("", "GET /t/_doc/0-0", "", http.StatusOK, warning)
+		s.expectWeb("", "GET /t/_doc/missing", "", http.StatusNotFound, warning)
+		s.expectWeb("", "POST /t/_mget", `{"ids":["missing"]}`, http.StatusOK, warning)
 	})
 }

@@ -71,14 +71,14 @@ func (h *handler) document(ctx context.Context, q *request) (reply, error) {
 		return reply{}, err
 	}
 	w, status := &writer{memory: q.memory}, http.StatusOK
-	w.document(q.topics[0], q.id, hit)
+	w.document(q.topics[0], q.id, hit, h.warnings(ctx, q, q.topics[0]))
 	if hit == nil {
 		status = http.StatusNotFound
 	}
 	return reply{status: status, body: w.buf}, q.memory.Err()
 }
 
-func (w *writer) document(topic, id string, hit *index.Hit) {
+func (w *writer) document(topic, id string, hit *index.Hit, warnings []string) {
 	w.open('{')
 	w.key("_index").string(topic)
 	w.key("_id").string(id)
@@ -88,6 +88,11 @@ func (w *writer) document(topic, id string, hit *index.Hit) {
 		w.key("_version").int(1)
 		w.key("found").bool(true)
 		w.record(hit)
+	}
+	if len(warnings) > 0 {
+		w.key("_chronik").open('{')
+		w.key("warnings").marshal(warnings)
+		w.close('}')
 	}
 	w.close('}')
 }

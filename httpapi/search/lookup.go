@@ -135,6 +135,13 @@ func (q *request) lookup() (l index.Lookup, err error) {
 	return l, nil
 }
 
+func (h *handler) warnings(ctx context.Context, q *request, topic string) []string {
+	if keys, ok := h.Searcher.(keySearcher); ok {
+		return keys.Warnings(ctx, q.who.Tenant, topic)
+	}
+	return nil
+}
+
 // findDocument returns the record with an id, or nil. An id is the partition and offset that a hit shows, or else the
 // _id that the document was written with, which is its key.
 func (h *handler) findDocument(ctx context.Context, q *request, topic, id string, source dsl.Source) (*index.Hit, error) {

@@ -41,6 +41,7 @@ func (h *handler) multiGet(ctx context.Context, q *request) (reply, error) {
 	w := &writer{memory: q.memory}
 	w.open('{')
 	w.key("docs").open('[')
+	warnings := map[string][]string{} // by topic, because they come from its leaders
 	for _, doc := range docs {
 		searching := *q
 		searching.memory = q.memory.Fork() // the search for one id is garbage before the next begins
@@ -49,7 +50,10 @@ func (h *handler) multiGet(ctx context.Context, q *request) (reply, error) {
 		var refused *dsl.Error
 		switch {
 		case err == nil:
-			w.document(doc.Topic, string(doc.ID), hit)
+			if _, known := warnings[doc.Topic]; !known {
+				warnings[doc.Topic] = h.warnings(ctx, q, doc.Topic)
+			}
+			w.document(doc.Topic, string(doc.ID), hit, warnings[doc.Topic])
 		case errors.As(err, &refused) && (refused.Type == index.IndexNotFound || refused.Type == index.Forbidden):
 			w.open('{')
 			w.key("_index").string(doc.Topic)
