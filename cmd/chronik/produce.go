@@ -39,10 +39,11 @@ type produceCmd struct {
 	Input        string   `default:"text" enum:"text,bytes,whole,json,csv" help:"text: one record per line, in UTF-8 or UTF-16. bytes: lines that end with a line feed, unchanged. whole: the whole input as one record. json: records with their keys, from consume --json, search --json or the console's export. csv: rows as JSON objects, with the header row as keys. Default: csv for a .csv or .tsv file, each element of a JSON array, each indented JSON object, or else text." placeholder:"FORM" env:"-"`
 	encodeFlags
 
-	compacted  bool                      `kong:"-"` // known only for --input json
-	warning    atomic.Pointer[string]    `kong:"-"`
-	detectJSON bool                      `kong:"-"`
-	shape      atomic.Pointer[jsonShape] `kong:"-"` // set by the reader of the input, unless that is divided by lines
+	compacted     bool                      `kong:"-"` // known only for --input json
+	warning       atomic.Pointer[string]    `kong:"-"`
+	matchesSchema func(value []byte) bool   `kong:"-"` // set by encoding
+	detectJSON    bool                      `kong:"-"`
+	shape         atomic.Pointer[jsonShape] `kong:"-"` // set by the reader of the input, unless that is divided by lines
 }
 
 func (c *produceCmd) readsStdin() bool { return c.File == "" || c.File == "-" }
@@ -324,7 +325,7 @@ func (c *produceCmd) splits(array []byte) bool {
 	switch {
 	case c.Input == "json":
 		return true
-	case c.Schema != "" || ext == ".jsonl" || ext == ".ndjson": // the schema may be that of an array
+	case ext == ".jsonl" || ext == ".ndjson" || c.Schema != "" && c.matchesSchema(array):
 		return false
 	}
 	return ext == ".json" || arrayOfObject.Match(array)

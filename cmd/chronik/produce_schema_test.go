@@ -11,6 +11,7 @@ func TestProduceWithASchema(t *testing.T) {
 		{`syntax = "proto3"; message M { string s = 1; int32 n = 2; }`, "schema register t-value -", "with id 1"},
 		{"", "topic create t --config search.enable=true", ""},
 		{"{}\n\n \n{}\n\n", "produce t --schema t-value", "Produced 2 records"},
+		{`[{"n":1},{"n":2}]`, "produce t --schema t-value", "Produced 2 records"},
 		{"s,n\n42,7\n", "produce t --schema t-value --input csv", "Produced 1 record"},
 		{"", "search t n:7", `{"s":"42","n":7}`},
 		{`"long"`, "schema register t-key -", "with id 2"},
@@ -19,6 +20,8 @@ func TestProduceWithASchema(t *testing.T) {
 		{"\x00\x00\x00\x00\x09x", "produce t --input whole", "Produced 1 record"},
 		{"", "search t", "(not decoded: value: schema 9 is not in the registry)"},
 		{"", "search t --json", `"undecoded":"value: schema 9 is not in the registry"`},
+		{`{"type":"array","items":{"type":"map","values":"int"}}`, "schema register lists -", "with id 3"},
+		{`[{"n":1},{"n":2}]`, "produce lists --schema lists", "Produced 1 record"},
 		{"", "topic create v --config confluent.value.schema.validation=true", ""},
 		{"{}", "produce v --schema t-value", "each value must have a schema of the subject v-value"},
 	} {

@@ -131,6 +131,10 @@ func (c *produceCmd) encoding(a *app) (wrap func(nextRecord) nextRecord, _ error
 	if err != nil {
 		return nil, fmt.Errorf("--schema: %w", err)
 	}
+	c.matchesSchema = func(value []byte) bool {
+		_, err := encodeValue(value)
+		return err == nil
+	}
 	return func(next nextRecord) nextRecord {
 		return func() (r *kgo.Record, line int, err error) {
 			r, line, err = next()
