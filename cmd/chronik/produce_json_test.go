@@ -81,7 +81,7 @@ func TestArrayInOneLine(t *testing.T) {
 	}{
 		{&produceCmd{File: "a.JSON"}, "[1,2]", "1|2"},
 		{&produceCmd{File: "a.jsonl"}, "[{},{}]", "[{},{}]"},
-		{&produceCmd{encodeFlags: encodeFlags{Schema: "lists"}}, "[{},{}]", "[{},{}]"},
+		{&produceCmd{encodeFlags: encodeFlags{Schema: "lists"}, matchesSchema: func([]byte) bool { return true }}, "[{},{}]", "[{},{}]"},
 		{&produceCmd{Input: "json"}, `[{"value":"a"},{"value":"b"}]`, "a|b"},
 	} {
 		if got := valuesOfInput(c.cmd, strings.NewReader(c.text)); got != c.want {
