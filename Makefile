@@ -246,7 +246,7 @@ queue-test: build ## Share groups with Kafka's tools, franz-go and confluent-kaf
 	$(SUITE) -v -run '^Test(ParityOfQueues|QueuesPage)$$' ./integration/parity ./integration
 	$(GO) run ./bench/queues --pairs 1 --records 50000 --consumers 2
 
-bench-queues: build ## Drain a backlog with 1, 16 and 64 share consumers, from Chronik and from Apache Kafka: 5 minutes
+bench-queues: build ## Drain a backlog with 1, 16 and 64 share consumers, from Chronik and from Apache Kafka: 10 minutes
 	./integration/setup.sh clients
 	$(GO) run ./bench/queues $(BENCHFLAGS)
 
