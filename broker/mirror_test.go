@@ -505,3 +505,20 @@ func TestMirrorKeepsThePasswordSecret(t *testing.T) {
 		t.Errorf("password found: %t; audit entry found: %t", strings.Contains(seen, password), strings.Contains(seen, "AddMirror"))
 	}
 }
+
+// Each new topic restarts the streams, which cancels a fetch and so closes its connection.
+func TestMirrorStaysReachableWhileTopicsAreAdded(t *testing.T) {
+	t.Parallel()
+	s := newMirrorSite(t, 1)
+	for i := range 10 {
+		topic := fmt.Sprint("t", i)
+		s.source.createTopic(topic, 1)
+		s.add(`"topics":"` + topic + `"`)
+		until(t, topic+" is not copied", func() bool {
+			if p := s.status("t0").Partitions[0]; p.State == mirror.Unreachable {
+				t.Fatalf("after %s was added: %s", topic, p.Detail)
+			}
+			return s.status(topic).State == mirror.Copying
+		})
+	}
+}

@@ -61,13 +61,19 @@ func (s *stream) run(ctx context.Context) {
 	slices.SortFunc(s.copiers, func(a, b *copier) int {
 		return cmp.Or(cmp.Compare(a.topic, b.topic), cmp.Compare(a.led.Number, b.led.Number))
 	})
+	// The client closes the connection of a canceled fetch in the background, so the first fetch can still get that of
+	// the previous stream. Its failure says nothing about the source.
+	inherited := true
 	for s.node.rate.Wait(ctx, 0, s.node.maxRate) == nil && ctx.Err() == nil {
 		ready, wait := s.gather(ctx)
 		if len(ready) == 0 {
 			s.acked.wait(ctx, wait)
 			continue
 		}
-		if err := s.fetch(ctx, ready, wait); err != nil {
+		err := s.fetch(ctx, ready, wait)
+		repeat := inherited && stateOf(err) == Unreachable
+		inherited = false
+		if err != nil && !repeat {
 			s.size = 0 // the response may have been too large for a slow network
 			for _, c := range ready {
 				c.fail(ctx, err)
