@@ -197,9 +197,9 @@ type groupSummary struct {
 // print shows the configs of a share group. Those of other groups are only in JSON, because scripts parse the text.
 func (c *groupDescribeCmd) print(ctx context.Context, a *app, client *kgo.Client, g groupSummary, positions any, t *table) error {
 	if a.json {
-		overrides, _ := groupOverrides(ctx, client, c.Name)
+		overrides, err := groupOverrides(ctx, client, c.Name)
 		fields := map[string]any{"group": c.Name, "type": g.kind, "state": g.state, "protocol": g.protocol, "members": g.members, "offsets": positions}
-		if g.kind == shareType || len(overrides) > 0 {
+		if g.kind == shareType || len(overrides) > 0 || err != nil {
 			fields["configs"] = overrides // null if they are unknown
 		}
 		return a.printJSON(fields)
