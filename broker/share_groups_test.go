@@ -15,6 +15,7 @@ import (
 	"github.com/chronik-stream/chronik/hosting"
 	"github.com/chronik-stream/chronik/httpapi"
 	"github.com/chronik-stream/chronik/internal/lag"
+	"github.com/chronik-stream/chronik/internal/testkit/testutil"
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
@@ -164,7 +165,13 @@ func TestShareLagComesFromTheLeaders(t *testing.T) {
 	}
 	shows := func(want ...string) func() bool { // only the coordinator lists partitions
 		return func() bool {
-			return slices.ContainsFunc(nodes, func(n *testNode) bool { return slices.Equal(n.shareOffsets("q"), want) })
+			var detail httpapi.GroupDetail
+			testutil.Must(t, json.Unmarshal(nodes[0].askWeb(http.MethodGet, "/v1/groups/q", "").Body.Bytes(), &detail))
+			sameLine := func(o httpapi.GroupOffset, line string) bool {
+				return fmt.Sprint(o.Offset, o.Lag, o.DeadLettersOwed) == line
+			}
+			return slices.EqualFunc(detail.Offsets, want, sameLine) &&
+				slices.ContainsFunc(nodes, func(n *testNode) bool { return slices.Equal(n.shareOffsets("q"), want) })
 		}
 	}
 	until(t, "the lag is not that of the leaders", shows("0 1 0", "0 2 0", "0 3 0"))

@@ -2,6 +2,7 @@ package status
 
 import (
 	"cmp"
+	"context"
 	"slices"
 
 	"github.com/chronik-stream/chronik/groups"
@@ -61,15 +62,35 @@ func (s *Node) Group(name string) (httpapi.GroupDetail, bool) {
 	if !ok {
 		return out, true
 	}
+	bounds := s.boundsOf(img, lag.Topics(img, saved))
 	for t, o := range lag.Partitions(img, saved) {
 		line := httpapi.GroupOffset{Topic: t.Name, Partition: o.Partition, Offset: o.Offset, Lag: -1, Metadata: o.Metadata, DeadLettersOwed: o.Owed()}
-		if h := s.host.Get(hosting.Key{Topic: o.TopicID, Number: o.Partition}); h != nil {
-			has := h.Replica.Offsets()
-			line.Lag = o.Lag(has.Start, has.HighWatermark)
+		if start, end, known := bounds(t.Name, o.Partition); known {
+			line.Lag = o.Lag(start, end)
 		}
 		out.Offsets = append(out.Offsets, line)
 	}
 	return out, true
+}
+
+// boundsOf asks the leaders if it can, because a follower that is behind would show too little lag.
+func (s *Node) boundsOf(img *raftmeta.Image, topics []*raftmeta.Topic) lag.Bounds {
+	if s.askBounds != nil && len(topics) > 0 {
+		names := make([]string, len(topics))
+		for i, t := range topics {
+			names[i] = t.Name
+		}
+		return s.askBounds(context.Background(), s.tenant, names) // it has its own timeout
+	}
+	return func(topic string, number int32) (start, end int64, known bool) {
+		t, _ := img.Topic(s.tenant, topic) // it is one of topics
+		h := s.host.Get(hosting.Key{Topic: t.ID, Number: number})
+		if h == nil {
+			return 0, 0, false
+		}
+		has := h.Replica.Offsets()
+		return has.Start, has.HighWatermark, true
+	}
 }
 
 func groupMember(m groups.MemberDescription, groupType string) httpapi.GroupMember {

@@ -3,6 +3,7 @@
 package status
 
 import (
+	"context"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -11,6 +12,7 @@ import (
 	"github.com/chronik-stream/chronik/groups"
 	"github.com/chronik-stream/chronik/hosting"
 	"github.com/chronik-stream/chronik/httpapi"
+	"github.com/chronik-stream/chronik/internal/lag"
 	"github.com/chronik-stream/chronik/raftmeta"
 	"github.com/chronik-stream/chronik/txn"
 )
@@ -42,6 +44,8 @@ type Node struct {
 	now     func() time.Time
 	index   func(hosting.Key) *httpapi.Index
 	store   func() (problems, warnings []string)
+
+	askBounds func(ctx context.Context, tenant string, topics []string) lag.Bounds // nil until SetBounds
 }
 
 // New makes the Node of o, and registers its metrics.
@@ -49,6 +53,12 @@ func New(o Options) *Node {
 	s := &Node{nodeID: o.NodeID, meta: o.Meta, cluster: o.Cluster, host: o.Host, groups: o.Groups, txns: o.Txns, now: o.Now, index: o.Index, store: o.StoreHealth}
 	o.Registerer.MustRegister(partitionMetrics{o.NodeID, o.Meta}, lagMetrics{s, o.MaxGroups})
 	return s
+}
+
+// SetBounds says how to ask the leaders of topics for their offsets. Without it, a group's lag comes from this node's
+// replicas. It must be called before the first request.
+func (s *Node) SetBounds(ask func(ctx context.Context, tenant string, topics []string) lag.Bounds) {
+	s.askBounds = ask
 }
 
 // In returns the view of the node for a tenant.
