@@ -293,3 +293,21 @@ func TestPromotionOfPartitionsWithoutOffsets(t *testing.T) {
 	pending.await("CompleteAbort")
 	s.command("/promote", `"topics":"t"`, http.StatusOK, `"g"`)
 }
+
+func TestMirrorCompactsNoMoreThanItsSource(t *testing.T) {
+	t.Parallel()
+	s := newMirrorSite(t, 1, func(o *Options) { o.Config["mirror.sync.interval.ms"] = "3600000" })
+	for key, value := range map[string]string{"cleanup.policy": "delete", "min.compaction.lag.ms": "86400000", "delete.retention.ms": "864000000"} {
+		topic := strings.ReplaceAll(key, ".", "-")
+		s.source.createTopic(topic, 1, "cleanup.policy", "compact")
+		s.add(`"topics":"` + topic + `"`)
+		s.source.write(topic, "a")
+		s.awaitCopy(topic)
+		s.source.alterTopic(topic, key, value)
+		s.source.write(topic, "b")
+		s.awaitCopy(topic)
+		if here, _ := s.b.meta.Image().Topic("", topic); here.Config[key] != value {
+			t.Errorf("a record has arrived while %s is still %s", key, here.Config[key])
+		}
+	}
+}

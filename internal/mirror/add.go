@@ -64,7 +64,7 @@ func (n *Node) Add(ctx context.Context, req AddRequest) (AddResult, error) {
 		return result, err
 	}
 	state[config.MirrorClusterID] = found.clusterID
-	configs := r.configs(ctx, names)
+	configs := readConfigs(ctx, r, names)
 	bounded, cancel := context.WithTimeout(ctx, requestWait)
 	defer cancel()
 	starts, _ := kadm.NewClient(r.Client).ListStartOffsets(bounded, names...) // encodeOffsets finds the partitions that failed

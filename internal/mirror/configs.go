@@ -25,9 +25,13 @@ type sourceConfigs struct {
 	err     error
 }
 
-// configs requests the effective configs of topics. Their overrides alone would turn a source's default of "keep
+// readConfigs requests the effective configs of topics. Their overrides alone would turn a source's default of "keep
 // forever" into the default of this cluster.
-func (r remote) configs(ctx context.Context, names []string) map[string]sourceConfigs {
+func readConfigs(ctx context.Context, r kmsg.Requestor, names []string) map[string]sourceConfigs {
+	all := map[string]sourceConfigs{}
+	if len(names) == 0 {
+		return all
+	}
 	ctx, cancel := context.WithTimeout(ctx, requestWait)
 	defer cancel()
 	req := kmsg.NewPtrDescribeConfigsRequest()
@@ -35,7 +39,6 @@ func (r remote) configs(ctx context.Context, names []string) map[string]sourceCo
 		req.Resources = append(req.Resources, kmsg.DescribeConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: name})
 	}
 	resp, err := req.RequestWith(ctx, r)
-	all := map[string]sourceConfigs{}
 	for _, name := range names {
 		all[name] = sourceConfigs{err: errors.Join(errors.New("the source did not describe the topic's configs"), err)}
 	}
@@ -50,7 +53,7 @@ func (r remote) configs(ctx context.Context, names []string) map[string]sourceCo
 func configsOf(resource *kmsg.DescribeConfigsResponseResource) sourceConfigs {
 	err := kerr.ErrorForCode(resource.ErrorCode)
 	if errors.Is(err, kerr.TopicAuthorizationFailed) {
-		err = errors.New("the source's user needs the permission DescribeConfigs on the topic")
+		err = stop(Permission, errors.New("the source's user needs the permission DescribeConfigs on the topic"))
 	}
 	all, taken := map[string]string{}, sourceConfigs{map[string]string{}, map[string]string{}, err}
 	for _, c := range resource.Configs {
@@ -89,7 +92,7 @@ func (n *Node) sync(ctx context.Context, r remote, found catalog, topics []*raft
 	if len(topics) == 0 {
 		return
 	}
-	configs := r.configs(ctx, namesOf(topics))
+	configs := readConfigs(ctx, r, namesOf(topics))
 	found, err := r.describe(ctx, namesOf(topics)) // afterward, to know that the configs are not those of a new topic
 	if err != nil {
 		return

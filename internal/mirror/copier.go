@@ -224,6 +224,9 @@ func (c *copier) append(ctx context.Context, t *raftmeta.Topic, got fetched) err
 	if err != nil {
 		return stop(Paused, err)
 	}
+	if err := c.followCompaction(ctx, t); err != nil {
+		return err
+	}
 	w := writer{buf: c.stream.buf[:0], base: end, end: end, put: c.put}
 	w.abort(open)
 	w.write(got)
@@ -268,12 +271,38 @@ func (c *copier) markIfStale(ctx context.Context, t *raftmeta.Topic, got fetched
 	}
 	behind := c.stream.node.o.Now().Sub(time.UnixMilli(max(notedCaughtUp(t), c.snapshot().caughtUp.UnixMilli())))
 	mayHavePurged := func(cfg *config.TopicConfig) bool { return cfg.CleanupCompact && behind > cfg.DeleteRetention }
-	if !mayHavePurged(c.host.Config()) && !mayHavePurged(c.stream.sourceConfig(ctx, t)) {
+	source, _ := c.stream.sourceConfig(ctx, t) // the status shows a lasting error
+	if !mayHavePurged(c.host.Config()) && !mayHavePurged(source) {
 		return nil
 	}
 	c.stream.node.o.Logger.Warn("a compacted mirror topic was behind for longer than delete.retention.ms, and may keep deleted records",
 		"log", c.host.Replica.Log().Ident().String())
 	return c.stream.node.changeConfig(ctx, t, raftmeta.ConfigOp{Key: config.MirrorStale, Value: "true"})
+}
+
+// followCompaction takes the source's configs before records are appended, if it now compacts less than this cluster. The
+// next sync could come after compaction here has removed records that the source keeps.
+func (c *copier) followCompaction(ctx context.Context, t *raftmeta.Topic) error {
+	here := c.host.Config()
+	if !here.CleanupCompact {
+		return nil
+	}
+	source, err := c.stream.sourceConfig(ctx, t)
+	if err != nil || source.CleanupCompact && source.MinCompactionLag <= here.MinCompactionLag && source.DeleteRetention <= here.DeleteRetention {
+		return err
+	}
+	found, err := c.stream.remote.describe(ctx, []string{t.Name}) // to know that the configs are not those of a new topic
+	if err == nil {
+		_, err = found.origin(t)
+	}
+	if err != nil {
+		return err
+	}
+	if err := c.stream.node.takeConfigs(ctx, t, c.stream.configs[t.Name]); err != nil {
+		return stop(Paused, err)
+	}
+	c.stream.node.o.Host.CatchUp()
+	return nil
 }
 
 func notedCaughtUp(t *raftmeta.Topic) int64 {

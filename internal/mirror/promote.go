@@ -122,7 +122,7 @@ func (p *promotion) inspect(ctx context.Context) (err error) {
 		return reject("cannot read the groups at the source: %v", err)
 	}
 	p.unstable = p.remote.unstable(ctx, p.groups, p.topics)
-	p.configs = p.remote.configs(ctx, namesOf(p.topics))
+	p.configs = readConfigs(ctx, p.remote, namesOf(p.topics))
 	if len(p.groups.shares) > 0 {
 		bounded, cancel := context.WithTimeout(ctx, requestWait)
 		defer cancel()

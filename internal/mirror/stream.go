@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-stream/chronik/internal/config"
+	"github.com/chronik-stream/chronik/internal/deadline"
 	"github.com/chronik-stream/chronik/internal/uuid"
 	"github.com/chronik-stream/chronik/raftmeta"
 )
@@ -28,6 +29,8 @@ const (
 	// remoteWait replaces them when the source has records and sent none. Some versions of Kafka cancel a read from tiered
 	// storage after the request's wait.
 	remoteWait = 2 * time.Second
+	// configsWait follows a small response for which the source also had to describe configs, and so limits those requests.
+	configsWait = 50 * time.Millisecond
 	// firstFetchWithIDs is the first version of Fetch that names topics by id.
 	firstFetchWithIDs = 13
 )
@@ -45,8 +48,7 @@ type stream struct {
 	stalled bool  // see remoteWait
 	buf     []byte
 
-	configs     map[string]*config.TopicConfig // see sourceConfig
-	configsRead time.Time
+	configs map[string]sourceConfigs // read after the last response
 }
 
 func newStream(l *link, broker int32) *stream {
@@ -79,8 +81,11 @@ func (s *stream) run(ctx context.Context) {
 				c.fail(ctx, err)
 			}
 		}
-		if s.size == 0 && largestBatch(ready) > maxFetchBytes {
+		switch {
+		case s.size == 0 && largestBatch(ready) > maxFetchBytes:
 			s.acked.wait(ctx, firstRetry)
+		case s.size < minFetchBytes && len(s.configs) > 0:
+			_ = deadline.Sleep(ctx, configsWait) // the loop checks ctx
 		}
 	}
 }
@@ -142,13 +147,14 @@ func (s *stream) fetch(ctx context.Context, ready []*copier, wait time.Duration)
 	held.Set(max(bytes, held.Size())) // the first batch comes whole, whatever its size
 	s.size, s.stalled = 2*bytes, false
 	s.node.rate.Take(bytes, s.node.maxRate(), s.node.o.Now())
+	s.configs = readConfigs(ctx, s.broker, compactedTopics(ready, results))
 	confirm, err := s.confirmation(ctx, resp.Version, ready)
 	if err != nil {
 		return err
 	}
 	served := map[*copier]bool{}
 	for _, c := range ready {
-		p := cmp.Or(results[resultKey{id: c.topicID, number: c.led.Number}], results[resultKey{name: c.topic, number: c.led.Number}])
+		p := results.of(c)
 		if p == nil {
 			continue // a throttled response is empty
 		}
@@ -216,8 +222,25 @@ type resultKey struct {
 	number int32
 }
 
-func resultsOf(resp *kmsg.FetchResponse) (results map[resultKey]*kmsg.FetchResponseTopicPartition, bytes int64) {
-	results = map[resultKey]*kmsg.FetchResponseTopicPartition{}
+type fetchResults map[resultKey]*kmsg.FetchResponseTopicPartition
+
+func (r fetchResults) of(c *copier) *kmsg.FetchResponseTopicPartition {
+	return cmp.Or(r[resultKey{id: c.topicID, number: c.led.Number}], r[resultKey{name: c.topic, number: c.led.Number}])
+}
+
+// compactedTopics returns those that have received records.
+func compactedTopics(ready []*copier, results fetchResults) (names []string) {
+	for _, c := range ready {
+		if p := results.of(c); p != nil && len(p.RecordBatches) > 0 && c.host.Config().CleanupCompact {
+			names = append(names, c.topic)
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
+func resultsOf(resp *kmsg.FetchResponse) (results fetchResults, bytes int64) {
+	results = fetchResults{}
 	for _, t := range resp.Topics {
 		for i := range t.Partitions {
 			p := &t.Partitions[i]
@@ -246,19 +269,16 @@ func (s *stream) confirmation(ctx context.Context, version int16, ready []*copie
 	}, err
 }
 
-// sourceConfig returns a topic's config at the source, which may have changed while the mirror was behind. It is at most
-// a second old. What the source does not tell is taken from this cluster.
-func (s *stream) sourceConfig(ctx context.Context, t *raftmeta.Topic) *config.TopicConfig {
-	if now := s.node.o.Now(); now.Sub(s.configsRead) > time.Second {
-		s.configs, s.configsRead = map[string]*config.TopicConfig{}, now
+// sourceConfig returns a topic's config at the source, which is no older than the last response. What the source does not
+// tell is taken from this cluster.
+func (s *stream) sourceConfig(ctx context.Context, t *raftmeta.Topic) (*config.TopicConfig, error) {
+	if _, read := s.configs[t.Name]; !read {
+		maps.Copy(s.configs, readConfigs(ctx, s.broker, []string{t.Name}))
 	}
-	if s.configs[t.Name] == nil {
-		current := *t
-		current.Config = maps.Clone(t.Config)
-		maps.Copy(current.Config, s.remote.configs(ctx, []string{t.Name})[t.Name].values)
-		s.configs[t.Name] = s.node.o.Settings.Topic(&current)
-	}
-	return s.configs[t.Name]
+	current := *t
+	current.Config = maps.Clone(t.Config)
+	maps.Copy(current.Config, s.configs[t.Name].values)
+	return s.node.o.Settings.Topic(&current), s.configs[t.Name].err
 }
 
 // listOffset asks for one end of the source's log, which a response with OFFSET_OUT_OF_RANGE does not carry.
