@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-stream/chronik/auth"
+	"github.com/chronik-stream/chronik/hosting"
 	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/mirror"
 	"github.com/chronik-stream/chronik/internal/testkit/testutil"
@@ -310,4 +311,51 @@ func TestMirrorCompactsNoMoreThanItsSource(t *testing.T) {
 			t.Errorf("a record has arrived while %s is still %s", key, here.Config[key])
 		}
 	}
+}
+
+func TestPromotionWaitsForRecordsAboveTheHighWatermark(t *testing.T) {
+	t.Parallel()
+	source := startCluster(t, 3, nil)
+	leader := source[0]
+	leader.wantCode("create", &kmsg.CreateTopicsRequest{TimeoutMillis: 10_000, Topics: []kmsg.CreateTopicsRequestTopic{{
+		Topic: "t", NumPartitions: -1, ReplicationFactor: -1,
+		ReplicaAssignment: []kmsg.CreateTopicsRequestTopicReplicaAssignment{{Replicas: []int32{leader.b.nodeID, source[2].b.nodeID}}},
+		Configs:           []kmsg.CreateTopicsRequestTopicConfig{{Name: "min.insync.replicas", Value: new("2")}},
+	}}}, 7, nil)
+	s := newMirrorSiteOf(t, leader, 1)
+	until(t, "the source takes no records", func() bool { return leader.raw().produce(9, -1, "t", 0, testBatch(t, nil, "a")).ErrorCode == 0 })
+	s.add(`"topics":"t"`)
+	s.awaitCopy("t")
+	source[2].stop()
+	until(t, "the source takes no records", func() bool { return leader.raw().produce(9, 1, "t", 0, testBatch(t, nil, "b")).ErrorCode == 0 })
+	until(t, "the promotion does not name the records", func() bool { // while a coordinator moves, it fails for another reason
+		_, err := s.b.mirrors.Promote(t.Context(), mirror.PromoteRequest{Selection: mirror.Selection{Source: "old", Topics: "t"}})
+		if err == nil {
+			t.Fatal("the topic was promoted without an acknowledged record")
+		}
+		return strings.Contains(err.Error(), "not replicated yet")
+	})
+}
+
+func TestCutOverComparesTheStartsOfTheLogs(t *testing.T) {
+	t.Parallel()
+	s := newMirrorSite(t, 1)
+	s.mirrorWithGroup("follows")
+	s.source.createTopic("keeps", 1)
+	s.source.write("keeps", "a", "b", "c")
+	s.source.b.openQueue(t, "", "keeps")
+	s.add(`"topics":"keeps","keep":true`)
+	s.awaitCopy("keeps")
+	for _, topic := range []string{"follows", "keeps"} { // as turning off tiered storage and a shorter retention do
+		h := s.b.host.Get(hosting.Key{Topic: s.topicID(topic)})
+		testutil.Must(t, s.b.host.DeleteBefore(t.Context(), h, 2, s.partitionOn(topic, 0).LeaderEpoch))
+	}
+	s.command("/move-group", `"group":"g"`, http.StatusConflict, "group g has not read offsets 1 to 1 of follows:0")
+	s.command("/promote", `"topics":"follows"`, http.StatusConflict, "group g has not read offsets 1 to 1 of follows:0")
+	s.command("/promote", `"topics":"follows"`, http.StatusConflict, "begins at offset 2 here, and at 0 at the source")
+	s.command("/promote", `"topics":"keeps"`, http.StatusConflict, "group q has not read offsets 0 to 1 of keeps:0")
+	s.source.wantCode("delete", &kmsg.DeleteGroupsRequest{Groups: []string{"q"}}, 2, nil)
+	s.command("/promote", `"topics":"keeps"`, http.StatusOK, "lacks old records that the source still has")
+	s.source.deleteBefore("follows", 2)
+	s.command("/promote", `"topics":"follows"`, http.StatusOK, `"g"`)
 }

@@ -29,6 +29,9 @@ const (
 	earliestPendingUpload  = -6 // v11, KIP-1023
 )
 
+// debuggingReplica is the replica id with which Kafka lists the log end offset instead of the high watermark.
+const debuggingReplica = -2
+
 // ListOffsets (2), v0-v11. KIP-79, 207, 405, 734, 1005, 1023, 1075.
 func (a *API) listOffsets(r *wire.Request) {
 	req := r.Body.(*kmsg.ListOffsetsRequest)
@@ -122,6 +125,9 @@ func (a *API) listOffset(
 			return p, endNotKnown(req.Version)
 		}
 		p.Offset, p.LeaderEpoch = visible, offsets.LeaderEpoch
+		if req.ReplicaID == debuggingReplica {
+			p.Offset = offsets.End
+		}
 	case earliestTimestamp:
 		p.Offset, p.LeaderEpoch = offsets.Start, history.EpochAt(offsets.Start)
 	case maxTimestamp:

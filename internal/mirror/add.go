@@ -65,9 +65,7 @@ func (n *Node) Add(ctx context.Context, req AddRequest) (AddResult, error) {
 	}
 	state[config.MirrorClusterID] = found.clusterID
 	configs := readConfigs(ctx, r, names)
-	bounded, cancel := context.WithTimeout(ctx, requestWait)
-	defer cancel()
-	starts, _ := kadm.NewClient(r.Client).ListStartOffsets(bounded, names...) // encodeOffsets finds the partitions that failed
+	starts := r.starts(ctx, names)
 	old := r.lacksDeleteHorizon(ctx)
 	for _, name := range names {
 		a := Addition{Name: name, Partitions: len(found.topics[name].Partitions), Result: "added"}

@@ -128,7 +128,6 @@ func errorOf(p *kmsg.FetchResponseTopicPartition) error {
 
 // outOfRange finds out whether the source's log begins after the fetch offset, or ends before it.
 func (c *copier) outOfRange(ctx context.Context) error {
-	const latest, earliest = -1, -2
 	start, err := c.stream.listOffset(ctx, c, earliest)
 	if err != nil {
 		return err

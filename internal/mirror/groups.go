@@ -93,6 +93,9 @@ func (n *Node) MoveGroup(ctx context.Context, req MoveRequest) (MoveResult, erro
 	if err := n.awaitOffsets(ctx, topics, committed); err != nil {
 		return result, err
 	}
+	if err := n.checkMovable(ctx, r, req.Group, topics, committed); err != nil {
+		return result, err
+	}
 	if err := deadline.Sleep(ctx, quietUntil.Sub(n.o.Now())); err != nil {
 		return result, err
 	}
@@ -114,6 +117,20 @@ func (n *Node) MoveGroup(ctx context.Context, req MoveRequest) (MoveResult, erro
 		err = n.changeConfig(ctx, topics[i], raftmeta.ConfigOp{Kind: raftmeta.ConfigAppend, Key: config.MirrorMoved, Value: hashes})
 	}
 	return result, err
+}
+
+// checkMovable applies checkRetained to all offsets of a group in the topics.
+func (n *Node) checkMovable(ctx context.Context, r remote, group string, topics []*raftmeta.Topic, committed groupOffsets) error {
+	status := n.Describe(ctx, topics)
+	starts := r.starts(ctx, namesOf(topics)) // afterward, because the starts here follow them
+	for i, t := range topics {
+		for _, o := range offsetsIn(t, committed) {
+			if err := checkRetained(group, status[i], o.Partition, o.Offset, starts); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
 }
 
 // moveHash stands for a group and its offsets in config.MirrorMoved, because an id can be long and have commas.
@@ -284,6 +301,8 @@ type sourceGroups struct {
 	reading map[string][]string          // the topics of each group that has members
 	hidden  string                       // why these may not be all groups, or ""
 	shares  map[string]kadm.ShareOffsets // the start offsets of share groups, which are not in offsets
+	// undescribed are consumer and streams groups that have members, but show no topics, as before their first commit.
+	undescribed []string
 }
 
 // whyUnlisted returns why ListGroups may omit groups, or "". It silently omits those that the user may not describe,
@@ -372,7 +391,8 @@ func (r remote) unstable(ctx context.Context, all sourceGroups, topics []*raftme
 func (r remote) groups(ctx context.Context) (sourceGroups, error) {
 	ctx, cancel := context.WithTimeout(ctx, requestWait)
 	defer cancel()
-	adm, all := kadm.NewClient(r.Client), sourceGroups{map[string]groupOffsets{}, map[string][]string{}, r.whyUnlisted(ctx), map[string]kadm.ShareOffsets{}}
+	adm := kadm.NewClient(r.Client)
+	all := sourceGroups{offsets: map[string]groupOffsets{}, reading: map[string][]string{}, hidden: r.whyUnlisted(ctx), shares: map[string]kadm.ShareOffsets{}}
 	hidden, err := r.checkCoordinators(ctx)
 	if err != nil {
 		return all, err
@@ -417,11 +437,14 @@ func (r remote) groups(ctx context.Context) (sourceGroups, error) {
 	// it has offsets.
 	classic, _ := adm.DescribeGroups(ctx, listed.Groups()...)
 	modern, _ := adm.DescribeConsumerGroups(ctx, listed.Groups()...)
-	for name := range listed {
+	for _, name := range listed.Groups() {
 		c, m := classic[name], modern[name]
 		topics := slices.Concat(c.JoinTopics(), c.AssignedPartitions().Topics(), m.SubscribedTopics(), m.TargetPartitions().Topics())
 		if len(topics) == 0 {
 			topics = slices.Collect(maps.Keys(all.offsets[name]))
+		}
+		if kind := listed[name].ProtocolType; len(topics) == 0 && (kind == "consumer" || kind == "streams") {
+			all.undescribed = append(all.undescribed, name)
 		}
 		all.reading[name] = topics
 	}

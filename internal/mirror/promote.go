@@ -79,6 +79,9 @@ func (p *promotion) promote(ctx context.Context, req PromoteRequest, err error) 
 	if p.groups.hidden != "" && p.visibleGroupsOnly {
 		p.Warnings = append(p.Warnings, "only the visible groups were checked and copied: "+p.groups.hidden)
 	}
+	for _, group := range p.groups.undescribed {
+		p.Warnings = append(p.Warnings, "group "+group+" has members at the source, which does not say what they read; check that it is not these topics")
+	}
 	if err == nil {
 		err = p.copyOffsets(ctx, req.Tenant, req.Force)
 	}
@@ -110,8 +113,8 @@ type promotion struct {
 	unstable []string // groups
 	configs  map[string]sourceConfigs
 	ends     kadm.ListedOffsets
-	starts   kadm.ListedOffsets // only if the source has share groups
-	status   []Topic            // in the order of topics
+	starts   kadm.ListedOffsets
+	status   []Topic // in the order of topics
 }
 
 func (p *promotion) inspect(ctx context.Context) (err error) {
@@ -123,35 +126,14 @@ func (p *promotion) inspect(ctx context.Context) (err error) {
 	}
 	p.unstable = p.remote.unstable(ctx, p.groups, p.topics)
 	p.configs = readConfigs(ctx, p.remote, namesOf(p.topics))
-	if len(p.groups.shares) > 0 {
-		bounded, cancel := context.WithTimeout(ctx, requestWait)
-		defer cancel()
-		p.starts, _ = kadm.NewClient(p.remote.Client).ListStartOffsets(bounded, namesOf(p.topics)...) // a missing one counts as unknown
-	}
 	p.ends, p.found, err = p.remote.ends(ctx, p.topics)
 	if err != nil {
 		p.groups = sourceGroups{}
 		return reject("cannot read the end offsets at the source: %v", err)
 	}
 	p.status = p.node.Describe(ctx, p.topics)
+	p.starts = p.remote.starts(ctx, namesOf(p.topics)) // afterward, because the starts here follow them
 	return nil
-}
-
-// ends returns the source's high watermarks, and metadata that shows which topics they belong to.
-func (r remote) ends(ctx context.Context, topics []*raftmeta.Topic) (kadm.ListedOffsets, catalog, error) {
-	bounded, cancel := context.WithTimeout(ctx, requestWait)
-	defer cancel()
-	ends, listError := kadm.NewClient(r.Client).ListEndOffsets(bounded, namesOf(topics)...)
-	found, err := r.describe(ctx, namesOf(topics))
-	if len(ends) == 0 { // otherwise the partitions that failed are missing, or have their own error
-		err = errors.Join(listError, err)
-	}
-	return ends, found, err
-}
-
-func offsetOf(listed kadm.ListedOffsets, topic string, number int32) (int64, bool) {
-	o, ok := listed.Lookup(topic, number)
-	return o.Offset, ok && o.Err == nil && o.Offset >= 0
 }
 
 // check waits for mirror.promote.quiet.ms, unless waiting cannot help, and rejects a cut-over that could lose or repeat
@@ -220,6 +202,7 @@ func (p *promotion) obstacles() (lasting, passing []string) {
 		}
 		for _, part := range p.status[i].Partitions {
 			name := fmt.Sprintf("%s:%d", t.Name, part.Partition)
+			start, knowsStart := offsetOf(p.starts, t.Name, part.Partition)
 			switch end, known := offsetOf(p.ends, t.Name, part.Partition); {
 			case part.State == Diverged:
 				lasting = append(lasting, fmt.Sprintf("%s is in state %s: %s", name, part.State, part.Detail))
@@ -227,8 +210,14 @@ func (p *promotion) obstacles() (lasting, passing []string) {
 				passing = append(passing, strings.TrimSuffix(fmt.Sprintf("%s is in state %s: %s", name, part.State, part.Detail), ": "))
 			case isUnchecked(t, part.Partition):
 				passing = append(passing, name+" has not been checked for missed tombstones yet")
-			case !known:
-				passing = append(passing, name+": the source does not list its end offset")
+			case !known || !knowsStart:
+				passing = append(passing, name+": the source does not list its offsets")
+			case part.LogStartOffset > start && !p.status[i].Keep:
+				passing = append(passing, fmt.Sprintf("%s begins at offset %d here, and at %d at the source; delete the topic here and add it again",
+					name, part.LogStartOffset, start))
+			case part.Lag == 0 && part.HighWatermark < end:
+				passing = append(passing, fmt.Sprintf("%s ends at offset %d here, and at %d at the source, whose last records are new or not replicated yet",
+					name, part.HighWatermark, end))
 			case part.HighWatermark != end:
 				passing = append(passing, fmt.Sprintf("%s ends at offset %d here, and at %d at the source", name, part.HighWatermark, end))
 			case part.OpenTransactions > 0:
@@ -260,7 +249,13 @@ func (p *promotion) obstacles() (lasting, passing []string) {
 func (p *promotion) unusableOffsets() (list []string) {
 	img := p.node.o.Meta.Image()
 	for _, group := range slices.Sorted(maps.Keys(p.groups.offsets)) {
-		for _, t := range p.topics {
+		for i, t := range p.topics {
+			for _, o := range offsetsIn(t, p.groups.offsets[group]) {
+				_, moved := img.Offset(t.Tenant, group, t.ID, o.Partition)
+				if err := checkRetained(group, p.status[i], o.Partition, o.Offset, p.starts); err != nil && !moved {
+					list = append(list, err.Error())
+				}
+			}
 			here, exists := img.Group(t.Tenant, group)
 			trial := checkNoTrial(img, t, group, p.groups.offsets[group])
 			switch missing, lower, higher := p.compareOffsets(t, group, p.groups.offsets[group]); {
@@ -370,10 +365,20 @@ func (p *promotion) offsetsToCopy(tenant, group string, topic int) (offsets []ra
 	return offsets
 }
 
+func (p *promotion) beginsLater(t Topic) bool {
+	return slices.ContainsFunc(t.Partitions, func(part Partition) bool {
+		start, _ := offsetOf(p.starts, t.Name, part.Partition)
+		return part.LogStartOffset > start
+	})
+}
+
 // detach makes the topics writable, and returns when all nodes that respond know it.
 func (p *promotion) detach(ctx context.Context, force bool) error {
-	for _, t := range p.topics {
+	for i, t := range p.topics {
 		ops := removeState()
+		if !force && p.beginsLater(p.status[i]) {
+			p.Warnings = append(p.Warnings, t.Name+" lacks old records that the source still has, because its own retention has deleted them")
+		}
 		if t.Config[config.MirrorSkipped] != "" {
 			p.Warnings = append(p.Warnings, t.Name+" lacks records that the source deleted before they were copied")
 		}

@@ -39,10 +39,10 @@ func (r remote) addShareGroups(ctx context.Context, all *sourceGroups, names []s
 	return nil
 }
 
-// sharePositions returns where a share group of the source must continue here, and why some of that is unknown. A source
+// sharePositions returns where a share group of the source must continue here, and why it cannot. A source
 // shows no start offset for a partition in which the group has acknowledged nothing. The group may then be at either
 // end, and the position is the one that skips nothing.
-func (p *promotion) sharePositions(img *raftmeta.Image, group string) (positions []raftmeta.SharePosition, unknown []string) {
+func (p *promotion) sharePositions(img *raftmeta.Image, group string) (positions []raftmeta.SharePosition, obstacles []string) {
 	for i, t := range p.topics {
 		listed := p.groups.shares[group][t.Name]
 		if _, err := p.found.origin(t); err != nil {
@@ -50,7 +50,7 @@ func (p *promotion) sharePositions(img *raftmeta.Image, group string) (positions
 		}
 		if len(listed) == 0 {
 			if img.Share(t.Tenant, group, raftmeta.TopicPartition{TopicID: t.ID}) != nil {
-				unknown = append(unknown, fmt.Sprintf("share group %s has read %s here, but not at the source; delete the group in one cluster", group, t.Name))
+				obstacles = append(obstacles, fmt.Sprintf("share group %s has read %s here, but not at the source; delete the group in one cluster", group, t.Name))
 			}
 			continue
 		}
@@ -60,16 +60,19 @@ func (p *promotion) sharePositions(img *raftmeta.Image, group string) (positions
 				start, known := offsetOf(p.starts, t.Name, int32(number))
 				o.StartOffset = max(start, 0)
 				if !known || start < here.HighWatermark {
-					unknown = append(unknown, fmt.Sprintf("share group %s has no start offset in %s:%d at the source; "+
+					obstacles = append(obstacles, fmt.Sprintf("share group %s has no start offset in %s:%d at the source; "+
 						"set one there with kafka-share-groups.sh --reset-offsets", group, t.Name, number))
 				}
+			}
+			if err := checkRetained(group, p.status[i], int32(number), o.StartOffset, p.starts); err != nil {
+				obstacles = append(obstacles, err.Error())
 			}
 			at := raftmeta.TopicPartition{TopicID: t.ID, Partition: int32(number)}
 			next := min(o.StartOffset, max(here.HighWatermark, 0)) // by force, the topic may end earlier
 			positions = append(positions, raftmeta.SharePosition{TopicPartition: at, Next: next})
 		}
 	}
-	return positions, unknown
+	return positions, obstacles
 }
 
 // shareObstacles says why a share group would not continue here where it stopped at the source.

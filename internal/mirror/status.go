@@ -38,6 +38,7 @@ type Partition struct {
 	Leader              int32  `json:"leader"`
 	State               State  `json:"state"`
 	Detail              string `json:"detail,omitempty"`
+	LogStartOffset      int64  `json:"log_start_offset"`
 	HighWatermark       int64  `json:"high_watermark"`
 	SourceHighWatermark int64  `json:"source_high_watermark"`
 	Lag                 int64  `json:"lag"`
@@ -163,7 +164,7 @@ func (n *Node) unknownPartitions(t *raftmeta.Topic) []Partition {
 	diverged, skipped := itemsOf(t.Config[config.MirrorDiverged]), itemsOf(t.Config[config.MirrorSkipped])
 	for number := range int32(len(list)) {
 		p := Partition{
-			Partition: number, Leader: t.Partitions[number].Leader, HighWatermark: -1, SourceHighWatermark: -1, Lag: -1,
+			Partition: number, Leader: t.Partitions[number].Leader, LogStartOffset: -1, HighWatermark: -1, SourceHighWatermark: -1, Lag: -1,
 			State: Unknown, Detail: "the partition has no leader in this cluster that responds; see `chronik status`",
 		}
 		if skipped[number] != "" {
@@ -190,7 +191,8 @@ func (n *Node) describeLed(t *raftmeta.Topic) (part Topic, current time.Time) {
 		}
 		if h := n.o.Host.Get(led.Key); h != nil {
 			if offsets, err := h.Replica.LeaderOffsets(led.epoch); err == nil {
-				p.HighWatermark, p.OpenTransactions = offsets.HighWatermark, len(h.Replica.Log().OpenTransactions())
+				p.LogStartOffset, p.HighWatermark = offsets.Start, offsets.HighWatermark
+				p.OpenTransactions = len(h.Replica.Log().OpenTransactions())
 			}
 		}
 		if p.State != Diverged && p.HighWatermark >= 0 {

@@ -31,6 +31,8 @@ const (
 	remoteWait = 2 * time.Second
 	// configsWait follows a small response for which the source also had to describe configs, and so limits those requests.
 	configsWait = 50 * time.Millisecond
+	// throttleWait is how long the source may send only empty, throttled responses. Kafka measures a quota over 11 seconds.
+	throttleWait = 30 * time.Second
 	// firstFetchWithIDs is the first version of Fetch that names topics by id.
 	firstFetchWithIDs = 13
 )
@@ -47,12 +49,13 @@ type stream struct {
 	size    int64 // of the next fetch
 	stalled bool  // see remoteWait
 	buf     []byte
+	served  time.Time // the last response that was not empty
 
 	configs map[string]sourceConfigs // read after the last response
 }
 
 func newStream(l *link, broker int32) *stream {
-	return &stream{link: l, node: l.node, remote: l.remote, broker: l.remote.Broker(int(broker)), acked: make(signal, 1)}
+	return &stream{link: l, node: l.node, remote: l.remote, broker: l.remote.Broker(int(broker)), acked: make(signal, 1), served: l.node.o.Now()}
 }
 
 func (s *stream) add(led leadership, r route) {
@@ -143,6 +146,9 @@ func (s *stream) fetch(ctx context.Context, ready []*copier, wait time.Duration)
 	if err := kerr.ErrorForCode(resp.ErrorCode); err != nil {
 		return err
 	}
+	if err := s.checkThrottle(resp, sent); err != nil {
+		return err
+	}
 	results, bytes := resultsOf(resp)
 	held.Set(max(bytes, held.Size())) // the first batch comes whole, whatever its size
 	s.size, s.stalled = 2*bytes, false
@@ -167,6 +173,20 @@ func (s *stream) fetch(ctx context.Context, ready []*copier, wait time.Duration)
 		}
 	}
 	s.rotate(served)
+	return nil
+}
+
+var errThrottled = errors.New("the source's quota lets no records through, as when one batch exceeds it; " +
+	"raise consumer_byte_rate there for the mirror's user or the client id chronik-mirror")
+
+// checkThrottle notices when Kafka keeps replacing a response that exceeds a quota by an empty one.
+func (s *stream) checkThrottle(resp *kmsg.FetchResponse, sent time.Time) error {
+	if len(resp.Topics) > 0 || resp.ThrottleMillis <= 0 {
+		s.served = sent
+	}
+	if sent.Sub(s.served) > throttleWait {
+		return errThrottled
+	}
 	return nil
 }
 
