@@ -175,9 +175,14 @@ func TestShareLagComesFromTheLeaders(t *testing.T) {
 		}
 	}
 	until(t, "the lag is not that of the leaders", shows("0 1 0", "0 2 0", "0 3 0"))
+	exportsLag := func() bool {
+		return strings.Contains(nodes[0].askWeb(http.MethodGet, "/metrics", "").Body.String(), `chronik_group_lag_records{group="q"`)
+	}
+	until(t, "the metrics lack the lag", exportsLag)
 	nodes[2].stop()
 	nodes = nodes[:2]
 	until(t, "the lag without a leader is not unknown", shows("0 1 0", "0 2 0", "0 -1 0"))
+	until(t, "the metrics show a part of the lag", func() bool { return !exportsLag() })
 }
 
 func TestShareGroupsWaitForTheirLevel(t *testing.T) {

@@ -91,6 +91,11 @@ func (m lagMetrics) largestFirst(img *raftmeta.Image) []*topicLag {
 		// merged.
 		label := strings.ToValidUTF8(g.ID[:min(len(g.ID), maxGroupLabel)], "\uFFFD")
 		for t, o := range lag.Partitions(img, g) {
+			key := lagKey{g.Tenant, label, t.Name}
+			if t.Partitions[o.Partition].Leader < 0 { // no node reports it, so the sum would be too low
+				lags[key] = &topicLag{unknown: true}
+				continue
+			}
 			p := m.node.host.Get(hosting.Key{Topic: o.TopicID, Number: o.Partition})
 			if p == nil {
 				continue
@@ -98,7 +103,6 @@ func (m lagMetrics) largestFirst(img *raftmeta.Image) []*topicLag {
 			if _, leads := p.Replica.Leading(); !leads {
 				continue
 			}
-			key := lagKey{g.Tenant, label, t.Name}
 			if lags[key] == nil {
 				lags[key] = &topicLag{lagKey: key}
 			}
