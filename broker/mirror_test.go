@@ -319,8 +319,10 @@ func TestMirrorStopsWhenTheSourceChanges(t *testing.T) {
 	s.awaitState("recreated", mirror.SourceGone)
 	for _, topic := range topics[:3] {
 		s.awaitState(topic, mirror.Diverged)
+		if topic == "rewritten" {
+			s.source.deleteBefore(topic, 3) // nothing shows the divergence any more
+		}
 	}
-	s.source.deleteBefore("rewritten", 3) // nothing shows the divergence any more
 	s.stop()
 	s.start()
 	s.awaitCopy("intact")

@@ -97,7 +97,15 @@ func (c *copier) take(ctx context.Context, p *kmsg.FetchResponseTopicPartition, 
 	if !ok || !config.IsMirror(t.Config) {
 		return stop(Paused, partition.ErrNotLeader) // the link is about to drop the partition
 	}
+	// A divergence is final, also before the link has dropped the partition: the source may have deleted its evidence.
+	last := c.snapshot()
+	if isListed(t, config.MirrorDiverged, c.led.Number) {
+		return stop(Diverged, errors.New(last.detail))
+	}
 	err := confirm(t)
+	if last.state == Diverged { // storing that has failed
+		err = stop(Diverged, errors.New(last.detail))
+	}
 	if err == nil {
 		err = errorOf(p)
 	}
@@ -170,7 +178,7 @@ func (c *copier) copy(ctx context.Context, t *raftmeta.Topic, p *kmsg.FetchRespo
 		return nil // only an append shows that the cause of the last error has gone
 	}
 	caughtUp := max(got.next, c.offsets.End) >= got.end
-	c.pause, c.checking = 0, caughtUp && isUnchecked(t, c.led.Number)
+	c.pause, c.checking = 0, caughtUp && isListed(t, config.MirrorUnchecked, c.led.Number)
 	c.update(func(r *report) {
 		r.state, r.detail, r.sourceEnd, r.heard = Copying, "", got.end, sent
 		if caughtUp {

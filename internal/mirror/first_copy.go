@@ -46,8 +46,9 @@ func allPartitions(count int) string {
 	return strings.Join(items, ",")
 }
 
-func isUnchecked(t *raftmeta.Topic, number int32) bool {
-	list := t.Config[config.MirrorUnchecked]
+// isListed reports whether a config that is a list of partitions has this one.
+func isListed(t *raftmeta.Topic, key string, number int32) bool {
+	list := t.Config[key]
 	return list != "" && strings.Contains(","+list+",", fmt.Sprint(",", number, ","))
 }
 

@@ -208,7 +208,7 @@ func (p *promotion) obstacles() (lasting, passing []string) {
 				lasting = append(lasting, fmt.Sprintf("%s is in state %s: %s", name, part.State, part.Detail))
 			case part.State != Copying:
 				passing = append(passing, strings.TrimSuffix(fmt.Sprintf("%s is in state %s: %s", name, part.State, part.Detail), ": "))
-			case isUnchecked(t, part.Partition):
+			case isListed(t, config.MirrorUnchecked, part.Partition):
 				passing = append(passing, name+" has not been checked for missed tombstones yet")
 			case !known || !knowsStart:
 				passing = append(passing, name+": the source does not list its offsets")
