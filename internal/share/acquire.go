@@ -161,7 +161,7 @@ func (q *queue) start(ctx context.Context, c *config.ShareGroup, offsets partiti
 func (q *queue) offer(c *config.ShareGroup, offsets partition.Offsets, left *allowance) selection {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if !q.settled || q.closed.Err() != nil {
+	if !q.settled || q.diskFull || q.closed.Err() != nil {
 		return selection{}
 	}
 	rules, now := q.policy(c), q.node.o.Now()

@@ -70,25 +70,19 @@ func (q *queue) writeDeadLetters() {
 // writeSome finishes the first of the owed records, at least one.
 func (q *queue) writeSome(owed []span) error {
 	c := q.node.Config(q.group)
-	l := letters{queue: q, owed: owed, now: q.node.o.Now().UnixMilli()}
-	writes := q.policy(&c).deadLetters
-	if writes {
-		ctx, cancel := context.WithTimeout(q.closed, writeWait)
-		defer cancel()
-		if err := l.write(ctx, &c); err != nil {
-			return fmt.Errorf("topic %s: %w", c.DeadLetterTopic, err)
-		}
+	if !q.policy(&c).deadLetters {
+		q.tick() // discards them
+		return nil
 	}
-	for !writes && len(l.owed) > 0 { // an administrator has cleared the topic name
-		l.advance()
+	ctx, cancel := context.WithTimeout(q.closed, writeWait)
+	defer cancel()
+	l := letters{queue: q, owed: owed, now: q.node.o.Now().UnixMilli()}
+	if err := l.write(ctx, &c); err != nil {
+		return fmt.Errorf("topic %s: %w", c.DeadLetterTopic, err)
 	}
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if writes {
-		q.node.metrics.deadLetters.Add(float64(len(l.done)))
-	} else {
-		q.counts.discarded += int64(len(l.done))
-	}
+	q.node.metrics.deadLetters.Add(float64(len(l.done)))
 	q.finish(l.done)
 	q.changedLocked()
 	return nil

@@ -312,6 +312,21 @@ func (p *progress) owedSpans(limit int64) (owed []span) {
 	return owed
 }
 
+// discardOwed finishes the records that need a dead letter, and reports whether there were any.
+func (p *progress) discardOwed() bool {
+	owed := p.owedSpans(math.MaxInt32)
+	if len(owed) == 0 {
+		return false
+	}
+	runs := make([]run, len(owed))
+	for i, s := range owed {
+		runs[i] = run{first: s.first, end: s.end}
+		p.counts.discarded += s.size()
+	}
+	p.finish(runs)
+	return true
+}
+
 // keptEpochs is how many leader epochs a state remembers. An unclean election rarely loses more than one.
 const keptEpochs = 4
 

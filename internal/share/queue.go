@@ -53,6 +53,9 @@ type queue struct {
 	latest  *Commit // covers all changes
 	saving  bool    // a goroutine runs save
 	writing bool    // a goroutine runs writeDeadLetters
+
+	diskFull   bool // the last PutShare was rejected for lack of space, so no records are delivered
+	warnedFull time.Time
 }
 
 // A share-partition may always have freeRecords unfinished records. Each further one takes recordBytes of the budget.
@@ -156,6 +159,9 @@ func (q *queue) tick() {
 	now := q.node.o.Now()
 	q.timerAt = time.Time{} // updateLocked sets the timer again
 	q.shortenBackoffs(rules, now)
+	if !rules.deadLetters && q.discardOwed() { // an administrator has cleared the topic name
+		q.saveLocked()
+	}
 	if q.settled && q.closed.Err() == nil {
 		q.expireLocked(rules, start, now)
 	}
@@ -263,6 +269,7 @@ func (q *queue) watchLocked(seen partition.Offsets) {
 type Commit struct {
 	stored chan struct{}
 	closed context.Context // of its queue
+	before *Commit         // a rejected write, whose changes this one has too
 }
 
 // Wait returns nil once the write is committed. A nil Commit needs no write.
@@ -287,7 +294,7 @@ func (c *Commit) Wait(ctx context.Context) error {
 
 func (q *queue) saveLocked() *Commit {
 	if q.pending == nil {
-		q.pending = &Commit{make(chan struct{}), q.closed}
+		q.pending = &Commit{stored: make(chan struct{}), closed: q.closed}
 		q.latest = q.pending
 	}
 	if !q.saving {
@@ -315,9 +322,14 @@ func (q *queue) save() {
 		<-q.node.savers
 		switch rejection, rejected := errors.AsType[raftmeta.Rejection](err); {
 		case err == nil:
-			close(commit.stored)
-			commit = nil
+			for ; commit != nil; commit = commit.before {
+				close(commit.stored)
+			}
 			q.settle()
+		case errors.Is(err, raftmeta.ErrDiskFull):
+			q.postpone(commit, err)
+			commit = nil
+			_ = deadline.Sleep(q.closed, retryPause)
 		case rejected && rejection != raftmeta.ErrSuperseded:
 			q.node.drop(q)
 		default:
@@ -329,9 +341,26 @@ func (q *queue) save() {
 func (q *queue) settle() {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if !q.settled {
-		q.settled = true
+	if !q.settled || q.diskFull {
+		q.settled, q.diskFull = true, false
 		q.signalLocked()
+	}
+}
+
+// postpone adds a write that found no space to the next one, whose state may be small enough.
+func (q *queue) postpone(commit *Commit, cause error) {
+	now := q.node.o.Now()
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if q.pending == nil {
+		q.pending = commit
+	} else {
+		q.pending.before = commit
+	}
+	q.diskFull = true
+	if now.Sub(q.warnedFull) >= warnInterval {
+		q.warnedFull = now
+		q.warn("a share group gets no records while its state cannot be stored", "err", cause)
 	}
 }
 
