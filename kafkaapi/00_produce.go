@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"sync"
 	"time"
@@ -359,13 +360,17 @@ func (op *produceOp) finishSilently() {
 // produceRules returns the validation rules from a topic's config.
 func produceRules(cfg *config.TopicConfig, now time.Time) record.Rules {
 	codec, forced := codecOf(cfg.CompressionType)
+	afterMax := cfg.TimestampAfterMax.Milliseconds()
+	if cfg.TimestampAfterMax == math.MaxInt64 { // capped to 292 years, which a timestamp in microseconds exceeds
+		afterMax = math.MaxInt64
+	}
 	return record.Rules{
 		MaxMessageBytes: int(cfg.MaxMessageBytes),
 		Compacted:       cfg.CleanupCompact,
 		LogAppendTime:   cfg.LogAppendTime,
 		Now:             now.UnixMilli(),
 		BeforeMax:       cfg.TimestampBeforeMax.Milliseconds(),
-		AfterMax:        cfg.TimestampAfterMax.Milliseconds(),
+		AfterMax:        afterMax,
 		ForceCodec:      forced,
 		Codec:           codec,
 		Level:           cfg.CompressionLevel(),

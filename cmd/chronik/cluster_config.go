@@ -10,6 +10,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/chronik-stream/chronik/internal/config"
 )
 
 type clusterConfigCmd struct {
@@ -125,11 +127,18 @@ type clusterConfigDeleteCmd struct {
 func (c *clusterConfigDeleteCmd) question() string { return "Reset " + named("config", c.Names) }
 
 func (c *clusterConfigDeleteCmd) Run(a *app) error {
-	var changes []kadm.AlterConfig
-	for _, name := range c.Names {
+	return c.alter(a, deletions(a, config.Broker, c.Names))
+}
+
+// deletions resets configs. It warns of unknown names, because brokers ignore those.
+func deletions(a *app, known *config.Schema, names []string) (changes []kadm.AlterConfig) {
+	for _, name := range names {
+		if _, ok := known.Lookup(name); !ok {
+			a.note("warning", fmt.Sprintf("there is no config %s to reset; check its spelling", name))
+		}
 		changes = append(changes, kadm.AlterConfig{Op: kadm.DeleteConfig, Name: name})
 	}
-	return c.alter(a, changes)
+	return changes
 }
 
 func (f *brokerConfigFlags) alter(a *app, changes []kadm.AlterConfig) error {

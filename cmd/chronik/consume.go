@@ -124,6 +124,9 @@ func (c *consumeCmd) Run(a *app) error {
 		return err
 	}
 	a.note("--from", from.note)
+	if a.given["from"] && len(rest.stood) > 0 {
+		a.note("warning", fmt.Sprintf("--from does not apply where group %s has an offset; `chronik group reset` moves it", c.Group))
+	}
 	options := []kgo.Opt{kgo.ConsumeResetOffset(start), kgo.KeepControlRecords()} // the last record before the end may be a transaction marker
 	if !c.Uncommitted {
 		options = append(options, kgo.FetchIsolationLevel(kgo.ReadCommitted()))
@@ -257,6 +260,7 @@ func (c *consumeCmd) commit(ctx context.Context, client *kgo.Client, out *bufio.
 }
 
 func (c *consumeCmd) print(a *app, out *bufio.Writer, r *kgo.Record) error {
+	r.Timestamp = time.UnixMilli(timestampOf(r))
 	r, err := c.decoder.decode(a, r)
 	if err != nil {
 		return err

@@ -97,7 +97,7 @@ func (u *unread) lastRecords(
 			}
 			for _, r := range found.Records {
 				if r.Offset < end {
-					earlier = append(earlier, recordPlace{r.Offset, r.Timestamp.UnixMilli()})
+					earlier = append(earlier, recordPlace{r.Offset, timestampOf(r)})
 				}
 			}
 			if next <= at { // blocked by an open transaction

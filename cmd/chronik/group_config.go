@@ -27,11 +27,8 @@ func (c *groupAlterCmd) Run(a *app) error {
 	for k, v := range a.configNumbers(c.Config) {
 		group.Configs = append(group.Configs, kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: k, Value: &v})
 	}
-	for _, k := range c.Delete {
-		if _, known := config.Group.Lookup(k); !known { // brokers ignore it
-			a.note("warning", fmt.Sprintf("groups have no config %s; check its spelling", k))
-		}
-		group.Configs = append(group.Configs, kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: k, Op: kmsg.IncrementalAlterConfigOpDelete})
+	for _, d := range deletions(a, config.Group, c.Delete) {
+		group.Configs = append(group.Configs, kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: d.Name, Op: kmsg.IncrementalAlterConfigOpDelete})
 	}
 	return c.inTime(a, func(ctx context.Context, client *kgo.Client) error {
 		req := kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{group}}

@@ -121,7 +121,8 @@ func (c *groupResetCmd) print(ctx context.Context, a *app, adm *kadm.Client, old
 	if creates && c.DryRun {
 		a.note("warning", fmt.Sprintf("group %s does not exist, and would be created", c.Name))
 	} else if creates {
-		a.note("warning", fmt.Sprintf("group %s did not exist, and was created; if the name is wrong, remove it with `chronik group delete`", c.Name))
+		a.note("warning", fmt.Sprintf("group %s did not exist, and was created; if its name or type (see --share) is wrong, "+
+			"remove it with `chronik group delete`", c.Name))
 	}
 	if c.DryRun {
 		a.note("dry run", "no offset was changed")

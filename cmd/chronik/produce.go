@@ -256,7 +256,7 @@ func (c *produceCmd) options() ([]kgo.Opt, error) {
 	if c.Partition >= 0 {
 		options = append(options, kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	} else if c.Input == "json" {
-		options = append(options, kgo.RecordPartitioner(sourcePartitioner{}))
+		options = append(options, kgo.RecordPartitioner(sourcePartitioner{warn: c.warn}))
 	}
 	if structured := c.Input == "json" || c.Input == "csv"; structured && c.KeySeparator != "" || c.KeyColumn != "" && c.Input != "csv" {
 		return nil, wrongUse("--key-separator is for lines of text, and --key-column for --input csv")
@@ -282,6 +282,7 @@ func (c *produceCmd) records(from io.Reader) nextRecord {
 	case "csv":
 		rows := newCSVRecords(from, c.KeyColumn, c.Delimiter, c.NoQuotes)
 		rows.untyped = c.Schema != ""
+		rows.onEmpty = func() { c.warn("Rows in which all cells are empty were skipped.") }
 		return rows.next
 	case "json":
 		parse, skipBlank = c.parseExported(), true

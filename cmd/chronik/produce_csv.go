@@ -28,6 +28,7 @@ type csvRecords struct {
 	noQuotes  bool        // rows only knows the delimiter
 	skipped   int         // lines that rows has not read
 	untyped   bool        // all cells stay strings, because a schema decides their types
+	onEmpty   func()      // may be nil; called for each skipped row that has cells
 	keyColumn string
 	columns   []string
 }
@@ -117,6 +118,9 @@ func (c *csvRecords) next() (*kgo.Record, int, error) {
 		case !utf8.ValidString(all) || strings.ContainsRune(all, 0):
 			return nil, line, errors.New(`not UTF-8: save the file as "CSV UTF-8"`)
 		case strings.TrimSpace(all) == "":
+			if c.onEmpty != nil && c.columns != nil && (len(row) > 1 || !c.noQuotes) {
+				c.onEmpty()
+			}
 		case c.columns == nil:
 			if err := c.readHeader(row); err != nil {
 				return nil, line, err

@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"time"
 	"unicode/utf8"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -35,8 +36,15 @@ func decodePair(k, v *string, encoded bool) (key, value []byte, err error) {
 	return key, value, err
 }
 
+// timestampOf returns the timestamp of a fetched record in milliseconds. The client multiplies it by 10^6 = 2^6 * 15625,
+// which overflows after the year 2262, as when a producer has sent microseconds. That can be undone modulo 2^58.
+func timestampOf(r *kgo.Record) int64 {
+	const inverseOf15625 = 76480200929599801
+	return (r.Timestamp.UnixNano() * inverseOf15625) >> 6
+}
+
 func printable(r *kgo.Record) printedRecord {
-	p := recordjson.New(r.Topic, r.Partition, r.Offset, r.Timestamp, r.Key, r.Value)
+	p := recordjson.New(r.Topic, r.Partition, r.Offset, r.Timestamp.UnixMilli(), r.Key, r.Value)
 	for _, h := range r.Headers {
 		p.AddHeader([]byte(h.Key), h.Value)
 	}
@@ -89,6 +97,9 @@ func (e *exportReader) parse(line []byte) (*kgo.Record, error) {
 	}
 	if err != nil {
 		return nil, fmt.Errorf("not a record as `consume --json` writes it (%w). To store each line as a value, leave out --input json", err)
+	}
+	if !p.Timestamp.IsZero() && !time.Unix(0, p.Timestamp.UnixNano()).Equal(p.Timestamp) { // see timestampOf
+		return nil, errors.New(`this command cannot write a timestamp before 1678 or after 2262; correct or remove the field "timestamp"`)
 	}
 	r := &kgo.Record{Partition: -1, Timestamp: p.Timestamp}
 	if p.Partition != nil {
@@ -145,17 +156,25 @@ func unwrapSource(source json.RawMessage, wrapped string) ([]byte, error) {
 
 // sourcePartitioner keeps the records of one partition together and in order: a record goes to the partition that it
 // came from, modulo the number of partitions. Records without one are partitioned by key.
-type sourcePartitioner struct{ kgo.TopicPartitioner }
+type sourcePartitioner struct {
+	kgo.TopicPartitioner
+	warn func(text string)
+}
 
-func (sourcePartitioner) ForTopic(topic string) kgo.TopicPartitioner {
-	return sourcePartitioner{kgo.StickyKeyPartitioner(nil).ForTopic(topic)}
+func (p sourcePartitioner) ForTopic(topic string) kgo.TopicPartitioner {
+	return sourcePartitioner{kgo.StickyKeyPartitioner(nil).ForTopic(topic), p.warn}
 }
 
 func (sourcePartitioner) RequiresConsistency(*kgo.Record) bool { return true }
 
 func (p sourcePartitioner) Partition(r *kgo.Record, partitions int) int {
-	if r.Partition >= 0 {
-		return int(r.Partition) % partitions
+	if r.Partition < 0 {
+		return p.TopicPartitioner.Partition(r, partitions)
 	}
-	return p.TopicPartitioner.Partition(r, partitions)
+	kept := int(r.Partition) % partitions
+	if r.Key != nil && kept != p.TopicPartitioner.Partition(r, partitions) {
+		p.warn("The records kept their partition numbers, but Java's producer would put some of their keys into other partitions. " +
+			`If the two topics have different numbers of partitions, remove the field "partition" and copy them again.`)
+	}
+	return kept
 }

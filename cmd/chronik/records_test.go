@@ -1,7 +1,9 @@
 package main
 
 import (
+	"bytes"
 	"encoding/binary"
+	"encoding/json"
 	"fmt"
 	"io"
 	"reflect"
@@ -132,5 +134,35 @@ func TestCSVAsItIsSaved(t *testing.T) {
 		if _, err := read(text); err == nil || !strings.Contains(err.Error(), message) {
 			t.Errorf("%q: %v, want %q", text, err, message)
 		}
+	}
+}
+
+func TestProduceSaysWhatItDoesNotKeep(t *testing.T) {
+	_, flags := node(t)
+	ok(t, "", append(strings.Fields("topic create t -p 2"), flags...)...)
+	for _, step := range [][3]string{
+		{"a,b\n,\n1,2\n", "produce t --input csv", "cells are empty were skipped"},
+		{"a\n\"\"\n1\n", "produce t --input csv", "cells are empty were skipped"},
+		{`{"key":"k","partition":0}` + "\n" + `{"key":"k","partition":1}`, "produce t --input json", "kept their partition numbers"},
+		{`{"key":"k","timestamp":"2263-01-01T00:00:00Z"}`, "produce t --input json", "after 2262"},
+		{`{"schemas":[]}`, "schema import -", "shows no schemas"},
+	} {
+		if r := command(t, step[0], append(strings.Fields(step[1]), flags...)...); !strings.Contains(r.stderr, step[2]) {
+			t.Errorf("%s: %+v, want %q", step[1], r, step[2])
+		}
+	}
+}
+
+func TestTimestampsThatOverflowInTheClient(t *testing.T) {
+	for _, millis := range []int64{-1, 0, 1_700_000_000_000, 9_300_000_000_000, 1_700_000_000_123_456} {
+		r := &kgo.Record{Timestamp: time.Unix(0, millis*1e6)}
+		if got := timestampOf(r); got != millis {
+			t.Errorf("%d became %d", millis, got)
+		}
+	}
+	hit := foundRecord{}
+	hit.Fields.Timestamp = []int64{1_700_000_000_123_456}
+	if text, err := json.Marshal(hit.line()); err != nil || !bytes.Contains(text, []byte("9999-12-31")) {
+		t.Errorf("%s, %v", text, err)
 	}
 }

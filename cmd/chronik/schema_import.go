@@ -197,6 +197,9 @@ func (c *schemaImportCmd) Run(a *app) error {
 	if err != nil {
 		return err
 	}
+	if len(all.Schemas) == 0 {
+		a.note("warning", "the source shows no schemas; a registry with ACLs lists only the subjects that its user may describe")
+	}
 	all.Schemas = slices.DeleteFunc(all.Schemas, func(s *confluent.Schema) bool { return all.leavesOut(s.Subject) })
 	maps.DeleteFunc(all.Configs, func(subject string, _ map[string]any) bool { return all.leavesOut(subject) })
 	leftOut := slices.Sorted(maps.Keys(all.leftOut))

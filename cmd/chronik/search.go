@@ -16,6 +16,8 @@ import (
 	"time"
 	"unicode"
 	"unicode/utf8"
+
+	"github.com/chronik-stream/chronik/internal/recordjson"
 )
 
 type searchCmd struct {
@@ -251,8 +253,7 @@ func (r *foundRecord) line() foundLine {
 		l.Partition, l.Offset = f.Partition[0], f.Offset[0]
 	}
 	if len(f.Timestamp) > 0 {
-		at := time.UnixMilli(f.Timestamp[0]).UTC()
-		l.Timestamp = &at
+		l.Timestamp = new(recordjson.Time(f.Timestamp[0]))
 	}
 	if len(f.Key) > 0 {
 		l.Key = &f.Key[0]

@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/deadline"
 	"github.com/chronik-stream/chronik/internal/uuid"
 )
@@ -353,39 +354,14 @@ func (c *topicAlterCmd) Run(a *app) error {
 		return wrongUse("nothing to change: give --config, --delete, --partitions or --replication-factor")
 	}
 	return c.admin(a, func(ctx context.Context, adm *kadm.Client) error {
-		var changes []kadm.AlterConfig
-		for k, v := range a.configNumbers(c.Config) {
-			changes = append(changes, kadm.AlterConfig{Op: kadm.SetConfig, Name: k, Value: &v})
+		if err := c.resize(ctx, a, adm, true); err != nil { // first, because a new config can delete records
+			return err
 		}
-		for _, k := range c.Delete {
-			changes = append(changes, kadm.AlterConfig{Op: kadm.DeleteConfig, Name: k})
+		if err := c.alterConfigs(ctx, a, adm); err != nil {
+			return err
 		}
-		if len(changes) > 0 {
-			altered, err := adm.AlterTopicConfigs(ctx, changes, c.Name)
-			if err != nil {
-				return err
-			}
-			for _, r := range altered {
-				if err := detailed(r.Err, r.ErrMessage); err != nil {
-					return ifMissing(c.Name, err)
-				}
-			}
-		}
-		if c.Partitions != 0 {
-			updated, err := adm.UpdatePartitions(ctx, int(c.Partitions), c.Name)
-			if err != nil {
-				return err
-			}
-			for _, r := range updated {
-				if err := detailed(r.Err, r.ErrMessage); err != nil {
-					return ifMissing(c.Name, err)
-				}
-			}
-		}
-		if c.ReplicationFactor != 0 {
-			if err := c.setReplicationFactor(ctx, a, adm, c.Name, c.ReplicationFactor); err != nil {
-				return err
-			}
+		if err := c.resize(ctx, a, adm, false); err != nil {
+			return fmt.Errorf("%w\nSome of the changes may have been made; see `chronik topic describe %s`", err, c.Name)
 		}
 		if a.json {
 			return a.printJSON(map[string]string{"altered": c.Name})
@@ -393,6 +369,42 @@ func (c *topicAlterCmd) Run(a *app) error {
 		_, err := fmt.Fprintf(a.stdout, "Altered topic %s.\n", c.Name)
 		return err
 	})
+}
+
+func (c *topicAlterCmd) alterConfigs(ctx context.Context, a *app, adm *kadm.Client) error {
+	changes := deletions(a, config.Topic, c.Delete)
+	for k, v := range a.configNumbers(c.Config) {
+		changes = append(changes, kadm.AlterConfig{Op: kadm.SetConfig, Name: k, Value: &v})
+	}
+	if len(changes) == 0 {
+		return nil
+	}
+	altered, err := adm.AlterTopicConfigs(ctx, changes, c.Name)
+	for _, r := range altered {
+		err = cmp.Or(err, ifMissing(c.Name, detailed(r.Err, r.ErrMessage)))
+	}
+	return err
+}
+
+// resize changes the number of partitions and of replicas, or only validates that.
+func (c *topicAlterCmd) resize(ctx context.Context, a *app, adm *kadm.Client, validateOnly bool) error {
+	if c.Partitions != 0 {
+		update := adm.UpdatePartitions
+		if validateOnly {
+			update = adm.ValidateUpdatePartitions
+		}
+		updated, err := update(ctx, int(c.Partitions), c.Name)
+		for _, r := range updated {
+			err = cmp.Or(err, ifMissing(c.Name, detailed(r.Err, r.ErrMessage)))
+		}
+		if err != nil {
+			return err
+		}
+	}
+	if c.ReplicationFactor == 0 {
+		return nil
+	}
+	return c.setReplicationFactor(ctx, a, adm, c.Name, c.ReplicationFactor, validateOnly)
 }
 
 type topicDeleteCmd struct {

@@ -11,7 +11,7 @@ import (
 )
 
 // setReplicationFactor starts the reassignments that give each partition of a topic the given number of replicas.
-func (f *clientFlags) setReplicationFactor(ctx context.Context, a *app, adm *kadm.Client, name string, factor int) error {
+func (f *clientFlags) setReplicationFactor(ctx context.Context, a *app, adm *kadm.Client, name string, factor int, validateOnly bool) error {
 	meta, err := adm.Metadata(ctx, name)
 	if err == nil {
 		err = meta.Topics[name].Err
@@ -26,7 +26,7 @@ func (f *clientFlags) setReplicationFactor(ctx context.Context, a *app, adm *kad
 	for number, replicas := range planReplicas(meta.Topics[name].Partitions.Sorted(), meta.Brokers, factor) {
 		req.Assign(name, number, replicas)
 	}
-	if len(req) == 0 {
+	if len(req) == 0 || validateOnly {
 		return nil
 	}
 	return f.overall(ctx, a, adm, func(ctx context.Context, adm *kadm.Client) error {

@@ -75,13 +75,13 @@ func (h *handler) latestRecord(ctx context.Context, q *request) (reply, error) {
 	if err := q.memory.Add(escapedByteCost * int64(len(first.Key)+len(first.Value)+headerBytes(&first.Hit))); err != nil {
 		return reply{}, err
 	}
-	result.Record = new(recordjson.New(first.Topic, first.Partition, first.Offset, timeOf(first), first.Key, first.Value))
+	result.Record = new(recordjson.New(first.Topic, first.Partition, first.Offset, first.Timestamp, first.Key, first.Value))
 	result.Undecoded = first.Undecoded
 	for _, header := range first.Headers {
 		result.AddHeader(header.Name, header.Value)
 	}
 	for _, other := range found[1:] {
-		result.AlsoIn = append(result.AlsoIn, otherPartition{other.Partition, other.Offset, timeOf(&other), other.Value == nil})
+		result.AlsoIn = append(result.AlsoIn, otherPartition{other.Partition, other.Offset, recordjson.Time(other.Timestamp), other.Value == nil})
 	}
 	if first.Value == nil {
 		result.Error, result.Deleted = "the latest record with this key is a tombstone", new(true)
@@ -100,12 +100,6 @@ func headerBytes(h *index.Hit) (n int) {
 		n += 2 * (8 + len(header.Name) + len(header.Value)) // each is listed twice
 	}
 	return n
-}
-
-// timeOf limits a timestamp to the years that JSON can have.
-func timeOf(l *index.Latest) time.Time {
-	const endOf9999 = 253402300799999
-	return time.UnixMilli(min(max(l.Timestamp, -1), endOf9999)).UTC()
 }
 
 func (q *request) lookup() (l index.Lookup, err error) {

@@ -30,10 +30,16 @@ type Header struct {
 }
 
 // New returns a record without headers.
-func New(topic string, partition int32, offset int64, at time.Time, key, value []byte) Record {
-	r := Record{Topic: topic, Partition: &partition, Offset: offset, Timestamp: at.UTC(), Headers: map[string]string{}}
+func New(topic string, partition int32, offset, timestamp int64, key, value []byte) Record {
+	r := Record{Topic: topic, Partition: &partition, Offset: offset, Timestamp: Time(timestamp), Headers: map[string]string{}}
 	r.Key, r.Value, r.Base64 = encodePair(key, value)
 	return r
+}
+
+// Time converts a record's timestamp, and limits it to the years that JSON can have.
+func Time(timestamp int64) time.Time {
+	const startOfYear0, endOf9999 = -62167219200000, 253402300799999
+	return time.UnixMilli(min(max(timestamp, startOfYear0), endOf9999)).UTC()
 }
 
 // AddHeader appends a header.
