@@ -42,8 +42,8 @@ func (r remote) ends(ctx context.Context, topics []*raftmeta.Topic) (kadm.Listed
 	return ends, found, errors.Join(listError, err)
 }
 
-// raiseToLogEnds adds the records above the high watermarks, which stand still while a follower is down, or while too few
-// replicas are in sync. Producers with acks=1 go on meanwhile. Followers respond to this request too, so only the high
+// raiseToLogEnds adds the records above the high watermarks, which do not advance while a follower is down, or while too
+// few replicas are in sync. Producers with acks=1 go on meanwhile. Followers respond to this request too, so only the high
 // watermarks show that the client knows the leaders.
 func (r remote) raiseToLogEnds(ctx context.Context, watermarks kadm.ListedOffsets) (kadm.ListedOffsets, error) {
 	req, ends := kmsg.NewPtrListOffsetsRequest(), kadm.ListedOffsets{}
