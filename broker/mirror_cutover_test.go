@@ -103,7 +103,7 @@ func TestMirrorReportsWhatArrivesDuringTheCutOver(t *testing.T) {
 	s.stop()
 	s.logTo = slog.New(slog.NewTextHandler(&hook, nil))
 	s.start()
-	s.mirrorWithGroup("committed", "late1", "late2", "quiet")
+	s.mirrorWithGroup("committed", "late1", "late2", "quiet", "rewound", "shared")
 	promote := func(ctx context.Context, topics string) (mirror.PromoteResult, error) {
 		return s.b.mirrors.Promote(ctx, mirror.PromoteRequest{Selection: mirror.Selection{Source: "old", Topics: topics}})
 	}
@@ -138,6 +138,17 @@ func TestMirrorReportsWhatArrivesDuringTheCutOver(t *testing.T) {
 		expect("late.*", "late1:0 has new records at the source, from offset 3 to 3", fmt.Sprintf(lateCommit, "late1"))
 	}
 	s.command("/promote", `"topics":"late.*|committed","force":true`, http.StatusOK, "no longer checked")
+
+	s.source.b.openQueue(t, "", "shared")
+	interrupt("rewound")
+	interrupt("shared")
+	s.source.commitAt("g", "rewound", 0)
+	w := s.source.worker("a", "shared")
+	w.expect(1, "0-0/1")
+	w.ack(0, 0, ackAccept)
+	expect("rewound", "", fmt.Sprintf(lateCommit, "rewound"))
+	expect("shared", "", strings.Replace(fmt.Sprintf(lateCommit, "shared"), " g ", " q ", 1))
+	s.command("/promote", `"topics":"rewound|shared","force":true`, http.StatusOK, "no longer checked")
 
 	interrupt("quiet")
 	expect("quiet", "", "")

@@ -215,15 +215,19 @@ func TestMirrorFollowsDeletionsAndConfigs(t *testing.T) {
 	}
 	until(t, "the skipped offset is not counted", func() bool { return s.metric("chronik_mirror_skipped_offsets_total") == 1 })
 
-	// A new leader knows of that gap, and finds one in a partition that was still empty.
+	// A new leader knows of that gap, and finds one in a partition that was still empty, and one inside a batch.
 	s.source.createTopic("empty", 1)
-	s.add(`"topics":"empty"`)
+	s.source.createTopic("cut", 1)
+	s.add(`"topics":"empty|cut"`)
 	s.stop()
+	s.source.write("cut", "a", "b", "c", "d")
+	s.source.deleteBefore("cut", 3)
 	s.source.write("empty", "a", "b")
 	s.source.deleteBefore("empty", 2)
 	s.start()
 	s.awaitCopy("empty")
-	for topic, want := range map[string]int64{"follows": 0, "keeps": 1, "empty": 2} {
+	s.awaitCopy("cut")
+	for topic, want := range map[string]int64{"follows": 0, "keeps": 1, "empty": 2, "cut": 3} {
 		if got := s.status(topic).Partitions[0].SkippedOffsets; got != want {
 			t.Errorf("%s has skipped %d offsets, want %d", topic, got, want)
 		}
@@ -410,6 +414,12 @@ func TestMirrorPausesAtLimits(t *testing.T) {
 	s.status("acme/u")
 	s.expectWeb(boss, "POST /v1/mirrors", `{"source":"old","tenant":"acme","topics":"wide"}`, http.StatusOK, "failed")
 	s.expectWeb("Basic YWNtZS9yb290OnJpZ2h0", "POST /v1/mirrors", `{"source":"old","tenant":"acme","topics":"t"}`, http.StatusForbidden, "")
+	until(t, "the storage is not full", func() bool { return s.b.tenants.MayStore("acme") != nil })
+	s.stop()
+	s.start()
+	if s.b.tenants.MayStore("acme") == nil {
+		t.Error("a restart has lifted the limit")
+	}
 	s.awaitState("acme/t", mirror.Paused)
 	s.source.write("t", "b")
 	s.expectCommitted("t", "0:a", "1:b")

@@ -225,6 +225,9 @@ func (c *copier) append(ctx context.Context, t *raftmeta.Topic, got fetched) err
 			"and are too few for their abort markers", end, deleted-1, len(open)))
 	}
 	err = c.markIfStale(ctx, t, got)
+	if t.Config[config.MirrorKeep] != "true" {
+		deleted = max(deleted, c.skipTo) // followStart also hides the deleted records of a batch that comes whole
+	}
 	if err == nil && deleted > max(end, c.floor) {
 		err = c.noteSkip(ctx, t, max(end, c.floor), deleted)
 	}

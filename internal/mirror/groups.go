@@ -1,7 +1,6 @@
 package mirror
 
 import (
-	"cmp"
 	"context"
 	"crypto/sha256"
 	"errors"
@@ -9,16 +8,12 @@ import (
 	"maps"
 	"reflect"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/deadline"
-	"github.com/chronik-stream/chronik/internal/uuid"
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
@@ -293,160 +288,4 @@ func (n *Node) current(topics []*raftmeta.Topic) []*raftmeta.Topic {
 		}
 	}
 	return newest
-}
-
-// sourceGroups is what the source shows of its consumer groups.
-type sourceGroups struct {
-	offsets map[string]groupOffsets
-	reading map[string][]string          // the topics of each group that has members
-	hidden  string                       // why these may not be all groups, or ""
-	shares  map[string]kadm.ShareOffsets // the start offsets of share groups, which are not in offsets
-	// undescribed are consumer and streams groups that have members, but show no topics, as before their first commit.
-	undescribed []string
-}
-
-// whyUnlisted returns why ListGroups may omit groups, or "". It silently omits those that the user may not describe,
-// unless the user may describe the cluster.
-func (r remote) whyUnlisted(ctx context.Context) string {
-	req := kmsg.NewPtrDescribeClusterRequest()
-	req.IncludeClusterAuthorizedOperations = true
-	resp, err := req.RequestWith(ctx, r)
-	if err == nil {
-		err = kerr.ErrorForCode(resp.ErrorCode)
-	}
-	switch {
-	case err != nil:
-		return fmt.Sprintf("the source does not say whether it lists all groups: %v", err)
-	case resp.ClusterAuthorizedOperations&(1<<kmsg.ACLOperationDescribe) == 0:
-		return "the source may hide groups, because its user lacks the permission Describe on the cluster"
-	}
-	return ""
-}
-
-// offsetsTopic is where Kafka stores groups. Its partitions' leaders are the coordinators.
-const offsetsTopic = "__consumer_offsets"
-
-// checkCoordinators fails if some groups have no coordinator, because ListGroups silently omits those. It returns why it
-// cannot tell, or "".
-func (r remote) checkCoordinators(ctx context.Context) (hidden string, _ error) {
-	found, err := r.describe(ctx, []string{offsetsTopic})
-	if err != nil {
-		return "", err
-	}
-	t := cmp.Or(found.topics[offsetsTopic], &kmsg.MetadataResponseTopic{})
-	if t.ErrorCode == kerr.TopicAuthorizationFailed.Code {
-		return "the source may hide groups whose coordinator is down, because its user lacks the permission Describe on " + offsetsTopic, nil
-	}
-	for _, p := range t.Partitions {
-		if p.Leader < 0 {
-			return "", fmt.Errorf("%s:%d has no leader, so some groups have no coordinator; start the source's brokers", offsetsTopic, p.Partition)
-		}
-	}
-	return "", nil
-}
-
-// checkStable fails if an open transaction may still change a group's offsets in the topics. It names their partitions,
-// because Kafka otherwise omits one whose first offset is pending.
-func (r remote) checkStable(ctx context.Context, group string, topics []*raftmeta.Topic) error {
-	ctx, cancel := context.WithTimeout(ctx, requestWait)
-	defer cancel()
-	asked := kmsg.NewOffsetFetchRequestGroup()
-	asked.Group = group
-	for _, t := range topics {
-		all := kmsg.OffsetFetchRequestGroupTopic{Topic: t.Name}
-		all.TopicID, _ = uuid.Parse(t.Config[config.MirrorTopicID]) // `mirror add` has written it
-		for number := range int32(len(t.Partitions)) {
-			all.Partitions = append(all.Partitions, number)
-		}
-		asked.Topics = append(asked.Topics, all)
-	}
-	req := kmsg.OffsetFetchRequest{Groups: []kmsg.OffsetFetchRequestGroup{asked}, RequireStable: true}
-	resp, err := req.RequestWith(ctx, r)
-	if err != nil {
-		return err
-	}
-	for _, g := range resp.Groups {
-		err = errors.Join(err, kerr.ErrorForCode(g.ErrorCode))
-		for _, t := range g.Topics {
-			if slices.ContainsFunc(t.Partitions, func(p kmsg.OffsetFetchResponseGroupTopicPartition) bool {
-				return p.ErrorCode == kerr.UnstableOffsetCommit.Code
-			}) {
-				return kerr.UnstableOffsetCommit
-			}
-		}
-	}
-	return err
-}
-
-// unstable returns the groups without members whose offsets in the topics an open transaction may still change.
-func (r remote) unstable(ctx context.Context, all sourceGroups, topics []*raftmeta.Topic) (groups []string) {
-	for _, name := range slices.Sorted(maps.Keys(all.offsets)) {
-		if _, active := all.reading[name]; !active && r.checkStable(ctx, name, topics) != nil {
-			groups = append(groups, name)
-		}
-	}
-	return groups
-}
-
-func (r remote) groups(ctx context.Context) (sourceGroups, error) {
-	ctx, cancel := context.WithTimeout(ctx, requestWait)
-	defer cancel()
-	adm := kadm.NewClient(r.Client)
-	all := sourceGroups{offsets: map[string]groupOffsets{}, reading: map[string][]string{}, hidden: r.whyUnlisted(ctx), shares: map[string]kadm.ShareOffsets{}}
-	hidden, err := r.checkCoordinators(ctx)
-	if err != nil {
-		return all, err
-	}
-	all.hidden = cmp.Or(all.hidden, hidden)
-	listed, err := adm.ListGroups(ctx)
-	var shares []string
-	for _, g := range listed.Sorted() {
-		if g.ProtocolType == raftmeta.ShareProtocolType {
-			shares = append(shares, g.Group)
-			delete(listed, g.Group)
-		}
-	}
-	if err == nil {
-		err = r.addShareGroups(ctx, &all, shares)
-	}
-	if err != nil || len(listed) == 0 {
-		return all, err
-	}
-	responses := adm.FetchManyOffsets(ctx, listed.Groups()...)
-	var denied []string
-	for _, name := range listed.Groups() {
-		fetched, ok := responses[name] // from a source before Kafka 3.0, kadm omits a group whose request has failed
-		if !ok || errors.Is(fetched.Err, kerr.GroupAuthorizationFailed) {
-			denied = append(denied, name)
-			continue
-		}
-		all.offsets[name], err = validOffsets(fetched.Fetched)
-		if err := errors.Join(fetched.Err, err); err != nil {
-			return all, fmt.Errorf("the offsets of group %s: %w", name, err)
-		}
-	}
-	if denied != nil {
-		all.hidden = fmt.Sprintf("the source does not return the offsets of these groups, on which its user needs the permission Describe: %.1000s",
-			strings.Join(denied, ", "))
-	}
-	maps.DeleteFunc(listed, func(_ string, g kadm.ListedGroup) bool { return !isActive(g) })
-	if len(listed) == 0 {
-		return all, nil
-	}
-	// Each of these fails for the groups of other protocols. A group that neither describes counts with all topics in which
-	// it has offsets.
-	classic, _ := adm.DescribeGroups(ctx, listed.Groups()...)
-	modern, _ := adm.DescribeConsumerGroups(ctx, listed.Groups()...)
-	for _, name := range listed.Groups() {
-		c, m := classic[name], modern[name]
-		topics := slices.Concat(c.JoinTopics(), c.AssignedPartitions().Topics(), m.SubscribedTopics(), m.TargetPartitions().Topics())
-		if len(topics) == 0 {
-			topics = slices.Collect(maps.Keys(all.offsets[name]))
-		}
-		if kind := listed[name].ProtocolType; len(topics) == 0 && (kind == "consumer" || kind == "streams") {
-			all.undescribed = append(all.undescribed, name)
-		}
-		all.reading[name] = topics
-	}
-	return all, ctx.Err()
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
@@ -30,7 +31,28 @@ func (p *promotion) pendingCheck(t *raftmeta.Topic) []raftmeta.ConfigOp {
 		{Key: config.MirrorPromotedFrom, Value: t.Config[config.MirrorSource]},
 		{Key: config.MirrorPromotedEnds, Value: ends},
 		{Key: config.MirrorTopicID, Value: t.Config[config.MirrorTopicID]},
+		{Key: config.MirrorMoved, Value: strings.Join(slices.Sorted(maps.Values(p.groups.hashes(t.Name))), ",")},
 	}
+}
+
+// hashes returns a moveHash for each group that has offsets in a topic.
+func (all *sourceGroups) hashes(topic string) map[string]string {
+	hashes := map[string]string{}
+	for group, committed := range all.offsets {
+		if committed[topic] != nil {
+			hashes[group] = moveHash(group, committed[topic])
+		}
+	}
+	for group, listed := range all.shares {
+		starts := map[int32]kadm.Offset{}
+		for number, o := range listed[topic] {
+			starts[number] = kadm.Offset{At: o.StartOffset}
+		}
+		if len(starts) > 0 {
+			hashes[group] = moveHash(group, starts)
+		}
+	}
+	return hashes
 }
 
 // finish looks for what has reached the source since the checks, also in the topics that an earlier command promoted.
@@ -94,15 +116,10 @@ func (p *promotion) lateCommits(ctx context.Context, topics []*raftmeta.Topic) (
 	case after.hidden != "" && !p.visibleGroupsOnly:
 		list = append(list, after.hidden)
 	}
-	for _, group := range slices.Sorted(maps.Keys(after.offsets)) {
-		for _, t := range topics {
-			committed := after.offsets[group]
-			late := committed[t.Name] != nil && !maps.Equal(committed[t.Name], p.groups.offsets[group][t.Name])
-			if !config.IsMirror(t.Config) { // promoted earlier, so only the offsets here show what was copied
-				missing, lower, _ := p.compareOffsets(t, group, committed)
-				late = missing || lower
-			}
-			if late {
+	for _, t := range p.node.current(topics) { // pendingCheck has stored the offsets that the checks saw
+		checked, hashes := config.SplitList(t.Config[config.MirrorMoved]), after.hashes(t.Name)
+		for _, group := range slices.Sorted(maps.Keys(hashes)) {
+			if !slices.Contains(checked, hashes[group]) {
 				list = append(list, fmt.Sprintf("group %s has committed offsets in %s at the source that were not copied", group, t.Name))
 			}
 		}

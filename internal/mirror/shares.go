@@ -12,26 +12,26 @@ import (
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
-// addShareGroups adds the source's share groups to all. Their start offsets are the most that another cluster can learn
-// of their progress.
-func (r remote) addShareGroups(ctx context.Context, all *sourceGroups, names []string) error {
-	if len(names) == 0 { // kadm would describe all groups
-		return nil
-	}
-	adm := kadm.NewClient(r.Client)
-	described, describeError := adm.DescribeShareGroups(ctx, names...)
-	offsets, offsetsError := adm.DescribeShareGroupOffsets(ctx, names...)
+// addShareGroups adds the start offsets of share groups, which are the most that another cluster can learn of their progress.
+func (all *sourceGroups) addShareGroups(ctx context.Context, adm *kadm.Client, listed kadm.ListedGroups) error {
+	described, describeError := describeVisible(ctx, listed.Groups(), adm.DescribeShareGroups)
+	offsets, offsetsError := describeVisible(ctx, listed.Groups(), adm.DescribeShareGroupOffsets)
 	err := errors.Join(describeError, offsetsError)
-	if _, denied := errors.AsType[*kadm.AuthError](err); denied {
-		all.hidden = "the source does not describe all share groups, because its user lacks the permission Describe on them or on their topics"
-		return nil
-	}
-	for _, name := range names {
-		err = errors.Join(err, described[name].Err, offsets[name].Err)
-		for _, m := range described[name].Members {
-			all.reading[name] = append(all.reading[name], m.SubscribedTopicNames...)
+	for _, g := range listed.Sorted() {
+		start, visible := offsets[g.Group]
+		if !visible {
+			all.denied = append(all.denied, g.Group)
+			continue
 		}
-		all.shares[name] = offsets[name].Offsets
+		err = errors.Join(err, described[g.Group].Err, start.Err)
+		all.shares[g.Group] = start.Offsets
+		var topics []string
+		for _, m := range described[g.Group].Members {
+			topics = append(topics, m.SubscribedTopicNames...)
+		}
+		if isActive(g) || len(topics) > 0 {
+			all.addReader(g, topics, maps.Keys(start.Offsets))
+		}
 	}
 	if err != nil {
 		return fmt.Errorf("the share groups: %w", err)

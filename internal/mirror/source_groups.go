@@ -1,0 +1,210 @@
+package mirror
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"iter"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/chronik-stream/chronik/internal/config"
+	"github.com/chronik-stream/chronik/internal/uuid"
+	"github.com/chronik-stream/chronik/raftmeta"
+)
+
+// sourceGroups is what the source shows of its consumer groups.
+type sourceGroups struct {
+	offsets map[string]groupOffsets
+	reading map[string][]string          // the topics of each group that has members
+	hidden  string                       // why these may not be all groups, or ""
+	shares  map[string]kadm.ShareOffsets // the start offsets of share groups, which are not in offsets
+
+	denied      []string // groups whose offsets the source does not return
+	undescribed []string // groups whose members show no topics: in a rebalance, in a streams group, or without a permission
+}
+
+// whyUnlisted returns why ListGroups may omit groups, or "". It silently omits those that the user may not describe,
+// unless the user may describe the cluster.
+func (r remote) whyUnlisted(ctx context.Context) string {
+	req := kmsg.NewPtrDescribeClusterRequest()
+	req.IncludeClusterAuthorizedOperations = true
+	resp, err := req.RequestWith(ctx, r)
+	if err == nil {
+		err = kerr.ErrorForCode(resp.ErrorCode)
+	}
+	switch {
+	case err != nil:
+		return fmt.Sprintf("the source does not say whether it lists all groups: %v", err)
+	case resp.ClusterAuthorizedOperations&(1<<kmsg.ACLOperationDescribe) == 0:
+		return "the source may hide groups, because its user lacks the permission Describe on the cluster"
+	}
+	return ""
+}
+
+// offsetsTopic is where Kafka stores groups. Its partitions' leaders are the coordinators.
+const offsetsTopic = "__consumer_offsets"
+
+// checkCoordinators fails if some groups have no coordinator, because ListGroups silently omits those. It returns why it
+// cannot tell, or "".
+func (r remote) checkCoordinators(ctx context.Context) (hidden string, _ error) {
+	found, err := r.describe(ctx, []string{offsetsTopic})
+	if err != nil {
+		return "", err
+	}
+	t := cmp.Or(found.topics[offsetsTopic], &kmsg.MetadataResponseTopic{})
+	if t.ErrorCode == kerr.TopicAuthorizationFailed.Code {
+		return "the source may hide groups whose coordinator is down, because its user lacks the permission Describe on " + offsetsTopic, nil
+	}
+	for _, p := range t.Partitions {
+		if p.Leader < 0 {
+			return "", fmt.Errorf("%s:%d has no leader, so some groups have no coordinator; start the source's brokers", offsetsTopic, p.Partition)
+		}
+	}
+	return "", nil
+}
+
+// checkStable fails if an open transaction may still change a group's offsets in the topics. It names their partitions,
+// because Kafka otherwise omits one whose first offset is pending.
+func (r remote) checkStable(ctx context.Context, group string, topics []*raftmeta.Topic) error {
+	ctx, cancel := context.WithTimeout(ctx, requestWait)
+	defer cancel()
+	asked := kmsg.NewOffsetFetchRequestGroup()
+	asked.Group = group
+	for _, t := range topics {
+		all := kmsg.OffsetFetchRequestGroupTopic{Topic: t.Name}
+		all.TopicID, _ = uuid.Parse(t.Config[config.MirrorTopicID]) // `mirror add` has written it
+		for number := range int32(len(t.Partitions)) {
+			all.Partitions = append(all.Partitions, number)
+		}
+		asked.Topics = append(asked.Topics, all)
+	}
+	req := kmsg.OffsetFetchRequest{Groups: []kmsg.OffsetFetchRequestGroup{asked}, RequireStable: true}
+	resp, err := req.RequestWith(ctx, r)
+	if err != nil {
+		return err
+	}
+	for _, g := range resp.Groups {
+		err = errors.Join(err, kerr.ErrorForCode(g.ErrorCode))
+		for _, t := range g.Topics {
+			if slices.ContainsFunc(t.Partitions, func(p kmsg.OffsetFetchResponseGroupTopicPartition) bool {
+				return p.ErrorCode == kerr.UnstableOffsetCommit.Code
+			}) {
+				return kerr.UnstableOffsetCommit
+			}
+		}
+	}
+	return err
+}
+
+// unstable returns the groups without members whose offsets in the topics an open transaction may still change.
+func (r remote) unstable(ctx context.Context, all sourceGroups, topics []*raftmeta.Topic) (groups []string) {
+	for _, name := range slices.Sorted(maps.Keys(all.offsets)) {
+		if _, active := all.reading[name]; !active && r.checkStable(ctx, name, topics) != nil {
+			groups = append(groups, name)
+		}
+	}
+	return groups
+}
+
+func (r remote) groups(ctx context.Context) (sourceGroups, error) {
+	ctx, cancel := context.WithTimeout(ctx, requestWait)
+	defer cancel()
+	adm := kadm.NewClient(r.Client)
+	all := sourceGroups{offsets: map[string]groupOffsets{}, reading: map[string][]string{}, hidden: r.whyUnlisted(ctx), shares: map[string]kadm.ShareOffsets{}}
+	hidden, err := r.checkCoordinators(ctx)
+	if err != nil {
+		return all, err
+	}
+	all.hidden = cmp.Or(all.hidden, hidden)
+	listed, err := adm.ListGroups(ctx)
+	if err != nil {
+		return all, err
+	}
+	shares := maps.Clone(listed)
+	maps.DeleteFunc(shares, func(_ string, g kadm.ListedGroup) bool { return g.ProtocolType != raftmeta.ShareProtocolType })
+	maps.DeleteFunc(listed, func(_ string, g kadm.ListedGroup) bool { return g.ProtocolType == raftmeta.ShareProtocolType })
+	if err := errors.Join(all.addShareGroups(ctx, adm, shares), all.addOtherGroups(ctx, adm, listed)); err != nil {
+		return all, err
+	}
+	if all.denied != nil {
+		all.hidden = fmt.Sprintf("the source does not return the offsets of these groups, on which its user needs the permission Describe: %.1000s",
+			strings.Join(all.denied, ", "))
+	}
+	return all, ctx.Err()
+}
+
+// addOtherGroups adds the groups that commit offsets.
+func (all *sourceGroups) addOtherGroups(ctx context.Context, adm *kadm.Client, listed kadm.ListedGroups) (err error) {
+	var active []string
+	responses := adm.FetchManyOffsets(ctx, listed.Groups()...)
+	for _, name := range listed.Groups() {
+		fetched, ok := responses[name] // from a source before Kafka 3.0, kadm omits a group whose request has failed
+		if !ok || isDenied(fetched.Err) {
+			all.denied = append(all.denied, name)
+			continue
+		}
+		all.offsets[name], err = validOffsets(fetched.Fetched)
+		if err := errors.Join(fetched.Err, err); err != nil {
+			return fmt.Errorf("the offsets of group %s: %w", name, err)
+		}
+		if isActive(listed[name]) {
+			active = append(active, name)
+		}
+	}
+	// Each of these fails for the groups of other protocols.
+	classic, _ := describeVisible(ctx, active, adm.DescribeGroups)
+	modern, _ := describeVisible(ctx, active, adm.DescribeConsumerGroups)
+	for _, name := range active {
+		c, m := classic[name], modern[name]
+		topics := slices.Concat(c.JoinTopics(), c.AssignedPartitions().Topics(), m.SubscribedTopics(), m.TargetPartitions().Topics())
+		all.addReader(listed[name], topics, maps.Keys(all.offsets[name]))
+	}
+	return nil
+}
+
+// addReader adds a group that has members. If they show no topics, it counts with those in which it has offsets.
+func (all *sourceGroups) addReader(g kadm.ListedGroup, subscribed []string, withOffsets iter.Seq[string]) {
+	all.reading[g.Group] = subscribed
+	if len(subscribed) > 0 {
+		return
+	}
+	all.reading[g.Group] = slices.Collect(withOffsets)
+	if slices.Contains([]string{"consumer", "streams", raftmeta.ShareProtocolType}, g.ProtocolType) { // not the workers of Kafka Connect
+		all.undescribed = append(all.undescribed, g.Group)
+	}
+}
+
+// describeVisible leaves out the groups that the source denies, as it does if a member reads a topic that the user may not
+// describe. kadm drops all results then, so this halves the list until it has found those groups.
+func describeVisible[M ~map[string]V, V any](ctx context.Context, names []string, describe func(context.Context, ...string) (M, error)) (M, error) {
+	visible := M{}
+	if len(names) == 0 { // kadm would describe all groups
+		return visible, nil
+	}
+	described, err := describe(ctx, names...)
+	if !isDenied(err) {
+		return described, err
+	}
+	if len(names) == 1 {
+		return visible, nil
+	}
+	first, firstError := describeVisible(ctx, names[:len(names)/2], describe)
+	second, secondError := describeVisible(ctx, names[len(names)/2:], describe)
+	maps.Copy(visible, first)
+	maps.Copy(visible, second)
+	return visible, errors.Join(firstError, secondError)
+}
+
+func isDenied(err error) bool {
+	if shards, ok := errors.AsType[*kadm.ShardErrors](err); ok {
+		return slices.ContainsFunc(shards.Errs, func(e kadm.ShardError) bool { return isDenied(e.Err) })
+	}
+	return errors.Is(err, kerr.GroupAuthorizationFailed) || errors.Is(err, kerr.TopicAuthorizationFailed)
+}
