@@ -172,7 +172,8 @@ func TestDeadLettersOfUnusualRecords(t *testing.T) {
 	for i, r := range []record.Record{
 		{Value: noise},
 		{Value: []byte("traced"), Headers: []record.Header{
-			{Key: []byte("trace"), Value: []byte("7")}, {Key: []byte("__dlq.errors.topic"), Value: []byte("x")}, {Key: []byte("chronik-dlq-omitted")},
+			{Key: []byte("trace"), Value: []byte("7")}, {Key: []byte("__dlq.errors.own"), Value: []byte("8")},
+			{Key: []byte("__dlq.errors.topic"), Value: []byte("x")}, {Key: []byte("chronik-dlq-omitted")},
 		}},
 		{},
 	} {
@@ -189,7 +190,7 @@ func TestDeadLettersOfUnusualRecords(t *testing.T) {
 	w := n.worker("a", "t")
 	w.expect(10, "0-4/1")
 	w.ack(0, 4, ackReject)
-	n.awaitLetters(`"" chronik-dlq-omitted=too-large`, fmt.Sprintf("%q", make([]byte, 20)), `"" chronik-dlq-omitted=too-large`, `"traced" trace=7`, `""`)
+	n.awaitLetters(`"" chronik-dlq-omitted=too-large`, fmt.Sprintf("%q", make([]byte, 20)), `"" chronik-dlq-omitted=too-large`, `"traced" trace=7 own=8`, `""`)
 
 	n.b.configureQueue(t, "", config.DeadLetterTopic+"=missing")
 	n.write("t", "x")
@@ -240,11 +241,14 @@ func TestThrottledShareFetchStillAcknowledges(t *testing.T) {
 	n.limit(raftmeta.ConsumerByteRate, 1000)
 	w := n.worker("a", "t")
 	w.expect(1, "0-0/1")
-	req := w.request(1, 0)
+	req := w.request(1, 50*time.Millisecond)
 	req.Topics[0].Partitions[0].AcknowledgementBatches = []kmsg.ShareFetchRequestTopicPartitionAcknowledgementBatch{{AcknowledgeTypes: []int8{ackAccept}}}
 	resp := w.ask(req, 2).(*kmsg.ShareFetchResponse)
-	if got := w.acquired(resp); got != "" || resp.ThrottleMillis == 0 || n.b.queueState("", "t").Start() != 1 {
+	if got := w.acquired(resp); got != "" || resp.ThrottleMillis != 0 || n.b.queueState("", "t").Start() != 1 {
 		t.Errorf("acquired %q, throttled for %d ms, with the state %+v", got, resp.ThrottleMillis, n.b.queueState("", "t"))
+	}
+	if got := w.fetch(1, 15*time.Second); got != "1-1/1" {
+		t.Errorf("a fetch that outlasts the throttling has acquired %q", got)
 	}
 }
 

@@ -140,6 +140,8 @@ func TestTheLagOfAShareGroupIsTheSameEverywhere(t *testing.T) {
 			t.Errorf("%s lacks %s: %.500s", path, want, body)
 		}
 	}
+	n.deleteBefore("there", 10)
+	until(t, "the lag lacks the dead letters of deleted records", func() bool { return slices.Equal(n.shareOffsets("q"), []string{"4 2 2", "0 0 0"}) })
 }
 
 func TestShareLagComesFromTheLeaders(t *testing.T) {

@@ -40,9 +40,7 @@ func (a *API) shareFetch(r *wire.Request) {
 	}
 	acquires, limits := req.ShareSessionEpoch != share.CloseEpoch && !req.IsRenewAck, a.limits(r)
 	if limits != nil {
-		debt := limits.Debt(raftmeta.ConsumerByteRate, time.Now())
-		a.hold(r, limits, raftmeta.ConsumerByteRate, debt)
-		acquires, want.MaxBytes = acquires && debt == 0, min(want.MaxBytes, limits.AtOnce(raftmeta.ConsumerByteRate))
+		want.MaxBytes = min(want.MaxBytes, limits.AtOnce(raftmeta.ConsumerByteRate))
 	}
 	if req.ShareSessionEpoch == share.CloseEpoch {
 		op.session.Close()
@@ -50,11 +48,33 @@ func (a *API) shareFetch(r *wire.Request) {
 	a.tasks.Go(func() {
 		op.awaitAcks()
 		var found []share.Fetched
-		if acquires {
+		if acquires && op.awaitQuota(limits, want.Until) {
 			found = op.session.Fetch(r.Context(), want)
 		}
 		op.answerFetch(found, limits)
 	})
+}
+
+// awaitQuota reports whether the client's quota allows records before the fetch ends. A throttle time would instead
+// hold back its acknowledgments too, until its locks expire.
+func (op *shareOp) awaitQuota(limits *quota.Limits, until time.Time) bool {
+	if limits == nil {
+		return true
+	}
+	began := time.Now()
+	debt := limits.Debt(raftmeta.ConsumerByteRate, began)
+	if debt == 0 {
+		return true
+	}
+	timer := time.NewTimer(min(debt, until.Sub(began)))
+	defer timer.Stop()
+	select {
+	case <-timer.C:
+	case <-op.interrupt:
+	case <-op.r.Context().Done():
+	}
+	limits.Held(raftmeta.ConsumerByteRate, time.Since(began))
+	return limits.Debt(raftmeta.ConsumerByteRate, time.Now()) == 0
 }
 
 // recordLimitMode is the value of share.acquire.mode with which max.poll.records is exact.

@@ -57,14 +57,18 @@ func (s *Share) Start() int64 {
 	return s.Next
 }
 
-// Lag returns how many offsets of a partition [start, end) the group has not finished. It is 0 until Next is set.
+// Lag returns how many offsets of a partition [start, end) the group has not finished, and those before start
+// whose dead letters are owed. It is 0 until Next is set.
 func (s *Share) Lag(start, end int64) int64 {
 	if s.Next < 0 {
 		return 0
 	}
 	lag := max(end-max(s.Next, start), 0)
 	for _, r := range s.Unfinished {
-		lag += max(min(r.End, end)-max(r.First, start), 0)
+		if r.Owed == 0 {
+			r.First = max(r.First, start)
+		}
+		lag += max(min(r.End, end)-r.First, 0)
 	}
 	return lag
 }

@@ -1,10 +1,10 @@
 package share
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"time"
 
@@ -21,9 +21,6 @@ import (
 // it. A failure between them repeats the append, so a dead letter can be written twice, but is never lost.
 
 const (
-	contextPrefix = "__dlq.errors." // of the headers of KIP-1191
-	omittedHeader = "chronik-dlq-omitted"
-
 	// One write has at most this many letters, and about this many bytes.
 	maxLetters, lettersBytes = 500, 256 << 10
 	// maxBatchBytes is below what one node can forward to another.
@@ -233,19 +230,21 @@ func (l *letters) addFrom(b record.Batch, limits record.Limits) (more bool, _ er
 func (l *letters) letter(r *record.Record, omitted string) *record.Record {
 	s := l.owed[0]
 	letter := &record.Record{Offset: int64(len(l.done)), Timestamp: l.now, Key: r.Key, Value: r.Value}
-	for _, h := range r.Headers {
-		if !bytes.HasPrefix(h.Key, []byte(contextPrefix)) && string(h.Key) != omittedHeader { // the record may be a dead letter itself
+	added := [...][2]string{
+		{"__dlq.errors.topic", l.topic}, {"__dlq.errors.partition", strconv.Itoa(int(l.id.Partition))},
+		{"__dlq.errors.offset", strconv.FormatInt(s.first, 10)}, {"__dlq.errors.group", l.group.ID},
+		{"__dlq.errors.delivery.count", strconv.Itoa(int(s.failures))}, {"__dlq.errors.message", causeMessages[s.owed]},
+		{"chronik-dlq-omitted", omitted}, // the others are those of KIP-1191
+	}
+	for _, h := range r.Headers { // the record may be a dead letter itself
+		if !slices.ContainsFunc(added[:], func(a [2]string) bool { return a[0] == string(h.Key) }) {
 			letter.Headers = append(letter.Headers, h)
 		}
 	}
-	for _, h := range [][2]string{
-		{"topic", l.topic}, {"partition", strconv.Itoa(int(l.id.Partition))}, {"offset", strconv.FormatInt(s.first, 10)},
-		{"group", l.group.ID}, {"delivery.count", strconv.Itoa(int(s.failures))}, {"message", causeMessages[s.owed]},
-	} {
-		letter.Headers = append(letter.Headers, record.Header{Key: []byte(contextPrefix + h[0]), Value: []byte(h[1])})
-	}
-	if omitted != "" {
-		letter.Headers = append(letter.Headers, record.Header{Key: []byte(omittedHeader), Value: []byte(omitted)})
+	for _, h := range added {
+		if h[1] != "" {
+			letter.Headers = append(letter.Headers, record.Header{Key: []byte(h[0]), Value: []byte(h[1])})
+		}
 	}
 	return letter
 }

@@ -424,8 +424,8 @@ func (w *world) compare() {
 		}
 	}
 	w.check(stored.Next == w.durable.next && maps.Equal(records, w.durable.records), "%+v is stored, the model has %v", stored, w.durable)
-	for offset := range w.durable.records {
-		if w.start <= offset && offset < w.end {
+	for offset, r := range w.durable.records {
+		if (w.start <= offset || r.owed != 0) && offset < w.end {
 			lag++
 		}
 	}
