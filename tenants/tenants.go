@@ -68,6 +68,9 @@ type Keeper struct {
 	stored atomic.Pointer[map[string]int64]                                         // on this node, by tenant
 	others atomic.Pointer[map[string]Usage]                                         // on all other nodes together
 
+	measured     context.Context // ends with the first measurement, or when that is overdue
+	markMeasured context.CancelFunc
+
 	mu          sync.Mutex // guards the fields below
 	connections map[string]int64
 
@@ -79,6 +82,7 @@ type Keeper struct {
 func New(o Options) *Keeper {
 	k := &Keeper{o: o, connections: map[string]int64{}, leaving: map[string]time.Time{}}
 	k.indexes = indexSizes{dir: o.IndexDir, statusOf: o.Index}
+	k.measured, k.markMeasured = context.WithTimeout(context.Background(), 5*lookInterval)
 	k.image, k.ask = o.Meta.Image, o.Cluster.AskOthers
 	k.stored.Store(&map[string]int64{})
 	k.others.Store(&map[string]Usage{})
@@ -90,6 +94,7 @@ func New(o Options) *Keeper {
 func (k *Keeper) Run(ctx context.Context) error {
 	tick := time.NewTicker(lookInterval)
 	defer tick.Stop()
+	defer k.markMeasured()
 	for {
 		select {
 		case <-ctx.Done():
@@ -123,6 +128,7 @@ func (k *Keeper) look(ctx context.Context) {
 		others := k.askOthers(ctx)
 		k.others.Store(&others)
 	}
+	k.markMeasured()
 	k.remove(ctx, img)
 }
 
@@ -222,12 +228,13 @@ func (k *Keeper) count(tenant string) (here int64, leave func()) {
 	})
 }
 
-// MayStore returns an error if a tenant may not store more records.
+// MayStore returns an error if a tenant may not store more records. After a start, it waits for the first measurement.
 func (k *Keeper) MayStore(tenant string) error {
 	limit, limited := k.limit(tenant, raftmeta.LimitStorageBytes)
 	if !limited {
 		return nil
 	}
+	<-k.measured.Done()
 	if now := (*k.stored.Load())[tenant] + (*k.others.Load())[tenant].StorageBytes; now >= limit {
 		return fmt.Errorf("the tenant's topics hold %d bytes, and may hold %d: ask an operator to raise storage_bytes, "+
 			"turn off search.enable, or delete topics or all records of a partition (their space is freed by the next "+

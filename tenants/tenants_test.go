@@ -20,6 +20,8 @@ func threeNodes(t *testing.T, limits map[string]int64) []*Keeper {
 	nodes := make([]*Keeper, 3)
 	for i := range nodes {
 		k := &Keeper{image: func() *raftmeta.Image { return img }, connections: map[string]int64{}}
+		k.measured, k.markMeasured = context.WithCancel(t.Context())
+		k.markMeasured()
 		k.stored.Store(&map[string]int64{})
 		k.others.Store(&map[string]Usage{})
 		k.ask = func(ctx context.Context, _ cluster.Method, take func(int32, []byte)) {
