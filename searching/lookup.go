@@ -48,12 +48,19 @@ func (n *Node) warnings(ctx context.Context, tenant string, shards []index.Shard
 	return n.o.Warnings(ctx, tenant, topics)
 }
 
+func (s keySearcher) decodes(tenant, topic string) bool {
+	return slices.ContainsFunc(s.n.topics.of(tenant), func(t *index.Topic) bool { return t.Name == topic && t.Config.Decodes() })
+}
+
+// IgnoresSchemas reports whether a tenant has schemas, and a topic's index does not apply them.
+func (s keySearcher) IgnoresSchemas(tenant, topic string) bool {
+	return s.n.o.Schemas != nil && s.n.o.Schemas(tenant).State().Active && !s.decodes(tenant, topic)
+}
+
 // Lookup also accepts a key as a serializer wrote it, with the id of its schema. The index has the decoded key.
 func (s keySearcher) Lookup(ctx context.Context, l index.Lookup) ([]index.Latest, error) {
-	decodes := func(t *index.Topic) bool { return t.Name == l.Topic && t.Config.Decodes() }
 	var headers schemaid.Headers
-	if s.n.o.Schemas != nil && headers.Names(l.Key, nil) && slices.ContainsFunc(s.n.topics.of(l.Who.Tenant), decodes) &&
-		(others{s.n}).MayInclude(l.Who, l.Topic) {
+	if s.n.o.Schemas != nil && headers.Names(l.Key, nil) && s.decodes(l.Who.Tenant, l.Topic) && (others{s.n}).MayInclude(l.Who, l.Topic) {
 		decoder := serde.NewDecoder(s.n.o.Schemas(l.Who.Tenant).Find, l.Memory.Fork())
 		defer decoder.Close()
 		decoded, err := decoder.Decode(ctx, l.Key, nil, headers)

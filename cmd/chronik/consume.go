@@ -88,6 +88,9 @@ func (c *consumeCmd) plan(a *app, from place) (rest *unread, begins map[int32]kg
 	rest = &unread{topic: c.Topic, group: c.Group, uncommitted: c.Uncommitted}
 	err = c.inTime(a, func(ctx context.Context, client *kgo.Client) error {
 		adm := kadm.NewClient(client)
+		if c.Group != "" && hasShareConfigs(ctx, client, c.Group) && isMissingGroup(ctx, adm, c.Group) {
+			return fmt.Errorf("group %s is a share group, or has the configs of one; read without --group", c.Group)
+		}
 		if err := rest.begin(ctx, adm, c.Partition, from); err != nil {
 			return err
 		}

@@ -60,7 +60,7 @@ func (c *groupResetCmd) Run(a *app) error {
 		switch share, err := findShareGroup(ctx, adm, c.Name); {
 		case err != nil:
 			return err
-		case share != nil || c.isMissing(ctx, adm) && (c.Share || hasShareConfigs(ctx, client, c.Name)):
+		case share != nil || isMissingGroup(ctx, adm, c.Name) && (c.Share || hasShareConfigs(ctx, client, c.Name)):
 			return c.resetShare(ctx, a, client, share == nil)
 		case c.Share:
 			return fmt.Errorf("group %s is not a share group: leave out --share, or choose another name", c.Name)
@@ -76,7 +76,7 @@ func (c *groupResetCmd) Run(a *app) error {
 		if err != nil {
 			return err
 		}
-		creates := len(old) == 0 && c.isMissing(ctx, adm)
+		creates := len(old) == 0 && isMissingGroup(ctx, adm, c.Name)
 		if !c.DryRun {
 			committed, err := adm.CommitOffsets(ctx, c.Name, offsets)
 			if err := errors.Join(err, committed.Error()); errors.Is(err, kerr.UnknownMemberID) || errors.Is(err, kerr.RebalanceInProgress) {
@@ -89,9 +89,9 @@ func (c *groupResetCmd) Run(a *app) error {
 	})
 }
 
-func (c *groupResetCmd) isMissing(ctx context.Context, adm *kadm.Client) bool {
-	described, _ := adm.DescribeGroups(ctx, c.Name)
-	return described[c.Name].State == "Dead" || errors.Is(described[c.Name].Err, kerr.GroupIDNotFound)
+func isMissingGroup(ctx context.Context, adm *kadm.Client, name string) bool {
+	described, _ := adm.DescribeGroups(ctx, name)
+	return described[name].State == "Dead" || errors.Is(described[name].Err, kerr.GroupIDNotFound)
 }
 
 func (c *groupResetCmd) print(ctx context.Context, a *app, adm *kadm.Client, old kadm.OffsetResponses, offsets kadm.Offsets, creates bool) error {

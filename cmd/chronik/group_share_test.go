@@ -73,7 +73,7 @@ func TestGroupCommandsCoverShareGroups(t *testing.T) {
 	prints(`Warning: +dead letters that share groups have not written yet: 4`, "status")
 	fails(t, 1, "dead letters that are not written yet", with("group reset q --all-topics --to 0")...)
 	fails(t, 1, "dead letters that are not written yet", with("group delete q")...)
-	fails(t, 1, "INCONSISTENT_GROUP_PROTOCOL", with("consume jobs --group q --timeout 1s")...)
+	fails(t, 1, "is a share group", with("consume jobs --group q --timeout 1s")...)
 	prints("Altered", "group alter q --delete errors.deadletterqueue.topic.name")
 	for end := time.Now().Add(time.Minute); strings.Contains(ok(t, "", with("status")...), "dead letters"); time.Sleep(50 * time.Millisecond) {
 		if time.Now().After(end) {

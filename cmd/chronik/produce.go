@@ -308,12 +308,20 @@ func (c *produceCmd) parseExported() func(line []byte) (*kgo.Record, error) {
 	}
 	return func(line []byte) (*kgo.Record, error) {
 		r, err := exported.parse(line)
-		namesSchema := func(h kgo.RecordHeader) bool { return h.Key == schemaid.ValueHeader }
-		if err == nil && c.Schema == "" && slices.ContainsFunc(r.Headers, namesSchema) && json.Valid(r.Value) {
-			c.warn("A value is JSON text, and its header " + schemaid.ValueHeader + " names a schema. " +
-				"Unless that is a JSON Schema, consumers will misread it: add --schema to encode the values again.")
+		if err == nil && c.Schema == "" {
+			c.warnIfDecoded(r, "value", r.Value, schemaid.ValueHeader, "--schema")
+		}
+		if err == nil && c.KeySchema == "" {
+			c.warnIfDecoded(r, "key", r.Key, schemaid.KeyHeader, "--key-schema")
 		}
 		return r, err
+	}
+}
+
+func (c *produceCmd) warnIfDecoded(r *kgo.Record, part string, data []byte, header, flag string) {
+	if slices.ContainsFunc(r.Headers, func(h kgo.RecordHeader) bool { return h.Key == header }) && json.Valid(data) {
+		c.warn(fmt.Sprintf("A %s is JSON text, and its header %s names a schema. "+
+			"Unless that is a JSON Schema, consumers will misread it: add %s to encode the %[1]ss again.", part, header, flag))
 	}
 }
 

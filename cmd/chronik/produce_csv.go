@@ -113,6 +113,7 @@ func (c *csvRecords) next() (*kgo.Record, int, error) {
 		if err != nil {
 			return nil, line, err
 		}
+		row[0] = strings.TrimPrefix(row[0], byteOrderMark)
 		all := strings.Join(row, "")
 		switch {
 		case !utf8.ValidString(all) || strings.ContainsRune(all, 0):

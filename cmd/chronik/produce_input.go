@@ -66,8 +66,12 @@ func lineRecords(r io.Reader, kind string, skipBlank bool, parse func(line []byt
 	scanner.Split(split)
 	return func() (*kgo.Record, int, error) {
 		for n++; scanner.Scan(); n++ {
-			record, err := parse(bytes.Clone(scanner.Bytes()))
-			if blank := len(bytes.TrimSpace(scanner.Bytes())) == 0; err == nil || !skipBlank || !blank {
+			line := scanner.Bytes()
+			if kind != "bytes" && kind != "whole" && bytes.HasPrefix(line, []byte(byteOrderMark+"{")) {
+				line = line[len(byteOrderMark):]
+			}
+			record, err := parse(bytes.Clone(line))
+			if blank := len(bytes.TrimSpace(line)) == 0; err == nil || !skipBlank || !blank {
 				return record, n, err
 			}
 		}
@@ -77,6 +81,9 @@ func lineRecords(r io.Reader, kind string, skipBlank bool, parse func(line []byt
 		return nil, 0, cmp.Or(scanner.Err(), io.EOF)
 	}
 }
+
+// byteOrderMark also begins a later line, where CSV or JSON files were concatenated.
+const byteOrderMark = "\ufeff"
 
 // scanBytes splits at line feeds and keeps carriage returns.
 func scanBytes(data []byte, atEOF bool) (advance int, token []byte, err error) {

@@ -113,6 +113,7 @@ func TestCSVAsItIsSaved(t *testing.T) {
 	for name, text := range map[string]string{
 		"plain": plain, "byte-order mark": "\ufeff" + plain, "semicolons": semicolons, "sep line": "sep=;\r\n" + semicolons,
 		"tabs in UTF-16": inUTF16(binary.LittleEndian, "id\tcity\tnote\r\n007\tZürich\ta,b;c\r\n2.5\t<b>\r\n"),
+		"joined files":   "\ufeff" + plain + "\ufeffid,city,note\n",
 		"empty rows":     "\n" + plain + ",,\n\n",
 	} {
 		if got, err := read(text); got != want || err != nil {
@@ -137,17 +138,28 @@ func TestCSVAsItIsSaved(t *testing.T) {
 	}
 }
 
-func TestProduceSaysWhatItDoesNotKeep(t *testing.T) {
+func TestCommandsSayWhatTheyDoNotKeep(t *testing.T) {
 	_, flags := node(t)
 	ok(t, "", append(strings.Fields("topic create t -p 2"), flags...)...)
+	ok(t, "", append(strings.Fields("topic create keyed -c search.enable=true -c search.format=none"), flags...)...)
 	for _, step := range [][3]string{
 		{"a,b\n,\n1,2\n", "produce t --input csv", "cells are empty were skipped"},
 		{"a\n\"\"\n1\n", "produce t --input csv", "cells are empty were skipped"},
 		{`{"key":"k","partition":0}` + "\n" + `{"key":"k","partition":1}`, "produce t --input json", "kept their partition numbers"},
 		{`{"key":"k","timestamp":"2263-01-01T00:00:00Z"}`, "produce t --input json", "after 2262"},
+		{`{"key":"7","headers":{"__key_schema_id":"x"}}`, "produce t --input json", "add --key-schema"},
+		{"{}\n\ufeff{}\n", "produce joined -p 0", "Produced 2"},
+		{"", "consume joined --format [%v]", "[{}][{}]"},
+		{`"string"`, "schema register k -", "with id 1"},
+		{"u1:x\nu2:y\n", "produce keyed --key-separator : --key-schema k", "Produced 2"},
+		{"", "consume keyed --decode --json", "add --key-schema"},
+		{"", "consume keyed --decode --format [%k]", "[u2]"},
+		{"", "topic erase keyed u1", "only keys with exactly these bytes"},
+		{"", "group alter prepared -c share.auto.offset.reset=earliest", "Altered"},
+		{"", "consume t -g prepared", "has the configs of one"},
 		{`{"schemas":[]}`, "schema import -", "shows no schemas"},
 	} {
-		if r := command(t, step[0], append(strings.Fields(step[1]), flags...)...); !strings.Contains(r.stderr, step[2]) {
+		if r := command(t, step[0], append(strings.Fields(step[1]), flags...)...); !strings.Contains(r.stdout+r.stderr, step[2]) {
 			t.Errorf("%s: %+v, want %q", step[1], r, step[2])
 		}
 	}

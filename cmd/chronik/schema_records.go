@@ -45,6 +45,7 @@ const (
 	maxWarnings    = 20
 	severalSchemas = "the records have more than one schema, so encoding them all with one can change their meaning; " +
 		"`consume --json` without --decode makes an exact copy"
+	decodedKeys = "the keys are decoded too; to produce these records again, add --key-schema"
 )
 
 func newRecordDecoder(registry func() (*confluent.Client, error), required bool) *recordDecoder {
@@ -94,6 +95,10 @@ func (d *recordDecoder) decode(a *app, r *kgo.Record) (*kgo.Record, error) {
 	if decoded.ValueDecoded && decoded.Schema != d.schema && a.terminal == nil && !d.warned[severalSchemas] {
 		d.warned[severalSchemas] = true
 		a.note("warning", severalSchemas)
+	}
+	if decoded.KeyDecoded && a.json && a.terminal == nil && !d.warned[decodedKeys] {
+		d.warned[decodedKeys] = true
+		a.note("warning", decodedKeys)
 	}
 	text := *r
 	text.Key, text.Value = decoded.Key, decoded.Value

@@ -58,6 +58,7 @@ func (c *topicEraseCmd) Run(a *app) error {
 	if err != nil {
 		return err
 	}
+	a.warnAll(found.Warnings)
 	if found.MaxCompactionLag == nil {
 		return fmt.Errorf("a tombstone would not remove the values of topic %s within a known time. It needs cleanup.policy=compact "+
 			"and a lag, for example `chronik topic alter %[1]s --set max.compaction.lag.ms=604800000`, and the brokers need "+

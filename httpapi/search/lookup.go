@@ -20,6 +20,8 @@ type keySearcher interface {
 	Compaction(tenant, topic string) (compacts bool, maxLag, deleteRetention time.Duration)
 	// Warnings says why a topic may lack records that it is meant to have.
 	Warnings(ctx context.Context, tenant, topic string) []string
+	// IgnoresSchemas reports whether keys may have a schema that the topic's index does not apply.
+	IgnoresSchemas(tenant, topic string) bool
 }
 
 // lookupResult is the response to a lookup by key. It has a record unless no partition has the key.
@@ -61,6 +63,10 @@ func (h *handler) latestRecord(ctx context.Context, q *request) (reply, error) {
 	}
 	result, status := lookupResult{Error: "no record has this key", Deleted: new(false)}, http.StatusNotFound
 	result.Warnings = keys.Warnings(ctx, q.who.Tenant, l.Topic)
+	if keys.IgnoresSchemas(q.who.Tenant, l.Topic) {
+		result.Warnings = append(result.Warnings, "with this topic's search.format, only keys with exactly these bytes match; "+
+			"if its keys have a schema, set search.format=auto and repeat this")
+	}
 	compacts, maxLag, deleteRetention := keys.Compaction(q.who.Tenant, l.Topic)
 	if compacts && maxLag < math.MaxInt64 {
 		result.MaxCompactionLag, result.DeleteRetention = maxLag.Milliseconds(), deleteRetention.Milliseconds()
