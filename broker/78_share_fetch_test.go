@@ -192,10 +192,19 @@ func TestDeadLettersOfUnusualRecords(t *testing.T) {
 	w.ack(0, 4, ackReject)
 	n.awaitLetters(`"" chronik-dlq-omitted=too-large`, fmt.Sprintf("%q", make([]byte, 20)), `"" chronik-dlq-omitted=too-large`, `"traced" trace=7 own=8`, `""`)
 
-	n.b.configureQueue(t, "", config.DeadLetterTopic+"=missing")
-	n.write("t", "x")
+	n.alterTopic("dlq", "compression.type", "gzip")
+	n.write("t", strings.Repeat("z", 50_000))
 	w.expect(1, "5-5/1")
 	w.ack(5, 5, ackReject)
+	until(t, "the letter is not written", func() bool { return n.b.queueState("", "t").Owed() == 0 })
+	if letters := n.raw().deadLetters("dlq"); !strings.HasPrefix(letters[len(letters)-1], `"zzz`) {
+		t.Errorf("the topic's codec was not used: %s", letters[len(letters)-1])
+	}
+
+	n.b.configureQueue(t, "", config.DeadLetterTopic+"=missing")
+	n.write("t", "x")
+	w.expect(1, "6-6/1")
+	w.ack(6, 6, ackReject)
 	until(t, "the metrics show no owed letter", func() bool {
 		return strings.Contains(n.askAs(http.MethodGet, "/metrics", "", "").Body.String(), `chronik_share_dead_letters_owed{group="q",tenant=""} 1`)
 	})

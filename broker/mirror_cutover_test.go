@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"log/slog"
 	"net/http"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -369,4 +371,50 @@ func TestCutOverComparesTheStartsOfTheLogs(t *testing.T) {
 	s.command("/promote", `"topics":"keeps"`, http.StatusOK, "lacks old records that the source still has")
 	s.source.deleteBefore("follows", 2)
 	s.command("/promote", `"topics":"follows"`, http.StatusOK, `"g"`)
+}
+
+func TestDamagedMirrorIsNotPromoted(t *testing.T) {
+	t.Parallel()
+	s := newMirrorSite(t, 1)
+	s.source.createTopic("t", 1)
+	s.add(`"topics":"t"`)
+	for _, value := range []string{"a", "b", "c"} {
+		s.source.write("t", value)
+		s.awaitCopy("t")
+		testutil.Must(t, s.replicaOf("t").Log().Roll())
+	}
+	until(t, "the source rejects the commit", func() bool { return s.source.commitAt("g", "t", 1) })
+	s.stop()
+	middle, err := filepath.Glob(filepath.Join(s.dir, "log", "t-0", "00000000000000000001.*"))
+	testutil.Must(t, err)
+	for _, path := range middle {
+		testutil.Must(t, os.Remove(path))
+	}
+	s.start()
+	s.awaitCopy("t")
+	until(t, "the damage is not reported", func() bool { return s.metric("chronik_mirror_inconsistent") == 1 })
+	s.command("/move-group", `"group":"g"`, http.StatusConflict, "is damaged here")
+	s.command("/promote", `"topics":"t"`, http.StatusConflict, "is damaged here: the records from offset 1")
+}
+
+func TestStaleMirrorStopsAtAnOpenTransaction(t *testing.T) {
+	t.Parallel()
+	s := newMirrorSite(t, 1)
+	s.source.createTopic("t", 1, "cleanup.policy", "compact", "delete.retention.ms", "1")
+	p := s.source.transactor("p", time.Minute)
+	p.want(nil, p.write(12, "t", "aborted"))
+	s.add(`"topics":"t"`)
+	s.awaitCopy("t")
+	s.outage("t", func() {
+		p.want(nil, p.end(5, false))
+		p.await("CompleteAbort")
+		s.source.write("t", "b", "c")
+		l := s.source.replicaOf("t").Log()
+		testutil.Must(t, l.Roll())
+		until(t, "the source is not compacted", func() bool {
+			_, err := l.Compact(t.Context())
+			return err == nil && len(committedRecords(s.source.replicaOf("t"))) == 1
+		})
+	})
+	s.awaitState("t", mirror.Diverged)
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/chronik-stream/chronik/hosting"
 	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/deadline"
+	"github.com/chronik-stream/chronik/internal/storage/batches"
 	"github.com/chronik-stream/chronik/partition"
 	"github.com/chronik-stream/chronik/partition/log"
 	"github.com/chronik-stream/chronik/raftmeta"
@@ -359,7 +360,7 @@ func (op *produceOp) finishSilently() {
 
 // produceRules returns the validation rules from a topic's config.
 func produceRules(cfg *config.TopicConfig, now time.Time) record.Rules {
-	codec, forced := codecOf(cfg.CompressionType)
+	codec, forced := batches.CodecOf(cfg.CompressionType)
 	afterMax := cfg.TimestampAfterMax.Milliseconds()
 	if cfg.TimestampAfterMax == math.MaxInt64 { // capped to 292 years, which a timestamp in microseconds exceeds
 		afterMax = math.MaxInt64

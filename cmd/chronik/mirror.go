@@ -134,6 +134,9 @@ func mirrorProblems(t mirror.Topic) (lines []string) {
 	partitions, skipped := map[string][]int32{}, int64(0)
 	for _, p := range t.Partitions {
 		skipped += p.SkippedOffsets
+		if p.Damage != "" {
+			lines = append(lines, fmt.Sprintf("%s, partition %d: damaged here: %s", t.Name, p.Partition, p.Damage))
+		}
 		if !p.State.Stopped() {
 			continue
 		}

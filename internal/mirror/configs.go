@@ -153,7 +153,7 @@ func (n *Node) takeConfigs(ctx context.Context, t *raftmeta.Topic, source source
 }
 
 // hidesPurge reports whether a topic is so far behind that the source may have removed tombstones, and the next configs
-// would keep markIfStale from noticing that.
+// would keep mayBeStale from noticing that.
 func (n *Node) hidesPurge(ctx context.Context, t *raftmeta.Topic, next map[string]string) bool {
 	changed := *t
 	changed.Config = next

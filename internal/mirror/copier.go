@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"sync/atomic"
 	"time"
@@ -38,6 +39,7 @@ type copier struct {
 	verified bool         // the source's log is known to continue this one
 	last     record.Batch // until then: the header of the last batch with records, to compare
 	probing  bool         // the source showed nothing at that batch, so the next fetch asks whether its log reaches ours
+	resumed  int64        // the log's end when the comparison began
 	skipTo   int64        // the source has deleted what is before this offset
 	checking bool         // the fetches read the source again, for check
 	checked  int64        // up to this offset
@@ -59,7 +61,7 @@ func (c *copier) prepare() (err error) {
 	c.offsets, err = c.host.Replica.LeaderOffsets(c.led.epoch)
 	if err == nil && !c.verified && c.last == nil {
 		c.last, err = lastHeader(c.host.Replica.Log())
-		c.verified = err == nil && c.last == nil
+		c.verified, c.resumed = err == nil && c.last == nil, c.offsets.End
 	}
 	c.from = max(c.offsets.End, c.skipTo)
 	if c.last != nil && !c.probing {
@@ -224,7 +226,14 @@ func (c *copier) append(ctx context.Context, t *raftmeta.Topic, got fetched) err
 		return stop(Diverged, fmt.Errorf("the source has deleted offsets %d to %d, which may have ended any of %d open transactions, "+
 			"and are too few for their abort markers", end, deleted-1, len(open)))
 	}
-	err = c.markIfStale(ctx, t, got)
+	stale := c.mayBeStale(ctx, t, got)
+	interrupted := func(p log.ProducerInfo) bool { return p.TxnStartOffset < c.resumed }
+	if stale && open == nil && slices.ContainsFunc(c.host.Replica.Log().OpenTransactions(), interrupted) {
+		return stop(Diverged, errors.New("the source's compaction may have removed the marker of a transaction that is still open here"))
+	}
+	if stale {
+		err = c.markStale(ctx, t)
+	}
 	if t.Config[config.MirrorKeep] != "true" {
 		deleted = max(deleted, c.skipTo) // followStart also hides the deleted records of a batch that comes whole
 	}
@@ -273,16 +282,20 @@ func (a *appendAck) Acked(log.Appended, error) {
 	a.c.stream.acked.send()
 }
 
-// markIfStale sets mirror.stale before records are appended that may lack a tombstone or a marker. That takes both a
-// missing offset, and a lag long enough for the source's compaction to have removed one.
-func (c *copier) markIfStale(ctx context.Context, t *raftmeta.Topic, got fetched) error {
-	if c.offsets.End <= c.floor || t.Config[config.MirrorStale] != "" || got.isDense(c.offsets.End) {
-		return nil
+// mayBeStale reports whether a response may lack a tombstone or a marker. That takes both a missing offset, and a lag long
+// enough for the source's compaction to have removed one.
+func (c *copier) mayBeStale(ctx context.Context, t *raftmeta.Topic, got fetched) bool {
+	if c.offsets.End <= c.floor || got.isDense(c.offsets.End) {
+		return false
 	}
 	behind := c.stream.node.o.Now().Sub(time.UnixMilli(max(notedCaughtUp(t), c.snapshot().caughtUp.UnixMilli())))
 	mayHavePurged := func(cfg *config.TopicConfig) bool { return cfg.CleanupCompact && behind > cfg.DeleteRetention }
 	source, _ := c.stream.sourceConfig(ctx, t) // the status shows a lasting error
-	if !mayHavePurged(c.host.Config()) && !mayHavePurged(source) {
+	return mayHavePurged(c.host.Config()) || mayHavePurged(source)
+}
+
+func (c *copier) markStale(ctx context.Context, t *raftmeta.Topic) error {
+	if t.Config[config.MirrorStale] != "" {
 		return nil
 	}
 	c.stream.node.o.Logger.Warn("a compacted mirror topic was behind for longer than delete.retention.ms, and may keep deleted records",

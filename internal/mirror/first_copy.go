@@ -20,7 +20,7 @@ import (
 
 // Since Kafka 3.1 (KIP-534), delete.retention.ms counts from the compaction that removes a tombstone's older records.
 // Before that, it counts from the time at which the tombstone's segment was written. So during a first copy, two quick
-// compactions can remove a record that has been copied, and then its old tombstone, which has not. markIfStale cannot
+// compactions can remove a record that has been copied, and then its old tombstone, which has not. mayBeStale cannot
 // notice that, and covers only tombstones that are written later.
 //
 // A gap in the offsets proves nothing, because most are older than the copy. Instead, the leader reads such a source

@@ -267,6 +267,8 @@ func firstUnreached(topics []Topic, committed groupOffsets) (final bool, _ error
 			switch p := t.Partitions[number]; {
 			case p.State != Copying && p.State != Paused:
 				return p.State == Diverged, reject("%s:%d is in state %s; see `chronik mirror status`", t.Name, number, p.State)
+			case p.Damage != "":
+				return true, reject("%s:%d is damaged here; see `chronik mirror status`", t.Name, number)
 			case p.Lag == 0 && p.HighWatermark < o.At:
 				return false, reject("the group is at offset %d in %s:%d, but that ends at %d; reset the group at the source",
 					o.At, t.Name, number, p.HighWatermark)

@@ -22,7 +22,7 @@ var (
 	stoppedGauge = prometheus.NewDesc("chronik_mirror_stopped_partitions",
 		"Partitions of a mirror topic that this node leads and does not copy. `chronik mirror status` says why.", topicLabels, nil)
 	inconsistentGauge = prometheus.NewDesc("chronik_mirror_inconsistent",
-		"1 if a mirror topic may lack tombstones, or does not follow the configs or the partition count of its source.", topicLabels, nil)
+		"1 if a mirror topic is damaged, may lack tombstones, or does not follow the configs or the partition count of its source.", topicLabels, nil)
 )
 
 func newMetrics(n *Node) *metrics {
@@ -68,6 +68,9 @@ func (m *metrics) Collect(out chan<- prometheus.Metric) {
 		for _, p := range part.Partitions {
 			if p.State.Stopped() {
 				values[stoppedGauge]++
+			}
+			if p.Damage != "" {
+				values[inconsistentGauge] = 1
 			}
 		}
 		for d, value := range values {

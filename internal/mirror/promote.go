@@ -206,6 +206,8 @@ func (p *promotion) obstacles() (lasting, passing []string) {
 			switch end, known := offsetOf(p.ends, t.Name, part.Partition); {
 			case part.State == Diverged:
 				lasting = append(lasting, fmt.Sprintf("%s is in state %s: %s", name, part.State, part.Detail))
+			case part.Damage != "":
+				lasting = append(lasting, fmt.Sprintf("%s is damaged here: %s; unless a replica repairs it, delete the topic and add it again", name, part.Damage))
 			case part.State != Copying:
 				passing = append(passing, strings.TrimSuffix(fmt.Sprintf("%s is in state %s: %s", name, part.State, part.Detail), ": "))
 			case isListed(t, config.MirrorUnchecked, part.Partition):

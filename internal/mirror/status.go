@@ -8,7 +8,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/chronik-stream/chronik/hosting"
 	"github.com/chronik-stream/chronik/internal/config"
+	"github.com/chronik-stream/chronik/internal/storage/state"
 	"github.com/chronik-stream/chronik/internal/uuid"
 	"github.com/chronik-stream/chronik/raftmeta"
 )
@@ -46,6 +48,8 @@ type Partition struct {
 	SkippedOffsets      int64  `json:"skipped_offsets"` // that the source deleted before they were copied
 	// CaughtUpMS is when the leader last had all records of the source, since the epoch. It is 0 if this leader never had.
 	CaughtUpMS int64 `json:"caught_up_ms"`
+	// Damage describes the records that were copied, and that the leader knows it cannot read.
+	Damage string `json:"damage,omitempty"`
 }
 
 // Status describes the selected mirror topics.
@@ -138,6 +142,8 @@ func (t *Topic) problem(now time.Time) string {
 		return "has not caught up with its source" + lacksNewRecords
 	case slices.ContainsFunc(t.Partitions, func(p Partition) bool { return p.SkippedOffsets > 0 }):
 		return "lacks records that its source deleted before they were copied"
+	case slices.ContainsFunc(t.Partitions, func(p Partition) bool { return p.Damage != "" }):
+		return "is damaged, so it lacks records that it had copied"
 	case t.Stale:
 		return "is stale, so it may have records that its source has deleted"
 	}
@@ -179,10 +185,25 @@ func (n *Node) unknownPartitions(t *raftmeta.Topic) []Partition {
 	return list
 }
 
+func (n *Node) damageOf(h *hosting.Partition, lost []hosting.Loss) string {
+	for _, l := range lost {
+		if l.TopicID == h.Key.Topic.String() && l.Partition == h.Key.Number {
+			return l.Missing
+		}
+	}
+	if h.Replica.Log().Damaged() != nil {
+		return "a segment is corrupt"
+	}
+	if state.EncodedLoss(n.o.Meta.Image(), h.Key.Topic, h.Key.Number) != "" {
+		return "objects are missing from tiered storage"
+	}
+	return ""
+}
+
 // describeLed returns the partitions of a topic that this node leads, and the earliest time up to which all were current.
 func (n *Node) describeLed(t *raftmeta.Topic) (part Topic, current time.Time) {
 	current = n.o.Now()
-	unknown := n.unknownPartitions(t)
+	unknown, lost := n.unknownPartitions(t), n.o.Host.Lost()
 	for _, number := range n.ledPartitions(t) {
 		led, p := leadershipOf(t, number), unknown[number]
 		r := n.progressOf(led).snapshot()
@@ -192,7 +213,7 @@ func (n *Node) describeLed(t *raftmeta.Topic) (part Topic, current time.Time) {
 		if h := n.o.Host.Get(led.Key); h != nil {
 			if offsets, err := h.Replica.LeaderOffsets(led.epoch); err == nil {
 				p.LogStartOffset, p.HighWatermark = offsets.Start, offsets.HighWatermark
-				p.OpenTransactions = len(h.Replica.Log().OpenTransactions())
+				p.OpenTransactions, p.Damage = len(h.Replica.Log().OpenTransactions()), n.damageOf(h, lost)
 			}
 		}
 		if p.State != Diverged && p.HighWatermark >= 0 {

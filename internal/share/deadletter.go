@@ -10,6 +10,7 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/deadline"
+	"github.com/chronik-stream/chronik/internal/storage/batches"
 	"github.com/chronik-stream/chronik/internal/storage/tier"
 	"github.com/chronik-stream/chronik/partition"
 	"github.com/chronik-stream/chronik/partition/log"
@@ -92,9 +93,9 @@ type letters struct {
 	done []run  // what it has, one offset each
 	now  int64
 
-	limit    int  // of the batch, in bytes
-	compress bool // the target stores a compressed batch as it is
-	builder  *record.Builder
+	limit       int    // of the batch, in bytes
+	compression string // the target's compression.type
+	builder     *record.Builder
 }
 
 func (l *letters) advance() {
@@ -116,7 +117,7 @@ func (l *letters) write(ctx context.Context, c *config.ShareGroup) error {
 	if err := config.CheckDeadLetterTarget(rules); err != nil {
 		return err
 	}
-	l.limit, l.compress = int(min(rules.MaxMessageBytes, maxBatchBytes)), rules.CompressionType == "producer"
+	l.limit, l.compression = int(min(rules.MaxMessageBytes, maxBatchBytes)), rules.CompressionType
 	l.builder = record.NewBuilder(record.Spec{})
 	if !c.CopyRecord {
 		l.addUpTo(l.owed[len(l.owed)-1].end, "")
@@ -264,9 +265,13 @@ func (l *letters) add(r *record.Record, omitted string) bool {
 	return true
 }
 
-// addCompressed makes the batch a single letter in the codec of its source, for a record that fits only that way.
+// addCompressed makes the batch a single letter in the codec of the target or else of its source, for a record that fits
+// only that way.
 func (l *letters) addCompressed(r *record.Record, codec record.Codec) bool {
-	if !l.compress || codec == record.None {
+	if own, forced := batches.CodecOf(l.compression); forced {
+		codec = own
+	}
+	if codec == record.None {
 		return false
 	}
 	alone := record.NewBuilder(record.Spec{Codec: codec})

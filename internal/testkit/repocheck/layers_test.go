@@ -83,9 +83,9 @@ var components = map[string]component{
 		internal/schemas/schemaid internal/schemas/serde internal/schemas/confluent`},
 	"internal/storage/backup": {5, `internal/storage/tier internal/storage/objstore internal/storage/batches
 		internal/storage/owner internal/storage/state admin hosting settings cluster partition partition/log raftmeta wire/record`},
-	"internal/mirror": {5, "admin hosting groups settings cluster partition partition/log raftmeta wire/record internal/storage/batches"},
+	"internal/mirror": {5, "admin hosting groups settings cluster partition partition/log raftmeta wire/record internal/storage/batches internal/storage/state"},
 	"internal/share":  {5, "hosting settings partition partition/log raftmeta wire/record internal/storage/batches internal/storage/epochs internal/storage/tier"},
-	"kafkaapi": {5, `internal/share internal/schemas internal/storage/tier admin authn auth rights quota hosting groups txn settings cluster
+	"kafkaapi": {5, `internal/share internal/schemas internal/storage/batches internal/storage/tier admin authn auth rights quota hosting groups txn settings cluster
 		partition partition/core partition/log raftmeta wire wire/record internal/lag`},
 	"searching": {5, `internal/storage/tier internal/schemas/serde auth rights hosting httpapi httpapi/search
 		index index/dsl index/exec index/follow index/schema settings raftmeta internal/schemas/schemaid internal/savedsearch`},

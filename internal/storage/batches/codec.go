@@ -1,9 +1,9 @@
-package kafkaapi
+package batches
 
 import "github.com/chronik-stream/chronik/wire/record"
 
-// codecOf reads compression.type; forced is false for "producer", which keeps what was sent.
-func codecOf(compressionType string) (codec record.Codec, forced bool) {
+// CodecOf reads compression.type; forced is false for "producer", which keeps what was sent.
+func CodecOf(compressionType string) (codec record.Codec, forced bool) {
 	switch compressionType {
 	case "uncompressed":
 		return record.None, true
