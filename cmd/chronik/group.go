@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -69,9 +70,10 @@ func totalLags(ctx context.Context, a *app, adm *kadm.Client, groups []string) m
 	if len(groups) == 0 { // kadm would describe all groups
 		return totals
 	}
-	ctx, cancel := context.WithTimeout(ctx, lagWait)
+	bounded, cancel := context.WithTimeout(ctx, lagWait)
 	defer cancel()
-	described, failed := adm.Lag(ctx, slices.Clone(groups)...) // it overwrites the slice
+	described, failed := adm.Lag(bounded, slices.Clone(groups)...) // it overwrites the slice
+	failed = cmp.Or(failed, addUnlisted(ctx, adm, described))
 	for _, name := range groups {
 		group, found := described[name]
 		err := group.Error()
@@ -89,6 +91,33 @@ func totalLags(ctx context.Context, a *app, adm *kadm.Client, groups []string) m
 		a.note("warning", fmt.Sprint("the lag of some groups is unknown: ", failed))
 	}
 	return totals
+}
+
+// addUnlisted gives an error to each partition that kadm leaves out, because it has neither a leader nor a committed offset.
+func addUnlisted(ctx context.Context, adm *kadm.Client, groups kadm.DescribedGroupLags) error {
+	topics := map[string]bool{}
+	for _, group := range groups {
+		for topic := range group.Lag {
+			topics[topic] = true
+		}
+	}
+	if len(topics) == 0 { // kadm would describe all topics
+		return nil
+	}
+	meta, err := adm.Metadata(ctx, slices.Collect(maps.Keys(topics))...)
+	if errors.Is(err, kerr.TopicAuthorizationFailed) { // a member has it, and its partitions have that error
+		return nil
+	}
+	for _, group := range groups {
+		for topic, lags := range group.Lag {
+			for number := range meta.Topics[topic].Partitions {
+				if _, listed := lags[number]; !listed {
+					lags[number] = kadm.GroupMemberLag{Topic: topic, Partition: number, Commit: kadm.Offset{At: lag.NotCommitted}, Err: kerr.LeaderNotAvailable}
+				}
+			}
+		}
+	}
+	return err
 }
 
 // lagOf returns the lag in one partition, or -1 if it is unknown.
@@ -155,6 +184,9 @@ func (c *groupDescribeCmd) Run(a *app) error {
 			return c.describeShare(ctx, a, client, share)
 		}
 		lags, err := adm.Lag(ctx, c.Name)
+		if err == nil {
+			err = addUnlisted(ctx, adm, lags)
+		}
 		if err != nil {
 			return err
 		}

@@ -158,6 +158,10 @@ func (c *groupResetCmd) resetShare(ctx context.Context, a *app, client *kgo.Clie
 			return groupError(c.Name, err)
 		}
 	}
+	if c.Partition >= 0 && old[c.Topic] == nil {
+		a.note("warning", fmt.Sprintf("this also starts the group in the other partitions of topic %s, by its current "+
+			"share.auto.offset.reset; with the default, latest, it skips their existing records unless you reset them too", c.Topic))
+	}
 	return c.print(ctx, a, adm, old, offsets, creates)
 }
 

@@ -6,11 +6,25 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-stream/chronik/internal/testkit/testutil"
 )
+
+func TestLagHasEveryPartitionOfATopic(t *testing.T) {
+	_, flags := node(t)
+	ok(t, "", append(strings.Fields("topic create t -p 2"), flags...)...)
+	client, err := kgo.NewClient(kgo.SeedBrokers(flags[1]))
+	testutil.Must(t, err)
+	defer client.Close()
+	lags := kadm.DescribedGroupLags{"g": {Lag: kadm.GroupLag{"t": {1: {}}}}}
+	testutil.Must(t, addUnlisted(t.Context(), kadm.NewClient(client), lags))
+	if got := lags["g"].Lag["t"]; lagOf(got[0]) != -1 || lagOf(got[1]) != 0 {
+		t.Errorf("%+v", got)
+	}
+}
 
 func TestGroupCommandsCoverShareGroups(t *testing.T) {
 	flags, _ := nodeOn(t, t.TempDir())

@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/chronik-stream/chronik/internal/recordjson"
+	"github.com/chronik-stream/chronik/internal/schemas/serde"
 )
 
 // printedRecord is a record as consume --json writes it and produce --input json reads it, without loss.
@@ -88,6 +89,8 @@ func (e *exportReader) parse(line []byte) (*kgo.Record, error) {
 		err = errors.New("more than one JSON value")
 	case err == nil && !utf8.Valid(line):
 		err = errors.New("invalid UTF-8")
+	case err == nil && p.Source == nil && serde.CheckUnicode(line) != nil:
+		err = errors.New("half of a surrogate pair")
 	case err == nil && p.Source != nil && (p.Value != nil || p.Topic == ""):
 		err = errors.New("it has a source, but is not an exported record")
 	case err == nil && p.Source == nil && (p.Wrapped+p.Undecoded != "" || p.Time != nil):
@@ -124,6 +127,9 @@ func (e *exportReader) parse(line []byte) (*kgo.Record, error) {
 			return nil, fmt.Errorf("header: %w", err)
 		}
 		r.Headers = append(r.Headers, kgo.RecordHeader{Key: string(key), Value: value})
+	}
+	if exported := p.Headers != nil || p.Topic != ""; exported && p.HeaderList != nil && !maps.Equal(p.Headers, printable(r).Headers) {
+		return nil, errors.New(`the fields "headers" and "header_list" differ; to change headers, edit "headers" and remove "header_list"`)
 	}
 	return r, nil
 }
@@ -173,7 +179,7 @@ func (p sourcePartitioner) Partition(r *kgo.Record, partitions int) int {
 	}
 	kept := int(r.Partition) % partitions
 	if r.Key != nil && kept != p.TopicPartitioner.Partition(r, partitions) {
-		p.warn("The records kept their partition numbers, but Java's producer would put some of their keys into other partitions. " +
+		p.warn("The records were placed by their partition numbers, but Java's producer would put some of their keys into other partitions. " +
 			`If the two topics have different numbers of partitions, remove the field "partition" and copy them again.`)
 	}
 	return kept

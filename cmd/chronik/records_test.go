@@ -145,7 +145,7 @@ func TestCommandsSayWhatTheyDoNotKeep(t *testing.T) {
 	for _, step := range [][3]string{
 		{"a,b\n,\n1,2\n", "produce t --input csv", "cells are empty were skipped"},
 		{"a\n\"\"\n1\n", "produce t --input csv", "cells are empty were skipped"},
-		{`{"key":"k","partition":0}` + "\n" + `{"key":"k","partition":1}`, "produce t --input json", "kept their partition numbers"},
+		{`{"key":"k","partition":0}` + "\n" + `{"key":"k","partition":1}`, "produce t --input json", "placed by their partition numbers"},
 		{`{"key":"k","timestamp":"2263-01-01T00:00:00Z"}`, "produce t --input json", "after 2262"},
 		{`{"key":"7","headers":{"__key_schema_id":"x"}}`, "produce t --input json", "add --key-schema"},
 		{"{}\n\ufeff{}\n", "produce joined -p 0", "Produced 2"},
@@ -157,6 +157,10 @@ func TestCommandsSayWhatTheyDoNotKeep(t *testing.T) {
 		{"", "topic erase keyed u1", "only keys with exactly these bytes"},
 		{"", "group alter prepared -c share.auto.offset.reset=earliest", "Altered"},
 		{"", "consume t -g prepared", "has the configs of one"},
+		{`{"key":"a\ud83d"}`, "produce t --input json", "surrogate"},
+		{`{"key":"k","headers":{"a":"new"},"header_list":[{"key":"a","value":"old"}]}`, "produce t --input json", "differ"},
+		{`{"topic":"t","key":"k","header_list":[{"key":"a","value":"removed"}]}`, "produce t --input json", "differ"},
+		{"", "group reset q --share --topic t -p 0 --to earliest", "other partitions of topic t"},
 		{`{"schemas":[]}`, "schema import -", "shows no schemas"},
 	} {
 		if r := command(t, step[0], append(strings.Fields(step[1]), flags...)...); !strings.Contains(r.stdout+r.stderr, step[2]) {

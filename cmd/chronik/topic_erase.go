@@ -62,7 +62,8 @@ func (c *topicEraseCmd) Run(a *app) error {
 	if found.MaxCompactionLag == nil {
 		return fmt.Errorf("a tombstone would not remove the values of topic %s within a known time. It needs cleanup.policy=compact "+
 			"and a lag, for example `chronik topic alter %[1]s --set max.compaction.lag.ms=604800000`, and the brokers need "+
-			"log.cleaner.enable=true. In a topic that is not compacted, only retention and `chronik topic delete-records` remove records", c.Name)
+			"log.cleaner.enable=true. In a topic that is not compacted, only retention and `chronik topic delete-records` remove records. "+
+			"For a mirror topic, erase the key at its source", c.Name)
 	}
 	if found.Partition == nil {
 		return fmt.Errorf("no record of topic %s has this key, so nothing was written", c.Name)

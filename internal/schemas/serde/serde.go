@@ -149,7 +149,7 @@ func (s *Schema) RecordName(f *schemaid.Frame) string { return s.recordName(f) }
 // Encode converts a JSON text to a key or value with the prefix of a schema id. message chooses among the messages of a
 // Protobuf schema; empty is the one that the member "@type" names, the only one with all the fields, or else the first.
 func (s *Schema) Encode(id int32, text []byte, message string) ([]byte, error) {
-	if err := checkUnicode(text); err != nil {
+	if err := CheckUnicode(text); err != nil {
 		return nil, err
 	}
 	v, err := parseJSON(string(text), false)

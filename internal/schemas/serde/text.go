@@ -39,8 +39,8 @@ var (
 	escapes = regexp.MustCompile(`(?i)\\(?:ud[89ab]..\\ud[c-f]..|(ud[89a-f][0-9a-f]{2})|.)`)
 )
 
-// checkUnicode rejects a JSON text whose strings a consumer could not read, or would read with replacement characters.
-func checkUnicode(text []byte) error {
+// CheckUnicode rejects a JSON text whose strings a consumer could not read, or would read with replacement characters.
+func CheckUnicode(text []byte) error {
 	if !utf8.Valid(text) {
 		return fmt.Errorf("%w: save or convert it as UTF-8", errNotUnicode)
 	}
