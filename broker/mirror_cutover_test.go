@@ -395,6 +395,16 @@ func TestDamagedMirrorIsNotPromoted(t *testing.T) {
 	until(t, "the damage is not reported", func() bool { return s.metric("chronik_mirror_inconsistent") == 1 })
 	s.command("/move-group", `"group":"g"`, http.StatusConflict, "is damaged here")
 	s.command("/promote", `"topics":"t"`, http.StatusConflict, "is damaged here: the records from offset 1")
+
+	until(t, "the damage is not stored", func() bool {
+		here, _ := s.b.meta.Image().Topic("", "t")
+		return here.Config[config.MirrorDamaged] == "0"
+	})
+	s.stop()
+	testutil.Must(t, os.Remove(filepath.Join(s.dir, hosting.LossesFile)))
+	s.start()
+	s.awaitCopy("t")
+	s.command("/promote", `"topics":"t"`, http.StatusConflict, "is damaged here")
 }
 
 func TestStaleMirrorStopsAtAnOpenTransaction(t *testing.T) {

@@ -18,6 +18,7 @@ const (
 	MirrorCaughtUp  = "mirror.caught.up.ms"
 	MirrorStale     = "mirror.stale"
 	MirrorDiverged  = "mirror.diverged"
+	MirrorDamaged   = "mirror.damaged"
 	MirrorUnchecked = "mirror.unchecked"
 	MirrorMoved     = "mirror.moved.groups"
 
@@ -38,6 +39,7 @@ var Mirror = newSchema("mirror", []*Key{
 	nullable(MirrorCaughtUp, TypeLong, "A time at which all partitions had caught up, in ms since the epoch.", readOnly),
 	nullable(MirrorStale, TypeBoolean, "Whether the source may have removed tombstones or markers before they were copied.", readOnly),
 	nullable(MirrorDiverged, TypeList, "Partitions that have stopped because their log differs from the source's.", readOnly),
+	nullable(MirrorDamaged, TypeList, "Partitions that have lost copied records, which no replica could repair.", readOnly),
 	nullable(MirrorUnchecked, TypeList, "Partitions whose first copy has not been checked for missed tombstones yet.", readOnly),
 	nullable(MirrorMoved, TypeList, "Hashes of the groups and the offsets that move-group has copied, or that a promotion has checked.", readOnly),
 	nullable(MirrorPromotedFrom, TypeString, "Name of the source that the topic was copied from.", readOnly),

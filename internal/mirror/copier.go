@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strconv"
 	"sync/atomic"
 	"time"
@@ -39,7 +38,6 @@ type copier struct {
 	verified bool         // the source's log is known to continue this one
 	last     record.Batch // until then: the header of the last batch with records, to compare
 	probing  bool         // the source showed nothing at that batch, so the next fetch asks whether its log reaches ours
-	resumed  int64        // the log's end when the comparison began
 	skipTo   int64        // the source has deleted what is before this offset
 	checking bool         // the fetches read the source again, for check
 	checked  int64        // up to this offset
@@ -61,7 +59,7 @@ func (c *copier) prepare() (err error) {
 	c.offsets, err = c.host.Replica.LeaderOffsets(c.led.epoch)
 	if err == nil && !c.verified && c.last == nil {
 		c.last, err = lastHeader(c.host.Replica.Log())
-		c.verified, c.resumed = err == nil && c.last == nil, c.offsets.End
+		c.verified = err == nil && c.last == nil
 	}
 	c.from = max(c.offsets.End, c.skipTo)
 	if c.last != nil && !c.probing {
@@ -227,8 +225,7 @@ func (c *copier) append(ctx context.Context, t *raftmeta.Topic, got fetched) err
 			"and are too few for their abort markers", end, deleted-1, len(open)))
 	}
 	stale := c.mayBeStale(ctx, t, got)
-	interrupted := func(p log.ProducerInfo) bool { return p.TxnStartOffset < c.resumed }
-	if stale && open == nil && slices.ContainsFunc(c.host.Replica.Log().OpenTransactions(), interrupted) {
+	if stale && open == nil && len(c.host.Replica.Log().OpenTransactions()) > 0 {
 		return stop(Diverged, errors.New("the source's compaction may have removed the marker of a transaction that is still open here"))
 	}
 	if stale {

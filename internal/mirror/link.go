@@ -93,6 +93,7 @@ func (l *link) run(ctx context.Context) {
 	defer l.disconnect()
 	for pause := time.Duration(0); deadline.Sleep(ctx, pause) == nil; {
 		topics := *l.topics.Load()
+		l.node.noteDamage(ctx, topics)
 		complete, err := l.refresh(ctx, topics)
 		if err != nil && ctx.Err() == nil {
 			l.disconnect()

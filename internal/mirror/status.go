@@ -8,9 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/chronik-stream/chronik/hosting"
 	"github.com/chronik-stream/chronik/internal/config"
-	"github.com/chronik-stream/chronik/internal/storage/state"
 	"github.com/chronik-stream/chronik/internal/uuid"
 	"github.com/chronik-stream/chronik/raftmeta"
 )
@@ -177,27 +175,12 @@ func (n *Node) unknownPartitions(t *raftmeta.Topic) []Partition {
 			p.SkippedOffsets = n.skippedOffsets(t, skipOf(skipped[number]))
 		}
 		if diverged[number] != "" {
-			p.State, p.Detail = Diverged, "the source has lost or replaced records that were copied from it; "+
+			p.State, p.Detail = Diverged, "the source has lost or replaced records that were copied from it, or the marker of their transaction; "+
 				"delete the topic here and add it again, or promote it with --force"
 		}
 		list[number] = p
 	}
 	return list
-}
-
-func (n *Node) damageOf(h *hosting.Partition, lost []hosting.Loss) string {
-	for _, l := range lost {
-		if l.TopicID == h.Key.Topic.String() && l.Partition == h.Key.Number {
-			return l.Missing
-		}
-	}
-	if h.Replica.Log().Damaged() != nil {
-		return "a segment is corrupt"
-	}
-	if state.EncodedLoss(n.o.Meta.Image(), h.Key.Topic, h.Key.Number) != "" {
-		return "objects are missing from tiered storage"
-	}
-	return ""
 }
 
 // describeLed returns the partitions of a topic that this node leads, and the earliest time up to which all were current.
@@ -213,7 +196,8 @@ func (n *Node) describeLed(t *raftmeta.Topic) (part Topic, current time.Time) {
 		if h := n.o.Host.Get(led.Key); h != nil {
 			if offsets, err := h.Replica.LeaderOffsets(led.epoch); err == nil {
 				p.LogStartOffset, p.HighWatermark = offsets.Start, offsets.HighWatermark
-				p.OpenTransactions, p.Damage = len(h.Replica.Log().OpenTransactions()), n.damageOf(h, lost)
+				p.OpenTransactions = len(h.Replica.Log().OpenTransactions())
+				p.Damage, _ = n.damageOf(t, h, lost)
 			}
 		}
 		if p.State != Diverged && p.HighWatermark >= 0 {
