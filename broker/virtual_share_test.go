@@ -123,13 +123,14 @@ func TestVirtualShareDeliversReusedOffsets(t *testing.T) {
 					"flush.mode": "os", "min.insync.replicas": "1", "unclean.leader.election.enable": "true",
 				}}
 				testutil.Must(t, c.node(1).b.propose(t.Context(), "create", topic))
-				c.node(1).b.openQueue(t, "", "u")
+				c.node(1).b.openQueue(t, "", "u", "errors.deadletterqueue.topic.name=dlq.missing")
 				c.mustProduce("u", nil, 10*time.Second, "kept")
 				c.node(2).shutDown()
 				c.mustProduce("u", nil, time.Minute, numbers(2000)...)
 				a := c.worker("a", "u")
 				a.expect(2000, "0-1999/1")
-				a.ack(0, 1999, ackAccept)
+				a.ack(0, 1998, ackAccept)
+				a.ack(1999, 1999, ackReject)
 				lose(c)
 				first := c.mustProduce("u", nil, 10*time.Minute, slices.Repeat([]string{"new"}, 3000)...)
 				if first > 1 {
@@ -139,6 +140,13 @@ func TestVirtualShareDeliversReusedOffsets(t *testing.T) {
 					return c.node(3).b.queueState("", "u").Lag(0, first+3000) == 3000
 				})
 				c.worker("a", "u").expect(2, fmt.Sprintf("%d-%d/1", first, first+1), "new", "new")
+				discarded := 0.0
+				for _, b := range c.running() {
+					discarded += (&testNode{t: t, b: b}).metric("chronik_share_discarded_records_total")
+				}
+				if discarded != 1 {
+					t.Errorf("%v of the lost records count as discarded, want the one whose dead letter was owed", discarded)
+				}
 			})
 		})
 	}

@@ -312,6 +312,14 @@ func (p *progress) owedSpans(limit int64) (owed []span) {
 	return owed
 }
 
+// owed returns how many records need a dead letter.
+func (p *progress) owed() (records int64) {
+	for _, s := range p.owedSpans(math.MaxInt32) {
+		records += s.size()
+	}
+	return records
+}
+
 // discardOwed finishes the records that need a dead letter, and reports whether there were any.
 func (p *progress) discardOwed() bool {
 	owed := p.owedSpans(math.MaxInt32)

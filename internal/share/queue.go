@@ -84,8 +84,11 @@ func (q *queue) load(stored *raftmeta.Share, log partition.Offsets) {
 	q.memory, _ = q.node.o.Records.Try(q.group.Tenant, 0)
 	q.epochs = stored.LeaderEpochs
 	if end := divergence(stored, log.End, q.host.Replica.History().EpochEnd); end < q.next {
-		q.warn("the log ends before the position of a share group, which continues at the end of the log", "from", q.next, "to", end)
+		from, owed := q.next, q.owed()
 		q.cut(end)
+		q.counts.discarded += owed - q.owed()
+		q.warn("the log ends before the position of a share group, which continues at the end of the log", "from", from, "to", end,
+			"discarded_dead_letters", q.counts.discarded)
 		q.epochs = nil
 	}
 	q.settled, q.savedNext = len(q.epochs) > 0, q.next
