@@ -161,6 +161,7 @@ func TestCommandsSayWhatTheyDoNotKeep(t *testing.T) {
 		{`{"key":"k","headers":{"a":"new"},"header_list":[{"key":"a","value":"old"}]}`, "produce t --input json", "differ"},
 		{`{"topic":"t","key":"k","header_list":[{"key":"a","value":"removed"}]}`, "produce t --input json", "differ"},
 		{"", "group reset q --share --topic t -p 0 --to earliest", "other partitions of topic t"},
+		{"", "schema config k --compatibility none --mode read-only", "the compatibility was changed"},
 		{`{"schemas":[]}`, "schema import -", "shows no schemas"},
 	} {
 		if r := command(t, step[0], append(strings.Fields(step[1]), flags...)...); !strings.Contains(r.stdout+r.stderr, step[2]) {

@@ -250,6 +250,9 @@ func (c *schemaConfigCmd) Run(a *app) (err error) {
 		if confluent.Is(err, confluent.NotPermitted) && strings.Contains(err.Error(), "force=true") {
 			return errors.New("IMPORT mode is for subjects without versions; `chronik schema import` sets it by itself")
 		}
+		if err != nil && c.Compatibility != "" {
+			return fmt.Errorf("the compatibility was changed, but the mode was not: %w", err)
+		}
 	}
 	if err == nil {
 		err = cmp.Or(registry.Get(a.ctx, "/config"+subject+"?defaultToGlobal=true", &config),
