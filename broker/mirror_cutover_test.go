@@ -303,6 +303,11 @@ func TestPromotionOfPartitionsWithoutOffsets(t *testing.T) {
 	staged.Topics[0].Topic = "t"
 	pending.want(nil, pending.code(staged, 3))
 	s.command("/promote", `"topics":"t"`, http.StatusConflict, "group new is still committing")
+	join := kmsg.NewPtrConsumerGroupHeartbeatRequest()
+	join.Group, join.MemberID, join.RebalanceTimeoutMillis = "new", "member", 60_000
+	join.SubscribedTopicNames, join.Topics = []string{"other"}, []kmsg.ConsumerGroupHeartbeatRequestTopic{}
+	until(t, "the member cannot join", func() bool { return len(errorsIn(s.source.raw().ask(join, 1))) == 0 })
+	s.command("/promote", `"topics":"t"`, http.StatusConflict, "group new is still committing")
 	pending.want(nil, pending.end(3, false))
 	pending.await("CompleteAbort")
 	s.command("/promote", `"topics":"t"`, http.StatusOK, `"g"`)

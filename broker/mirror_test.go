@@ -218,7 +218,8 @@ func TestMirrorFollowsDeletionsAndConfigs(t *testing.T) {
 	// A new leader knows of that gap, and finds one in a partition that was still empty, and one inside a batch.
 	s.source.createTopic("empty", 1)
 	s.source.createTopic("cut", 1)
-	s.add(`"topics":"empty|cut"`)
+	s.add(`"topics":"empty"`)
+	s.add(`"topics":"cut","keep":true`)
 	s.stop()
 	s.source.write("cut", "a", "b", "c", "d")
 	s.source.deleteBefore("cut", 3)
@@ -226,7 +227,7 @@ func TestMirrorFollowsDeletionsAndConfigs(t *testing.T) {
 	s.source.deleteBefore("empty", 2)
 	s.start()
 	s.awaitCopy("empty")
-	s.awaitCopy("cut")
+	s.expectCommitted("cut", "3:d")
 	for topic, want := range map[string]int64{"follows": 0, "keeps": 1, "empty": 2, "cut": 3} {
 		if got := s.status(topic).Partitions[0].SkippedOffsets; got != want {
 			t.Errorf("%s has skipped %d offsets, want %d", topic, got, want)

@@ -108,6 +108,30 @@ func (f fetched) after(end int64) (fetched, error) {
 	return f, nil
 }
 
+// without removes the records before start from the first batch, which the source sends whole although it has deleted
+// them. The batch keeps its offsets, as in compaction.
+func (f fetched) without(start int64) fetched {
+	if len(f.batches) == 0 || f.batches[0].BaseOffset() >= start {
+		return f
+	}
+	builder := record.NewBuilder(record.SpecOf(f.batches[0]))
+	err := f.batches[0].Each(record.Limits{}, func(r *record.Record) error {
+		if r.Offset < start {
+			return nil
+		}
+		return builder.Add(r)
+	})
+	rest, buildError := builder.Build(nil)
+	switch {
+	case err != nil || buildError != nil: // like any other batch that cannot be decoded, it is copied as it is
+	case builder.Count() == 0:
+		f.batches = f.batches[1:]
+	default:
+		f.batches[0] = rest
+	}
+	return f
+}
+
 func (f fetched) firstOffset() int64 {
 	if len(f.batches) == 0 {
 		return f.next

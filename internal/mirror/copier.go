@@ -231,9 +231,7 @@ func (c *copier) append(ctx context.Context, t *raftmeta.Topic, got fetched) err
 	if stale {
 		err = c.markStale(ctx, t)
 	}
-	if t.Config[config.MirrorKeep] != "true" {
-		deleted = max(deleted, c.skipTo) // followStart also hides the deleted records of a batch that comes whole
-	}
+	got, deleted = got.without(c.skipTo), max(deleted, c.skipTo)
 	if err == nil && deleted > max(end, c.floor) {
 		err = c.noteSkip(ctx, t, max(end, c.floor), deleted)
 	}

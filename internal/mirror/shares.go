@@ -86,7 +86,8 @@ func (p *promotion) shareObstacles(group string) []string {
 	owes := slices.ContainsFunc(slices.Collect(img.Shares(tenant, group)), func(s *raftmeta.Share) bool { return s.Owed() > 0 })
 	if !here.IsShare() || here.HasMembers() || owes {
 		obstacles = append(obstacles, fmt.Sprintf("the start offsets of share group %s cannot be copied while the group of that name here "+
-			"has members, owes dead letters or is of another type; stop its consumers here, or delete it in one cluster", group))
+			"has members, owes dead letters or is of another type; "+
+			"stop its consumers here, repair its dead letter topic, or delete it in one cluster", group))
 	}
 	return obstacles
 }

@@ -103,10 +103,10 @@ func (r remote) checkStable(ctx context.Context, group string, topics []*raftmet
 	return err
 }
 
-// unstable returns the groups without members whose offsets in the topics an open transaction may still change.
+// unstable returns the groups whose offsets in the topics an open transaction may still change.
 func (r remote) unstable(ctx context.Context, all sourceGroups, topics []*raftmeta.Topic) (groups []string) {
 	for _, name := range slices.Sorted(maps.Keys(all.offsets)) {
-		if _, active := all.reading[name]; !active && r.checkStable(ctx, name, topics) != nil {
+		if r.checkStable(ctx, name, topics) != nil {
 			groups = append(groups, name)
 		}
 	}
