@@ -75,13 +75,13 @@ func TestKilledDuringPromotion(t *testing.T) {
 		reached func(*lab) bool // if set, the request passes, and the kill waits for this
 	}{
 		{"first check", 1, nil},
-		{"second check", 2, nil},
-		{"offsets", 2, func(l *lab) bool {
+		{"second check", listings + 1, nil},
+		{"offsets", 2 * listings, func(l *lab) bool {
 			offsets, _ := l.chronik.admin.FetchOffsets(l.ctx, l.name+"-0")
 			return len(offsets) > 0
 		}},
-		{"topics", 2, func(l *lab) bool { return promoted(l) > 0 }},
-		{"last check", 3, nil},
+		{"topics", 2 * listings, func(l *lab) bool { return promoted(l) > 0 }},
+		{"last check", 2*listings + 1, nil},
 	} {
 		t.Run(step.name, func(t *testing.T) {
 			l := newLab(t, newest)

@@ -128,15 +128,18 @@ func TestOldFormat(t *testing.T) {
 	}
 }
 
+// listings is the number of ListOffsets requests in one look at the source: for high watermarks, ends and starts.
+const listings = 3
+
 func TestLateWrite(t *testing.T) {
 	t.Parallel()
 	l := newLab(t, newest)
 	l.create(l.name, 1)
 	l.add()
 	producer := l.client(l.kafka.cluster)
-	// A promotion lists the source's offsets before and after the quiet time, and a third time when it is done.
+	// A promotion lists the source's offsets before and after the quiet time, and again when it is done.
 	l.watch(kmsg.ListOffsets, l.name, func(n int) {
-		if n == 2 || n == 5 {
+		if n == listings+1 || n == 4*listings+1 {
 			if err := producer.ProduceSync(l.ctx, kgo.StringRecord("late")).FirstErr(); err != nil {
 				t.Error(err)
 			}
