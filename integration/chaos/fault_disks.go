@@ -75,8 +75,8 @@ func acceptLostTails(nodes []*fleet.Node) (err error) {
 			continue
 		}
 		var losses []hosting.Loss
-		if readError = errors.Join(readError, json.Unmarshal(data, &losses)); readError != nil {
-			return readError
+		if err := errors.Join(readError, json.Unmarshal(data, &losses)); err != nil {
+			return err
 		}
 		if !slices.ContainsFunc(losses, func(l hosting.Loss) bool { return l.Hole || !l.Served }) {
 			err = errors.Join(err, os.Remove(path))
