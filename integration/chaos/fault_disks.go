@@ -11,7 +11,6 @@ import (
 	"path/filepath"
 	"slices"
 
-	"github.com/chronik-stream/chronik/hosting"
 	"github.com/chronik-stream/chronik/integration/fleet"
 )
 
@@ -69,16 +68,17 @@ func twoDisks(_ context.Context, w *World, rng *rand.Rand) (*Fault, error) {
 // shows whether any of them was acknowledged.
 func acceptLostTails(nodes []*fleet.Node) (err error) {
 	for _, n := range nodes {
-		path := filepath.Join(n.DataDir, hosting.LossesFile)
+		path := filepath.Join(n.DataDir, "missing-records.json")
 		data, readError := os.ReadFile(path)
 		if errors.Is(readError, fs.ErrNotExist) {
 			continue
 		}
-		var losses []hosting.Loss
+		type loss struct{ Hole, Served bool }
+		var losses []loss
 		if err := errors.Join(readError, json.Unmarshal(data, &losses)); err != nil {
 			return err
 		}
-		if !slices.ContainsFunc(losses, func(l hosting.Loss) bool { return l.Hole || !l.Served }) {
+		if !slices.ContainsFunc(losses, func(l loss) bool { return l.Hole || !l.Served }) {
 			err = errors.Join(err, os.Remove(path))
 		}
 	}
