@@ -2,14 +2,8 @@ package chaos
 
 import (
 	"context"
-	"encoding/json"
-	"errors"
 	"fmt"
-	"io/fs"
 	"math/rand/v2"
-	"os"
-	"path/filepath"
-	"slices"
 
 	"github.com/chronik-stream/chronik/integration/fleet"
 )
@@ -46,8 +40,7 @@ func twoDisks(_ context.Context, w *World, rng *rand.Rand) (*Fault, error) {
 			}
 			checked, cancel := context.WithTimeout(ctx, wholeDeadline)
 			defer cancel()
-			mayProceed := func() error { return errors.Join(acceptLostTails(nodes), first.Check(checked)) }
-			if err := fleet.Eventually(checked, mayProceed); err != nil {
+			if err := fleet.Eventually(checked, func() error { return first.Check(checked) }); err != nil {
 				return err
 			}
 			return lose(second)
@@ -61,26 +54,4 @@ func twoDisks(_ context.Context, w *World, rng *rand.Rand) (*Fault, error) {
 		},
 		heal: func(ctx context.Context) error { return start(ctx, second) },
 	}, nil
-}
-
-// acceptLostTails removes a node's list of missing records, as an operator would, if it has only ends of logs. An earlier
-// fault can cut off records that a leader had synced and not replicated yet, which it rightly reports as lost. The history
-// shows whether any of them was acknowledged.
-func acceptLostTails(nodes []*fleet.Node) (err error) {
-	for _, n := range nodes {
-		path := filepath.Join(n.DataDir, "missing-records.json")
-		data, readError := os.ReadFile(path)
-		if errors.Is(readError, fs.ErrNotExist) {
-			continue
-		}
-		type loss struct{ Hole, Served bool }
-		var losses []loss
-		if err := errors.Join(readError, json.Unmarshal(data, &losses)); err != nil {
-			return err
-		}
-		if !slices.ContainsFunc(losses, func(l loss) bool { return l.Hole || !l.Served }) {
-			err = errors.Join(err, os.Remove(path))
-		}
-	}
-	return err
 }
