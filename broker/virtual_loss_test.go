@@ -7,7 +7,10 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-stream/chronik/internal/vfs"
 	"github.com/chronik-stream/chronik/wire/record"
@@ -176,4 +179,44 @@ func testPartLost(t *testing.T, lost partLost, all bool) {
 		}
 		write(1)
 	}, "segment.bytes", "1000")
+}
+
+// TestVirtualLostTailIsReportedIfItWasCommitted cuts the last record off the longest log while all nodes are down.
+func TestVirtualLostTailIsReportedIfItWasCommitted(t *testing.T) {
+	for committed, minISR := range map[bool]string{false: "2", true: "1"} {
+		t.Run(fmt.Sprint("committed ", committed), func(t *testing.T) {
+			virtually(t, func(t *testing.T, c *virtualCluster) {
+				leader := c.node(1)
+				write := func(value string) {
+					resp, err := c.ask(1, produceRequest(1, "t", 0, testBatch(t, nil, value)), 9, 5*time.Second)
+					if err != nil || resp.(*kmsg.ProduceResponse).Topics[0].Partitions[0].ErrorCode != 0 {
+						t.Fatalf("produce %s: %+v, %v", value, resp, err)
+					}
+					synctest.Wait()
+				}
+				write("0")
+				c.settled("t", time.Minute)
+				if committed {
+					c.setReplicas("t", 1, 2)
+				}
+				c.node(2).crash()
+				if committed {
+					time.Sleep(10 * time.Second) // until the leader is alone in the ISR
+				}
+				c.node(3).crash()
+				write("1")
+				earlier := leader.disk.CrashKeepAll()
+				write("2")
+				time.Sleep(6 * time.Second) // for a checkpoint
+				leader.crash()
+				leader.restore(earlier, leader.logDir())
+				startAll(leader, c.node(2))
+				c.node(3).start()
+				time.Sleep(10 * time.Second) // for the election
+				if got, lost := leader.values("t"), leader.b.host.Lost(); !slices.Equal(got, numbers(2)) || len(lost) > 0 != committed {
+					t.Errorf("the log has %v, and the node reports the losses %+v", got, lost)
+				}
+			}, "min.insync.replicas", minISR)
+		})
+	}
 }

@@ -63,11 +63,15 @@ func (r *reconciler) isHoled(h *Partition, p *raftmeta.Partition) bool {
 }
 
 // endLack resolves a replica's missing records once it has a role. A follower gets what the leader has. A leader was
-// elected because no other replica can have more, so it continues without the records.
+// elected because no other replica can have more, so it continues without the records. They are a loss only after an unclean
+// election: a clean one has shown that the log contains that of an eligible leader, and so all committed records (I50).
 func (r *reconciler) endLack(t *raftmeta.Topic, h *Partition) {
-	switch p := &t.Partitions[h.Key.Number]; {
+	switch p, l := &t.Partitions[h.Key.Number], h.Replica.Log(); {
 	case h.lack == nil || p.Leader == raftmeta.NoLeader:
 		return
+	case p.Leader == r.id && !h.lack.Hole && p.UncleanEpoch < l.EpochAt(l.EndOffset()-1):
+		r.logger.Warn("a partition has lost records that were not committed yet", "topic", t.Name, "partition", h.Key.Number, "missing", h.lack.What)
+		r.losses.forget(h.Key)
 	case p.Leader == r.id:
 		r.logger.Error("a partition is served without records that it had: no replica has them", "topic", t.Name, "partition", h.Key.Number, "missing", h.lack.What)
 		r.losses.serve(h.Key)
