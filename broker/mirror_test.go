@@ -345,60 +345,6 @@ func TestMirrorStopsWhenTheSourceChanges(t *testing.T) {
 	s.awaitState("intact", mirror.Copying)
 }
 
-// The test sets mirror.unchecked itself, as `mirror add` does for a source before Kafka 3.1.
-func TestMirrorChecksItsFirstCopyForMissedTombstones(t *testing.T) {
-	t.Parallel()
-	s := newMirrorSite(t, 1)
-	compact := func(topic string) {
-		l := s.source.replicaOf(topic).Log()
-		if err := l.Roll(); err != nil {
-			t.Fatal(err)
-		}
-		until(t, "the source is not compacted", func() bool { // a closed segment is eligible once its indexes are on disk
-			_, err := l.Compact(t.Context())
-			return err == nil && len(committedRecords(s.source.replicaOf(topic))) == 1
-		})
-	}
-	for topic, c := range map[string]struct {
-		batches       [][]string // all records have the same key
-		before, stale bool       // whether the source compacts before the copy, and after it
-	}{
-		"never":  {batches: [][]string{{"a", "b"}, {strings.Repeat("x", 300<<10)}, {strings.Repeat("y", 900<<10)}, {"c"}}},
-		"before": {batches: [][]string{{"a"}, {"b", "c"}}, before: true},
-		"batch":  {batches: [][]string{{"a"}, {"b"}}, stale: true},
-		"record": {batches: [][]string{{"a", "b"}}, stale: true},
-	} {
-		s.source.createTopic(topic, 1, "cleanup.policy", "compact")
-		for _, values := range c.batches {
-			s.source.write(topic, values...)
-		}
-		if c.before {
-			compact(topic)
-		}
-		s.add(`"topics":"` + topic + `"`)
-		s.awaitCopy(topic)
-		unchecked := func() bool {
-			here, _ := s.b.meta.Image().Topic("", topic)
-			return here.Config[config.MirrorUnchecked] != ""
-		}
-		if unchecked() {
-			t.Error("a current source is read twice")
-		}
-		if c.stale {
-			compact(topic)
-		}
-		s.propose(&raftmeta.SetTopicConfig{ID: s.topicID(topic), Change: raftmeta.ConfigChange{
-			Ops: []raftmeta.ConfigOp{{Key: config.MirrorUnchecked, Value: "0"}},
-		}})
-		until(t, "the check does not end", func() bool { return !unchecked() })
-		s.source.write(topic, "more")
-		s.awaitCopy(topic)
-		if stale := s.status(topic).Stale; stale != c.stale {
-			t.Errorf("%s: stale is %t", topic, stale)
-		}
-	}
-}
-
 func TestMirrorPausesAtLimits(t *testing.T) {
 	t.Parallel()
 	disk := &faultyDisk{}

@@ -2,6 +2,7 @@ package follow
 
 import (
 	"github.com/chronik-stream/chronik/index/chunk"
+	"github.com/chronik-stream/chronik/internal/storage/batches"
 	"github.com/chronik-stream/chronik/partition/log"
 	"github.com/chronik-stream/chronik/wire/record"
 )
@@ -74,7 +75,7 @@ func (s *Shard) left(l *log.Log, from, end int64) (offsets []int64, to int64, er
 				return nil, from, err
 			}
 			known := len(offsets)
-			err = unpack(b, memory, func(limits record.Limits) error { // a batch that cannot be opened was never indexed
+			err = batches.Unpack(b, memory, func(limits record.Limits) error { // a batch that cannot be opened was never indexed
 				offsets = offsets[:known]
 				return b.Each(limits, func(r *record.Record) error {
 					offsets = append(offsets, r.Offset)

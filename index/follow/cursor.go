@@ -10,6 +10,7 @@ import (
 	"github.com/chronik-stream/chronik/index/schema"
 	"github.com/chronik-stream/chronik/internal/limits/budget"
 	"github.com/chronik-stream/chronik/internal/schemas/schemaid"
+	"github.com/chronik-stream/chronik/internal/storage/batches"
 	"github.com/chronik-stream/chronik/internal/storage/tier"
 	"github.com/chronik-stream/chronik/partition/log"
 	"github.com/chronik-stream/chronik/wire/record"
@@ -32,8 +33,8 @@ type Cursor struct {
 	decoder    decoder
 }
 
-// batches pools the buffers that batches are read into.
-var batches = sync.Pool{New: func() any { return new([]byte) }}
+// batchBuffers pools the buffers that batches are read into.
+var batchBuffers = sync.Pool{New: func() any { return new([]byte) }}
 
 // maxKept is the largest buffer that is kept. With the default config a batch has up to 1 MiB.
 const maxKept = 2 << 20
@@ -47,7 +48,7 @@ func (s *Shard) Cursor() *Cursor {
 func (c *Cursor) Close() {
 	c.leave()
 	if c.buffer != nil && cap(*c.buffer) <= maxKept {
-		batches.Put(c.buffer)
+		batchBuffers.Put(c.buffer)
 	}
 	c.buffer = nil
 	c.decoder.close()
@@ -111,7 +112,7 @@ func (c *Cursor) open(ctx context.Context, offset int64) error {
 		return err
 	}
 	if c.buffer == nil {
-		c.buffer = batches.Get().(*[]byte)
+		c.buffer = batchBuffers.Get().(*[]byte)
 	}
 	*c.buffer, err = view.Bytes((*c.buffer)[:0])
 	view.Release()
@@ -166,7 +167,7 @@ func (c *Cursor) find(offset int64) (r *record.Record, err error) {
 	}
 	b := record.Batch(*c.buffer)
 	c.memory.Rewind(int64(len(b)))
-	err = unpack(b, c.memory, func(limits record.Limits) (err error) {
+	err = batches.Unpack(b, c.memory, func(limits record.Limits) (err error) {
 		if c.batch != nil {
 			c.batch.Close()
 		}

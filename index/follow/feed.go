@@ -9,6 +9,7 @@ import (
 	"github.com/chronik-stream/chronik/index/schema"
 	"github.com/chronik-stream/chronik/internal/limits/budget"
 	"github.com/chronik-stream/chronik/internal/schemas/schemaid"
+	"github.com/chronik-stream/chronik/internal/storage/batches"
 	"github.com/chronik-stream/chronik/internal/storage/tier"
 	"github.com/chronik-stream/chronik/partition/log"
 	"github.com/chronik-stream/chronik/wire/record"
@@ -183,7 +184,7 @@ func (f *feed) takeRecords(b record.Batch, end int64) error {
 	defer f.memory.Rewind(f.memory.Used())
 	var failed error
 	next, read := max(f.at, b.BaseOffset()), 0
-	err := unpack(b, f.memory, func(limits record.Limits) error {
+	err := batches.Unpack(b, f.memory, func(limits record.Limits) error {
 		read = 0
 		return b.Each(limits, func(r *record.Record) error {
 			read++

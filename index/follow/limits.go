@@ -8,7 +8,6 @@ import (
 	"github.com/chronik-stream/chronik/index/chunk"
 	"github.com/chronik-stream/chronik/internal/limits/budget"
 	"github.com/chronik-stream/chronik/internal/vfs"
-	"github.com/chronik-stream/chronik/wire/record"
 )
 
 // limits holds the node resources that indexing may use. Batches and merges reserve from the memory pool. Data that
@@ -63,31 +62,4 @@ func (s *Shard) checkDisk(n, unpersisted int64) error {
 func atLimit(err error) bool {
 	var exceeded *budget.ExceededError
 	return errors.Is(err, budget.ErrDiskReserve) || errors.As(err, &exceeded)
-}
-
-// firstUnpack is the decompressed size that is tried first. Most batches stay below it.
-const firstUnpack = 1 << 20
-
-// unpack calls open with growing limits until the batch fits. It reserves each limit first, because the decompressed
-// size is unknown in advance. It returns record.ErrTooLarge if the batch can never be opened on this node. open must be
-// safe to repeat after that error.
-func unpack(b record.Batch, memory *budget.Meter, open func(record.Limits) error) error {
-	if memory == nil {
-		return open(record.Limits{})
-	}
-	most := int(min(record.DefaultMaxDecompressed, memory.Most()/3))
-	first := firstUnpack
-	if b.Codec() != record.None {
-		first = max(first, 8*len(b))
-	}
-	for size, counted := min(first, most), 0; ; size = min(4*size, most) {
-		// The limit bounds the records, and again the parsed headers of one of them.
-		if err := memory.Add(2 * int64(size-counted)); err != nil {
-			return err
-		}
-		counted = size
-		if err := open(record.Limits{MaxBytes: size}); size == most || !errors.Is(err, record.ErrTooLarge) {
-			return err
-		}
-	}
 }

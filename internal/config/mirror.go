@@ -40,7 +40,7 @@ var Mirror = newSchema("mirror", []*Key{
 	nullable(MirrorStale, TypeBoolean, "Whether the source may have removed tombstones or markers before they were copied.", readOnly),
 	nullable(MirrorDiverged, TypeList, "Partitions that have stopped because their log differs from the source's.", readOnly),
 	nullable(MirrorDamaged, TypeList, "Partitions that have lost copied records, which no replica could repair.", readOnly),
-	nullable(MirrorUnchecked, TypeList, "Partitions whose first copy has not been checked for missed tombstones yet.", readOnly),
+	nullable(MirrorUnchecked, TypeList, "Partitions that are still to be checked for missed tombstones.", readOnly),
 	nullable(MirrorMoved, TypeList, "Hashes of the groups and the offsets that move-group has copied, or that a promotion has checked.", readOnly),
 	nullable(MirrorPromotedFrom, TypeString, "Name of the source that the topic was copied from.", readOnly),
 	nullable(MirrorPromotedEnds, TypeList, "End offsets at the source when the topic was promoted, as PARTITION:OFFSET.", readOnly),

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-stream/chronik/internal/invariant"
+	"github.com/chronik-stream/chronik/internal/limits/budget"
 	"github.com/chronik-stream/chronik/internal/storage/batches"
 	"github.com/chronik-stream/chronik/partition/log"
 	"github.com/chronik-stream/chronik/wire/record"
@@ -108,14 +109,33 @@ func (f fetched) after(end int64) (fetched, error) {
 	return f, nil
 }
 
+// each visits the records of a batch within the memory budget. It pauses the partition while that is exhausted.
+func each(b record.Batch, memory *budget.Meter, visit func(*record.Record) error) error {
+	defer memory.Rewind(memory.Used())
+	next := b.BaseOffset()
+	err := batches.Unpack(b, memory, func(limits record.Limits) error {
+		return b.Each(limits, func(r *record.Record) error {
+			if r.Offset < next {
+				return nil // an attempt with lower limits has visited it
+			}
+			next = r.Offset + 1
+			return visit(r)
+		})
+	})
+	if memory.Err() != nil {
+		return stop(Paused, fmt.Errorf("no memory to decompress a batch: %w", err))
+	}
+	return err
+}
+
 // without removes the records before start from the first batch, which the source sends whole although it has deleted
 // them. The batch keeps its offsets, as in compaction.
-func (f fetched) without(start int64) fetched {
+func (f fetched) without(start int64, memory *budget.Meter) (fetched, error) {
 	if len(f.batches) == 0 || f.batches[0].BaseOffset() >= start {
-		return f
+		return f, nil
 	}
 	builder := record.NewBuilder(record.SpecOf(f.batches[0]))
-	err := f.batches[0].Each(record.Limits{}, func(r *record.Record) error {
+	err := each(f.batches[0], memory, func(r *record.Record) error {
 		if r.Offset < start {
 			return nil
 		}
@@ -123,13 +143,15 @@ func (f fetched) without(start int64) fetched {
 	})
 	rest, buildError := builder.Build(nil)
 	switch {
-	case err != nil || buildError != nil: // like any other batch that cannot be decoded, it is copied as it is
+	case stateOf(err) == Paused:
+		return f, err
+	case err != nil || buildError != nil: // it is copied whole, and as at the source, only the log start offset hides them
 	case builder.Count() == 0:
 		f.batches = f.batches[1:]
 	default:
 		f.batches[0] = rest
 	}
-	return f
+	return f, nil
 }
 
 func (f fetched) firstOffset() int64 {
@@ -253,7 +275,7 @@ func batchAt(l *log.Log, last int64) (record.Batch, error) {
 
 // compare checks a batch of the copy against the source's batches from its last offset on. Compaction on either side can
 // remove records or the whole batch, but never changes the offsets of a batch.
-func compare(ours record.Batch, source []record.Batch) error {
+func compare(ours record.Batch, source []record.Batch, memory *budget.Meter) error {
 	if len(ours) == 0 || len(source) == 0 || source[0].BaseOffset() > ours.LastOffset() {
 		return nil
 	}
@@ -266,19 +288,19 @@ func compare(ours record.Batch, source []record.Batch) error {
 		return nil
 	}
 	digests := map[int64][sha256.Size]byte{}
-	err := ours.Each(record.Limits{}, func(r *record.Record) error {
+	err := each(ours, memory, func(r *record.Record) error {
 		digests[r.Offset] = digestOf(r)
 		return nil
 	})
 	if err == nil {
-		err = theirs.Each(record.Limits{}, func(r *record.Record) error {
+		err = each(theirs, memory, func(r *record.Record) error {
 			if want, ok := digests[r.Offset]; ok && digestOf(r) != want {
 				return diverged
 			}
 			return nil
 		})
 	}
-	if err != nil && stateOf(err) != Diverged {
+	if err != nil && stateOf(err) != Diverged && stateOf(err) != Paused {
 		return stop(Corrupt, fmt.Errorf("cannot compare the batch at offset %d with the source's: %w", ours.BaseOffset(), err))
 	}
 	return err

@@ -146,7 +146,7 @@ func TestCompare(t *testing.T) {
 		"begins later":        {at(11, "b", "c"), true},
 		"ends later":          {at(10, "a", "b", "c", "d"), true},
 	} {
-		if err := compare(ours, []record.Batch{c.theirs}); (err != nil) != c.diverged || err != nil && stateOf(err) != Diverged {
+		if err := compare(ours, []record.Batch{c.theirs}, nil); (err != nil) != c.diverged || err != nil && stateOf(err) != Diverged {
 			t.Errorf("%s: %v", name, err)
 		}
 	}

@@ -39,8 +39,6 @@ type copier struct {
 	last     record.Batch // until then: the header of the last batch with records, to compare
 	probing  bool         // the source showed nothing at that batch, so the next fetch asks whether its log reaches ours
 	skipTo   int64        // the source has deleted what is before this offset
-	checking bool         // the fetches read the source again, for check
-	checked  int64        // up to this offset
 	retryAt  time.Time
 	pause    time.Duration
 
@@ -65,8 +63,8 @@ func (c *copier) prepare() (err error) {
 	if c.last != nil && !c.probing {
 		c.from = c.last.LastOffset()
 	}
-	if c.checking {
-		c.from = max(c.checked, c.offsets.Start, c.skipTo)
+	if c.isChecking() {
+		c.from = max(c.stream.check.next, c.offsets.Start, c.skipTo)
 	}
 	return err
 }
@@ -76,7 +74,8 @@ func (c *copier) fail(ctx context.Context, err error) {
 	if ctx.Err() != nil {
 		return
 	}
-	c.verified, c.last, c.probing, c.checking, c.skipTo = false, nil, false, false, 0
+	c.verified, c.last, c.probing, c.skipTo = false, nil, false, 0
+	c.endCheck()
 	c.pause = longer(c.pause)
 	c.retryAt = c.stream.node.o.Now().Add(c.pause)
 	state := stateOf(err)
@@ -163,8 +162,8 @@ func (c *copier) copy(ctx context.Context, t *raftmeta.Topic, p *kmsg.FetchRespo
 		c.update(func(r *report) { r.state, r.detail = Starting, "" })
 		return nil
 	}
-	if c.checking {
-		return c.check(ctx, t, got)
+	if c.stream.node.o.Now().Sub(c.snapshot().heard) > blindAfter {
+		c.update(func(r *report) { r.blind = true })
 	}
 	appendError := c.append(ctx, t, got)
 	if appendError != nil && stateOf(appendError) != Paused {
@@ -174,17 +173,24 @@ func (c *copier) copy(ctx context.Context, t *raftmeta.Topic, p *kmsg.FetchRespo
 	if err := cmp.Or(appendError, c.followStart(ctx, t, got.start)); err != nil {
 		return stop(Paused, err)
 	}
+	if c.isChecking() {
+		return c.continueCheck(ctx, t, got, sent)
+	}
 	if c.pause > 0 && got.next <= c.offsets.End && got.end > c.offsets.End {
 		return nil // only an append shows that the cause of the last error has gone
 	}
 	caughtUp := max(got.next, c.offsets.End) >= got.end
-	c.pause, c.checking = 0, caughtUp && isListed(t, config.MirrorUnchecked, c.led.Number)
+	c.pause = 0
 	c.update(func(r *report) {
 		r.state, r.detail, r.sourceEnd, r.heard = Copying, "", got.end, sent
 		if caughtUp {
 			r.caughtUp = sent
 		}
+		r.blind = r.blind && !caughtUp && c.offsets.End > c.floor
 	})
+	if caughtUp && isListed(t, config.MirrorUnchecked, c.led.Number) {
+		return c.beginCheck(ctx, t)
+	}
 	return nil
 }
 
@@ -197,7 +203,7 @@ func (c *copier) verify(got fetched) error {
 	if err != nil {
 		return stop(Paused, err)
 	}
-	if err := compare(ours, got.batches); err != nil {
+	if err := compare(ours, got.batches, c.stream.unpacking); err != nil {
 		return err
 	}
 	c.verified, c.last = true, nil
@@ -229,9 +235,14 @@ func (c *copier) append(ctx context.Context, t *raftmeta.Topic, got fetched) err
 		return stop(Diverged, errors.New("the source's compaction may have removed the marker of a transaction that is still open here"))
 	}
 	if stale {
-		err = c.markStale(ctx, t)
+		err = c.markStale(ctx, t, "it was behind for longer than delete.retention.ms")
+	} else if c.snapshot().blind && c.host.Config().CleanupCompact && end > max(c.floor, got.start) && !got.isDense(end) {
+		err = c.requestCheck(ctx, t)
 	}
-	got, deleted = got.without(c.skipTo), max(deleted, c.skipTo)
+	if err == nil {
+		got, err = got.without(c.skipTo, c.stream.unpacking)
+	}
+	deleted = max(deleted, c.skipTo)
 	if err == nil && deleted > max(end, c.floor) {
 		err = c.noteSkip(ctx, t, max(end, c.floor), deleted)
 	}
@@ -289,12 +300,12 @@ func (c *copier) mayBeStale(ctx context.Context, t *raftmeta.Topic, got fetched)
 	return mayHavePurged(c.host.Config()) || mayHavePurged(source)
 }
 
-func (c *copier) markStale(ctx context.Context, t *raftmeta.Topic) error {
+func (c *copier) markStale(ctx context.Context, t *raftmeta.Topic, reason string) error {
 	if t.Config[config.MirrorStale] != "" {
 		return nil
 	}
-	c.stream.node.o.Logger.Warn("a compacted mirror topic was behind for longer than delete.retention.ms, and may keep deleted records",
-		"log", c.host.Replica.Log().Ident().String())
+	c.stream.node.o.Logger.Warn("a compacted mirror topic is stale, and may keep records that its source has deleted",
+		"log", c.host.Replica.Log().Ident().String(), "reason", reason)
 	return c.stream.node.changeConfig(ctx, t, raftmeta.ConfigOp{Key: config.MirrorStale, Value: "true"})
 }
 

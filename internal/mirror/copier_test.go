@@ -90,7 +90,7 @@ func TestAnEmptiedMarkerEndsItsTransaction(t *testing.T) {
 	}
 	record.Batch(commit).Stamp(7, 0)
 	adopt(commit)
-	if err := compare(commit, got.batches); err != nil {
+	if err := compare(commit, got.batches, nil); err != nil {
 		t.Errorf("a marker that was copied before it was emptied: %v", err)
 	}
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/deadline"
+	"github.com/chronik-stream/chronik/internal/limits/budget"
 	"github.com/chronik-stream/chronik/internal/uuid"
 	"github.com/chronik-stream/chronik/raftmeta"
 )
@@ -51,11 +52,16 @@ type stream struct {
 	buf     []byte
 	served  time.Time // the last response that was not empty
 
-	configs map[string]sourceConfigs // read after the last response
+	configs   map[string]sourceConfigs // read after the last response
+	unpacking *budget.Meter            // for the batches of one response
+	check     check
 }
 
 func newStream(l *link, broker int32) *stream {
-	return &stream{link: l, node: l.node, remote: l.remote, broker: l.remote.Broker(int(broker)), acked: make(signal, 1), served: l.node.o.Now()}
+	return &stream{
+		link: l, node: l.node, remote: l.remote, broker: l.remote.Broker(int(broker)), acked: make(signal, 1), served: l.node.o.Now(),
+		unpacking: l.node.o.Memory.Meter(l.tenant),
+	}
 }
 
 func (s *stream) add(led leadership, r route) {
@@ -63,6 +69,7 @@ func (s *stream) add(led leadership, r route) {
 }
 
 func (s *stream) run(ctx context.Context) {
+	defer s.check.memory.Release()
 	slices.SortFunc(s.copiers, func(a, b *copier) int {
 		return cmp.Or(cmp.Compare(a.topic, b.topic), cmp.Compare(a.led.Number, b.led.Number))
 	})
@@ -137,6 +144,7 @@ func (s *stream) fetch(ctx context.Context, ready []*copier, wait time.Duration)
 		return stop(Paused, fmt.Errorf("no memory for a fetch: %w", err))
 	}
 	defer held.Release()
+	defer s.unpacking.Release()
 	sent := s.node.o.Now()
 	answer, err := s.broker.Request(ctx, fetchRequest(ready, int32(size), s.pollTime(wait, largest)))
 	if err != nil {

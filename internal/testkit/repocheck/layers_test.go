@@ -69,7 +69,7 @@ var components = map[string]component{
 	"index/chunk":    {4, "index/invert index/inverted index/schema internal/schemas/schemaid"},
 	"index/dsl":      {4, "index/internal"},
 	"index/exec":     {4, "index/dsl index/inverted index/schema index/internal"},
-	"index/follow": {4, `index/chunk index/schema internal/storage/tier partition partition/log wire/record
+	"index/follow": {4, `index/chunk index/schema internal/storage/batches internal/storage/tier partition partition/log wire/record
 		internal/schemas/schemaid internal/schemas/serde`},
 	"index": {4, "index/chunk index/dsl index/exec index/follow index/schema"},
 

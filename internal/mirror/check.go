@@ -1,0 +1,210 @@
+package mirror
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"hash/fnv"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/chronik-stream/chronik/internal/config"
+	"github.com/chronik-stream/chronik/internal/limits/budget"
+	"github.com/chronik-stream/chronik/partition/log"
+	"github.com/chronik-stream/chronik/raftmeta"
+	"github.com/chronik-stream/chronik/wire/record"
+)
+
+// mayBeStale relies on the source keeping each tombstone for its current delete.retention.ms after the mirror has fallen
+// behind. That does not hold in two cases:
+//
+//   - Before Kafka 3.1 (KIP-534), the time counts from when the tombstone's segment was written. So during a first copy,
+//     two quick compactions can remove a record that has been copied, and then its old tombstone, which has not.
+//   - An administrator can lower the config and restore it while the mirror is not connected.
+//
+// A gap in the offsets proves nothing, because most only held older values. Instead, such a partition is listed in
+// mirror.unchecked, and its leader reads the source again when it has caught up. A tombstone was missed if the source has
+// removed a record that is the last one of its key here.
+
+const (
+	// blindAfter is the time without a response after which the source's configs may have changed unnoticed.
+	blindAfter = 5 * time.Second
+	// keyBytes is the memory of an element of check.removed.
+	keyBytes = 32
+)
+
+// check is the second read of a partition. A stream runs one at a time, which bounds their memory.
+type check struct {
+	of      *copier
+	next    int64
+	removed map[uint64]struct{} // hashes of the keys whose last record before next is not at the source
+	memory  budget.Reservation
+}
+
+// lacksDeleteHorizon reports whether any broker of the source may be older than Kafka 3.1.
+func (r remote) lacksDeleteHorizon(ctx context.Context) bool {
+	ctx, cancel := context.WithTimeout(ctx, requestWait)
+	defer cancel()
+	brokers, err := kadm.NewClient(r.Client).ApiVersions(ctx)
+	return err != nil || slices.ContainsFunc(brokers.Sorted(), func(b kadm.BrokerApiVersions) bool {
+		newest, _ := b.KeyMaxVersion(kmsg.Fetch.Int16())
+		return newest < firstFetchWithIDs // which came with the same release
+	})
+}
+
+// allPartitions returns the first value of mirror.unchecked.
+func allPartitions(count int) string {
+	items := make([]string, count)
+	for number := range items {
+		items[number] = fmt.Sprint(number)
+	}
+	return strings.Join(items, ",")
+}
+
+// isListed reports whether a config that is a list of partitions has this one.
+func isListed(t *raftmeta.Topic, key string, number int32) bool {
+	list := t.Config[key]
+	return list != "" && strings.Contains(","+list+",", fmt.Sprint(",", number, ","))
+}
+
+func (c *copier) isChecking() bool { return c.stream.check.of == c }
+
+func (c *copier) endCheck() {
+	if c.isChecking() {
+		c.stream.check.memory.Release()
+		c.stream.check = check{}
+	}
+}
+
+// requestCheck has the partition checked from its start, also by a later leader.
+func (c *copier) requestCheck(ctx context.Context, t *raftmeta.Topic) error {
+	c.endCheck()
+	if isListed(t, config.MirrorUnchecked, c.led.Number) {
+		return nil
+	}
+	return c.stream.node.changeConfig(ctx, t, raftmeta.ConfigOp{Kind: raftmeta.ConfigAppend, Key: config.MirrorUnchecked, Value: fmt.Sprint(c.led.Number)})
+}
+
+func (c *copier) beginCheck(ctx context.Context, t *raftmeta.Topic) error {
+	if !c.host.Config().CleanupCompact || t.Config[config.MirrorStale] != "" || c.host.Replica.Log().EndOffset() <= c.floor {
+		return c.completeCheck(ctx, t, "")
+	}
+	if c.stream.check.of == nil {
+		memory, _ := c.stream.node.o.Memory.Try(t.Tenant, 0)
+		c.stream.check = check{of: c, removed: map[uint64]struct{}{}, memory: memory}
+	}
+	return nil
+}
+
+// continueCheck takes a response of the second read, whose new records are appended already. The check goes on to the
+// source's end, because any record may replace an earlier one.
+func (c *copier) continueCheck(ctx context.Context, t *raftmeta.Topic, got fetched, sent time.Time) error {
+	c.update(func(r *report) {
+		r.state, r.detail, r.heard = Starting, "checking the copy for missed tombstones", sent
+	})
+	k := &c.stream.check
+	if c.from > k.next { // the earlier records are deleted
+		clear(k.removed)
+	}
+	k.next = max(c.from, got.next)
+	err := eachCommitted(c.host.Replica.Log(), c.from, k.next, func(ours record.Batch) error {
+		return k.compare(ours, got.batches, c.stream.unpacking)
+	})
+	k.memory.Set(max(k.memory.Size(), keyBytes*int64(len(k.removed))))
+	switch {
+	case stateOf(err) == Paused:
+		return err
+	case err != nil:
+		return c.completeCheck(ctx, t, "it cannot be checked for missed tombstones: "+err.Error())
+	case k.memory.Size() > c.stream.node.o.Memory.Most()/4:
+		return c.completeCheck(ctx, t, "the node has too little memory to check it for missed tombstones")
+	case k.next < max(got.end, c.offsets.End):
+		return nil
+	case len(k.removed) > 0:
+		return c.completeCheck(ctx, t, fmt.Sprint("keys that the source no longer has: ", len(k.removed)))
+	}
+	return c.completeCheck(ctx, t, "")
+}
+
+// completeCheck stores the outcome. The topic is stale if there is a reason.
+func (c *copier) completeCheck(ctx context.Context, t *raftmeta.Topic, reason string) (err error) {
+	c.endCheck()
+	if reason != "" {
+		err = c.markStale(ctx, t, reason)
+	}
+	if err == nil {
+		err = c.stream.node.changeConfig(ctx, t, raftmeta.ConfigOp{Kind: raftmeta.ConfigSubtract, Key: config.MirrorUnchecked, Value: fmt.Sprint(c.led.Number)})
+	}
+	if err != nil {
+		return stop(Paused, err)
+	}
+	return nil
+}
+
+// eachCommitted visits the batches in [from, until) that have records, except those that are known to be aborted.
+func eachCommitted(l *log.Log, from, until int64, visit func(record.Batch) error) error {
+	for from < until {
+		view, err := l.ReadCommitted(from, l.EndOffset(), minFetchBytes)
+		if err == nil && view.Size() == 0 { // a transaction is open
+			view, err = l.Read(from, l.EndOffset(), minFetchBytes, true)
+		}
+		var data []byte
+		if err == nil {
+			data, err = view.Bytes(nil)
+		}
+		aborted := log.SetOf(view.Aborted())
+		view.Release()
+		if err != nil {
+			return stop(Paused, err)
+		}
+		if len(data) == 0 {
+			break
+		}
+		for len(data) > 0 && from < until && err == nil {
+			var b record.Batch
+			b, data, _ = record.Next(data) // Bytes has verified it
+			from = b.NextOffset()
+			if b.Count() > 0 && !b.IsControl() && b.BaseOffset() < until && !aborted.Has(b) {
+				err = visit(b)
+			}
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// compare updates removed for the next batch of the copy.
+func (k *check) compare(ours record.Batch, source []record.Batch, memory *budget.Meter) error {
+	i, found := slices.BinarySearchFunc(source, ours.BaseOffset(), func(b record.Batch, base int64) int { return cmp.Compare(b.BaseOffset(), base) })
+	whole := found && source[i].CRC() == ours.CRC()
+	if whole && len(k.removed) == 0 {
+		return nil
+	}
+	kept := map[int64]bool{}
+	if found && !whole {
+		err := each(source[i], memory, func(r *record.Record) error {
+			kept[r.Offset] = true
+			return nil
+		})
+		if err != nil {
+			return err
+		}
+	}
+	hash := fnv.New64a()
+	return each(ours, memory, func(r *record.Record) error {
+		hash.Reset()
+		hash.Write(r.Key)
+		if whole || kept[r.Offset] || r.Value == nil {
+			delete(k.removed, hash.Sum64())
+		} else if r.Key != nil { // compaction removes a record without a key
+			k.removed[hash.Sum64()] = struct{}{}
+		}
+		return nil
+	})
+}
