@@ -155,7 +155,7 @@ func TestShareGroupOutlivesItsRecords(t *testing.T) {
 		t.Errorf("fetched %q", got)
 	}
 	n.awaitLetters(`"" chronik-dlq-omitted=deleted`, `"" chronik-dlq-omitted=deleted`)
-	if got := n.metric("chronik_share_expired_records_total"); got != 1 {
+	if got := n.metric("chronik_share_expired_records_total"); got != 2 { // the released ones
 		t.Errorf("%v records are counted as expired", got)
 	}
 }

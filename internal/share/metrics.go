@@ -36,7 +36,7 @@ func newMetrics(reg prometheus.Registerer, n *Node) *metrics {
 		accepted:    counter("accepted_records", "Records that share consumers have accepted."),
 		deadLetters: counter("dead_letters", "Records written to dead letter topics."),
 		discarded:   counter("discarded_records", "Records that were rejected or used up their deliveries in a group without a dead letter topic."),
-		expired:     counter("expired_records", "Offsets that retention or a deletion removed before a share group had finished them."),
+		expired:     counter("expired_records", "Offsets that retention or a deletion removed before a share group had finished them, and retries that compaction removed."),
 	}
 }
 

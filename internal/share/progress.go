@@ -239,6 +239,11 @@ func (p *progress) acquire(picked []run, by *holder, until time.Time) {
 	if len(picked) == 0 {
 		return
 	}
+	for _, r := range picked {
+		if r.skip && r.first < p.next { // it was delivered before, so compaction has removed a record
+			p.counts.expired += min(r.end, p.next) - r.first
+		}
+	}
 	if end := picked[len(picked)-1].end; end > p.next {
 		p.spans = append(p.spans, span{first: p.next, end: end})
 		p.unfinished += end - p.next

@@ -54,8 +54,9 @@ type queue struct {
 	saving  bool    // a goroutine runs save
 	writing bool    // a goroutine runs writeDeadLetters
 
-	diskFull   bool // the last PutShare was rejected for lack of space, so no records are delivered
-	warnedFull time.Time
+	diskFull bool // the last PutShare was rejected for lack of space, so no records are delivered
+
+	warnedFull, warnedLoss time.Time
 }
 
 // A share-partition may always have freeRecords unfinished records. Each further one takes recordBytes of the budget.
@@ -98,6 +99,9 @@ func (q *queue) load(stored *raftmeta.Share, log partition.Offsets) {
 func (q *queue) begin() {
 	q.mu.Lock()
 	defer q.mu.Unlock()
+	if q.host.Config().CleanupCompact {
+		q.warn("a share group reads a compacted topic, so it skips the records that newer ones replace before it gets them")
+	}
 	if q.next < 0 {
 		q.node.o.Tasks.Go(q.startWithoutFetch)
 	} else if !q.settled {
@@ -130,6 +134,7 @@ func (q *queue) updateLocked() {
 		return
 	}
 	q.memory.Set(recordBytes * max(q.unfinished-freeRecords, 0))
+	q.warnOfLossesLocked()
 	q.node.metrics.add(q.counts)
 	q.counts = counts{}
 	if at := q.nextEvent(q.node.o.Now()); !at.IsZero() && (q.timerAt.IsZero() || at.Before(q.timerAt)) {
@@ -139,6 +144,18 @@ func (q *queue) updateLocked() {
 	if !q.writing && len(q.owedSpans(1)) > 0 {
 		q.writing = true
 		q.node.o.Tasks.Go(q.writeDeadLetters)
+	}
+}
+
+// warnOfLossesLocked logs the records that were finished without an accept or a dead letter, at most once a minute.
+func (q *queue) warnOfLossesLocked() {
+	if q.counts.expired+q.counts.discarded == 0 {
+		return
+	}
+	if now := q.node.o.Now(); now.Sub(q.warnedLoss) >= warnInterval {
+		q.warnedLoss = now
+		q.warn("a share group has given up records: expired by retention, a deletion or compaction, or discarded without a dead letter topic",
+			"expired", q.counts.expired, "discarded", q.counts.discarded)
 	}
 }
 
@@ -174,12 +191,9 @@ func (q *queue) tick() {
 
 // expireLocked releases the records whose locks have expired, and gives up those below the log start offset.
 func (q *queue) expireLocked(rules policy, start int64, now time.Time) {
-	changed := q.expireLocks(rules, now)
-	if q.trim(start) {
-		q.warn("retention or a deletion has removed records before a share group has finished them", "records", q.counts.expired)
-		changed = true
-	}
-	if changed {
+	released := q.expireLocks(rules, now)
+	trimmed := q.trim(start)
+	if released || trimmed {
 		q.saveLocked()
 	}
 }
