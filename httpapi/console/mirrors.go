@@ -16,6 +16,7 @@ type mirrorLine struct {
 	Lag            *int64       `json:"lag"` // null unless all partitions are being copied
 	Stops          []mirrorStop `json:"stops"`
 	Stale          bool         `json:"stale"`
+	Damaged        bool         `json:"damaged"`
 	SkippedOffsets int64        `json:"skipped_offsets"`
 	SyncFailed     bool         `json:"sync_failed"`
 	SyncDetail     string       `json:"sync_detail"`
@@ -70,6 +71,7 @@ func mirrorLineOf(t mirror.Topic, super bool) *mirrorLine {
 	}
 	for _, p := range t.Partitions {
 		line.SkippedOffsets += p.SkippedOffsets
+		line.Damaged = line.Damaged || p.Damage != ""
 		switch i := slices.IndexFunc(line.Stops, func(s mirrorStop) bool { return s.State == p.State }); {
 		case i >= 0:
 			line.Stops[i].Partitions++

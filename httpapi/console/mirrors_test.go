@@ -9,13 +9,13 @@ import (
 
 func TestOnlySuperUsersSeeTheDetailsOfAMirror(t *testing.T) {
 	status := mirror.Topic{Source: "old", State: mirror.Unreachable, Lag: -1, SyncError: "sync", Partitions: []mirror.Partition{
-		{State: mirror.Copying, SkippedOffsets: 3},
+		{State: mirror.Copying, SkippedOffsets: 3, Damage: "a segment is corrupt"},
 		{State: mirror.Unreachable, Detail: "address", SkippedOffsets: 4},
 		{State: mirror.SourceFile, Detail: "path"},
 		{State: mirror.Unreachable, Detail: "address"},
 	}}
 	want := &mirrorLine{
-		Source: "old", State: mirror.Unreachable, SkippedOffsets: 7, SyncFailed: true,
+		Source: "old", State: mirror.Unreachable, Damaged: true, SkippedOffsets: 7, SyncFailed: true,
 		Stops: []mirrorStop{{mirror.Unreachable, 2, ""}, {mirror.SourceFile, 1, ""}},
 	}
 	if got := mirrorLineOf(status, false); !reflect.DeepEqual(got, want) {

@@ -348,6 +348,7 @@ export interface MirrorLine {
   lag: number | null;
   stops: MirrorStop[];
   stale: boolean;
+  damaged: boolean;
   skipped_offsets: number;
   sync_failed: boolean;
   sync_detail: string;

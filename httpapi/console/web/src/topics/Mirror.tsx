@@ -33,6 +33,8 @@ function problemsOf(mirror: MirrorLine): { title: string; detail: string }[] {
       title: "The mirror is stale",
       detail: "It may have missed tombstones, and so may keep records that the source has deleted.",
     });
+  if (mirror.damaged)
+    problems.push({ title: "The mirror is damaged", detail: "Some records that were copied are corrupt or missing." });
   if (mirror.skipped_offsets > 0)
     problems.push({
       title: `The mirror lacks ${plural(mirror.skipped_offsets, "offset")}`,
