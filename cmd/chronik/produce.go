@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -40,7 +41,7 @@ type produceCmd struct {
 	encodeFlags
 
 	compacted     bool                      `kong:"-"` // known only for --input json
-	warning       atomic.Pointer[string]    `kong:"-"`
+	warnings      sync.Map                  `kong:"-"` // a set of a few fixed texts
 	matchesSchema func(value []byte) bool   `kong:"-"` // set by encoding
 	detectJSON    bool                      `kong:"-"`
 	shape         atomic.Pointer[jsonShape] `kong:"-"` // set by the reader of the input, unless that is divided by lines
@@ -96,8 +97,13 @@ func (c *produceCmd) Run(a *app) error {
 	if shape := c.shape.Load(); shape != nil && c.Input == "text" {
 		a.note("note", fmt.Sprintf("The input was read as %s. --input text makes a record of each line, and --input whole of everything.", *shape))
 	}
-	if warning := c.warning.Load(); warning != nil {
-		a.note("warning", *warning)
+	var warnings []string
+	for text := range c.warnings.Range {
+		warnings = append(warnings, text.(string))
+	}
+	slices.Sort(warnings)
+	for _, text := range warnings {
+		a.note("warning", text)
 	}
 	if c.Input == "text" && c.Schema == "" {
 		a.note("warning", sent.odd)
@@ -281,8 +287,7 @@ func (c *produceCmd) records(from io.Reader) nextRecord {
 	switch c.Input {
 	case "csv":
 		rows := newCSVRecords(from, c.KeyColumn, c.Delimiter, c.NoQuotes)
-		rows.untyped = c.Schema != ""
-		rows.onEmpty = func() { c.warn("Rows in which all cells are empty were skipped.") }
+		rows.untyped, rows.warn = c.Schema != "", c.warn
 		return rows.next
 	case "json":
 		parse, skipBlank = c.parseExported(), true
@@ -325,8 +330,8 @@ func (c *produceCmd) warnIfDecoded(r *kgo.Record, part string, data []byte, head
 	}
 }
 
-// warn keeps the first warning about the input, which is printed at the end.
-func (c *produceCmd) warn(text string) { c.warning.CompareAndSwap(nil, &text) }
+// warn keeps a warning about the input, which is printed once at the end.
+func (c *produceCmd) warn(text string) { c.warnings.LoadOrStore(text, nil) }
 
 // splits decides whether an input of one line, which is an array, is a list of records rather than the value of one.
 func (c *produceCmd) splits(array []byte) bool {

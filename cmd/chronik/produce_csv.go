@@ -28,14 +28,16 @@ type csvRecords struct {
 	noQuotes  bool        // rows only knows the delimiter
 	skipped   int         // lines that rows has not read
 	untyped   bool        // all cells stay strings, because a schema decides their types
-	onEmpty   func()      // may be nil; called for each skipped row that has cells
+	source    *returnSpotter
+	warn      func(string)
 	keyColumn string
 	columns   []string
 }
 
 // newCSVRecords guesses the delimiter if that is empty.
 func newCSVRecords(r io.Reader, keyColumn, delimiter string, noQuotes bool) *csvRecords {
-	c := &csvRecords{in: bufio.NewReaderSize(r, csvSample), keyColumn: keyColumn, noQuotes: noQuotes}
+	c := &csvRecords{source: &returnSpotter{Reader: r}, warn: func(string) {}, keyColumn: keyColumn, noQuotes: noQuotes}
+	c.in = bufio.NewReaderSize(c.source, csvSample)
 	sample := sampleOf(c.in)
 	if hint := excelDelimiter.FindSubmatch(sample); hint != nil {
 		delimiter, sample, c.skipped = cmp.Or(delimiter, string(hint[1])), sample[len(hint[0]):], 1
@@ -51,6 +53,18 @@ func newCSVRecords(r io.Reader, keyColumn, delimiter string, noQuotes bool) *csv
 	c.rows.FieldsPerRecord = -1
 	c.rows.TrimLeadingSpace = !unicode.IsSpace(c.rows.Comma) && bytes.Contains(header, []byte(string(c.rows.Comma)+" "))
 	return c
+}
+
+// returnSpotter notices carriage returns, which csv.Reader silently removes from the line breaks inside cells.
+type returnSpotter struct {
+	io.Reader
+	seen bool
+}
+
+func (r *returnSpotter) Read(p []byte) (int, error) {
+	n, err := r.Reader.Read(p)
+	r.seen = r.seen || bytes.IndexByte(p[:n], '\r') >= 0
+	return n, err
 }
 
 // sampleOf returns what has arrived once there are two lines, so that rows from a pipe or a terminal are not held back.
@@ -119,8 +133,8 @@ func (c *csvRecords) next() (*kgo.Record, int, error) {
 		case !utf8.ValidString(all) || strings.ContainsRune(all, 0):
 			return nil, line, errors.New(`not UTF-8: save the file as "CSV UTF-8"`)
 		case strings.TrimSpace(all) == "":
-			if c.onEmpty != nil && c.columns != nil && (len(row) > 1 || !c.noQuotes) {
-				c.onEmpty()
+			if c.columns != nil && (len(row) > 1 || !c.noQuotes) {
+				c.warn("Rows in which all cells are empty were skipped.")
 			}
 		case c.columns == nil:
 			if err := c.readHeader(row); err != nil {
@@ -129,6 +143,9 @@ func (c *csvRecords) next() (*kgo.Record, int, error) {
 		case len(c.columns) > 1 && slices.EqualFunc(trimCells(row), c.columns, func(a, b string) bool { return strings.TrimSpace(a) == b }):
 			// The header row is repeated, as in concatenated files.
 		default:
+			if c.source.seen && strings.Contains(all, "\n") {
+				c.warn(`Each line break inside a cell was stored as \n, without a carriage return.`)
+			}
 			record, err := c.record(row)
 			return record, line, err
 		}

@@ -116,6 +116,9 @@ func (e *exportReader) parse(line []byte) (*kgo.Record, error) {
 	if err != nil {
 		return nil, err
 	}
+	if p.Source == nil && p.Value == nil && !bytes.Contains(line, []byte(`"value"`)) {
+		e.warn(`Lines without the field "value" became tombstones, which delete their keys in a compacted topic.`)
+	}
 	if p.HeaderList == nil {
 		for _, key := range slices.Sorted(maps.Keys(p.Headers)) {
 			r.Headers = append(r.Headers, kgo.RecordHeader{Key: key, Value: []byte(p.Headers[key])})

@@ -145,6 +145,8 @@ func TestCommandsSayWhatTheyDoNotKeep(t *testing.T) {
 	for _, step := range [][3]string{
 		{"a,b\n,\n1,2\n", "produce t --input csv", "cells are empty were skipped"},
 		{"a\n\"\"\n1\n", "produce t --input csv", "cells are empty were skipped"},
+		{"a\n\"\"\n\"1\r\n2\"\n", "produce t --input csv", "without a carriage return"},
+		{`{"key":"k"}`, "produce t --input json", "became tombstones"},
 		{`{"key":"k","partition":0}` + "\n" + `{"key":"k","partition":1}`, "produce t --input json", "placed by their partition numbers"},
 		{`{"key":"k","timestamp":"2263-01-01T00:00:00Z"}`, "produce t --input json", "after 2262"},
 		{`{"key":"7","headers":{"__key_schema_id":"x"}}`, "produce t --input json", "add --key-schema"},
