@@ -33,6 +33,44 @@ func (n *testNode) writeKeyed(topic, lines string) {
 	}
 }
 
+// purge compacts a topic without keeping tombstones or markers, until so many records are left, and restores its configs.
+func (n *testNode) purge(topic string, left int) {
+	n.t.Helper()
+	before, _ := n.b.meta.Image().Topic("", topic)
+	n.alterTopic(topic, "cleanup.policy", "compact")
+	n.alterTopic(topic, "delete.retention.ms", "0")
+	replica, runs := n.replicaOf(topic), 0
+	until(n.t, topic+" is not compacted", func() bool { // each run needs a new segment, whose indexes are on disk
+		n.writeKeyed(topic, "f=filler")
+		testutil.Must(n.t, replica.Log().Roll())
+		stats, err := replica.Log().Compact(n.t.Context())
+		if err == nil && stats.SegmentsRead > 0 {
+			runs++
+		}
+		return runs >= 4 && len(withoutFillers(committedRecords(replica))) == left // a marker goes after its records
+	})
+	n.alterTopic(topic, "delete.retention.ms", "86400000")
+	n.alterTopic(topic, "cleanup.policy", before.Config["cleanup.policy"])
+}
+
+func withoutFillers(records []string) []string {
+	return slices.DeleteFunc(records, func(r string) bool { return strings.HasSuffix(r, ":filler") })
+}
+
+func (s *mirrorSite) isUnchecked(topic string) bool {
+	here, _ := s.b.meta.Image().Topic("", topic)
+	return here.Config[config.MirrorUnchecked] != ""
+}
+
+func (s *mirrorSite) expectStale(topic string, want bool) {
+	s.t.Helper()
+	s.awaitCopy(topic)
+	until(s.t, topic+" is not checked", func() bool { return !s.isUnchecked(topic) })
+	if stale := s.status(topic).Stale; stale != want {
+		s.t.Errorf("%s: stale is %t", topic, stale)
+	}
+}
+
 // The source removes all tombstones under a config that is set and undone during an outage of the mirror.
 func TestMirrorFindsMissedTombstonesAfterAnOutage(t *testing.T) {
 	t.Parallel()
@@ -48,12 +86,13 @@ func TestMirrorFindsMissedTombstonesAfterAnOutage(t *testing.T) {
 		"written-again":    {"a=1\n" + large, "a\na=2", 3, false},
 		"aborted":          {"a=1", "a=2\na=3", 1, false},
 		"whole-batch":      {"a=1\n" + large, "a\nb=1", 3, true},
+		"not-compacted":    {"a=1", "a\nb=1", 1, true},
 		"part-of-a-batch":  {"a=1 b=1", "b\nc=1", 2, true},
 		"among-overwrites": {large + "a=1 b=1 c=1", "a=2 b c=2", 4, true},
 	}
 	s := newMirrorSite(t, 1)
 	for topic, c := range cases {
-		s.source.createTopic(topic, 1, "cleanup.policy", "compact", "min.cleanable.dirty.ratio", "0")
+		s.source.createTopic(topic, 1, "cleanup.policy", map[bool]string{false: "compact", true: "delete"}[topic == "not-compacted"])
 		s.source.writeKeyed(topic, c.copied)
 	}
 	p := s.source.transactor("p", time.Minute)
@@ -61,41 +100,69 @@ func TestMirrorFindsMissedTombstonesAfterAnOutage(t *testing.T) {
 	p.want(nil, p.end(5, false))
 	p.await("CompleteAbort")
 	s.add(`"topics":".*"`)
-	isUnchecked := func(topic string) bool {
-		here, _ := s.b.meta.Image().Topic("", topic)
-		return here.Config[config.MirrorUnchecked] != ""
-	}
 	for topic := range cases {
 		s.awaitCopy(topic)
-		if isUnchecked(topic) {
+		if s.isUnchecked(topic) {
 			t.Errorf("%s: the first copy of a current source is read twice", topic)
 		}
 	}
 	s.outage("aborted", func() {
 		for topic, c := range cases {
 			s.source.writeKeyed(topic, c.missed)
-			s.source.alterTopic(topic, "delete.retention.ms", "0")
-			replica := s.source.replicaOf(topic)
-			until(t, topic+" is not compacted", func() bool { // each run needs a new segment, whose indexes are on disk
-				s.source.writeKeyed(topic, "f=filler")
-				testutil.Must(t, replica.Log().Roll())
-				_, err := replica.Log().Compact(t.Context())
-				left := slices.DeleteFunc(committedRecords(replica), func(r string) bool { return strings.HasSuffix(r, ":filler") })
-				return err == nil && len(left) == c.left
-			})
-			s.source.alterTopic(topic, "delete.retention.ms", "86400000")
+			s.source.purge(topic, c.left)
 		}
 	})
 	for topic, c := range cases {
-		s.awaitCopy(topic)
-		until(t, topic+" is not checked", func() bool { return !isUnchecked(topic) })
-		if stale := s.status(topic).Stale; stale != c.stale {
-			t.Errorf("%s: stale is %t", topic, stale)
-		}
+		s.expectStale(topic, c.stale)
 		s.source.writeKeyed(topic, "z=more")
 		s.awaitCopy(topic)
 		if here := committedRecords(s.replicaOf(topic)); !slices.ContainsFunc(here, func(r string) bool { return strings.HasSuffix(r, ":more") }) {
 			t.Errorf("%s: copying has not resumed", topic)
+		}
+	}
+}
+
+// A transactor writes the key k.
+func TestMirrorFindsMissedMarkersAfterAnOutage(t *testing.T) {
+	t.Parallel()
+	s := newMirrorSite(t, 1)
+	producers := map[string]*transactor{}
+	end := func(topic string, commit bool) {
+		p := producers[topic]
+		p.want(nil, p.end(5, commit))
+		p.await(map[bool]string{true: "CompleteCommit", false: "CompleteAbort"}[commit])
+	}
+	write := func(topic, value string) { producers[topic].want(nil, producers[topic].write(12, topic, value)) }
+	for _, topic := range []string{"aborted", "committed", "masked"} {
+		s.source.createTopic(topic, 1, "cleanup.policy", "compact")
+		producers[topic] = s.source.transactor(topic, time.Minute)
+	}
+	write("aborted", "first")
+	write("committed", "first")
+	s.source.writeKeyed("masked", "k=first")
+	s.add(`"topics":".*"`)
+	for topic := range producers {
+		s.awaitCopy(topic)
+	}
+	s.outage("masked", func() {
+		end("aborted", false)
+		write("aborted", "second")
+		end("aborted", true)
+		s.source.purge("aborted", 1)
+
+		s.source.writeKeyed("committed", "f=filler")
+		end("committed", true)
+		s.source.purge("committed", 1)
+
+		s.source.writeKeyed("masked", "k")
+		s.source.purge("masked", 0)
+		write("masked", "open")
+	})
+	s.expectStale("masked", true)
+	for topic, want := range map[string]string{"aborted": "2:second", "committed": "0:first"} {
+		s.expectStale(topic, false)
+		if got := withoutFillers(committedRecords(s.replicaOf(topic))); !slices.Equal(got, []string{want}) {
+			t.Errorf("%s has %v", topic, got)
 		}
 	}
 }

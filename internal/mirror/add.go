@@ -8,6 +8,7 @@ import (
 	"maps"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -69,7 +70,8 @@ func (n *Node) Add(ctx context.Context, req AddRequest) (AddResult, error) {
 	old := r.lacksDeleteHorizon(ctx)
 	for _, name := range names {
 		a := Addition{Name: name, Partitions: len(found.topics[name].Partitions), Result: "added"}
-		if old {
+		delete(state, config.MirrorUnchecked)
+		if old && strings.Contains(configs[name].values["cleanup.policy"], "compact") {
 			state[config.MirrorUnchecked] = allPartitions(a.Partitions)
 		}
 		if t, exists := n.o.Meta.Image().Topic(req.Tenant, name); exists {

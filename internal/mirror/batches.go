@@ -2,11 +2,9 @@ package mirror
 
 import (
 	"bytes"
-	"cmp"
 	"crypto/sha256"
 	"errors"
 	"fmt"
-	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -174,6 +172,7 @@ func (f fetched) isDense(end int64) bool {
 // writer appends batches through put, and fills the gaps between them. After an error it does nothing.
 type writer struct {
 	put       func([]byte) error
+	lost      []log.ProducerInfo // transactions to abort in the first gap
 	buf       []byte
 	base, end int64 // the offsets of buf
 	err       error
@@ -189,19 +188,13 @@ func (w *writer) write(got fetched) {
 }
 
 func (w *writer) fill(until int64) {
+	for ; w.end < until && len(w.lost) > 0; w.lost = w.lost[1:] {
+		w.push(abortAt(w.end, w.lost[0].ID, w.lost[0].Epoch))
+	}
 	for w.end < until && w.err == nil {
 		var empty []byte
 		empty, w.err = record.NewBuilder(record.Spec{BaseOffset: w.end, LastOffsetDelta: int32(min(until-w.end, maxSpan) - 1)}).Build(nil)
 		w.push(empty)
-	}
-}
-
-// abort ends open transactions in the first of the offsets that the source has deleted, because their markers may have
-// been there. Otherwise they would block consumers, and then take the outcome of their producer's next transaction.
-func (w *writer) abort(open []log.ProducerInfo) {
-	slices.SortFunc(open, func(a, b log.ProducerInfo) int { return cmp.Compare(a.TxnStartOffset, b.TxnStartOffset) })
-	for _, p := range open {
-		w.push(abortAt(w.end, p.ID, p.Epoch))
 	}
 }
 

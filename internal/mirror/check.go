@@ -24,7 +24,7 @@ import (
 //
 //   - Before Kafka 3.1 (KIP-534), the time counts from when the tombstone's segment was written. So during a first copy,
 //     two quick compactions can remove a record that has been copied, and then its old tombstone, which has not.
-//   - An administrator can lower the config and restore it while the mirror is not connected.
+//   - An administrator can lower that config, or turn compaction on, and undo it while the mirror is not connected.
 //
 // A gap in the offsets proves nothing, because most only held older values. Instead, such a partition is listed in
 // mirror.unchecked, and its leader reads the source again when it has caught up. A tombstone was missed if the source has
@@ -40,8 +40,9 @@ const (
 // check is the second read of a partition. A stream runs one at a time, which bounds their memory.
 type check struct {
 	of      *copier
-	next    int64
-	removed map[uint64]struct{} // hashes of the keys whose last record before next is not at the source
+	next    int64               // the source has been read up to this offset
+	judged  int64               // and the copy up to this one, which waits for open transactions
+	removed map[uint64]struct{} // hashes of the keys whose last record before judged is not at the source
 	memory  budget.Reservation
 }
 
@@ -90,7 +91,7 @@ func (c *copier) requestCheck(ctx context.Context, t *raftmeta.Topic) error {
 }
 
 func (c *copier) beginCheck(ctx context.Context, t *raftmeta.Topic) error {
-	if !c.host.Config().CleanupCompact || t.Config[config.MirrorStale] != "" || c.host.Replica.Log().EndOffset() <= c.floor {
+	if t.Config[config.MirrorStale] != "" || c.host.Replica.Log().EndOffset() <= c.floor {
 		return c.completeCheck(ctx, t, "")
 	}
 	if c.stream.check.of == nil {
@@ -109,9 +110,18 @@ func (c *copier) continueCheck(ctx context.Context, t *raftmeta.Topic, got fetch
 	k := &c.stream.check
 	if c.from > k.next { // the earlier records are deleted
 		clear(k.removed)
+		k.judged = c.from
 	}
 	k.next = max(c.from, got.next)
-	err := eachCommitted(c.host.Replica.Log(), c.from, k.next, func(ours record.Batch) error {
+	l, from := c.host.Replica.Log(), k.judged
+	k.judged = k.next
+	for _, open := range l.OpenTransactions() { // compaction at the source ignores their records too
+		k.judged = max(min(k.judged, open.TxnStartOffset), from)
+	}
+	err := eachCommitted(l, from, k.judged, func(ours record.Batch) error {
+		if ours.NextOffset() <= c.from { // its transaction was open when the source was read
+			return k.compare(ours, []record.Batch{ours}, c.stream.unpacking)
+		}
 		return k.compare(ours, got.batches, c.stream.unpacking)
 	})
 	k.memory.Set(max(k.memory.Size(), keyBytes*int64(len(k.removed))))
@@ -145,17 +155,14 @@ func (c *copier) completeCheck(ctx context.Context, t *raftmeta.Topic, reason st
 	return nil
 }
 
-// eachCommitted visits the batches in [from, until) that have records, except those that are known to be aborted.
+// eachCommitted visits the batches in [from, until) that have committed records. No transaction is open before until.
 func eachCommitted(l *log.Log, from, until int64, visit func(record.Batch) error) error {
 	for from < until {
-		view, err := l.ReadCommitted(from, l.EndOffset(), minFetchBytes)
-		if err == nil && view.Size() == 0 { // a transaction is open
-			view, err = l.Read(from, l.EndOffset(), minFetchBytes, true)
+		view, err := l.ReadCommitted(from, until, minFetchBytes)
+		if err != nil {
+			return stop(Paused, err)
 		}
-		var data []byte
-		if err == nil {
-			data, err = view.Bytes(nil)
-		}
+		data, err := view.Bytes(nil)
 		aborted := log.SetOf(view.Aborted())
 		view.Release()
 		if err != nil {
@@ -164,16 +171,16 @@ func eachCommitted(l *log.Log, from, until int64, visit func(record.Batch) error
 		if len(data) == 0 {
 			break
 		}
-		for len(data) > 0 && from < until && err == nil {
+		for len(data) > 0 {
 			var b record.Batch
 			b, data, _ = record.Next(data) // Bytes has verified it
 			from = b.NextOffset()
-			if b.Count() > 0 && !b.IsControl() && b.BaseOffset() < until && !aborted.Has(b) {
-				err = visit(b)
+			if b.Count() == 0 || b.IsControl() || aborted.Has(b) {
+				continue
 			}
-		}
-		if err != nil {
-			return err
+			if err := visit(b); err != nil {
+				return err
+			}
 		}
 	}
 	return nil

@@ -64,7 +64,7 @@ func (c *copier) prepare() (err error) {
 		c.from = c.last.LastOffset()
 	}
 	if c.isChecking() {
-		c.from = max(c.stream.check.next, c.offsets.Start, c.skipTo)
+		c.from = max(c.stream.check.next, c.host.Replica.Log().StartOffset(), c.skipTo)
 	}
 	return err
 }
@@ -221,22 +221,19 @@ func (c *copier) append(ctx context.Context, t *raftmeta.Topic, got fetched) err
 	if err != nil || got.next <= end {
 		return err
 	}
+	unsure := c.snapshot().blind || isListed(t, config.MirrorUnchecked, c.led.Number)
 	deleted := min(got.start, got.firstOffset()) // the source has nothing before it
-	var open []log.ProducerInfo
-	if deleted > end {
-		open = c.host.Replica.Log().OpenTransactions()
-	}
-	if int64(len(open)) > max(deleted-end, 0) { // one that stayed open would take the outcome of its producer's next transaction
-		return stop(Diverged, fmt.Errorf("the source has deleted offsets %d to %d, which may have ended any of %d open transactions, "+
-			"and are too few for their abort markers", end, deleted-1, len(open)))
-	}
 	stale := c.mayBeStale(ctx, t, got)
-	if stale && open == nil && len(c.host.Replica.Log().OpenTransactions()) > 0 {
+	if stale && deleted <= end && len(c.host.Replica.Log().OpenTransactions()) > 0 {
 		return stop(Diverged, errors.New("the source's compaction may have removed the marker of a transaction that is still open here"))
+	}
+	lost, err := c.lostTransactions(ctx, got, unsure)
+	if err != nil {
+		return err
 	}
 	if stale {
 		err = c.markStale(ctx, t, "it was behind for longer than delete.retention.ms")
-	} else if c.snapshot().blind && c.host.Config().CleanupCompact && end > max(c.floor, got.start) && !got.isDense(end) {
+	} else if c.snapshot().blind && end > max(c.floor, got.start) && !got.isDense(end) {
 		err = c.requestCheck(ctx, t)
 	}
 	if err == nil {
@@ -252,8 +249,7 @@ func (c *copier) append(ctx context.Context, t *raftmeta.Topic, got fetched) err
 	if err := c.followCompaction(ctx, t); err != nil {
 		return err
 	}
-	w := writer{buf: c.stream.buf[:0], base: end, end: end, put: c.put}
-	w.abort(open)
+	w := writer{buf: c.stream.buf[:0], base: end, end: end, put: c.put, lost: lost}
 	w.write(got)
 	c.stream.buf = w.buf
 	return w.err
@@ -304,7 +300,7 @@ func (c *copier) markStale(ctx context.Context, t *raftmeta.Topic, reason string
 	if t.Config[config.MirrorStale] != "" {
 		return nil
 	}
-	c.stream.node.o.Logger.Warn("a compacted mirror topic is stale, and may keep records that its source has deleted",
+	c.stream.node.o.Logger.Warn("a mirror topic is stale, and may keep records that its source has deleted",
 		"log", c.host.Replica.Log().Ident().String(), "reason", reason)
 	return c.stream.node.changeConfig(ctx, t, raftmeta.ConfigOp{Key: config.MirrorStale, Value: "true"})
 }

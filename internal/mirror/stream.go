@@ -309,6 +309,26 @@ func (s *stream) sourceConfig(ctx context.Context, t *raftmeta.Topic) (*config.T
 	return s.node.o.Settings.Topic(&current), s.configs[t.Name].err
 }
 
+// reread fetches a part of the source that has been copied already.
+func (s *stream) reread(ctx context.Context, c *copier, from int64) (fetched, error) {
+	req := fetchRequest([]*copier{c}, minFetchBytes, remoteWait)
+	req.Topics[0].Partitions[0].FetchOffset = from
+	resp, err := req.RequestWith(ctx, s.broker)
+	if err != nil {
+		return fetched{}, err
+	}
+	results, _ := resultsOf(resp)
+	p := results.of(c)
+	if p == nil || p.ErrorCode != 0 {
+		return fetched{}, fmt.Errorf("the source does not serve offset %d again", from)
+	}
+	got, err := parseFetched(p, from)
+	if err == nil && got.next <= from {
+		err = fmt.Errorf("the source sends nothing at offset %d", from)
+	}
+	return got, err
+}
+
 // listOffset asks for one end of the source's log, which a response with OFFSET_OUT_OF_RANGE does not carry.
 func (s *stream) listOffset(ctx context.Context, c *copier, which int64) (int64, error) {
 	ctx, cancel := context.WithTimeout(ctx, requestWait)
