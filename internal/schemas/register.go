@@ -159,9 +159,10 @@ const firstIDBesideMirrors = 1_000_000_000
 // hasOnlyLowIDs reports whether firstIDBesideMirrors is still free. Registrations in several subjects can race for it.
 func (v View) hasOnlyLowIDs() bool { return v.SchemaRegistry(v.Tenant).LastID < firstIDBesideMirrors }
 
+// hasMirrors also counts promoted topics, whose records keep the source's ids.
 func (v View) hasMirrors() bool {
 	for t := range v.Topics(v.Tenant) {
-		if config.IsMirror(t.Config) {
+		if config.IsMirror(t.Config) || t.Config[config.MirrorClusterID] != "" {
 			return true
 		}
 	}

@@ -146,7 +146,7 @@ func TestAnImportedSchemaIsCompatibleWithItself(t *testing.T) {
 	}
 }
 
-func TestConcurrentFirstRegistrationsBesideAMirror(t *testing.T) {
+func TestConcurrentFirstRegistrationsBesideAPromotedMirror(t *testing.T) {
 	r, meta, _ := registryWithOrder(t)
 	propose := func(cmd raftmeta.Command) raftmeta.Result {
 		result, err := meta.Propose(t.Context(), cmd)
@@ -160,7 +160,7 @@ func TestConcurrentFirstRegistrationsBesideAMirror(t *testing.T) {
 		ID: 1, Incarnation: uuid.ID{1}, StorageIDs: []uuid.ID{{1}}, KafkaHost: "host", KafkaPort: 1, Levels: raftmeta.SupportedLevels,
 	})
 	propose(&raftmeta.ActivateBroker{ID: 1, Epoch: broker.BrokerEpoch})
-	propose(&raftmeta.CreateTopic{ID: uuid.ID{2}, Name: "t", Assignments: [][]int32{{1}}, Config: map[string]string{config.MirrorSource: "old"}})
+	propose(&raftmeta.CreateTopic{ID: uuid.ID{2}, Name: "t", Assignments: [][]int32{{1}}, Config: map[string]string{config.MirrorClusterID: "old"}})
 
 	var winner Registered
 	q := requestOf(t, "loser", `"string"`, "")
