@@ -32,6 +32,7 @@ type csvRecords struct {
 	warn      func(string)
 	keyColumn string
 	columns   []string
+	isColumn  map[string]bool
 }
 
 // newCSVRecords guesses the delimiter if that is empty.
@@ -143,12 +144,32 @@ func (c *csvRecords) next() (*kgo.Record, int, error) {
 		case len(c.columns) > 1 && slices.EqualFunc(trimCells(row), c.columns, func(a, b string) bool { return strings.TrimSpace(a) == b }):
 			// The header row is repeated, as in concatenated files.
 		default:
-			if c.source.seen && strings.Contains(all, "\n") {
-				c.warn(`Each line break inside a cell was stored as \n, without a carriage return.`)
-			}
+			c.warnIfOdd(row)
 			record, err := c.record(row)
 			return record, line, err
 		}
+	}
+}
+
+// warnIfOdd reports the signs that a row will not be stored as its author meant it.
+func (c *csvRecords) warnIfOdd(row []string) {
+	names := 0
+	for _, cell := range row {
+		if c.isColumn[strings.TrimSpace(cell)] {
+			names++
+		}
+		if c.source.seen && strings.Contains(cell, "\n") {
+			c.warn(`Each line break inside a cell was stored as \n, without a carriage return.`)
+		}
+		if c.rows.Comma == '\t' && strings.Contains(cell, "\n") && strings.Contains(cell, "\t") {
+			c.warn("Quotation marks joined several lines into one cell. If the file does not quote its cells, add --no-quotes.")
+		}
+	}
+	if names >= min(2, len(c.columns)) {
+		c.warn("A row that looks like another header row was stored as a record. The first header row named the cells of all rows.")
+	}
+	if len(row) < len(c.columns) {
+		c.warn("Rows with fewer cells than the header row got null for the rest. Check whether the input is truncated.")
 	}
 }
 
@@ -161,6 +182,7 @@ func trimCells(row []string) []string {
 }
 
 func (c *csvRecords) readHeader(row []string) error {
+	c.isColumn = map[string]bool{}
 	for i, name := range trimCells(row) {
 		name = strings.TrimSpace(name)
 		switch {
@@ -168,12 +190,12 @@ func (c *csvRecords) readHeader(row []string) error {
 			return fmt.Errorf("column %d has no name in the header row", i+1)
 		case strings.ContainsRune(name, '\r'):
 			return errors.New("lines end with carriage returns only: save the file with line feeds")
-		case slices.Contains(c.columns, name):
+		case c.isColumn[name]:
 			return fmt.Errorf("the header row has two columns named %q", name)
 		}
-		c.columns = append(c.columns, name)
+		c.columns, c.isColumn[name] = append(c.columns, name), true
 	}
-	if c.keyColumn != "" && !slices.Contains(c.columns, c.keyColumn) {
+	if c.keyColumn != "" && !c.isColumn[c.keyColumn] {
 		return fmt.Errorf("--key-column: the header row has no column %q, only %q", c.keyColumn, c.columns)
 	}
 	return nil
