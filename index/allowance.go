@@ -34,8 +34,9 @@ type billedQuestion struct{ question }
 type billedFinding struct{ finding }
 
 func (f *billedFinding) code(c *coder) {
-	f.finding.code(c)
+	f.codeResult(c)
 	c.duration(&f.work)
+	f.codeSchemas(c)
 }
 
 func (s *Searcher) billHere(ctx context.Context, q *billedQuestion) (*billedFinding, error) {

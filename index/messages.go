@@ -86,9 +86,24 @@ type finished struct {
 	IndexedTo     int64
 	HighWatermark int64
 	Lag           time.Duration
+	LacksSchemas  bool // see chunk.Info; only for a Topic that is Copied
 }
 
 func (f *finding) code(c *coder) {
+	f.codeResult(c)
+	f.codeSchemas(c)
+}
+
+// codeSchemas ends a message. Only a cluster without nodes of release 0.3 has copied topics, so those never get this part.
+func (f *finding) codeSchemas(c *coder) {
+	if c.reading && len(c.buf) > 0 || slices.ContainsFunc(f.Parts, func(p finished) bool { return p.LacksSchemas }) {
+		for i := range f.Parts {
+			c.bool(&f.Parts[i].LacksSchemas)
+		}
+	}
+}
+
+func (f *finding) codeResult(c *coder) {
 	list(c, &f.Parts, func(p *finished) {
 		c.bool(&p.Absent)
 		c.string(&p.Failure)

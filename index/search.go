@@ -34,6 +34,8 @@ type Topic struct {
 	Partitions   []Replicas
 
 	ReplicationFactor int
+	// Copied marks a mirror topic, or a promoted one. Its records name the schemas of another registry.
+	Copied bool
 }
 
 // Replicas lists the nodes that have a partition.

@@ -46,10 +46,16 @@ func (g *gathering) show(ctx context.Context, found *exec.Partial) (*Answer, err
 		slices.ContainsFunc(g.targets, func(t *target) bool { return t.unread })
 	for _, t := range g.targets {
 		a.Shards = append(a.Shards, t.shard())
+		if t.LacksSchemas {
+			a.Warnings = append(a.Warnings, "topic "+t.topic.Name+" has records that seem to name a schema which the registry lacks, "+
+				"so their fields are not searched; if its source has a registry, run `chronik schema import`")
+		}
 		if !t.Absent {
 			a.Snapshot = append(a.Snapshot, dsl.PartitionOffset{Topic: t.topic.Name, Partition: t.id.Partition, Offset: seen(g.search, t)})
 		}
 	}
+	a.Warnings = slices.Compact(a.Warnings) // the targets of a topic are adjacent
+
 	if !a.Partial() { // otherwise the missing partitions may have them
 		a.Unknown = g.stillUnknown(ctx)
 	}

@@ -97,7 +97,11 @@ func (v *visit) addTopic(t *topicPart) {
 			plan = made
 			v.nothing = append(v.nothing, plan.Nothing())
 		}
-		v.parts = append(v.parts, v.addShard(shard, plan, mapping, exec.Info{Topic: t.Name, Partition: partition}))
+		f := v.addShard(shard, plan, mapping, exec.Info{Topic: t.Name, Partition: partition})
+		if f.LacksSchemas { // in other topics, that is binary data which only looks like a schema id
+			f.LacksSchemas = slices.ContainsFunc(v.s.o.Cluster.Topics(shard.Partition().Tenant), func(known *Topic) bool { return known.ID == t.ID && known.Copied })
+		}
+		v.parts = append(v.parts, f)
 	}
 }
 
@@ -129,7 +133,7 @@ func (v *visit) addShard(shard *follow.Shard, plan *exec.Plan, mapping *schema.M
 			}
 			info.LogStart = max(start, from)
 		}
-		f.End = max(f.End, part.End)
+		f.End, f.LacksSchemas = max(f.End, part.End), f.LacksSchemas || part.LacksSchemas
 		omitted = append(omitted, part.Omitted)
 		_ = v.memory.Add(partitionCost + fieldCost*int64(len(part.Mapping.Learned()))) // searchHere checks the Meter
 		info.Base, info.End = part.Base, part.End

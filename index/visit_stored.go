@@ -53,7 +53,7 @@ func (s *Searcher) awaitCatalogs(ctx context.Context, q *question) {
 // addStored adds the chunks in tiered storage that may have hits.
 func (v *visit) addStored(f *finished, c *follow.Cover, of piece, mapping *schema.Mapping) {
 	for _, stored := range c.Stored {
-		f.End = max(f.End, stored.End)
+		f.End, f.LacksSchemas = max(f.End, stored.End), f.LacksSchemas || stored.Schemas != nil && stored.Schemas.Lacks()
 		_ = v.memory.Add(partitionCost) // searchHere checks the Meter
 		p := of
 		p.stored, p.mapping = stored.StoredChunk, mapping

@@ -24,7 +24,8 @@ func (s keySearcher) SavedSearches() *savedsearch.Service { return s.n.saved }
 func (s keySearcher) Search(ctx context.Context, r index.Request) (*index.Answer, error) {
 	answer, err := s.Searcher.Search(ctx, r)
 	if err == nil {
-		answer.Warnings, _ = s.n.warnings(ctx, r.Who.Tenant, answer.Shards)
+		ofLogs, _ := s.n.warnings(ctx, r.Who.Tenant, answer.Shards)
+		answer.Warnings = append(ofLogs, answer.Warnings...)
 	}
 	return answer, err
 }

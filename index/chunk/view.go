@@ -25,6 +25,8 @@ type Info struct {
 	Omitted    Range // covers the records that were left out of the index; see Batch.Omitted
 	// StaleSchemas means that schemas that its records refer to were added or removed. The chunk is then rebuilt.
 	StaleSchemas bool
+	// LacksSchemas means that some records name a schema that does not exist, so their fields are not indexed.
+	LacksSchemas bool
 
 	// The inclusive range of its documents' timestamps, in Unix ms, ignoring documents without one. Min is greater than
 	// Max if there are none. Untimed means that at least one document has no timestamp.
@@ -122,7 +124,7 @@ func (p *Part) describe(st state, mapping *schema.Mapping, end int64, sealed boo
 	c := p.chunk
 	p.Info = Info{
 		Base: max(c.base, st.Low), End: min(st.Next, end), Sealed: sealed, Omitted: st.Omitted,
-		Checkpoint: st.Checkpoint, StaleSchemas: c.decodedOtherwise(&st),
+		Checkpoint: st.Checkpoint, StaleSchemas: c.decodedOtherwise(&st), LacksSchemas: st.Schemas.Lacks(),
 		Docs: st.Docs, InputBytes: st.InputBytes,
 		MinTimestamp: st.MinTimestamp, MaxTimestamp: st.MaxTimestamp, Untimed: st.Untimed,
 		EventTimes: st.EventTimes, Fields: st.Fields, Mapping: mapping,

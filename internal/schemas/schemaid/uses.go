@@ -92,6 +92,16 @@ func (u Uses) Union(later Uses) Uses {
 	return u
 }
 
+// Lacks reports whether some of the records name a schema that did not exist.
+func (u Uses) Lacks() bool {
+	for _, sum := range u.Sums {
+		if sum == Missing {
+			return true
+		}
+	}
+	return false
+}
+
 // Stale reports whether some of the records would be decoded differently now.
 func (u Uses) Stale(r Registry) bool {
 	for ref, sum := range u.Sums {
