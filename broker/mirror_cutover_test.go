@@ -412,7 +412,7 @@ func TestDamagedMirrorIsNotPromoted(t *testing.T) {
 	s.command("/promote", `"topics":"t"`, http.StatusConflict, "is damaged here")
 }
 
-func TestStaleMirrorStopsAtAnOpenTransaction(t *testing.T) {
+func TestStaleMirrorAbortsATransactionThatLostItsRecords(t *testing.T) {
 	t.Parallel()
 	s := newMirrorSite(t, 1)
 	s.source.createTopic("t", 1, "cleanup.policy", "compact", "delete.retention.ms", "1")
@@ -431,5 +431,10 @@ func TestStaleMirrorStopsAtAnOpenTransaction(t *testing.T) {
 			return err == nil && len(committedRecords(s.source.replicaOf("t"))) == 1
 		})
 	})
-	s.awaitState("t", mirror.Diverged)
+	p.want(nil, p.write(12, "t", "next"))
+	p.want(nil, p.end(5, true))
+	s.expectCommitted("t", "3:c", "4:next")
+	if !s.status("t").Stale {
+		t.Error("the topic is not stale")
+	}
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/config"
+	"github.com/chronik-stream/chronik/internal/mirror"
 	"github.com/chronik-stream/chronik/internal/testkit/testutil"
 	"github.com/chronik-stream/chronik/wire/record"
 )
@@ -103,7 +104,7 @@ func TestMirrorFindsMissedTombstonesAfterAnOutage(t *testing.T) {
 	for topic := range cases {
 		s.awaitCopy(topic)
 		if s.isUnchecked(topic) {
-			t.Errorf("%s: the first copy of a current source is read twice", topic)
+			t.Errorf("%s: a log without gaps is read twice", topic)
 		}
 	}
 	s.outage("aborted", func() {
@@ -133,13 +134,15 @@ func TestMirrorFindsMissedMarkersAfterAnOutage(t *testing.T) {
 		p.await(map[bool]string{true: "CompleteCommit", false: "CompleteAbort"}[commit])
 	}
 	write := func(topic, value string) { producers[topic].want(nil, producers[topic].write(12, topic, value)) }
-	for _, topic := range []string{"aborted", "committed", "masked"} {
-		s.source.createTopic(topic, 1, "cleanup.policy", "compact")
+	for _, topic := range []string{"aborted", "committed", "masked", "kept"} {
+		s.source.createTopic(topic, 1, "cleanup.policy", "compact,delete")
 		producers[topic] = s.source.transactor(topic, time.Minute)
 	}
 	write("aborted", "first")
 	write("committed", "first")
+	write("kept", "first")
 	s.source.writeKeyed("masked", "k=first")
+	s.add(`"topics":"kept","keep":true`)
 	s.add(`"topics":".*"`)
 	for topic := range producers {
 		s.awaitCopy(topic)
@@ -154,10 +157,16 @@ func TestMirrorFindsMissedMarkersAfterAnOutage(t *testing.T) {
 		end("committed", true)
 		s.source.purge("committed", 1)
 
+		s.source.writeKeyed("kept", "f=filler")
+		end("kept", true)
+		s.source.purge("kept", 1)
+		s.source.deleteBefore("kept", 1)
+
 		s.source.writeKeyed("masked", "k")
 		s.source.purge("masked", 0)
 		write("masked", "open")
 	})
+	s.awaitState("kept", mirror.Diverged)
 	s.expectStale("masked", true)
 	for topic, want := range map[string]string{"aborted": "2:second", "committed": "0:first"} {
 		s.expectStale(topic, false)

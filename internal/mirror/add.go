@@ -8,7 +8,6 @@ import (
 	"maps"
 	"slices"
 	"strconv"
-	"strings"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -67,13 +66,8 @@ func (n *Node) Add(ctx context.Context, req AddRequest) (AddResult, error) {
 	state[config.MirrorClusterID] = found.clusterID
 	configs := readConfigs(ctx, r, names)
 	starts := r.starts(ctx, names)
-	old := r.lacksDeleteHorizon(ctx)
 	for _, name := range names {
 		a := Addition{Name: name, Partitions: len(found.topics[name].Partitions), Result: "added"}
-		delete(state, config.MirrorUnchecked)
-		if old && strings.Contains(configs[name].values["cleanup.policy"], "compact") {
-			state[config.MirrorUnchecked] = allPartitions(a.Partitions)
-		}
 		if t, exists := n.o.Meta.Image().Topic(req.Tenant, name); exists {
 			a.Result, a.Reason = "skipped", whyExists(t, found)
 		} else if err := n.create(ctx, req, found.topics[name], configs[name], starts, state); err != nil {

@@ -172,7 +172,7 @@ func (f fetched) isDense(end int64) bool {
 // writer appends batches through put, and fills the gaps between them. After an error it does nothing.
 type writer struct {
 	put       func([]byte) error
-	lost      []log.ProducerInfo // transactions to abort in the first gap
+	lost      []log.ProducerInfo // transactions to abort in the first free offsets
 	buf       []byte
 	base, end int64 // the offsets of buf
 	err       error

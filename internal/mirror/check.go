@@ -7,10 +7,6 @@ import (
 	"hash/fnv"
 	"slices"
 	"strings"
-	"time"
-
-	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/limits/budget"
@@ -19,23 +15,14 @@ import (
 	"github.com/chronik-stream/chronik/wire/record"
 )
 
-// mayBeStale relies on the source keeping each tombstone for its current delete.retention.ms after the mirror has fallen
-// behind. That does not hold in two cases:
-//
-//   - Before Kafka 3.1 (KIP-534), the time counts from when the tombstone's segment was written. So during a first copy,
-//     two quick compactions can remove a record that has been copied, and then its old tombstone, which has not.
-//   - An administrator can lower that config, or turn compaction on, and undo it while the mirror is not connected.
-//
-// A gap in the offsets proves nothing, because most only held older values. Instead, such a partition is listed in
-// mirror.unchecked, and its leader reads the source again when it has caught up. A tombstone was missed if the source has
-// removed a record that is the last one of its key here.
+// A gap in the source's offsets may have held the tombstone of a record that was copied earlier. The source's configs cannot
+// rule that out: an administrator can change and restore them unnoticed, and before Kafka 3.1 (KIP-534), two quick compactions
+// remove an old tombstone. But most gaps only held older values. So such a partition is listed in mirror.unchecked, and its
+// leader reads the source again when it has caught up. A tombstone was missed if the source has removed a record that is the
+// last one of its key here.
 
-const (
-	// blindAfter is the time without a response after which the source's configs may have changed unnoticed.
-	blindAfter = 5 * time.Second
-	// keyBytes is the memory of an element of check.removed.
-	keyBytes = 32
-)
+// keyBytes is the memory of an element of check.removed.
+const keyBytes = 32
 
 // check is the second read of a partition. A stream runs one at a time, which bounds their memory.
 type check struct {
@@ -44,26 +31,6 @@ type check struct {
 	judged  int64               // and the copy up to this one, which waits for open transactions
 	removed map[uint64]struct{} // hashes of the keys whose last record before judged is not at the source
 	memory  budget.Reservation
-}
-
-// lacksDeleteHorizon reports whether any broker of the source may be older than Kafka 3.1.
-func (r remote) lacksDeleteHorizon(ctx context.Context) bool {
-	ctx, cancel := context.WithTimeout(ctx, requestWait)
-	defer cancel()
-	brokers, err := kadm.NewClient(r.Client).ApiVersions(ctx)
-	return err != nil || slices.ContainsFunc(brokers.Sorted(), func(b kadm.BrokerApiVersions) bool {
-		newest, _ := b.KeyMaxVersion(kmsg.Fetch.Int16())
-		return newest < firstFetchWithIDs // which came with the same release
-	})
-}
-
-// allPartitions returns the first value of mirror.unchecked.
-func allPartitions(count int) string {
-	items := make([]string, count)
-	for number := range items {
-		items[number] = fmt.Sprint(number)
-	}
-	return strings.Join(items, ",")
 }
 
 // isListed reports whether a config that is a list of partitions has this one.
@@ -91,7 +58,7 @@ func (c *copier) requestCheck(ctx context.Context, t *raftmeta.Topic) error {
 }
 
 func (c *copier) beginCheck(ctx context.Context, t *raftmeta.Topic) error {
-	if t.Config[config.MirrorStale] != "" || c.host.Replica.Log().EndOffset() <= c.floor {
+	if t.Config[config.MirrorStale] != "" {
 		return c.completeCheck(ctx, t, "")
 	}
 	if c.stream.check.of == nil {
@@ -103,9 +70,9 @@ func (c *copier) beginCheck(ctx context.Context, t *raftmeta.Topic) error {
 
 // continueCheck takes a response of the second read, whose new records are appended already. The check goes on to the
 // source's end, because any record may replace an earlier one.
-func (c *copier) continueCheck(ctx context.Context, t *raftmeta.Topic, got fetched, sent time.Time) error {
+func (c *copier) continueCheck(ctx context.Context, t *raftmeta.Topic, got fetched) error {
 	c.update(func(r *report) {
-		r.state, r.detail, r.heard = Starting, "checking the copy for missed tombstones", sent
+		r.state, r.detail = Starting, "checking the copy for missed tombstones"
 	})
 	k := &c.stream.check
 	if c.from > k.next { // the earlier records are deleted

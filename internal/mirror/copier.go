@@ -162,9 +162,6 @@ func (c *copier) copy(ctx context.Context, t *raftmeta.Topic, p *kmsg.FetchRespo
 		c.update(func(r *report) { r.state, r.detail = Starting, "" })
 		return nil
 	}
-	if c.stream.node.o.Now().Sub(c.snapshot().heard) > blindAfter {
-		c.update(func(r *report) { r.blind = true })
-	}
 	appendError := c.append(ctx, t, got)
 	if appendError != nil && stateOf(appendError) != Paused {
 		return appendError
@@ -174,7 +171,7 @@ func (c *copier) copy(ctx context.Context, t *raftmeta.Topic, p *kmsg.FetchRespo
 		return stop(Paused, err)
 	}
 	if c.isChecking() {
-		return c.continueCheck(ctx, t, got, sent)
+		return c.continueCheck(ctx, t, got)
 	}
 	if c.pause > 0 && got.next <= c.offsets.End && got.end > c.offsets.End {
 		return nil // only an append shows that the cause of the last error has gone
@@ -186,7 +183,6 @@ func (c *copier) copy(ctx context.Context, t *raftmeta.Topic, p *kmsg.FetchRespo
 		if caughtUp {
 			r.caughtUp = sent
 		}
-		r.blind = r.blind && !caughtUp && c.offsets.End > c.floor
 	})
 	if caughtUp && isListed(t, config.MirrorUnchecked, c.led.Number) {
 		return c.beginCheck(ctx, t)
@@ -221,19 +217,14 @@ func (c *copier) append(ctx context.Context, t *raftmeta.Topic, got fetched) err
 	if err != nil || got.next <= end {
 		return err
 	}
-	unsure := c.snapshot().blind || isListed(t, config.MirrorUnchecked, c.led.Number)
-	deleted := min(got.start, got.firstOffset()) // the source has nothing before it
-	stale := c.mayBeStale(ctx, t, got)
-	if stale && deleted <= end && len(c.host.Replica.Log().OpenTransactions()) > 0 {
-		return stop(Diverged, errors.New("the source's compaction may have removed the marker of a transaction that is still open here"))
-	}
-	lost, err := c.lostTransactions(ctx, got, unsure)
+	lost, err := c.lostTransactions(ctx, t, got)
 	if err != nil {
 		return err
 	}
-	if stale {
+	deleted := min(got.start, got.firstOffset()) // the source has nothing before it
+	if c.mayBeStale(ctx, t, got) {
 		err = c.markStale(ctx, t, "it was behind for longer than delete.retention.ms")
-	} else if c.snapshot().blind && end > max(c.floor, got.start) && !got.isDense(end) {
+	} else if end > max(c.floor, got.start) && !got.isDense(end) {
 		err = c.requestCheck(ctx, t)
 	}
 	if err == nil {
@@ -284,8 +275,8 @@ func (a *appendAck) Acked(log.Appended, error) {
 	a.c.stream.acked.send()
 }
 
-// mayBeStale reports whether a response may lack a tombstone or a marker. That takes both a missing offset, and a lag long
-// enough for the source's compaction to have removed one.
+// mayBeStale reports whether a response is likely to lack a tombstone. That takes both a missing offset, and a lag long enough
+// for the source's compaction to have removed one. Unlike a check, it also covers the records that only mirror.keep retains.
 func (c *copier) mayBeStale(ctx context.Context, t *raftmeta.Topic, got fetched) bool {
 	if c.offsets.End <= c.floor || got.isDense(c.offsets.End) {
 		return false

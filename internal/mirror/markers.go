@@ -3,36 +3,44 @@ package mirror
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 
+	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/partition/log"
+	"github.com/chronik-stream/chronik/raftmeta"
 	"github.com/chronik-stream/chronik/wire/record"
 )
 
 // A transaction that is open at the end of the copy can lose its marker at the source before that is copied. It would then
-// block consumers, and take the outcome of its producer's next transaction. So the mirror aborts it in the gap:
+// block consumers, and take the outcome of its producer's next transaction. So the mirror aborts it in a gap:
 //
 //   - If the source has deleted the next offsets, the outcome is unknown, and the status reports the skipped offsets.
 //   - Compaction removes a marker only after all records of its transaction. They were then aborted or replaced, so the abort
-//     is right even if the marker is still to come.
+//     is right even if the marker is still to come. That does not hold for records that the source has deleted and mirror.keep
+//     retains, so the partition stops then.
 
-// lostTransactions returns the open transactions to abort in the first gap of a response, oldest first. unsure says that
-// the source may have removed markers sooner than its configs suggest.
-func (c *copier) lostTransactions(ctx context.Context, got fetched, unsure bool) (lost []log.ProducerInfo, err error) {
-	before, from, until := got.firstGap(c.offsets.End)
-	deleted := min(got.start, got.firstOffset()) > c.offsets.End
-	if from == until || !deleted && !unsure {
+// lostTransactions returns the open transactions to abort in the gaps of a response, in the order for that.
+func (c *copier) lostTransactions(ctx context.Context, t *raftmeta.Topic, got fetched) (lost []log.ProducerInfo, err error) {
+	end := c.offsets.End
+	before, found := got.beforeGap(end)
+	if !found {
 		return nil, nil
 	}
 	lost = withoutBatchIn(c.host.Replica.Log().OpenTransactions(), before)
 	slices.SortFunc(lost, func(a, b log.ProducerInfo) int { return cmp.Compare(a.TxnStartOffset, b.TxnStartOffset) })
-	if !deleted {
+	compacted := min(got.start, got.firstOffset()) <= end
+	if compacted {
 		lost, err = c.withoutRecordsAtSource(ctx, lost, got.start)
 	}
-	if err == nil && int64(len(lost)) > until-from {
-		err = stop(Diverged, fmt.Errorf("the source has removed offsets %d to %d, which may have ended any of %d open transactions, "+
-			"and are too few for their abort markers", from, until-1, len(lost)))
+	switch {
+	case err != nil || len(lost) == 0:
+	case compacted && lost[0].TxnStartOffset < got.start && t.Config[config.MirrorKeep] == "true":
+		err = stop(Diverged, errors.New("the source has deleted the records of a transaction that is open here, and may have removed its marker"))
+	case !got.arrange(lost, end):
+		err = stop(Diverged, fmt.Errorf("the offsets that the source has removed after %d may have ended any of %d open transactions, "+
+			"and are too few for their abort markers", end-1, len(lost)))
 	}
 	return lost, err
 }
@@ -58,13 +66,37 @@ func withoutBatchIn(open []log.ProducerInfo, list []record.Batch) []log.Producer
 	})
 }
 
-// firstGap returns the first offsets from end on that belong to no batch, which may be none, and the batches before them.
-func (f fetched) firstGap(end int64) (before []record.Batch, from, until int64) {
+// beforeGap returns the batches before the first offset from end on that belongs to no batch, if there is one.
+func (f fetched) beforeGap(end int64) (_ []record.Batch, found bool) {
 	for i, b := range f.batches {
 		if b.BaseOffset() > end {
-			return f.batches[:i], end, b.BaseOffset()
+			return f.batches[:i], true
 		}
 		end = b.NextOffset()
 	}
-	return f.batches, end, f.next
+	return f.batches, end < f.next
+}
+
+// arrange sorts transactions by their producer's next batch. It reports whether the gaps from end on then have an offset for
+// each before that batch.
+func (f fetched) arrange(lost []log.ProducerInfo, end int64) bool {
+	free, room := int64(0), map[int64]int64{} // the free offsets so far, and before each producer's next batch
+	for _, b := range f.batches {
+		free, end = free+b.BaseOffset()-end, b.NextOffset()
+		if _, seen := room[b.ProducerID()]; !seen {
+			room[b.ProducerID()] = free
+		}
+	}
+	for _, p := range lost {
+		if _, seen := room[p.ID]; !seen {
+			room[p.ID] = free + f.next - end
+		}
+	}
+	slices.SortStableFunc(lost, func(a, b log.ProducerInfo) int { return cmp.Compare(room[a.ID], room[b.ID]) })
+	for i, p := range lost {
+		if room[p.ID] <= int64(i) {
+			return false
+		}
+	}
+	return true
 }

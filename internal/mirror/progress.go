@@ -70,7 +70,6 @@ type report struct {
 	heard     time.Time // when that was requested
 	caughtUp  time.Time // when the log last had all that the source had; zero if it has not in this leader epoch
 	since     time.Time // when this leader epoch began
-	blind     bool      // the log has not caught up since a time in which the source's configs were unknown
 	syncError string    // of partition 0: why the topic's configs or partition count do not follow the source
 }
 
@@ -94,7 +93,7 @@ func (p *progress) snapshot() report {
 func (p *progress) fail(err error) (changed bool) {
 	p.update(func(r *report) {
 		changed = r.state != stateOf(err)
-		r.state, r.detail, r.blind = stateOf(err), fmt.Sprintf("%.400s", err), true
+		r.state, r.detail = stateOf(err), fmt.Sprintf("%.400s", err)
 	})
 	return changed
 }
