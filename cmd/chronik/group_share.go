@@ -153,7 +153,7 @@ func (c *groupResetCmd) resetShare(ctx context.Context, a *app, client *kgo.Clie
 		altered, err := adm.AlterShareGroupOffsets(ctx, c.Name, offsets)
 		switch err := cmp.Or(err, altered.Error()); {
 		case errors.Is(err, kerr.NonEmptyGroup):
-			return cmp.Or(explainOwed(ctx, client, c.Name, err), fmt.Errorf("%w: offsets can be moved only while the group has no members", err))
+			return cmp.Or(explainOwed(ctx, client, c.Name, err), errors.New("offsets can be moved only while the group has no members"))
 		case err != nil:
 			return groupError(c.Name, err)
 		}

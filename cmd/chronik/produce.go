@@ -88,12 +88,23 @@ func (c *produceCmd) Run(a *app) error {
 		from = a.input() // after a password that came first
 	}
 	sent := newLedger()
-	if err := c.produce(a, client, readInput(func() nextRecord { return encoded(c.records(from)) }), sent); err != nil {
+	err = c.produce(a, client, readInput(func() nextRecord { return encoded(c.records(from)) }), sent)
+	c.printNotes(a, sent) // also after an error, because the earlier records are stored
+	if err != nil {
 		if errors.Is(err, kerr.InvalidRecord) { // the client does not pass on the broker's message
 			err = fmt.Errorf("%w\n%s", err, c.demands(c.topicConfigs(a.ctx, client)))
 		}
 		return c.explained(err, sent)
 	}
+	if a.json {
+		return a.printJSON(map[string]any{"topic": c.Topic, "records": sent.records})
+	}
+	_, err = fmt.Fprintf(a.stderr, "Produced %s to %s.\n", counted(sent.records, "record"), c.Topic)
+	return err
+}
+
+// printNotes says what was unusual about the input.
+func (c *produceCmd) printNotes(a *app, sent *ledger) {
 	if shape := c.shape.Load(); shape != nil && c.Input == "text" {
 		a.note("note", fmt.Sprintf("The input was read as %s. --input text makes a record of each line, and --input whole of everything.", *shape))
 	}
@@ -108,11 +119,6 @@ func (c *produceCmd) Run(a *app) error {
 	if c.Input == "text" && c.Schema == "" {
 		a.note("warning", sent.odd)
 	}
-	if a.json {
-		return a.printJSON(map[string]any{"topic": c.Topic, "records": sent.records})
-	}
-	_, err = fmt.Fprintf(a.stderr, "Produced %s to %s.\n", counted(sent.records, "record"), c.Topic)
-	return err
 }
 
 // defaultBatchBytes is the default of max.message.bytes.

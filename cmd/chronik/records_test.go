@@ -147,7 +147,7 @@ func TestCommandsSayWhatTheyDoNotKeep(t *testing.T) {
 		{"a\n\"\"\n1\n", "produce t --input csv", "cells are empty were skipped"},
 		{"a\n\"\"\n\"1\r\n2\"\n", "produce t --input csv", "without a carriage return"},
 		{"a,b\n1,2\nb,a\n2,1\n", "produce t --input csv", "another header row"},
-		{"a,b\n1,2\n3", "produce t --input csv", "fewer cells"},
+		{"a,b\n1\n2,3,4", "produce t --input csv", "fewer cells"},
 		{"a\tb\n\"x\t1\ny\"\t2\n", "produce t --input csv", "joined several lines"},
 		{`{"key":"k"}`, "produce t --input json", "became tombstones"},
 		{`{"key":"k","partition":0}` + "\n" + `{"key":"k","partition":1}`, "produce t --input json", "placed by their partition numbers"},
