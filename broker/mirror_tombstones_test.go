@@ -134,7 +134,7 @@ func TestMirrorFindsMissedMarkersAfterAnOutage(t *testing.T) {
 		p.await(map[bool]string{true: "CompleteCommit", false: "CompleteAbort"}[commit])
 	}
 	write := func(topic, value string) { producers[topic].want(nil, producers[topic].write(12, topic, value)) }
-	for _, topic := range []string{"aborted", "committed", "masked", "kept"} {
+	for _, topic := range []string{"aborted", "committed", "masked", "kept", "kept-key"} {
 		s.source.createTopic(topic, 1, "cleanup.policy", "compact,delete")
 		producers[topic] = s.source.transactor(topic, time.Minute)
 	}
@@ -142,7 +142,8 @@ func TestMirrorFindsMissedMarkersAfterAnOutage(t *testing.T) {
 	write("committed", "first")
 	write("kept", "first")
 	s.source.writeKeyed("masked", "k=first")
-	s.add(`"topics":"kept","keep":true`)
+	s.source.writeKeyed("kept-key", "k=first")
+	s.add(`"topics":"kept.*","keep":true`)
 	s.add(`"topics":".*"`)
 	for topic := range producers {
 		s.awaitCopy(topic)
@@ -162,11 +163,16 @@ func TestMirrorFindsMissedMarkersAfterAnOutage(t *testing.T) {
 		s.source.purge("kept", 1)
 		s.source.deleteBefore("kept", 1)
 
+		s.source.writeKeyed("kept-key", "k")
+		s.source.purge("kept-key", 0)
+		s.source.deleteBefore("kept-key", 1)
+
 		s.source.writeKeyed("masked", "k")
 		s.source.purge("masked", 0)
 		write("masked", "open")
 	})
 	s.awaitState("kept", mirror.Diverged)
+	s.expectStale("kept-key", true)
 	s.expectStale("masked", true)
 	for topic, want := range map[string]string{"aborted": "2:second", "committed": "0:first"} {
 		s.expectStale(topic, false)

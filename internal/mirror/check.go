@@ -74,6 +74,9 @@ func (c *copier) continueCheck(ctx context.Context, t *raftmeta.Topic, got fetch
 	c.update(func(r *report) {
 		r.state, r.detail = Starting, "checking the copy for missed tombstones"
 	})
+	if keeps(t) && got.start > max(c.offsets.Start, c.floor) {
+		return c.completeCheck(ctx, t, "it keeps records that the source has deleted, so it cannot be checked for missed tombstones")
+	}
 	k := &c.stream.check
 	if c.from > k.next { // the earlier records are deleted
 		clear(k.removed)

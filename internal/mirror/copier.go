@@ -224,7 +224,7 @@ func (c *copier) append(ctx context.Context, t *raftmeta.Topic, got fetched) err
 	deleted := min(got.start, got.firstOffset()) // the source has nothing before it
 	if c.mayBeStale(ctx, t, got) {
 		err = c.markStale(ctx, t, "it was behind for longer than delete.retention.ms")
-	} else if end > max(c.floor, got.start) && !got.isDense(end) {
+	} else if end > c.floor && (end > got.start || keeps(t)) && !got.isDense(max(end, deleted)) {
 		err = c.requestCheck(ctx, t)
 	}
 	if err == nil {
@@ -276,7 +276,7 @@ func (a *appendAck) Acked(log.Appended, error) {
 }
 
 // mayBeStale reports whether a response is likely to lack a tombstone. That takes both a missing offset, and a lag long enough
-// for the source's compaction to have removed one. Unlike a check, it also covers the records that only mirror.keep retains.
+// for the source's compaction to have removed one.
 func (c *copier) mayBeStale(ctx context.Context, t *raftmeta.Topic, got fetched) bool {
 	if c.offsets.End <= c.floor || got.isDense(c.offsets.End) {
 		return false
@@ -326,10 +326,13 @@ func notedCaughtUp(t *raftmeta.Topic) int64 {
 	return ms
 }
 
+// keeps reports whether a topic retains records that its source has deleted.
+func keeps(t *raftmeta.Topic) bool { return t.Config[config.MirrorKeep] == "true" }
+
 // followStart deletes what the source has deleted. With mirror.keep, that is only what it had deleted before the copy
 // began.
 func (c *copier) followStart(ctx context.Context, t *raftmeta.Topic, start int64) error {
-	if t.Config[config.MirrorKeep] == "true" {
+	if keeps(t) {
 		start = c.floor
 	}
 	start = min(start, c.offsets.HighWatermark)

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/partition/log"
 	"github.com/chronik-stream/chronik/raftmeta"
 	"github.com/chronik-stream/chronik/wire/record"
@@ -24,25 +23,36 @@ import (
 // lostTransactions returns the open transactions to abort in the gaps of a response, in the order for that.
 func (c *copier) lostTransactions(ctx context.Context, t *raftmeta.Topic, got fetched) (lost []log.ProducerInfo, err error) {
 	end := c.offsets.End
-	before, found := got.beforeGap(end)
-	if !found {
+	if got.isDense(end) {
 		return nil, nil
 	}
-	lost = withoutBatchIn(c.host.Replica.Log().OpenTransactions(), before)
-	slices.SortFunc(lost, func(a, b log.ProducerInfo) int { return cmp.Compare(a.TxnStartOffset, b.TxnStartOffset) })
+	open := c.host.Replica.Log().OpenTransactions()
+	slices.SortFunc(open, func(a, b log.ProducerInfo) int { return cmp.Compare(a.TxnStartOffset, b.TxnStartOffset) })
+	if before, found := got.beforeGap(end); found {
+		lost = withoutBatchIn(slices.Clone(open), before)
+	}
 	compacted := min(got.start, got.firstOffset()) <= end
 	if compacted {
 		lost, err = c.withoutRecordsAtSource(ctx, lost, got.start)
 	}
 	switch {
-	case err != nil || len(lost) == 0:
-	case compacted && lost[0].TxnStartOffset < got.start && t.Config[config.MirrorKeep] == "true":
+	case err != nil:
+	case compacted && keeps(t) && got.abortsDeleted(open, lost):
 		err = stop(Diverged, errors.New("the source has deleted the records of a transaction that is open here, and may have removed its marker"))
 	case !got.arrange(lost, end):
 		err = stop(Diverged, fmt.Errorf("the offsets that the source has removed after %d may have ended any of %d open transactions, "+
 			"and are too few for their abort markers", end-1, len(lost)))
 	}
 	return lost, err
+}
+
+// abortsDeleted reports whether an open transaction with records below the source's log start would get a substitute marker,
+// in a gap or in place of an emptied one.
+func (f fetched) abortsDeleted(open, lost []log.ProducerInfo) bool {
+	return slices.ContainsFunc(open, func(p log.ProducerInfo) bool {
+		next := slices.IndexFunc(f.batches, func(b record.Batch) bool { return b.ProducerID() == p.ID })
+		return p.TxnStartOffset < f.start && (slices.Contains(lost, p) || next >= 0 && isSubstitute(f.batches[next]))
+	})
 }
 
 // withoutRecordsAtSource returns those of the open transactions of which the source has removed all copied records.

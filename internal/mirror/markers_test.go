@@ -50,3 +50,13 @@ func TestAbortMarkersComeBeforeTheNextBatchOfTheirProducer(t *testing.T) {
 		}
 	}
 }
+
+func TestAnEmptiedMarkerMayHaveCommittedDeletedRecords(t *testing.T) {
+	open := []log.ProducerInfo{{ID: 5, TxnStartOffset: 3}}
+	for start, want := range map[int64]bool{3: false, 4: true} {
+		got := fetched{start: start, batches: []record.Batch{abortAt(4, 5, 0)}}
+		if got.abortsDeleted(open, nil) != want {
+			t.Errorf("with the log start %d, want %t", start, want)
+		}
+	}
+}

@@ -61,7 +61,7 @@ func skipOf(item string) skip {
 // skippedOffsets returns the total while the last gap matters: for a day, or with mirror.keep until retention passes it.
 func (n *Node) skippedOffsets(t *raftmeta.Topic, s skip) int64 {
 	shown := 24 * time.Hour
-	if s.total > 0 && t.Config[config.MirrorKeep] == "true" {
+	if s.total > 0 && keeps(t) {
 		shown = n.o.Settings.Topic(t).Retention
 	}
 	if shown != config.NoLimit && n.o.Now().Sub(time.UnixMilli(s.ms)) > shown {

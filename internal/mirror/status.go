@@ -70,7 +70,7 @@ func (n *Node) Describe(ctx context.Context, topics []*raftmeta.Topic) []Topic {
 	for i, t := range topics {
 		positions[t.ID] = i
 		list[i] = Topic{
-			Name: t.Name, Source: t.Config[config.MirrorSource], Keep: t.Config[config.MirrorKeep] == "true", Stale: t.Config[config.MirrorStale] != "",
+			Name: t.Name, Source: t.Config[config.MirrorSource], Keep: keeps(t), Stale: t.Config[config.MirrorStale] != "",
 		}
 		list[i].Partitions = n.unknownPartitions(t)
 		for _, p := range t.Partitions {
