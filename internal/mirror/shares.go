@@ -9,6 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
+	"github.com/chronik-stream/chronik/internal/uuid"
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
@@ -106,6 +107,7 @@ func (p *promotion) copyShares(ctx context.Context, tenant string, force bool) e
 		switch {
 		case err == nil:
 			p.Groups = append(p.Groups, group)
+			p.warnOfRepeats(group, positions)
 		case force:
 			p.Warnings = append(p.Warnings, fmt.Sprintf("the start offsets of share group %s were not copied: %v", group, err))
 		default:
@@ -114,4 +116,19 @@ func (p *promotion) copyShares(ctx context.Context, tenant string, force bool) e
 		}
 	}
 	return nil
+}
+
+// warnOfRepeats warns if a share group continues before the end of a partition.
+func (p *promotion) warnOfRepeats(group string, positions []raftmeta.SharePosition) {
+	topics, left := map[uuid.ID]Topic{}, int64(0)
+	for i, t := range p.topics {
+		topics[t.ID] = p.status[i]
+	}
+	for _, at := range positions {
+		left += max(topics[at.TopicID].Partitions[at.Partition].HighWatermark-at.Next, 0)
+	}
+	if left > 0 {
+		p.Warnings = append(p.Warnings, fmt.Sprintf("share group %s restarts at its start offsets with lag %d, "+
+			"which may include records that it has finished at the source", group, left))
+	}
 }

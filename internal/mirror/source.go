@@ -111,7 +111,7 @@ func (r sourceReader) read(path string) ([]byte, error) {
 func (r sourceReader) load(name string) (*source, error) {
 	text, err := r.read(name)
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, errors.New("no such file: create it on every node, with the line `bootstrap-server: HOST:PORT`")
+		return nil, errors.New("no such file: create it on every node, with the extension .yaml and the line `bootstrap-server: HOST:PORT`")
 	}
 	if err != nil {
 		return nil, err
@@ -120,7 +120,7 @@ func (r sourceReader) load(name string) (*source, error) {
 	if err := textfile.DecodeYAML(text, &f); err != nil {
 		return nil, fmt.Errorf("%s; write one `KEY: VALUE` on each line; "+
 			"the keys are bootstrap-server, user, password-file, sasl-mechanism, tls-ca, tls-cert and tls-key",
-			quotedValue.ReplaceAllString(err.Error(), ""))
+			strings.Join(strings.Fields(quotedValue.ReplaceAllString(err.Error(), "")), " "))
 	}
 	if err := f.check(); err != nil {
 		return nil, err
