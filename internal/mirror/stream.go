@@ -135,7 +135,7 @@ func (s *stream) gather(ctx context.Context) (ready []*copier, wait time.Duratio
 // fetch sends one Fetch and applies its response. An error concerns all of its partitions.
 func (s *stream) fetch(ctx context.Context, ready []*copier, wait time.Duration) error {
 	memory := s.node.o.Memory
-	size := max(min(max(s.size, minFetchBytes), maxFetchBytes, memory.Largest()/16, s.node.maxRate()), 1)
+	size := s.limited(max(s.size, minFetchBytes))
 	largest := largestBatch(ready)
 	bounded, cancel := context.WithTimeout(ctx, lastRetry)
 	held, err := memory.Wait(bounded, s.link.tenant, min(2*max(size, largest), memory.Most())) // the response, and a copy of it
@@ -182,6 +182,11 @@ func (s *stream) fetch(ctx context.Context, ready []*copier, wait time.Duration)
 	}
 	s.rotate(served)
 	return nil
+}
+
+// limited returns how much of a size one fetch may ask for.
+func (s *stream) limited(size int64) int64 {
+	return max(min(size, maxFetchBytes, s.node.o.Memory.Largest()/16, s.node.maxRate()), 1)
 }
 
 var errThrottled = errors.New("the source's quota lets no records through, as when one batch exceeds it; " +
@@ -309,15 +314,21 @@ func (s *stream) sourceConfig(ctx context.Context, t *raftmeta.Topic) (*config.T
 	return s.node.o.Settings.Topic(&current), s.configs[t.Name].err
 }
 
-// reread fetches a part of the source that has been copied already.
+// reread fetches a part of the source that has been copied already, while a response is applied. The result takes the memory
+// that fetch has reserved for a copy of that response, so the caller drops it before it appends.
 func (s *stream) reread(ctx context.Context, c *copier, from int64) (fetched, error) {
-	req := fetchRequest([]*copier{c}, minFetchBytes, remoteWait)
+	if err := s.node.rate.Wait(ctx, 0, s.node.maxRate); err != nil {
+		return fetched{}, err
+	}
+	s.buf = nil
+	req := fetchRequest([]*copier{c}, int32(s.limited(minFetchBytes)), remoteWait)
 	req.Topics[0].Partitions[0].FetchOffset = from
 	resp, err := req.RequestWith(ctx, s.broker)
 	if err != nil {
 		return fetched{}, err
 	}
-	results, _ := resultsOf(resp)
+	results, bytes := resultsOf(resp)
+	s.node.rate.Take(bytes, s.node.maxRate(), s.node.o.Now())
 	p := results.of(c)
 	if p == nil || p.ErrorCode != 0 {
 		return fetched{}, fmt.Errorf("the source does not serve offset %d again", from)
