@@ -348,8 +348,11 @@ func (b *Broker) initServices(background, requests context.Context) (err error) 
 	b.searching, err = searching.New(requests, searching.Options{
 		NodeID: b.nodeID, Version: b.options.Version, Dir: indexDir, MaxOpen: b.files.chunks,
 		Budget: b.budget, Schemas: b.schemas.Of, Tier: b.tier,
-		Warnings: func(ctx context.Context, tenant string, topics []string) (all, behind []string) {
+		Warnings: func(ctx context.Context, tenant string, topics []string) []string {
 			return b.mirrors.Warnings(ctx, tenant, topics)
+		},
+		CheckWindow: func(ctx context.Context, tenant string, topics []string, window time.Duration) error {
+			return b.mirrors.CheckWindow(ctx, tenant, topics, window)
 		},
 		Epoch: b.brokerEpoch.Load, Meta: b.meta, Settings: b.settings, Host: b.host, Ready: b.health.Ready, Call: b.callSearch, Tasks: &b.tasks,
 		Isolated: b.cluster.Isolated, Who: gate.Searcher, Account: apiKeys.Account, Rights: b.rights, Searching: b.quotas.Searching, Indexing: b.quotas.Indexing,

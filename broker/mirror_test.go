@@ -19,7 +19,6 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/mirror"
-	"github.com/chronik-stream/chronik/internal/schemas/schemaid"
 	"github.com/chronik-stream/chronik/internal/storage/backup"
 	"github.com/chronik-stream/chronik/internal/storage/batches"
 	"github.com/chronik-stream/chronik/raftmeta"
@@ -232,25 +231,6 @@ func TestMirrorFollowsDeletionsAndConfigs(t *testing.T) {
 	for topic, want := range map[string]int64{"follows": 0, "keeps": 1, "empty": 2, "cut": 3} {
 		if got := s.status(topic).Partitions[0].SkippedOffsets; got != want {
 			t.Errorf("%s has skipped %d offsets, want %d", topic, got, want)
-		}
-	}
-}
-
-func TestSearchOfAMirrorWarnsOfMissingSchemas(t *testing.T) {
-	t.Parallel()
-	s := newMirrorSite(t, 3)
-	s.source.createTopic("t", 1)
-	s.source.write("t", string(schemaid.Prefix(1_000_000_000))+"\x02a")
-	s.add(`"topics":"t","configs":{"search.enable":"true"}`)
-	for _, registered := range []bool{false, true} {
-		if registered {
-			s.expectRegistry("", "POST /subjects/t-value/versions", schemaBody(`"string"`), `"id":1000000000`)
-		}
-		for _, n := range s.nodes {
-			until(t, fmt.Sprint("the warning is wrong; registered: ", registered), func() bool {
-				body := n.askWeb(http.MethodGet, "/t/_search?size=0", "").Body.String()
-				return strings.Contains(body, `"value":1,`) && strings.Contains(body, "schema import") != registered
-			})
 		}
 	}
 }

@@ -37,12 +37,13 @@ type Latest struct {
 	Value []byte // nil is a tombstone
 }
 
-// Lookup returns the last record with the key in each partition that has one, the latest timestamp first. The result is
-// never stale: if the search is incomplete, the error is a *PartialError. Other errors are those of Search.
-func (s *Searcher) Lookup(ctx context.Context, l Lookup) ([]Latest, error) {
+// Lookup returns the last record with the key in each partition that has one, the latest timestamp first, and the
+// warnings of its search. The result is never stale: if the search is incomplete, the error is a *PartialError. Other errors
+// are those of Search.
+func (s *Searcher) Lookup(ctx context.Context, l Lookup) (_ []Latest, warnings []string, _ error) {
 	t, err := s.keyedTopic(ctx, l)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	k := keySearch{Lookup: l, mapping: schema.NewMapping(t.Config), skipped: []string{}}
 	for p := range int32(len(t.Partitions)) {
@@ -51,25 +52,26 @@ func (s *Searcher) Lookup(ctx context.Context, l Lookup) ([]Latest, error) {
 		}
 	}
 	if len(k.pending) == 0 {
-		return nil, refusef(dsl.IllegalArgument, "topic [%s] has no partition %d", t.Name, *l.Partition)
+		return nil, nil, refusef(dsl.IllegalArgument, "topic [%s] has no partition %d", t.Name, *l.Partition)
 	}
 	for round := 0; len(k.pending) > 0; round++ {
 		if round == maxLookupRounds {
-			return nil, incomplete(t, "the index has not caught up with compaction; retry")
+			return nil, nil, incomplete(t, "the index has not caught up with compaction; retry")
 		}
 		found, err := s.Search(ctx, k.request(s.settings().Request))
 		if err != nil {
-			return nil, err
+			return nil, nil, err
 		}
+		warnings = slices.Compact(append(warnings, found.Warnings...))
 		k.take(found)
 	}
 	if len(k.latest) == 0 && t.Config.Start == schema.StartLatest {
-		return nil, incomplete(t, "the key is not in the index, which leaves out older records [search.start=latest]")
+		return nil, nil, incomplete(t, "the key is not in the index, which leaves out older records [search.start=latest]")
 	}
 	slices.SortFunc(k.latest, func(a, b Latest) int {
 		return cmp.Or(cmp.Compare(b.Timestamp, a.Timestamp), cmp.Compare(a.Partition, b.Partition))
 	})
-	return k.latest, nil
+	return k.latest, warnings, nil
 }
 
 // keyedTopic returns the topic of a lookup if its keys are indexed.

@@ -48,7 +48,7 @@ func (g *gathering) show(ctx context.Context, found *exec.Partial) (*Answer, err
 		a.Shards = append(a.Shards, t.shard())
 		if t.LacksSchemas {
 			a.Warnings = append(a.Warnings, "topic "+t.topic.Name+" has records that seem to name a schema which the registry lacks, "+
-				"so their fields are not searched; if its source has a registry, run `chronik schema import`")
+				"so this result may miss them; run `chronik schema import`, or set search.format=text if the topic has no schemas")
 		}
 		if !t.Absent {
 			a.Snapshot = append(a.Snapshot, dsl.PartitionOffset{Topic: t.topic.Name, Partition: t.id.Partition, Offset: seen(g.search, t)})

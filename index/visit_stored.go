@@ -53,12 +53,15 @@ func (s *Searcher) awaitCatalogs(ctx context.Context, q *question) {
 // addStored adds the chunks in tiered storage that may have hits.
 func (v *visit) addStored(f *finished, c *follow.Cover, of piece, mapping *schema.Mapping) {
 	for _, stored := range c.Stored {
-		f.End, f.LacksSchemas = max(f.End, stored.End), f.LacksSchemas || stored.Schemas != nil && stored.Schemas.Lacks()
+		f.End = max(f.End, stored.End)
 		_ = v.memory.Add(partitionCost) // searchHere checks the Meter
 		p := of
 		p.stored, p.mapping = stored.StoredChunk, mapping
 		p.info.Base, p.info.End, p.info.LogStart = stored.Base, stored.End, max(of.info.LogStart, stored.From)
 		p.info.MinTimestamp, p.info.MaxTimestamp, p.info.Untimed = stored.MinTimestamp, stored.MaxTimestamp, stored.Untimed
+		if stored.Schemas != nil {
+			f.noteLack(p.plan, stored.Schemas.Lacks)
+		}
 		if !stored.StaleSchemas { // otherwise decoding may reveal other times
 			p.info.EventTimes = stored.EventTimes
 		}

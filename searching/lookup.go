@@ -24,29 +24,24 @@ func (s keySearcher) SavedSearches() *savedsearch.Service { return s.n.saved }
 func (s keySearcher) Search(ctx context.Context, r index.Request) (*index.Answer, error) {
 	answer, err := s.Searcher.Search(ctx, r)
 	if err == nil {
-		ofLogs, _ := s.n.warnings(ctx, r.Who.Tenant, answer.Shards)
-		answer.Warnings = append(ofLogs, answer.Warnings...)
+		answer.Warnings = append(s.Warnings(ctx, r.Who.Tenant, topicsOf(answer.Shards)...), answer.Warnings...)
 	}
 	return answer, err
 }
 
-// Warnings returns those that a search of a topic would have.
-func (s keySearcher) Warnings(ctx context.Context, tenant, topic string) []string {
-	all, _ := s.n.warnings(ctx, tenant, []index.Shard{{Topic: topic}})
-	return all
+// Warnings says why the logs of topics may lack records.
+func (s keySearcher) Warnings(ctx context.Context, tenant string, topics ...string) []string {
+	if s.n.o.Warnings == nil {
+		return nil
+	}
+	return s.n.o.Warnings(ctx, tenant, topics)
 }
 
-func (n *Node) warnings(ctx context.Context, tenant string, shards []index.Shard) (all, behind []string) {
-	if n.o.Warnings == nil {
-		return nil, nil
-	}
-	var topics []string
+func topicsOf(shards []index.Shard) (topics []string) {
 	for _, shard := range shards {
-		if len(topics) == 0 || topics[len(topics)-1] != shard.Topic {
-			topics = append(topics, shard.Topic)
-		}
+		topics = append(topics, shard.Topic)
 	}
-	return n.o.Warnings(ctx, tenant, topics)
+	return slices.Compact(topics)
 }
 
 func (s keySearcher) decodes(tenant, topic string) bool {
@@ -59,14 +54,14 @@ func (s keySearcher) IgnoresSchemas(tenant, topic string) bool {
 }
 
 // Lookup also accepts a key as a serializer wrote it, with the id of its schema. The index has the decoded key.
-func (s keySearcher) Lookup(ctx context.Context, l index.Lookup) ([]index.Latest, error) {
+func (s keySearcher) Lookup(ctx context.Context, l index.Lookup) ([]index.Latest, []string, error) {
 	var headers schemaid.Headers
 	if s.n.o.Schemas != nil && headers.Names(l.Key, nil) && s.decodes(l.Who.Tenant, l.Topic) && (others{s.n}).MayInclude(l.Who, l.Topic) {
 		decoder := serde.NewDecoder(s.n.o.Schemas(l.Who.Tenant).Find, l.Memory.Fork())
 		defer decoder.Close()
 		decoded, err := decoder.Decode(ctx, l.Key, nil, headers)
 		if err != nil {
-			return nil, err
+			return nil, nil, err
 		}
 		l.Key = decoded.Key
 	}

@@ -57,9 +57,10 @@ type Options struct {
 	Rights   *rights.Judge
 	Audit    *audit.Log // nil if there is none
 
-	// Warnings says which of a tenant's topics may lack records that they are meant to have, and which of those lack
-	// the newest ones. It may be nil.
-	Warnings func(ctx context.Context, tenant string, topics []string) (all, behind []string)
+	// Warnings says which of a tenant's topics may lack records that they are meant to have. CheckWindow fails if those
+	// may be records of the last period of that length. Both may be nil.
+	Warnings    func(ctx context.Context, tenant string, topics []string) []string
+	CheckWindow func(ctx context.Context, tenant string, topics []string, window time.Duration) error
 
 	Searching, Indexing follow.Allowance // of tenants
 
@@ -302,21 +303,23 @@ func (n *Node) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	n.api.ServeHTTP(w, r.WithContext(ctx))
 }
 
-// search runs a search that no client waits for. It fails on a topic that is behind, because an alert reads no warnings.
-func (n *Node) search(ctx context.Context, r index.Request) (*index.Answer, error) {
+// search runs a search of the last window that no client waits for. It fails where a client would get a warning that
+// hits may be missing, because an alert reads no warnings.
+func (n *Node) search(ctx context.Context, r index.Request, window time.Duration) (*index.Answer, error) {
 	ctx, leave := n.enter(ctx)
 	defer leave()
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
 	answer, err := n.searcher.Search(ctx, r)
-	if err != nil {
-		return answer, err
+	switch {
+	case err != nil:
+	case len(answer.Warnings) > 0:
+		err = errors.New(answer.Warnings[0])
+	case n.o.CheckWindow != nil:
+		err = n.o.CheckWindow(ctx, r.Who.Tenant, topicsOf(answer.Shards), window)
 	}
-	if _, behind := n.warnings(ctx, r.Who.Tenant, answer.Shards); len(behind) > 0 {
-		return nil, errors.New(behind[0])
-	}
-	return answer, nil
+	return answer, err
 }
 
 // enter registers a search, which the node waits for before it closes its indexes and logs. The returned context is

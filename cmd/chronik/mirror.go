@@ -157,7 +157,7 @@ func mirrorProblems(t mirror.Topic) (lines []string) {
 		lines = append(lines, fmt.Sprintf("%s does not follow its source: %s", t.Name, t.SyncError))
 	}
 	if t.Stale {
-		lines = append(lines, t.Name+" is stale: it may have missed tombstones, and so may keep records that the source has deleted")
+		lines = append(lines, t.Name+" is stale, and may keep records that the source has deleted: "+t.StaleReason)
 	}
 	if skipped > 0 {
 		lines = append(lines, fmt.Sprintf("%s lacks %d offsets that the source deleted before they were copied", t.Name, skipped))

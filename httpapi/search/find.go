@@ -66,12 +66,12 @@ func (h *handler) document(ctx context.Context, q *request) (reply, error) {
 	if err != nil {
 		return reply{}, err
 	}
-	hit, err := h.findDocument(ctx, q, q.topics[0], q.id, options.Source)
+	hit, ofKey, err := h.findDocument(ctx, q, q.topics[0], q.id, options.Source)
 	if err != nil {
 		return reply{}, err
 	}
 	w, status := &writer{memory: q.memory}, http.StatusOK
-	w.document(q.topics[0], q.id, hit, h.warnings(ctx, q, q.topics[0]))
+	w.document(q.topics[0], q.id, hit, append(h.warnings(ctx, q, q.topics[0]), ofKey...))
 	if hit == nil {
 		status = http.StatusNotFound
 	}

@@ -15,11 +15,11 @@ import (
 
 // keySearcher is a Searcher that can look up keys.
 type keySearcher interface {
-	Lookup(ctx context.Context, l index.Lookup) ([]index.Latest, error)
+	Lookup(ctx context.Context, l index.Lookup) (_ []index.Latest, warnings []string, _ error)
 	// Compaction reports whether a topic is compacted, with its max.compaction.lag.ms and delete.retention.ms.
 	Compaction(tenant, topic string) (compacts bool, maxLag, deleteRetention time.Duration)
-	// Warnings says why a topic may lack records that it is meant to have.
-	Warnings(ctx context.Context, tenant, topic string) []string
+	// Warnings says why topics may lack records that they are meant to have.
+	Warnings(ctx context.Context, tenant string, topics ...string) []string
 	// IgnoresSchemas reports whether keys may have a schema that the topic's index does not apply.
 	IgnoresSchemas(tenant, topic string) bool
 }
@@ -57,12 +57,12 @@ func (h *handler) latestRecord(ctx context.Context, q *request) (reply, error) {
 	if !ok {
 		return reply{}, refuse(dsl.IllegalArgument, "this node cannot look up keys")
 	}
-	found, err := keys.Lookup(ctx, l)
+	found, warnings, err := keys.Lookup(ctx, l)
 	if err != nil {
 		return reply{}, err
 	}
 	result, status := lookupResult{Error: "no record has this key", Deleted: new(false)}, http.StatusNotFound
-	result.Warnings = keys.Warnings(ctx, q.who.Tenant, l.Topic)
+	result.Warnings = append(keys.Warnings(ctx, q.who.Tenant, l.Topic), warnings...)
 	if keys.IgnoresSchemas(q.who.Tenant, l.Topic) {
 		result.Warnings = append(result.Warnings, "with this topic's search.format, only keys with exactly these bytes match; "+
 			"if its keys have a schema, set search.format=auto and repeat this")
@@ -143,27 +143,27 @@ func (h *handler) warnings(ctx context.Context, q *request, topic string) []stri
 }
 
 // findDocument returns the record with an id, or nil. An id is the partition and offset that a hit shows, or else the
-// _id that the document was written with, which is its key.
-func (h *handler) findDocument(ctx context.Context, q *request, topic, id string, source dsl.Source) (*index.Hit, error) {
+// _id that the document was written with, which is its key. The warnings are those of the lookup of that key.
+func (h *handler) findDocument(ctx context.Context, q *request, topic, id string, source dsl.Source) (*index.Hit, []string, error) {
 	place, isPlace := dsl.ParseID(id)
 	if isPlace {
 		ctx, cancel := context.WithTimeout(ctx, q.settings.Request.Timeout)
 		defer cancel()
 		hit, err := h.Searcher.Document(ctx, q.who, topic, place.Partition, place.Offset, source)
 		if hit != nil || err != nil {
-			return hit, err
+			return hit, nil, err
 		}
 	}
 	keys, ok := h.Searcher.(keySearcher)
 	if !ok {
-		return nil, nil
+		return nil, nil, nil
 	}
-	found, err := keys.Lookup(ctx, index.Lookup{Who: q.who, Topic: topic, Key: []byte(id), Source: source, Memory: q.memory})
+	found, warnings, err := keys.Lookup(ctx, index.Lookup{Who: q.who, Topic: topic, Key: []byte(id), Source: source, Memory: q.memory})
 	switch {
 	case err != nil && isPlace: // reading by position must not depend on the index
-		return nil, q.memory.Err()
+		return nil, nil, q.memory.Err()
 	case len(found) == 0 || found[0].Value == nil:
-		return nil, err
+		return nil, warnings, err
 	}
-	return &found[0].Hit, nil
+	return &found[0].Hit, warnings, nil
 }

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"net/http"
+	"slices"
 
 	"github.com/chronik-stream/chronik/index"
 	"github.com/chronik-stream/chronik/index/dsl"
@@ -45,7 +46,7 @@ func (h *handler) multiGet(ctx context.Context, q *request) (reply, error) {
 	for _, doc := range docs {
 		searching := *q
 		searching.memory = q.memory.Fork() // the search for one id is garbage before the next begins
-		hit, err := h.findDocument(ctx, &searching, doc.Topic, string(doc.ID), doc.source)
+		hit, ofKey, err := h.findDocument(ctx, &searching, doc.Topic, string(doc.ID), doc.source)
 		searching.memory.Release()
 		var refused *dsl.Error
 		switch {
@@ -53,7 +54,7 @@ func (h *handler) multiGet(ctx context.Context, q *request) (reply, error) {
 			if _, known := warnings[doc.Topic]; !known {
 				warnings[doc.Topic] = h.warnings(ctx, q, doc.Topic)
 			}
-			w.document(doc.Topic, string(doc.ID), hit, warnings[doc.Topic])
+			w.document(doc.Topic, string(doc.ID), hit, slices.Concat(warnings[doc.Topic], ofKey))
 		case errors.As(err, &refused) && (refused.Type == index.IndexNotFound || refused.Type == index.Forbidden):
 			w.open('{')
 			w.key("_index").string(doc.Topic)

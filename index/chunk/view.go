@@ -13,6 +13,7 @@ import (
 
 	"github.com/chronik-stream/chronik/index/inverted"
 	"github.com/chronik-stream/chronik/index/schema"
+	"github.com/chronik-stream/chronik/internal/schemas/schemaid"
 )
 
 // Info describes a chunk without opening it.
@@ -25,8 +26,8 @@ type Info struct {
 	Omitted    Range // covers the records that were left out of the index; see Batch.Omitted
 	// StaleSchemas means that schemas that its records refer to were added or removed. The chunk is then rebuilt.
 	StaleSchemas bool
-	// LacksSchemas means that some records name a schema that does not exist, so their fields are not indexed.
-	LacksSchemas bool
+	// LacksSchemas has the parts of records that name a schema which does not exist, and so are not decoded.
+	LacksSchemas schemaid.Parts
 
 	// The inclusive range of its documents' timestamps, in Unix ms, ignoring documents without one. Min is greater than
 	// Max if there are none. Untimed means that at least one document has no timestamp.
@@ -124,7 +125,7 @@ func (p *Part) describe(st state, mapping *schema.Mapping, end int64, sealed boo
 	c := p.chunk
 	p.Info = Info{
 		Base: max(c.base, st.Low), End: min(st.Next, end), Sealed: sealed, Omitted: st.Omitted,
-		Checkpoint: st.Checkpoint, StaleSchemas: c.decodedOtherwise(&st), LacksSchemas: st.Schemas.Lacks(),
+		Checkpoint: st.Checkpoint, StaleSchemas: c.decodedOtherwise(&st), LacksSchemas: st.Schemas.Lacks,
 		Docs: st.Docs, InputBytes: st.InputBytes,
 		MinTimestamp: st.MinTimestamp, MaxTimestamp: st.MaxTimestamp, Untimed: st.Untimed,
 		EventTimes: st.EventTimes, Fields: st.Fields, Mapping: mapping,

@@ -98,6 +98,15 @@ func (p *Plan) UsesEventTime() bool {
 	})
 }
 
+// UsesKey reports whether the search may read the key, or a field of it.
+func (p *Plan) UsesKey() bool {
+	ofKey := func(name string) bool {
+		prefix, _, isPattern := strings.Cut(name, "*")
+		return strings.HasPrefix(prefix, schema.KeyField) || isPattern && name != dsl.AllFields && strings.HasPrefix(schema.KeyField, prefix)
+	}
+	return slices.ContainsFunc(p.program.asked.names, ofKey) || slices.ContainsFunc(p.program.asked.patterns, ofKey)
+}
+
 // anyNode reports whether test is true for a node of the queries and filters of g.
 func (g *program) anyNode(test func(node) bool) (found bool) {
 	roots := append(filtersOf(g.aggs), g.query)

@@ -52,6 +52,7 @@ func (d *decoder) decode(ctx context.Context, s *Shard, r *schema.Record, named 
 		return err
 	}
 	r.Key, r.Value = decoded.Key, decoded.Value
+	d.uses.Lacks |= decoded.Lacks
 	if decoded.Problem != "" && d.registry.State().Active {
 		r.Undecoded = decoded.Problem
 	}

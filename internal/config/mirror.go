@@ -37,7 +37,7 @@ var Mirror = newSchema("mirror", []*Key{
 	nullable(MirrorSkipped, TypeList, "What the source deleted before it was copied, as PARTITION:COUNT:END_OFFSET:TIME_MS.", readOnly),
 	nullable(MirrorKeep, TypeBoolean, "Whether the topic keeps records that the source has deleted.", readOnly),
 	nullable(MirrorCaughtUp, TypeLong, "A time at which all partitions had caught up, in ms since the epoch.", readOnly),
-	nullable(MirrorStale, TypeBoolean, "Whether the source may have removed tombstones or markers before they were copied.", readOnly),
+	nullable(MirrorStale, TypeString, "Why the source may have removed tombstones before they were copied.", readOnly),
 	nullable(MirrorDiverged, TypeList, "Partitions that have stopped because their log differs from the source's.", readOnly),
 	nullable(MirrorDamaged, TypeList, "Partitions that have lost copied records, which no replica could repair.", readOnly),
 	nullable(MirrorUnchecked, TypeList, "Partitions that are still to be checked for missed tombstones.", readOnly),

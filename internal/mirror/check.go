@@ -105,7 +105,7 @@ func (c *copier) continueCheck(ctx context.Context, t *raftmeta.Topic, got fetch
 	case k.next < max(got.end, c.offsets.End):
 		return nil
 	case len(k.removed) > 0:
-		return c.completeCheck(ctx, t, fmt.Sprint("keys that the source no longer has: ", len(k.removed)))
+		return c.completeCheck(ctx, t, fmt.Sprintf("the source no longer has %d of the keys in partition %d", len(k.removed), c.led.Number))
 	}
 	return c.completeCheck(ctx, t, "")
 }

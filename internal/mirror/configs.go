@@ -147,7 +147,7 @@ func (n *Node) takeConfigs(ctx context.Context, t *raftmeta.Topic, source source
 		return fmt.Errorf("the source's configs are invalid here: %w", err)
 	}
 	if n.hidesPurge(ctx, t, next) {
-		change.Ops = append(change.Ops, raftmeta.ConfigOp{Key: config.MirrorStale, Value: "true"})
+		change.Ops = append(change.Ops, raftmeta.ConfigOp{Key: config.MirrorStale, Value: behindTooLong})
 	}
 	return n.changeConfig(ctx, t, change.Ops...)
 }

@@ -180,6 +180,7 @@ func (c *copier) copy(ctx context.Context, t *raftmeta.Topic, p *kmsg.FetchRespo
 	c.pause = 0
 	c.update(func(r *report) {
 		r.state, r.detail, r.sourceEnd, r.heard = Copying, "", got.end, sent
+		r.noteHidden(c.offsets, sent)
 		if caughtUp {
 			r.caughtUp = sent
 		}
@@ -222,9 +223,13 @@ func (c *copier) append(ctx context.Context, t *raftmeta.Topic, got fetched) err
 		return err
 	}
 	deleted := min(got.start, got.firstOffset()) // the source has nothing before it
-	if c.mayBeStale(ctx, t, got) {
-		err = c.markStale(ctx, t, "it was behind for longer than delete.retention.ms")
-	} else if end > c.floor && (end > got.start || keeps(t)) && !got.isDense(max(end, deleted)) {
+	switch {
+	case end <= c.floor: // there is no record yet that a tombstone could delete
+	case c.mayBeStale(ctx, t, got):
+		err = c.markStale(ctx, t, behindTooLong)
+	case keeps(t) && c.host.Config().CleanupCompact && max(deleted, c.skipTo) > end:
+		err = c.markStale(ctx, t, "the source deleted records before they were copied, which may have been tombstones")
+	case (end > got.start || keeps(t)) && !got.isDense(max(end, deleted)):
 		err = c.requestCheck(ctx, t)
 	}
 	if err == nil {
@@ -275,10 +280,12 @@ func (a *appendAck) Acked(log.Appended, error) {
 	a.c.stream.acked.send()
 }
 
+const behindTooLong = "it was behind for longer than delete.retention.ms"
+
 // mayBeStale reports whether a response is likely to lack a tombstone. That takes both a missing offset, and a lag long enough
 // for the source's compaction to have removed one.
 func (c *copier) mayBeStale(ctx context.Context, t *raftmeta.Topic, got fetched) bool {
-	if c.offsets.End <= c.floor || got.isDense(c.offsets.End) {
+	if got.isDense(c.offsets.End) {
 		return false
 	}
 	behind := c.stream.node.o.Now().Sub(time.UnixMilli(max(notedCaughtUp(t), c.snapshot().caughtUp.UnixMilli())))
@@ -293,7 +300,7 @@ func (c *copier) markStale(ctx context.Context, t *raftmeta.Topic, reason string
 	}
 	c.stream.node.o.Logger.Warn("a mirror topic is stale, and may keep records that its source has deleted",
 		"log", c.host.Replica.Log().Ident().String(), "reason", reason)
-	return c.stream.node.changeConfig(ctx, t, raftmeta.ConfigOp{Key: config.MirrorStale, Value: "true"})
+	return c.stream.node.changeConfig(ctx, t, raftmeta.ConfigOp{Key: config.MirrorStale, Value: fmt.Sprintf("%.400s", reason)})
 }
 
 // followCompaction takes the source's configs before records are appended, if it now compacts less than this cluster. The

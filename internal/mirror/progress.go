@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/chronik-stream/chronik/partition"
 )
 
 // State is what the leader of a mirrored partition is doing. Copying resumes by itself when the cause of a stop has gone,
@@ -71,6 +73,21 @@ type report struct {
 	caughtUp  time.Time // when the log last had all that the source had; zero if it has not in this leader epoch
 	since     time.Time // when this leader epoch began
 	syncError string    // of partition 0: why the topic's configs or partition count do not follow the source
+
+	// Open transactions have hidden the record before hiddenEnd since that time. 0 means that they hide none.
+	hiddenEnd   int64
+	hiddenSince time.Time
+}
+
+// noteHidden watches one hidden record at a time. The age of the oldest open transaction would not do, because the source's
+// timestamps need not be the time of writing.
+func (r *report) noteHidden(o partition.Offsets, now time.Time) {
+	switch {
+	case o.LastStable >= o.HighWatermark:
+		r.hiddenEnd = 0
+	case o.LastStable >= r.hiddenEnd:
+		r.hiddenEnd, r.hiddenSince = o.HighWatermark, now
+	}
 }
 
 func newProgress(now time.Time) *progress {

@@ -70,6 +70,15 @@ func (n *Node) skippedOffsets(t *raftmeta.Topic, s skip) int64 {
 	return s.total
 }
 
+// lastSkip returns when the latest gap of any partition was found.
+func lastSkip(t *raftmeta.Topic) time.Time {
+	var ms int64
+	for _, item := range itemsOf(t.Config[config.MirrorSkipped]) {
+		ms = max(ms, skipOf(item).ms)
+	}
+	return time.UnixMilli(ms)
+}
+
 // noteSkip records a gap before the log passes it. A gap that it has recorded already does not count again.
 func (c *copier) noteSkip(ctx context.Context, t *raftmeta.Topic, from, until int64) error {
 	n, old := c.stream.node, skipOf(itemsOf(t.Config[config.MirrorSkipped])[c.led.Number])

@@ -3,9 +3,6 @@ package mirror
 import (
 	"cmp"
 	"context"
-	"fmt"
-	"slices"
-	"strings"
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/config"
@@ -26,7 +23,8 @@ type Topic struct {
 	Lag    int64  `json:"lag"`   // the sum of its partitions; -1 if any is unknown
 	Keep   bool   `json:"keep"`
 	// Stale means that the source may have removed tombstones or markers before they were copied.
-	Stale bool `json:"stale"`
+	Stale       bool   `json:"stale"`
+	StaleReason string `json:"stale_reason,omitempty"`
 	// SyncError says why the configs or the partition count do not follow the source.
 	SyncError  string      `json:"sync_error,omitempty"`
 	Partitions []Partition `json:"partitions"`
@@ -46,6 +44,8 @@ type Partition struct {
 	SkippedOffsets      int64  `json:"skipped_offsets"` // that the source deleted before they were copied
 	// CaughtUpMS is when the leader last had all records of the source, since the epoch. It is 0 if this leader never had.
 	CaughtUpMS int64 `json:"caught_up_ms"`
+	// HiddenForMS is how long open transactions have kept a record from searches, as far as this leader has seen.
+	HiddenForMS int64 `json:"hidden_for_ms"`
 	// Damage describes the records that were copied, and that the leader knows it cannot read.
 	Damage string `json:"damage,omitempty"`
 }
@@ -69,9 +69,8 @@ func (n *Node) Describe(ctx context.Context, topics []*raftmeta.Topic) []Topic {
 	positions := map[uuid.ID]int{}
 	for i, t := range topics {
 		positions[t.ID] = i
-		list[i] = Topic{
-			Name: t.Name, Source: t.Config[config.MirrorSource], Keep: keeps(t), Stale: t.Config[config.MirrorStale] != "",
-		}
+		stale := t.Config[config.MirrorStale]
+		list[i] = Topic{Name: t.Name, Source: t.Config[config.MirrorSource], Keep: keeps(t), Stale: stale != "", StaleReason: stale}
 		list[i].Partitions = n.unknownPartitions(t)
 		for _, p := range t.Partitions {
 			asks[p.Leader] = cmp.Or(asks[p.Leader], &peerRequest{})
@@ -95,57 +94,6 @@ func (n *Node) Describe(ctx context.Context, topics []*raftmeta.Topic) []Topic {
 		list[i].summarize()
 	}
 	return list
-}
-
-const (
-	// warningWait is how long a search waits for the leaders of mirror topics.
-	warningWait = time.Second
-	// tolerableLag is how long ago a mirror may have caught up before a search warns of it.
-	tolerableLag = 15 * time.Second
-)
-
-// Warnings describes those of the topics that are mirrors, and may differ from their source. Any reader of a topic may see
-// them, so they omit the source's name and errors. behind has those of the warnings that are about new records.
-func (n *Node) Warnings(ctx context.Context, tenant string, names []string) (warnings, behind []string) {
-	var topics []*raftmeta.Topic
-	for _, name := range names {
-		if t, ok := n.o.Meta.Image().Topic(tenant, name); ok && config.IsMirror(t.Config) {
-			topics = append(topics, t)
-		}
-	}
-	if topics == nil {
-		return nil, nil
-	}
-	ctx, cancel := context.WithTimeout(ctx, warningWait)
-	defer cancel()
-	for _, t := range n.Describe(ctx, topics) {
-		problem := t.problem(n.o.Now())
-		if problem != "" {
-			warnings = append(warnings, fmt.Sprintf("mirror topic %s %s; see `chronik mirror status`", t.Name, problem))
-		}
-		if strings.HasSuffix(problem, lacksNewRecords) {
-			behind = append(behind, warnings[len(warnings)-1])
-		}
-	}
-	return warnings, behind
-}
-
-const lacksNewRecords = ", so it may lack new records"
-
-func (t *Topic) problem(now time.Time) string {
-	switch {
-	case t.State.Stopped():
-		return "is in state " + string(t.State) + lacksNewRecords
-	case slices.ContainsFunc(t.Partitions, func(p Partition) bool { return now.Sub(time.UnixMilli(p.CaughtUpMS)) > tolerableLag }):
-		return "has not caught up with its source" + lacksNewRecords
-	case slices.ContainsFunc(t.Partitions, func(p Partition) bool { return p.SkippedOffsets > 0 }):
-		return "lacks records that its source deleted before they were copied"
-	case slices.ContainsFunc(t.Partitions, func(p Partition) bool { return p.Damage != "" }):
-		return "is damaged, so it lacks records that it had copied"
-	case t.Stale:
-		return "is stale, so it may have records that its source has deleted"
-	}
-	return ""
 }
 
 func (t *Topic) summarize() {
@@ -205,6 +153,9 @@ func (n *Node) describeLed(t *raftmeta.Topic) (part Topic, current time.Time) {
 		}
 		if p.State == Copying && n.o.Now().Sub(r.heard) < lagKnownFor {
 			p.SourceHighWatermark, p.Lag = r.sourceEnd, max(r.sourceEnd-p.HighWatermark, 0)
+		}
+		if p.OpenTransactions > 0 && r.hiddenEnd > 0 {
+			p.HiddenForMS = n.o.Now().Sub(r.hiddenSince).Milliseconds()
 		}
 		if !r.caughtUp.IsZero() {
 			p.CaughtUpMS, r.since = r.caughtUp.UnixMilli(), r.caughtUp

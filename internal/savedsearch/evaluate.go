@@ -163,14 +163,14 @@ func (s *Service) count(ctx context.Context, img *raftmeta.Image, tenant string,
 	case saved.HasPassword && !isUser:
 		return 0, fmt.Errorf("its owner %s was deleted: save the search again as another user", saved.Owner)
 	}
-	found, err := s.o.Search(ctx, saved.request(index.Principal{Tenant: tenant, Name: saved.Owner, Address: saved.Address}))
+	window, _ := dsl.ParseDuration(saved.Window) // Save has checked it
+	found, err := s.o.Search(ctx, saved.request(index.Principal{Tenant: tenant, Name: saved.Owner, Address: saved.Address}), window)
 	switch {
 	case err != nil:
 		return 0, err
 	case slices.Contains(found.Unknown, saved.TimeField):
 		return 0, fmt.Errorf("no record has the time field [%s]", saved.TimeField)
 	}
-	window, _ := dsl.ParseDuration(saved.Window) // Save has checked it
 	return found.Total, heldBack(img, tenant, found.Shards, s.o.Now().Add(-window/2))
 }
 

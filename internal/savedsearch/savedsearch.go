@@ -78,7 +78,7 @@ type Options struct {
 	Meta     *raftmeta.Node
 	CatchUp  func(context.Context) // tries to bring Meta up to date
 	Rights   *rights.Judge
-	Search   func(context.Context, index.Request) (*index.Answer, error)
+	Search   func(ctx context.Context, r index.Request, window time.Duration) (*index.Answer, error)
 	Call     func(ctx context.Context, node int32, body []byte) ([]byte, error) // passes body to ServePeer on another node
 	Ready    func() error
 	Isolated func() bool
@@ -199,7 +199,7 @@ func (s *Service) Save(ctx context.Context, who index.Principal, name string, d 
 	}
 	check := d.request(who)
 	check.Raw.Values.Set("partition", strconv.Itoa(math.MaxInt32)) // no topic has it, so the search ends after planning
-	if _, err := s.o.Search(ctx, check); err != nil {
+	if _, err := s.o.Search(ctx, check, window); err != nil {
 		return err
 	}
 	return s.change(ctx, who, name, string(text), d.Window != "")

@@ -37,6 +37,15 @@ type Registry interface {
 // maxListed bounds Uses.Sums, which an index writes with each batch. Binary data can name any number of ids by chance.
 const maxListed = 256
 
+// Parts is a set of the parts of a record.
+type Parts uint8
+
+// The parts that can name a schema.
+const (
+	Keys Parts = 1 << iota
+	Values
+)
+
 // Uses says what the Refs of some records meant when they were decoded. The zero value has none.
 type Uses struct {
 	Sums map[Ref]Sum `json:"sums,omitempty"`
@@ -45,6 +54,7 @@ type Uses struct {
 	Overflow    bool   `json:"overflow,omitempty"`
 	Generation  uint64 `json:"generation,omitempty"`
 	NextMissing int32  `json:"next_missing,omitempty"` // the lowest id that was not assigned yet; 0 for none
+	Lacks       Parts  `json:"lacks,omitempty"`        // those that named a schema which did not exist
 }
 
 // Add notes a lookup that began when the registry was in a state.
@@ -88,18 +98,9 @@ func (u Uses) Union(later Uses) Uses {
 		u.add(ref, sum, later.Generation)
 	}
 	u.Overflow = u.Overflow || later.Overflow
+	u.Lacks |= later.Lacks
 	u.missed(later.NextMissing)
 	return u
-}
-
-// Lacks reports whether some of the records name a schema that did not exist.
-func (u Uses) Lacks() bool {
-	for _, sum := range u.Sums {
-		if sum == Missing {
-			return true
-		}
-	}
-	return false
 }
 
 // Stale reports whether some of the records would be decoded differently now.

@@ -40,6 +40,7 @@ type Decoder struct {
 
 	known      map[schemaid.Ref]Entry
 	frame      schemaid.Frame
+	lacks      schemaid.Parts // of the current record
 	key, value walker
 }
 
@@ -69,6 +70,8 @@ type Record struct {
 	Lost string
 	// Schema is the schema of a decoded value.
 	Schema schemaid.Ref
+	// Lacks has the parts that name a schema which is not in the registry.
+	Lacks schemaid.Parts
 }
 
 // Decode decodes the key and the value if they name a schema that they match to their last byte. An error is that of
@@ -79,12 +82,13 @@ func (d *Decoder) Decode(ctx context.Context, key, value []byte, h schemaid.Head
 		d.memory.Rewind(0)
 	}
 	var ofKey string
-	d.key.lost, d.value.lost = "", ""
-	r.Key, r.KeyDecoded, ofKey, err = d.part(ctx, &d.key, key, h.Key)
+	d.key.lost, d.value.lost, d.lacks = "", "", 0
+	r.Key, r.KeyDecoded, ofKey, err = d.part(ctx, schemaid.Keys, &d.key, key, h.Key)
 	if err != nil {
 		return r, err
 	}
-	r.Value, r.ValueDecoded, r.Problem, err = d.part(ctx, &d.value, value, h.Value)
+	r.Value, r.ValueDecoded, r.Problem, err = d.part(ctx, schemaid.Values, &d.value, value, h.Value)
+	r.Lacks = d.lacks
 	if r.ValueDecoded {
 		r.Schema = d.frame.Ref
 	}
@@ -101,7 +105,7 @@ func (d *Decoder) Decode(ctx context.Context, key, value []byte, h schemaid.Head
 }
 
 func (d *Decoder) part(
-	ctx context.Context, w *walker, data, header []byte,
+	ctx context.Context, which schemaid.Parts, w *walker, data, header []byte,
 ) (text []byte, decoded bool, problem string, err error) {
 	var named bool
 	d.frame, named = schemaid.Open(data, header)
@@ -116,6 +120,7 @@ func (d *Decoder) part(
 	case e.Err != nil:
 		return data, false, fmt.Sprintf("schema %s cannot be used: %.300s", ref, e.Err), nil
 	case e.Schema == nil:
+		d.lacks |= which
 		return data, false, "schema " + ref.String() + " is not in the registry", nil
 	}
 	if mismatch := d.walk(w, e.Schema, &d.frame); mismatch != nil {

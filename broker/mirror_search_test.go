@@ -1,0 +1,98 @@
+package broker
+
+import (
+	"fmt"
+	"net/http"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/chronik-stream/chronik/internal/schemas/schemaid"
+)
+
+// shows waits until a response has a part, and has or lacks a warning.
+func (n *testNode) shows(route, body, part, warning string, warns bool) {
+	n.t.Helper()
+	method, path, _ := strings.Cut(route, " ")
+	until(n.t, fmt.Sprintf("%s lacks %s, or its warning is not %t", route, part, warns), func() bool {
+		got := n.askWeb(method, path, body).Body.String()
+		return strings.Contains(got, part) && strings.Contains(got, warning) == warns
+	})
+}
+
+// evaluates saves a search under new names until an evaluation has a part, because the next one of a search takes a minute.
+func (n *testNode) evaluates(topic, query, part string) {
+	n.t.Helper()
+	until(n.t, fmt.Sprintf("the saved search for %q in %s does not show %s", query, topic, part), func() bool {
+		path, got := fmt.Sprint("/v1/searches/", time.Now().UnixNano()), ""
+		n.expectWeb("", "PUT "+path, fmt.Sprintf(`{"topics":[%q],"query":%q,"window":"1h"}`, topic, query), http.StatusOK, "")
+		until(n.t, "the search is not evaluated", func() bool {
+			got = n.askWeb(http.MethodGet, path, "").Body.String()
+			return strings.Contains(got, `"time":`)
+		})
+		return strings.Contains(got, part)
+	})
+}
+
+func TestEveryReadOfAMirrorReportsMissingSchemas(t *testing.T) {
+	t.Parallel()
+	const warning = "schema import"
+	framed := string(schemaid.Prefix(1_000_000_000)) + "\x02a"
+	s := newMirrorSite(t, 3)
+	for topic, record := range map[string]string{"values": "k=" + framed, "keys": framed + "=v", "text": framed + "=" + framed} {
+		s.source.createTopic(topic, 1)
+		s.source.writeKeyed(topic, record)
+	}
+	s.add(`"topics":"text","configs":{"search.enable":"true","search.format":"text"}`)
+	s.add(`"topics":".*","configs":{"search.enable":"true"}`)
+	s.awaitCopy("values")
+	s.awaitCopy("keys")
+	s.evaluates("values", "a", warning)
+	s.evaluates("keys", "_key:a", warning)
+	s.evaluates("keys", "v", `"count":1`)
+	for _, missing := range []bool{true, false} {
+		if !missing {
+			s.expectRegistry("", "POST /subjects/t-value/versions", schemaBody(`"string"`), `"id":1000000000`)
+		}
+		for _, n := range s.nodes {
+			n.shows("GET /values/_search?size=0", "", `"value":1,`, warning, missing)
+			n.shows("GET /values/_count", "", `"count":1`, warning, missing)
+			n.shows("GET /text/_count", "", `"count":1`, warning, false)
+			n.shows("GET /keys/_count?q=v", "", `"count":1`, warning, false)
+			n.shows("GET /keys/_count?q=_key.id:7", "", `"count":0`, warning, missing)
+			n.shows("POST /keys/_count", `{"query":{"multi_match":{"query":"b","fields":["_k*"]}}}`, `"count":0`, warning, missing)
+			n.shows("GET /keys/_doc/a", "", fmt.Sprint(`"found":`, !missing), warning, missing)
+			n.shows("POST /keys/_mget", `{"ids":["a"]}`, fmt.Sprint(`"found":`, !missing), warning, missing)
+			n.shows("GET /v1/topics/keys/record?key=a", "", map[bool]string{true: "no record has", false: `"offset"`}[missing], warning, missing)
+		}
+	}
+	s.evaluates("values", "a", `"count":1`)
+}
+
+func TestSavedSearchOfAMirrorFailsIfRecentRecordsAreMissing(t *testing.T) {
+	t.Parallel()
+	s := newMirrorSite(t, 1)
+	for _, topic := range []string{"open", "skipped"} {
+		s.source.createTopic(topic, 1, "cleanup.policy", "compact,delete")
+		s.source.writeKeyed(topic, "k=first")
+	}
+	s.add(`"topics":".*","keep":true,"configs":{"search.enable":"true"}`)
+	s.awaitCopy("skipped")
+	s.outage("skipped", func() {
+		s.source.writeKeyed("skipped", "k")
+		s.source.deleteBefore("skipped", 2)
+	})
+	s.evaluates("skipped", "", "deleted before they were copied")
+	s.expectStale("skipped", true)
+
+	p := s.source.transactor("p", time.Minute)
+	p.want(nil, p.write(12, "open", "hidden"))
+	isHidden := func() bool {
+		err := s.b.mirrors.CheckWindow(t.Context(), "", []string{"open"}, time.Millisecond)
+		return err != nil && strings.Contains(err.Error(), "has a transaction")
+	}
+	until(t, "the open transaction is not reported", isHidden)
+	s.evaluates("open", "", `"count":1`)
+	p.want(nil, p.end(5, true))
+	until(t, "the transaction is still reported", func() bool { return !isHidden() })
+}

@@ -1,0 +1,97 @@
+package mirror
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/chronik-stream/chronik/internal/config"
+	"github.com/chronik-stream/chronik/raftmeta"
+)
+
+const (
+	// warningWait is how long a search waits for the leaders of mirror topics.
+	warningWait = time.Second
+	// tolerableLag is how long ago a mirror may have caught up before a search warns of it.
+	tolerableLag = 15 * time.Second
+)
+
+// Warnings describes those of the topics that are mirrors, and may differ from their source.
+func (n *Node) Warnings(ctx context.Context, tenant string, names []string) []string {
+	return n.warnOf(ctx, tenant, names, func(_ *raftmeta.Topic, status *Topic) string { return status.problem(n.o.Now()) })
+}
+
+// CheckWindow fails if a search of one of the topics may miss records that its source got in the last period of that length.
+func (n *Node) CheckWindow(ctx context.Context, tenant string, names []string, window time.Duration) error {
+	warnings := n.warnOf(ctx, tenant, names, func(t *raftmeta.Topic, status *Topic) string {
+		return status.problemIn(window, lastSkip(t), n.o.Now())
+	})
+	if len(warnings) > 0 {
+		return errors.New(warnings[0])
+	}
+	return nil
+}
+
+// warnOf returns a warning for each mirror topic that has a problem. Any reader of a topic may see them, so they omit the
+// source's name and errors.
+func (n *Node) warnOf(ctx context.Context, tenant string, names []string, problemOf func(*raftmeta.Topic, *Topic) string) (warnings []string) {
+	var topics []*raftmeta.Topic
+	for _, name := range names {
+		if t, ok := n.o.Meta.Image().Topic(tenant, name); ok && config.IsMirror(t.Config) {
+			topics = append(topics, t)
+		}
+	}
+	if topics == nil {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, warningWait)
+	defer cancel()
+	for i, status := range n.Describe(ctx, topics) {
+		if problem := problemOf(topics[i], &status); problem != "" {
+			warnings = append(warnings, fmt.Sprintf("mirror topic %s %s; see `chronik mirror status`", status.Name, problem))
+		}
+	}
+	return warnings
+}
+
+const lacksSkipped = "lacks records that its source deleted before they were copied"
+
+func (t *Topic) problem(now time.Time) string {
+	switch behind := t.behind(now); {
+	case behind != "":
+		return behind
+	case slices.ContainsFunc(t.Partitions, func(p Partition) bool { return p.SkippedOffsets > 0 }):
+		return lacksSkipped
+	case slices.ContainsFunc(t.Partitions, func(p Partition) bool { return p.Damage != "" }):
+		return "is damaged, so it lacks records that it had copied"
+	case t.Stale:
+		return "is stale, so it may have records that its source has deleted"
+	}
+	return ""
+}
+
+// problemIn is like problem, for the records of the last window. A record can be hidden for twice as long as its leader
+// has seen, so half the window is the most that keeps it from leaving the window uncounted.
+func (t *Topic) problemIn(window time.Duration, skipped, now time.Time) string {
+	switch behind := t.behind(now); {
+	case behind != "":
+		return behind
+	case now.Sub(skipped) < window:
+		return lacksSkipped
+	case slices.ContainsFunc(t.Partitions, func(p Partition) bool { return p.HiddenForMS > window.Milliseconds()/2 }):
+		return "has a transaction that has hidden its newest records for over half the window, and must be ended at the source"
+	}
+	return ""
+}
+
+func (t *Topic) behind(now time.Time) string {
+	switch {
+	case t.State.Stopped():
+		return "is in state " + string(t.State) + ", so it may lack new records"
+	case slices.ContainsFunc(t.Partitions, func(p Partition) bool { return now.Sub(time.UnixMilli(p.CaughtUpMS)) > tolerableLag }):
+		return "has not caught up with its source, so it may lack new records"
+	}
+	return ""
+}
