@@ -203,7 +203,7 @@ func TestPromotionMovesShareGroups(t *testing.T) {
 	until(t, "the group cannot be deleted", func() bool {
 		return len(errorsIn(s.raw().ask(&kmsg.DeleteGroupsRequest{Groups: []string{"q"}}, 2))) == 0
 	})
-	s.command("/promote", `"topics":"t"`, http.StatusOK, `"share group q restarts at its start offsets with lag 1,`)
+	s.command("/promote", `"topics":"t"`, http.StatusOK, `"share group q restarts at its start offsets with lag 2,`)
 	s.worker("a", "t").expect(1, "1-1/1", "b")
 }
 

@@ -1,6 +1,8 @@
 package broker
 
 import (
+	"encoding/base64"
+	"encoding/hex"
 	"fmt"
 	"net/http"
 	"strings"
@@ -8,6 +10,7 @@ import (
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/schemas/schemaid"
+	"github.com/chronik-stream/chronik/raftmeta"
 )
 
 // shows waits until a response has a part, and has or lacks a warning.
@@ -39,11 +42,11 @@ func TestEveryReadOfAMirrorReportsMissingSchemas(t *testing.T) {
 	const warning = "schema import"
 	framed := string(schemaid.Prefix(1_000_000_000)) + "\x02a"
 	s := newMirrorSite(t, 3)
-	for topic, record := range map[string]string{"values": "k=" + framed, "keys": framed + "=v", "text": framed + "=" + framed} {
+	for topic, record := range map[string]string{"values": "k=" + framed, "keys": framed + "=v", "raw": framed + "=" + framed} {
 		s.source.createTopic(topic, 1)
 		s.source.writeKeyed(topic, record)
 	}
-	s.add(`"topics":"text","configs":{"search.enable":"true","search.format":"text"}`)
+	s.add(`"topics":"raw","configs":{"search.enable":"true","search.key.raw":"true"}`)
 	s.add(`"topics":".*","configs":{"search.enable":"true"}`)
 	s.awaitCopy("values")
 	s.awaitCopy("keys")
@@ -57,7 +60,6 @@ func TestEveryReadOfAMirrorReportsMissingSchemas(t *testing.T) {
 		for _, n := range s.nodes {
 			n.shows("GET /values/_search?size=0", "", `"value":1,`, warning, missing)
 			n.shows("GET /values/_count", "", `"count":1`, warning, missing)
-			n.shows("GET /text/_count", "", `"count":1`, warning, false)
 			n.shows("GET /keys/_count?q=v", "", `"count":1`, warning, false)
 			n.shows("GET /keys/_count?q=_key.id:7", "", `"count":0`, warning, missing)
 			n.shows("POST /keys/_count", `{"query":{"multi_match":{"query":"b","fields":["_k*"]}}}`, `"count":0`, warning, missing)
@@ -67,6 +69,15 @@ func TestEveryReadOfAMirrorReportsMissingSchemas(t *testing.T) {
 		}
 	}
 	s.evaluates("values", "a", `"count":1`)
+
+	byBytes := "GET /v1/topics/%s/record?key_hex=" + hex.EncodeToString([]byte(framed))
+	encoded := base64.StdEncoding.EncodeToString([]byte(framed))
+	s.shows("GET /raw/_count?q=a", "", `"count":1`, warning, false)
+	s.shows("GET /raw/_count?q=_key:a", "", `"count":0`, warning, false)
+	s.shows(fmt.Sprintf(byBytes, "raw"), "", encoded, warning, false)
+	s.alterTopic("keys", "search.key.raw", "true")
+	s.shows("GET /keys/_count?q=_key:a", "", `"partial":false`, `"count":1`, false)
+	s.shows(fmt.Sprintf(byBytes, "keys"), "", encoded, warning, false)
 }
 
 func TestSavedSearchOfAMirrorFailsIfRecentRecordsAreMissing(t *testing.T) {
@@ -84,6 +95,10 @@ func TestSavedSearchOfAMirrorFailsIfRecentRecordsAreMissing(t *testing.T) {
 	})
 	s.evaluates("skipped", "", "deleted before they were copied")
 	s.expectStale("skipped", true)
+	until(t, "a stale topic passes the check of a later window", func() bool {
+		err := s.b.mirrors.CheckWindow(t.Context(), "", []string{"skipped"}, time.Millisecond)
+		return err != nil && strings.Contains(err.Error(), "is stale")
+	})
 
 	p := s.source.transactor("p", time.Minute)
 	p.want(nil, p.write(12, "open", "hidden"))
@@ -95,4 +110,21 @@ func TestSavedSearchOfAMirrorFailsIfRecentRecordsAreMissing(t *testing.T) {
 	s.evaluates("open", "", `"count":1`)
 	p.want(nil, p.end(5, true))
 	until(t, "the transaction is still reported", func() bool { return !isHidden() })
+}
+
+func TestSearchOfAMirrorReportsAMissingPartition(t *testing.T) {
+	t.Parallel()
+	const warning = "fewer partitions"
+	s := newMirrorSite(t, 1, func(o *Options) { o.Config["mirror.sync.interval.ms"] = "3600000" })
+	s.source.createTopic("t", 1)
+	s.source.write("t", "a")
+	s.add(`"topics":"t","configs":{"search.enable":"true"}`)
+	s.shows("GET /t/_count", "", `"count":1`, "warnings", false)
+	s.source.propose(&raftmeta.CreatePartitions{ID: s.source.topicID("t"), ExpectedCount: 1, Assignments: [][]int32{{1}}})
+	s.shows("GET /t/_count", "", `"count":1`, warning, true)
+	s.shows("GET /t/_doc/absent", "", `"found":false`, warning, true)
+	s.evaluates("t", "", warning)
+	if lag := s.status("t").Lag; lag != -1 {
+		t.Errorf("the lag is %d", lag)
+	}
 }

@@ -86,7 +86,7 @@ type finished struct {
 	IndexedTo     int64
 	HighWatermark int64
 	Lag           time.Duration
-	LacksSchemas  bool // see noteLack; only for a Topic that is Copied
+	LacksSchemas  bool // see chunk.Info; only for a Topic that is Copied
 }
 
 func (f *finding) code(c *coder) {

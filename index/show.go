@@ -47,8 +47,8 @@ func (g *gathering) show(ctx context.Context, found *exec.Partial) (*Answer, err
 	for _, t := range g.targets {
 		a.Shards = append(a.Shards, t.shard())
 		if t.LacksSchemas {
-			a.Warnings = append(a.Warnings, "topic "+t.topic.Name+" has records that seem to name a schema which the registry lacks, "+
-				"so this result may miss them; run `chronik schema import`, or set search.format=text if the topic has no schemas")
+			a.Warnings = append(a.Warnings, "topic "+t.topic.Name+" has records that seem to name a schema which is missing or unusable, "+
+				"so this result may miss them; run `chronik schema import`, or set search.key.raw=true if the keys are binary and have no schema")
 		}
 		if !t.Absent {
 			a.Snapshot = append(a.Snapshot, dsl.PartitionOffset{Topic: t.topic.Name, Partition: t.id.Partition, Offset: seen(g.search, t)})

@@ -18,7 +18,6 @@ import (
 	"github.com/chronik-stream/chronik/index/follow"
 	"github.com/chronik-stream/chronik/index/schema"
 	"github.com/chronik-stream/chronik/internal/limits/budget"
-	"github.com/chronik-stream/chronik/internal/schemas/schemaid"
 )
 
 const (
@@ -135,7 +134,7 @@ func (v *visit) addShard(shard *follow.Shard, plan *exec.Plan, mapping *schema.M
 			info.LogStart = max(start, from)
 		}
 		f.End = max(f.End, part.End)
-		f.noteLack(plan, part.LacksSchemas)
+		f.LacksSchemas = f.LacksSchemas || part.LacksSchemas.Affect(plan.UsesKey) // before pruning, which trusts the fields
 		omitted = append(omitted, part.Omitted)
 		_ = v.memory.Add(partitionCost + fieldCost*int64(len(part.Mapping.Learned()))) // searchHere checks the Meter
 		info.Base, info.End = part.Base, part.End
@@ -196,13 +195,6 @@ func (f *finished) fail(format string, args ...any) {
 	if f.Failure == "" {
 		f.Failure = fmt.Sprintf(format, args...)
 	}
-}
-
-// noteLack records that the search may miss records of a chunk, because some parts of them were not decoded. That holds for a
-// pruned chunk too, since decoding may reveal other fields and times. Keys count only if the search reads them, because many
-// binary numbers look like a schema id.
-func (f *finished) noteLack(plan *exec.Plan, lacks schemaid.Parts) {
-	f.LacksSchemas = f.LacksSchemas || lacks&schemaid.Values != 0 || lacks != 0 && plan.UsesKey()
 }
 
 // order sorts the chunks so that a search by time or offset finds its first hits early, and can skip the others.

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/chronik-stream/chronik/index"
+	"github.com/chronik-stream/chronik/index/schema"
 	"github.com/chronik-stream/chronik/internal/savedsearch"
 	"github.com/chronik-stream/chronik/internal/schemas/schemaid"
 	"github.com/chronik-stream/chronik/internal/schemas/serde"
@@ -44,19 +45,26 @@ func topicsOf(shards []index.Shard) (topics []string) {
 	return slices.Compact(topics)
 }
 
-func (s keySearcher) decodes(tenant, topic string) bool {
-	return slices.ContainsFunc(s.n.topics.of(tenant), func(t *index.Topic) bool { return t.Name == topic && t.Config.Decodes() })
+func (s keySearcher) config(tenant, topic string) (_ schema.Config, searchable bool) {
+	for _, t := range s.n.topics.of(tenant) {
+		if t.Name == topic {
+			return t.Config, true
+		}
+	}
+	return schema.Config{}, false
 }
 
 // IgnoresSchemas reports whether a tenant has schemas, and a topic's index does not apply them.
 func (s keySearcher) IgnoresSchemas(tenant, topic string) bool {
-	return s.n.o.Schemas != nil && s.n.o.Schemas(tenant).State().Active && !s.decodes(tenant, topic)
+	c, _ := s.config(tenant, topic)
+	return s.n.o.Schemas != nil && s.n.o.Schemas(tenant).State().Active && !c.Decodes() && !c.RawKey
 }
 
 // Lookup also accepts a key as a serializer wrote it, with the id of its schema. The index has the decoded key.
 func (s keySearcher) Lookup(ctx context.Context, l index.Lookup) ([]index.Latest, []string, error) {
 	var headers schemaid.Headers
-	if s.n.o.Schemas != nil && headers.Names(l.Key, nil) && s.decodes(l.Who.Tenant, l.Topic) && (others{s.n}).MayInclude(l.Who, l.Topic) {
+	c, searchable := s.config(l.Who.Tenant, l.Topic)
+	if s.n.o.Schemas != nil && headers.Names(l.Key, nil) && searchable && c.Decodes() && !c.RawKey && (others{s.n}).MayInclude(l.Who, l.Topic) {
 		decoder := serde.NewDecoder(s.n.o.Schemas(l.Who.Tenant).Find, l.Memory.Fork())
 		defer decoder.Close()
 		decoded, err := decoder.Decode(ctx, l.Key, nil, headers)

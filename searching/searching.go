@@ -57,8 +57,8 @@ type Options struct {
 	Rights   *rights.Judge
 	Audit    *audit.Log // nil if there is none
 
-	// Warnings says which of a tenant's topics may lack records that they are meant to have. CheckWindow fails if those
-	// may be records of the last period of that length. Both may be nil.
+	// Warnings says which of a tenant's topics may lack records that they are meant to have. CheckWindow fails if that
+	// may concern the last period of that length. Both may be nil.
 	Warnings    func(ctx context.Context, tenant string, topics []string) []string
 	CheckWindow func(ctx context.Context, tenant string, topics []string, window time.Duration) error
 

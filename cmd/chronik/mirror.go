@@ -101,7 +101,7 @@ func (c *mirrorStatusCmd) Run(a *app) error {
 		return err
 	}
 	if len(status.Topics) == 0 && (c.Source != "" || c.Check) {
-		return errors.New("no mirror topic matches; `chronik mirror add` creates them")
+		return errors.New("no mirror topic matches; give the source first and then the topics, or create them with `chronik mirror add`")
 	}
 	out := newTable("TOPIC", "SOURCE", "PARTITIONS", "STATE", "LAG")
 	if c.Partitions {

@@ -26,7 +26,7 @@ type Info struct {
 	Omitted    Range // covers the records that were left out of the index; see Batch.Omitted
 	// StaleSchemas means that schemas that its records refer to were added or removed. The chunk is then rebuilt.
 	StaleSchemas bool
-	// LacksSchemas has the parts of records that name a schema which does not exist, and so are not decoded.
+	// LacksSchemas has the parts of records that name a schema which is missing or unusable, and so are not decoded.
 	LacksSchemas schemaid.Parts
 
 	// The inclusive range of its documents' timestamps, in Unix ms, ignoring documents without one. Min is greater than

@@ -46,6 +46,7 @@ func (d *decoder) decode(ctx context.Context, s *Shard, r *schema.Record, named 
 		}
 		d.shard, d.registry, d.until = s, s.keeper.opt.Schemas(p.Tenant), time.Now().Add(lookupWait)
 		d.decoder = serde.NewDecoder(d.find, s.keeper.limits.Memory.Meter(p.Tenant))
+		d.decoder.RawKey = p.Config.RawKey
 	}
 	decoded, err := d.decoder.Decode(ctx, r.Key, r.Value, named)
 	if err != nil {

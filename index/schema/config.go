@@ -19,6 +19,7 @@ const (
 	KeyMaxFields = "search.max.fields"
 	KeyLinger    = "search.linger.ms"
 	KeyStart     = "search.start"
+	keyRawKey    = "search.key.raw"
 )
 
 // Format specifies how a record's value is parsed.
@@ -55,6 +56,7 @@ type Config struct {
 	MaxFields int  // the fields that Dynamic and Headers may add per chunk; searches read others from the records
 	Linger    time.Duration
 	Start     Start
+	RawKey    bool `json:",omitempty"` // a key is not decoded, even if it seems to name a schema
 
 	rules []rule
 }
@@ -63,7 +65,7 @@ type Config struct {
 func (c Config) Equal(o Config) bool {
 	return slices.Equal(c.Fields, o.Fields) && c.Format == o.Format && c.Headers == o.Headers && c.Key == o.Key &&
 		c.Dynamic == o.Dynamic && c.MaxFields == o.MaxFields && c.Linger == o.Linger && c.Start == o.Start &&
-		slices.Equal(c.rules, o.rules)
+		c.RawKey == o.RawKey && slices.Equal(c.rules, o.rules)
 }
 
 // DefaultConfig is the config of a topic that sets nothing.
@@ -88,6 +90,7 @@ func ParseConfig(settings map[string]string) (Config, error) {
 	})
 	p.boolean(KeyHeaders, &c.Headers)
 	p.boolean(KeyKey, &c.Key)
+	p.boolean(keyRawKey, &c.RawKey)
 	var every bool // as a '*' in search.fields
 	p.boolean(KeyDynamic, &every)
 	c.Dynamic = c.Dynamic || every

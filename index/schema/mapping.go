@@ -141,12 +141,15 @@ func (c Config) name() string {
 	for i, f := range c.Fields {
 		fields[i] = f.String()
 	}
-	limit := ""
+	optional := ""
 	if c.Dynamic || c.Headers {
-		limit = fmt.Sprintf(" max.fields=%d", c.MaxFields)
+		optional = fmt.Sprintf(" max.fields=%d", c.MaxFields)
+	}
+	if c.RawKey {
+		optional += " key.raw"
 	}
 	return layoutPrefix(layout) + fmt.Sprintf("format=%s key=%t headers=%t dynamic=%t%s fields=%s",
-		c.Format, c.Key, c.Headers, c.Dynamic, limit, strings.Join(fields, ","))
+		c.Format, c.Key, c.Headers, c.Dynamic, optional, strings.Join(fields, ","))
 }
 
 // DiffersInFields reports whether the documents of m and other, which may be Earlier, differ only in which fields they

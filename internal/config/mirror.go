@@ -85,7 +85,7 @@ func mirrorBrokerKeys() []*Key {
 	return []*Key{
 		key("mirror.max.bytes.per.second", TypeLong, maxLong,
 			"Most bytes per second that a node copies from the sources of mirror topics.", atLeast(1), since(5)),
-		key("mirror.sync.interval.ms", TypeLong, "30000",
+		key("mirror.sync.interval.ms", TypeLong, "10000",
 			"How often mirror topics take the partition count and the configs of their source, in ms.", between(100, 3_600_000), since(5)),
 		key("mirror.promote.quiet.ms", TypeLong, "10000",
 			"How long the source must have had no writes before a mirror topic is promoted, in ms.", between(0, 20_000), since(5)),

@@ -12,6 +12,8 @@ func searchTopicKeys() []*Key {
 			"How values are read. auto: as JSON if they are, else as text. none: not at all, only keys, headers and times can be searched.",
 			oneOf("auto", "json", "text", "none")),
 		key("search.key", TypeBoolean, "true", "Whether keys can be searched, as _key."),
+		key("search.key.raw", TypeBoolean, "false",
+			"Whether keys are indexed as their bytes, even if they seem to name a schema, as large 64-bit numbers do.", since(5)),
 		key("search.headers", TypeBoolean, "false", "Whether headers can be searched, as _header.NAME."),
 		key("search.dynamic", TypeBoolean, "false",
 			"Whether fields that search.fields does not name are mapped dynamically. true is the same as * in search.fields."),

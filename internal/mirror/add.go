@@ -143,7 +143,7 @@ func whyExists(t *raftmeta.Topic, found catalog) string {
 		return "a topic of this name exists here, and is not a mirror"
 	}
 	if _, err := found.origin(t); err != nil {
-		return "a mirror of another topic has this name; delete it first"
+		return "a mirror of a topic with another cluster id or topic id has this name; check the source's address, or delete that mirror"
 	}
 	return "already mirrored; its configs and --keep are unchanged"
 }

@@ -24,6 +24,9 @@ const (
 	lastRetry  = 5 * time.Second
 )
 
+// refreshInterval is below tolerableLag, so that a search warns of a new partition at the source in time.
+const refreshInterval = 10 * time.Second
+
 func longer(pause time.Duration) time.Duration { return min(max(2*pause, firstRetry), lastRetry) }
 
 // linkKey includes the tenant, so that the fetches of one tenant never wait for the memory of another.
@@ -103,7 +106,7 @@ func (l *link) run(ctx context.Context) {
 			pause = longer(pause)
 			continue
 		}
-		wait := l.node.syncInterval()
+		wait := min(l.node.syncInterval(), refreshInterval)
 		if !complete {
 			wait = min(wait, time.Second)
 		}
@@ -182,6 +185,7 @@ func (l *link) plan(topics []*raftmeta.Topic, found catalog) (routes map[leaders
 		diverged, starts := itemsOf(t.Config[config.MirrorDiverged]), itemsOf(t.Config[config.MirrorStarts])
 		offline := unrouted{topic: t, err: errors.New("the partition has no leader at the source")}
 		for _, number := range l.node.ledPartitions(t) {
+			l.node.progressOf(leadershipOf(t, number)).update(func(r *report) { r.sourcePartitions = len(origin.Partitions) })
 			switch p := leaders[number]; {
 			case diverged[int32(number)] != "":
 			case p == nil || p.Leader < 0:

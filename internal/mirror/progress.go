@@ -74,6 +74,8 @@ type report struct {
 	since     time.Time // when this leader epoch began
 	syncError string    // of partition 0: why the topic's configs or partition count do not follow the source
 
+	sourcePartitions int // of the topic
+
 	// Open transactions have hidden the record before hiddenEnd since that time. 0 means that they hide none.
 	hiddenEnd   int64
 	hiddenSince time.Time

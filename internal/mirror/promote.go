@@ -46,7 +46,7 @@ func (n *Node) Promote(ctx context.Context, req PromoteRequest) (PromoteResult, 
 	p.topics, _ = req.find(n.o.Meta.Image()) // begin has checked it
 	earlier, _ := req.findBy(config.MirrorPromotedFrom, n.o.Meta.Image())
 	if len(p.topics)+len(earlier) == 0 {
-		return p.PromoteResult, reject("no mirror topic of source %s matches '%s'; the topics may have been promoted already", req.Source, req.Topics)
+		return p.PromoteResult, reject("no mirror topic of source %s matches '%s'; unless one of the two is misspelled, the topics have been promoted already", req.Source, req.Topics)
 	}
 	r, err := n.open(req.Source)
 	if err == nil {

@@ -43,6 +43,9 @@ func (s *source) connect(life context.Context, connections *budget.Pool, tenant 
 			break
 		}
 	}
+	if len(s.mechanisms) > 1 && stateOf(failure) == Authentication {
+		failure = fmt.Errorf("%w; only SCRAM is tried, unless sasl-mechanism is PLAIN", failure)
+	}
 	return remote{}, failure
 }
 

@@ -68,7 +68,7 @@ var (
 	// quotedValue matches what a YAML error repeats of the file, which may be a misplaced password, and a Go name.
 	quotedValue = regexp.MustCompile(" `[^`]*`| in(to| type) mirror.sourceFile")
 
-	errNoSources = stop(SourceFile, errors.New("this node has no sources: start all nodes with --mirror-sources"))
+	errNoSources = stop(SourceFile, errors.New("there are no sources: start all nodes with --mirror-sources"))
 )
 
 // loadSource reads the files of a source.

@@ -3,6 +3,7 @@ package mirror
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/config"
@@ -25,6 +26,8 @@ type Topic struct {
 	// Stale means that the source may have removed tombstones or markers before they were copied.
 	Stale       bool   `json:"stale"`
 	StaleReason string `json:"stale_reason,omitempty"`
+	// SourcePartitions is the partition count at the source, or 0 if it is unknown.
+	SourcePartitions int `json:"source_partitions"`
 	// SyncError says why the configs or the partition count do not follow the source.
 	SyncError  string      `json:"sync_error,omitempty"`
 	Partitions []Partition `json:"partitions"`
@@ -82,7 +85,7 @@ func (n *Node) Describe(ctx context.Context, topics []*raftmeta.Topic) []Topic {
 	for leader, resp := range n.askAll(ctx, asks) {
 		for id, part := range resp.Topics {
 			t := &list[positions[id]]
-			t.SyncError += part.SyncError
+			t.SyncError, t.SourcePartitions = t.SyncError+part.SyncError, max(t.SourcePartitions, part.SourcePartitions)
 			for _, p := range part.Partitions {
 				if int(p.Partition) < len(t.Partitions) && t.Partitions[p.Partition].Leader == leader {
 					t.Partitions[p.Partition] = p
@@ -92,9 +95,14 @@ func (n *Node) Describe(ctx context.Context, topics []*raftmeta.Topic) []Topic {
 	}
 	for i := range list {
 		list[i].summarize()
+		if list[i].lacksPartitions() {
+			list[i].Lag = -1
+		}
 	}
 	return list
 }
+
+func (t *Topic) lacksPartitions() bool { return t.SourcePartitions > len(t.Partitions) }
 
 func (t *Topic) summarize() {
 	t.State = Copying
@@ -139,7 +147,7 @@ func (n *Node) describeLed(t *raftmeta.Topic) (part Topic, current time.Time) {
 		led, p := leadershipOf(t, number), unknown[number]
 		r := n.progressOf(led).snapshot()
 		if n.o.Sources == "" {
-			r.state, r.detail = SourceFile, errNoSources.Error()
+			r.state, r.detail = SourceFile, fmt.Sprintf("on node %d, %v", n.o.NodeID, errNoSources)
 		}
 		if h := n.o.Host.Get(led.Key); h != nil {
 			if offsets, err := h.Replica.LeaderOffsets(led.epoch); err == nil {
@@ -164,6 +172,7 @@ func (n *Node) describeLed(t *raftmeta.Topic) (part Topic, current time.Time) {
 			current = r.since
 		}
 		part.Partitions, part.SyncError = append(part.Partitions, p), part.SyncError+r.syncError
+		part.SourcePartitions = max(part.SourcePartitions, r.sourcePartitions)
 	}
 	return part, current
 }

@@ -25,7 +25,7 @@ func TestProblemsThatASearchReports(t *testing.T) {
 	} {
 		topic := Topic{Stale: c.stale, Partitions: []Partition{current, c.second}}
 		topic.summarize()
-		if got := topic.problem(now); !strings.HasPrefix(got, c.want) || (got == "") != (c.want == "") {
+		if got := topic.problem(now, true); !strings.HasPrefix(got, c.want) || (got == "") != (c.want == "") {
 			t.Errorf("%+v: %q", c, got)
 		}
 	}

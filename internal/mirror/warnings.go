@@ -20,13 +20,18 @@ const (
 
 // Warnings describes those of the topics that are mirrors, and may differ from their source.
 func (n *Node) Warnings(ctx context.Context, tenant string, names []string) []string {
-	return n.warnOf(ctx, tenant, names, func(_ *raftmeta.Topic, status *Topic) string { return status.problem(n.o.Now()) })
+	return n.warnOf(ctx, tenant, names, func(_ *raftmeta.Topic, status *Topic) string { return status.problem(n.o.Now(), true) })
 }
 
-// CheckWindow fails if a search of one of the topics may miss records that its source got in the last period of that length.
+// CheckWindow fails if one of the topics may differ from its source in the records of the last period of that length.
 func (n *Node) CheckWindow(ctx context.Context, tenant string, names []string, window time.Duration) error {
 	warnings := n.warnOf(ctx, tenant, names, func(t *raftmeta.Topic, status *Topic) string {
-		return status.problemIn(window, lastSkip(t), n.o.Now())
+		problem := status.problem(n.o.Now(), n.o.Now().Sub(lastSkip(t)) < window)
+		// A record can be hidden for twice as long as its leader has seen, and must not leave the window uncounted.
+		if problem == "" && status.has(func(p Partition) bool { return p.HiddenForMS > window.Milliseconds()/2 }) {
+			return "has a transaction that has hidden its newest records for over half the window, and must be ended at the source"
+		}
+		return problem
 	})
 	if len(warnings) > 0 {
 		return errors.New(warnings[0])
@@ -56,15 +61,18 @@ func (n *Node) warnOf(ctx context.Context, tenant string, names []string, proble
 	return warnings
 }
 
-const lacksSkipped = "lacks records that its source deleted before they were copied"
-
-func (t *Topic) problem(now time.Time) string {
-	switch behind := t.behind(now); {
-	case behind != "":
-		return behind
-	case slices.ContainsFunc(t.Partitions, func(p Partition) bool { return p.SkippedOffsets > 0 }):
-		return lacksSkipped
-	case slices.ContainsFunc(t.Partitions, func(p Partition) bool { return p.Damage != "" }):
+// problem returns the most urgent reason why the topic may differ from its source, or "".
+func (t *Topic) problem(now time.Time, countsSkips bool) string {
+	switch {
+	case t.State.Stopped():
+		return "is in state " + string(t.State) + ", so it may lack new records"
+	case t.has(func(p Partition) bool { return now.Sub(time.UnixMilli(p.CaughtUpMS)) > tolerableLag }):
+		return "has not caught up with its source, so it may lack new records"
+	case t.lacksPartitions():
+		return "has fewer partitions than its source, so it may lack new records"
+	case countsSkips && t.has(func(p Partition) bool { return p.SkippedOffsets > 0 }):
+		return "lacks records that its source deleted before they were copied"
+	case t.has(func(p Partition) bool { return p.Damage != "" }):
 		return "is damaged, so it lacks records that it had copied"
 	case t.Stale:
 		return "is stale, so it may have records that its source has deleted"
@@ -72,26 +80,4 @@ func (t *Topic) problem(now time.Time) string {
 	return ""
 }
 
-// problemIn is like problem, for the records of the last window. A record can be hidden for twice as long as its leader
-// has seen, so half the window is the most that keeps it from leaving the window uncounted.
-func (t *Topic) problemIn(window time.Duration, skipped, now time.Time) string {
-	switch behind := t.behind(now); {
-	case behind != "":
-		return behind
-	case now.Sub(skipped) < window:
-		return lacksSkipped
-	case slices.ContainsFunc(t.Partitions, func(p Partition) bool { return p.HiddenForMS > window.Milliseconds()/2 }):
-		return "has a transaction that has hidden its newest records for over half the window, and must be ended at the source"
-	}
-	return ""
-}
-
-func (t *Topic) behind(now time.Time) string {
-	switch {
-	case t.State.Stopped():
-		return "is in state " + string(t.State) + ", so it may lack new records"
-	case slices.ContainsFunc(t.Partitions, func(p Partition) bool { return now.Sub(time.UnixMilli(p.CaughtUpMS)) > tolerableLag }):
-		return "has not caught up with its source, so it may lack new records"
-	}
-	return ""
-}
+func (t *Topic) has(test func(Partition) bool) bool { return slices.ContainsFunc(t.Partitions, test) }

@@ -46,6 +46,10 @@ const (
 	Values
 )
 
+// Affect reports whether a search may miss records because these parts are not decoded. Keys count only if it reads them,
+// since many binary numbers look like a schema id.
+func (p Parts) Affect(readsKeys func() bool) bool { return p&Values != 0 || p&Keys != 0 && readsKeys() }
+
 // Uses says what the Refs of some records meant when they were decoded. The zero value has none.
 type Uses struct {
 	Sums map[Ref]Sum `json:"sums,omitempty"`
@@ -54,7 +58,7 @@ type Uses struct {
 	Overflow    bool   `json:"overflow,omitempty"`
 	Generation  uint64 `json:"generation,omitempty"`
 	NextMissing int32  `json:"next_missing,omitempty"` // the lowest id that was not assigned yet; 0 for none
-	Lacks       Parts  `json:"lacks,omitempty"`        // those that named a schema which did not exist
+	Lacks       Parts  `json:"lacks,omitempty"`        // those that named a schema which was missing or unusable
 }
 
 // Add notes a lookup that began when the registry was in a state.

@@ -34,6 +34,8 @@ type Decoder struct {
 	// Exact is for text that may be encoded again. Wherever EncodeText would otherwise choose another type, the text
 	// names the branch of a union, names the Protobuf message in "@type", or has quotes around a string.
 	Exact bool
+	// RawKey leaves all keys as they are.
+	RawKey bool
 
 	find   Find
 	memory *budget.Meter
@@ -70,7 +72,7 @@ type Record struct {
 	Lost string
 	// Schema is the schema of a decoded value.
 	Schema schemaid.Ref
-	// Lacks has the parts that name a schema which is not in the registry.
+	// Lacks has the parts that name a schema which is not in the registry, or cannot be used.
 	Lacks schemaid.Parts
 }
 
@@ -109,7 +111,7 @@ func (d *Decoder) part(
 ) (text []byte, decoded bool, problem string, err error) {
 	var named bool
 	d.frame, named = schemaid.Open(data, header)
-	if !named {
+	if !named || which == schemaid.Keys && d.RawKey {
 		return data, false, "", nil
 	}
 	ref := d.frame.Ref
@@ -118,6 +120,7 @@ func (d *Decoder) part(
 	case err != nil:
 		return nil, false, "", err
 	case e.Err != nil:
+		d.lacks |= which
 		return data, false, fmt.Sprintf("schema %s cannot be used: %.300s", ref, e.Err), nil
 	case e.Schema == nil:
 		d.lacks |= which
