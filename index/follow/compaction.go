@@ -22,6 +22,9 @@ func (s *Shard) purge(set *chunk.Set, l *log.Log) error {
 	s.busy.Lock()
 	next, cuts := set.Next(), s.cuts
 	s.busy.Unlock()
+	if next > l.EndOffset() {
+		return nil // a crash has lost those records, and the leader may send them again before align notices
+	}
 	for at := max(set.Start(), l.StartOffset()); at < next; {
 		offsets, end, err := s.left(l, at, next)
 		if err != nil {
@@ -57,7 +60,7 @@ func (s *Shard) left(l *log.Log, from, end int64) (offsets []int64, to int64, er
 	defer memory.Release()
 	var raw []byte
 	for from < end && len(offsets) < purgeRecords && s.life.Err() == nil {
-		view, err := l.Read(from, l.HighWatermark(), batchBytes, true)
+		view, err := l.Read(from, l.EndOffset(), batchBytes, true) // after a crash, the index can be ahead of the high watermark
 		if err != nil {
 			return nil, from, err
 		}

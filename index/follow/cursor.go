@@ -131,7 +131,11 @@ func (c *Cursor) local(offset int64) (log.View, error) {
 	}
 	defer c.shard.reads.leave()
 	l := c.shard.Partition().Replica.Log()
-	return l.ReadCommitted(offset, min(l.HighWatermark(), l.FirstUnstableOffset()), 0) // only the first batch
+	hw := l.HighWatermark()
+	if hw <= offset && offset < l.EndOffset() && !c.shard.Commit().Confirmed { // it may have been indexed before a crash
+		return log.View{}, fmt.Errorf("this replica does not know yet whether offset %d is committed", offset)
+	}
+	return l.ReadCommitted(offset, min(hw, l.FirstUnstableOffset()), 0) // only the first batch
 }
 
 // singleReads is how many blocks a cursor downloads one at a time. A cursor that reads more is likely to need many more.

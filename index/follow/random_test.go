@@ -225,3 +225,26 @@ func copyDir(t testing.TB, from string) string {
 		}
 	}
 }
+
+// The high watermark is checkpointed less often than the index is persisted, so a crash can leave the index ahead of it.
+func TestIndexAheadOfTheHighWatermarkKeepsItsRecords(t *testing.T) {
+	w := newWorld(t, log.Config{Compact: true, DeleteRetention: time.Hour})
+	w.alone = true
+	w.append(record.Spec{}, text("a", "b")...)
+	end := w.append(record.Spec{}, text("c", "d")...)
+	s := w.run(Settings{CPUPercent: 10_000})
+	w.wait(s, end)
+	w.r.Follow(core.Leadership{Epoch: core.LeaderEpoch(w.epoch)})
+	w.log.SetHighWatermark(2)
+	if err := s.purge(s.index(), w.log); err != nil || s.needsPurge(w.log) {
+		t.Fatalf("the purge has not run: %v", err)
+	}
+	if got, _ := indexed(t, s); !slices.Equal(got, []int64{0, 1, 2, 3}) {
+		t.Errorf("the index has %v", got)
+	}
+	c := s.Cursor()
+	defer c.Close()
+	if r, err := c.Record(t.Context(), 3); err == nil {
+		t.Errorf("the record above the high watermark is %v; want an error", r)
+	}
+}
