@@ -248,7 +248,10 @@ func TestMirrorExpiresNothingByItself(t *testing.T) {
 	}
 	s.expectCommitted("t", "0:a", "1:b")
 
-	s.expectRegistry("", "POST /subjects/t-value/versions", schemaBody(`"string"`), `"id":1000000000`)
+	s.expectRegistry("", "POST /subjects/t-value/versions", schemaBody(`"string"`), `"id":10`)
+	if id := s.b.meta.Image().SchemaRegistry("").LastID; id < 1_000_000_000 {
+		t.Errorf("a schema beside a mirror gets id %d", id)
+	}
 	s.source.createTopic("t2", 1)
 	s.command("/promote", `"topics":"t.*"`, http.StatusConflict, "t2 matches at the source")
 	s.command("/promote", `"topics":"t"`, http.StatusOK, `"t"`)

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"hash/crc32"
+	"math"
 	"slices"
 	"strings"
 
@@ -146,18 +148,29 @@ func (r *Registry) planNew(ctx context.Context, v View, q *Request, at stage) (r
 			q.Subject, strings.Join(problems, "; "))
 	}
 	err = r.adopt(ctx, v, c)
-	if v.hasOnlyLowIDs() && v.SchemaByGUID(v.Tenant, c.GUID) == nil && v.hasMirrors() {
-		c.ID = firstIDBesideMirrors
+	if id := idBesideMirrors(v.ClusterIDOf(v.Tenant), v.lastID()); id != 0 && v.SchemaByGUID(v.Tenant, c.GUID) == nil && v.hasMirrors() {
+		c.ID = id
 	}
 	return &raftmeta.RegisterSchema{Seen: v.SubjectRevision(v.Tenant, q.Subject), Schema: c.Schema}, err
 }
 
-// firstIDBesideMirrors is where new ids continue in a tenant with mirror topics. Their records have the ids of the
-// source's registry, which goes on assigning the low ones.
-const firstIDBesideMirrors = 1_000_000_000
+func (v View) lastID() int32 { return v.SchemaRegistry(v.Tenant).LastID }
 
-// hasOnlyLowIDs reports whether firstIDBesideMirrors is still free. Registrations in several subjects can race for it.
-func (v View) hasOnlyLowIDs() bool { return v.SchemaRegistry(v.Tenant).LastID < firstIDBesideMirrors }
+// idBesideMirrors returns the next id in a tenant with mirror topics, or 0 for the one after last. Their records have the ids of
+// the source's registry, which goes on assigning low ones, or high ones if it has mirrors too. So each cluster has its own ranges
+// of high ids. It has several, because an import can pass one.
+func idBesideMirrors(cluster uuid.ID, last int32) int32 {
+	const first, period, length = 1_000_000_000, 1 << 26, 1 << 14
+	for start := first + int64(crc32.ChecksumIEEE(cluster[:])%period); start <= math.MaxInt32; start += period {
+		switch {
+		case int64(last) < start:
+			return int32(start)
+		case int64(last) < start+length:
+			return 0
+		}
+	}
+	return 0
+}
 
 // hasMirrors also counts promoted topics, whose records keep the source's ids.
 func (v View) hasMirrors() bool {

@@ -1,9 +1,11 @@
 package schemas
 
 import (
+	"cmp"
 	"crypto/md5"
 	"encoding/json"
 	"fmt"
+	"math"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -174,7 +176,32 @@ func TestConcurrentFirstRegistrationsBesideAPromotedMirror(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if winner.ID != firstIDBesideMirrors || loser.ID != firstIDBesideMirrors+1 {
+	if first := idBesideMirrors(uuid.ID{1}, 0); winner.ID != first || loser.ID != first+1 {
 		t.Errorf("the ids are %d and %d", winner.ID, loser.ID)
+	}
+}
+
+func TestClustersWithMirrorsAssignDifferentIDs(t *testing.T) {
+	source, target := uuid.ID{1}, uuid.ID{2}
+	next := func(cluster uuid.ID, last int32) int32 { return cmp.Or(idBesideMirrors(cluster, last), last+1) }
+	var ofSource, ofTarget int32
+	taken := map[int32]bool{}
+	for round := range 20_000 {
+		if round%5000 == 100 { // an import
+			ofTarget = max(ofTarget, ofSource)
+		}
+		if round == 7000 { // in the other direction
+			ofSource = max(ofTarget, ofSource)
+		}
+		ofSource, ofTarget = next(source, ofSource), next(target, ofTarget)
+		for _, id := range []int32{ofSource, ofTarget} {
+			if id < 1_000_000_000 || taken[id] {
+				t.Fatalf("round %d assigns id %d", round, id)
+			}
+			taken[id] = true
+		}
+	}
+	if id := idBesideMirrors(source, math.MaxInt32); id != 0 {
+		t.Errorf("id %d follows the highest one", id)
 	}
 }

@@ -150,7 +150,7 @@ func (r *Registry) write(
 			return result, err
 		}
 		result, err = r.o.Meta.Propose(ctx, cmd)
-		lostID := errors.Is(err, raftmeta.ErrSchemaConflict) && v.hasOnlyLowIDs() && !r.view(tenant).hasOnlyLowIDs()
+		lostID := errors.Is(err, raftmeta.ErrSchemaConflict) && v.lastID() != r.view(tenant).lastID() // see idBesideMirrors
 		if !errors.Is(err, raftmeta.ErrSubjectChanged) && !lostID {
 			return result, proposalError(err)
 		}
