@@ -40,7 +40,7 @@ func (n *testNode) evaluates(topic, query, part string) {
 func TestEveryReadOfAMirrorReportsMissingSchemas(t *testing.T) {
 	t.Parallel()
 	const warning = "schema import"
-	framed := string(schemaid.Prefix(1_000_000_000)) + "\x02a"
+	framed := string(schemaid.Prefix(200)) + "\x02a"
 	s := newMirrorSite(t, 3)
 	for topic, record := range map[string]string{"values": "k=" + framed, "keys": framed + "=v", "raw": framed + "=" + framed} {
 		s.source.createTopic(topic, 1)
@@ -55,7 +55,8 @@ func TestEveryReadOfAMirrorReportsMissingSchemas(t *testing.T) {
 	s.evaluates("keys", "v", `"count":1`)
 	for _, missing := range []bool{true, false} {
 		if !missing {
-			s.expectRegistry("", "POST /subjects/t-value/versions", schemaBody(`"string"`), `"id":1000000000`)
+			s.expectRegistry("", "PUT /mode", `{"mode":"IMPORT"}`, "IMPORT")
+			s.expectRegistry("", "POST /subjects/t-value/versions", `{"id":200,"version":1,"schema":"\"string\""}`, `"id":200`)
 		}
 		for _, n := range s.nodes {
 			n.shows("GET /values/_search?size=0", "", `"value":1,`, warning, missing)
@@ -75,9 +76,10 @@ func TestEveryReadOfAMirrorReportsMissingSchemas(t *testing.T) {
 	s.shows("GET /raw/_count?q=a", "", `"count":1`, warning, false)
 	s.shows("GET /raw/_count?q=_key:a", "", `"count":0`, warning, false)
 	s.shows(fmt.Sprintf(byBytes, "raw"), "", encoded, warning, false)
+	s.shows(fmt.Sprintf(byBytes, "keys"), "", `"key":"a"`, "decode to the same text", true)
 	s.alterTopic("keys", "search.key.raw", "true")
 	s.shows("GET /keys/_count?q=_key:a", "", `"partial":false`, `"count":1`, false)
-	s.shows(fmt.Sprintf(byBytes, "keys"), "", encoded, warning, false)
+	s.shows(fmt.Sprintf(byBytes, "keys"), "", encoded, "warnings", false)
 }
 
 func TestSavedSearchOfAMirrorFailsIfRecentRecordsAreMissing(t *testing.T) {

@@ -60,20 +60,26 @@ func (s keySearcher) IgnoresSchemas(tenant, topic string) bool {
 	return s.n.o.Schemas != nil && s.n.o.Schemas(tenant).State().Active && !c.Decodes() && !c.RawKey
 }
 
-// Lookup also accepts a key as a serializer wrote it, with the id of its schema. The index has the decoded key.
+// Lookup also accepts a key as a serializer wrote it, with the id of its schema. The index has only the decoded key.
 func (s keySearcher) Lookup(ctx context.Context, l index.Lookup) ([]index.Latest, []string, error) {
 	var headers schemaid.Headers
 	c, searchable := s.config(l.Who.Tenant, l.Topic)
-	if s.n.o.Schemas != nil && headers.Names(l.Key, nil) && searchable && c.Decodes() && !c.RawKey && (others{s.n}).MayInclude(l.Who, l.Topic) {
-		decoder := serde.NewDecoder(s.n.o.Schemas(l.Who.Tenant).Find, l.Memory.Fork())
-		defer decoder.Close()
-		decoded, err := decoder.Decode(ctx, l.Key, nil, headers)
-		if err != nil {
-			return nil, nil, err
-		}
-		l.Key = decoded.Key
+	if s.n.o.Schemas == nil || !headers.Names(l.Key, nil) || !searchable || !c.Decodes() || c.RawKey || !(others{s.n}).MayInclude(l.Who, l.Topic) {
+		return s.Searcher.Lookup(ctx, l)
 	}
-	return s.Searcher.Lookup(ctx, l)
+	decoder := serde.NewDecoder(s.n.o.Schemas(l.Who.Tenant).Find, l.Memory.Fork())
+	defer decoder.Close()
+	decoded, err := decoder.Decode(ctx, l.Key, nil, headers)
+	if err != nil {
+		return nil, nil, err
+	}
+	l.Key = decoded.Key
+	found, warnings, err := s.Searcher.Lookup(ctx, l)
+	if decoded.KeyDecoded && len(found) > 0 {
+		warnings = append(warnings, "the key begins with a schema id, so this record's key may be other bytes that decode to the same text; "+
+			"if the topic's keys have no schema, set search.key.raw=true and repeat this")
+	}
+	return found, warnings, err
 }
 
 // Compaction reports whether a topic is compacted, with its max.compaction.lag.ms and delete.retention.ms.

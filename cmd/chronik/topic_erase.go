@@ -4,10 +4,12 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"encoding/hex"
 	"errors"
 	"fmt"
 	"net/url"
 	"slices"
+	"strings"
 	"strconv"
 	"time"
 
@@ -140,6 +142,10 @@ func (c *topicEraseCmd) erase(a *app, client *kgo.Client, values url.Values, par
 		stored, err := c.storedKey(a, client, partition, found.Offset)
 		if err != nil {
 			return written, err
+		}
+		if c.Hex && !strings.EqualFold(hex.EncodeToString(stored), values.Get("key_hex")) {
+			return written, fmt.Errorf("the key %x decodes to the same text, and may be another one. If the topic's keys have a schema, "+
+				"give the key without --hex; otherwise set search.key.raw=true", stored)
 		}
 		if found.Deleted == nil && !slices.ContainsFunc(seen, func(key []byte) bool { return bytes.Equal(key, stored) }) {
 			ctx, cancel := context.WithTimeout(a.ctx, c.Timeout)
