@@ -25,12 +25,13 @@ const (
 // searched, and the next search starts there, on any node.
 type tail struct {
 	*searchCmd
-	a      *app
-	out    *foundPrinter
-	values url.Values
-	seen   map[string]map[int32]int64 // the next offset to search, by topic and partition
-	said   string                     // the last error, which is printed only once
-	warned []string                   // likewise, the last warnings
+	a       *app
+	out     *foundPrinter
+	values  url.Values
+	seen    map[string]map[int32]int64 // the next offset to search, by topic and partition
+	said    string                     // the last error, which is printed only once
+	warned  []string                   // likewise, the last warnings
+	ofQuery []string                   // those that only the query itself causes
 }
 
 // follow prints the newest matches, oldest first, and then new matches as they arrive.
@@ -134,6 +135,12 @@ func (t *tail) advance(topic string, partition int32) (more bool, err error) {
 	}
 	if missing := found.missing(); missing != "" {
 		return false, errors.New(missing) // otherwise the missing records would be skipped forever
+	}
+	for _, warning := range found.Chronik.Warnings {
+		if !slices.Contains(t.warned, warning) && !slices.Contains(t.ofQuery, warning) {
+			t.ofQuery = append(t.ofQuery, warning)
+			t.a.warnAll([]string{warning})
+		}
 	}
 	hits := found.Hits.Hits
 	if err := t.out.print(hits); err != nil {

@@ -22,7 +22,11 @@ browserTest("a mirror topic is read-only, and shows its lag and why it has stopp
   assert.equal(await page.getByRole("button", { name: /Produce|Add partitions/ }).count(), 0);
   await assert.rejects(api("topics/events/records", { records: [{ value: "" }] }), /mirror topic is read-only/);
 
+  await page.goto("search?topic=events");
+  await rows(page, 2);
+  await press(page, "Live tail");
   process.kill(source.pid, "SIGKILL");
+  await see(page, "mirror topic events is in state unreachable");
   await page.goto("topics/events");
   await rows(page, 2);
   await see(page, "1 partition stopped: unreachable");

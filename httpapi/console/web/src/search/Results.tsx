@@ -117,6 +117,7 @@ export function Results({ search, fields, tailing }: { search: Search; fields?: 
   };
   const first = feed.source?.first;
   const failures = [...new Set([...feed.failures, ...(overview.data?.failures ?? [])])];
+  const warnings = tailing && overview.data ? overview.data.warnings : first?._chronik.warnings; // only it is loaded again
   const unindexed = first?._chronik.partitions.reduce((sum, partition) => sum + partition.lag, 0) ?? 0;
   const answered = feed.source?.asked ?? search; // the rows belong to it while the next search loads
   // The console adds _key to a query by itself, and a topic may not index its keys.
@@ -139,7 +140,7 @@ export function Results({ search, fields, tailing }: { search: Search; fields?: 
         <Incomplete failures={failures} />
         <Skipped records={feed.skipped} />
         {first?._chronik.reading && !feed.error && <Notice tone="warn">{neutral(first._chronik.reading)}</Notice>}
-        {first?._chronik.warnings?.map((warning) => (
+        {warnings?.map((warning) => (
           <Notice key={warning} tone="warn">
             {neutral(warning)}
           </Notice>

@@ -19,6 +19,7 @@ export interface Overview {
   bars: Bar[];
   facets: Map<string, Filtered<Terms> | undefined>;
   failures: string[];
+  warnings: string[];
 }
 
 const { s, m, h, d } = units;
@@ -115,5 +116,6 @@ export async function loadOverview(
     })),
     facets: new Map(facets.map((field, at) => [field, response.aggregations?.[at] as Filtered<Terms> | undefined])),
     failures: failuresOf(response),
+    warnings: response._chronik.warnings ?? [],
   };
 }
