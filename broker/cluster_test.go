@@ -173,7 +173,7 @@ func TestALostMetadataLogIsNotFoundedAgain(t *testing.T) {
 		t.Fatal(err)
 	}
 	n.launch()
-	if err := <-n.done; !errors.Is(err, cluster.ErrLogLost) {
+	if err := <-n.done; !errors.Is(err, cluster.ErrLogLost) || !strings.Contains(err.Error(), "raft.db") {
 		t.Errorf("the start came to %v", err)
 	}
 	n.done <- nil

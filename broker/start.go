@@ -216,7 +216,7 @@ func (b *Broker) openMeta(ctx context.Context, identity *identity, source restor
 	formation, err := b.form(ctx, source)
 	formed.Stop()
 	if errors.Is(err, cluster.ErrLogLost) {
-		return fmt.Errorf("%s is missing or empty: %w", b.raftDir(), err)
+		return fmt.Errorf("%s is missing or empty: %w", filepath.Join(b.raftDir(), "raft.db"), err)
 	}
 	if err != nil && err == source.err {
 		return err
