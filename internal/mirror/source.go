@@ -68,7 +68,7 @@ var (
 	// quotedValue matches what a YAML error repeats of the file, which may be a misplaced password, and a Go name.
 	quotedValue = regexp.MustCompile(" `[^`]*`| in(to| type) mirror.sourceFile")
 
-	errNoSources = stop(SourceFile, errors.New("there are no sources: start all nodes with --mirror-sources"))
+	errNoSources = stop(SourceFile, errors.New("the node was started without --mirror-sources; restart every node with that flag"))
 )
 
 // loadSource reads the files of a source.

@@ -147,7 +147,7 @@ func (n *Node) describeLed(t *raftmeta.Topic) (part Topic, current time.Time) {
 		led, p := leadershipOf(t, number), unknown[number]
 		r := n.progressOf(led).snapshot()
 		if n.o.Sources == "" {
-			r.state, r.detail = SourceFile, fmt.Sprintf("on node %d, %v", n.o.NodeID, errNoSources)
+			r.state, r.detail = SourceFile, fmt.Sprintf("node %d: %v", n.o.NodeID, errNoSources)
 		}
 		if h := n.o.Host.Get(led.Key); h != nil {
 			if offsets, err := h.Replica.LeaderOffsets(led.epoch); err == nil {
