@@ -203,7 +203,12 @@ func TestPromotionMovesShareGroups(t *testing.T) {
 	until(t, "the group cannot be deleted", func() bool {
 		return len(errorsIn(s.raw().ask(&kmsg.DeleteGroupsRequest{Groups: []string{"q"}}, 2))) == 0
 	})
-	s.command("/promote", `"topics":"t"`, http.StatusOK, `"share group q restarts at its start offsets with lag 2,`)
+	promoted := s.askWeb(http.MethodPost, "/v1/mirrors/promote", `{"source":"old","topics":"t"}`)
+	for _, part := range []string{`"q"`, "share group q restarts at its start offsets with lag 2,"} {
+		if promoted.Code != http.StatusOK || !strings.Contains(promoted.Body.String(), part) {
+			t.Fatalf("promote: %d %s, want %s", promoted.Code, promoted.Body, part)
+		}
+	}
 	s.worker("a", "t").expect(1, "1-1/1", "b")
 }
 
