@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"math/rand/v2"
 	"slices"
 	"sync"
 	"testing"
@@ -75,6 +76,9 @@ func (c *virtualCluster) stalls(isController, isCoordinator bool) map[string]tim
 	}
 	group := c.keyAt(map[bool]int32{true: cut, false: cut%3 + 1}[isCoordinator])
 	c.create("u", cut)
+	// franz-go seeds its choice of brokers from the clock, and every run starts at the same virtual time. Without this
+	// pause, the runs of a median would repeat each other's choices.
+	time.Sleep(rand.N(time.Millisecond))
 	resets := kgo.AlwaysRetryEOF() // the default for a reset, which the virtual network delivers as an EOF
 	producer, consumer := c.kafka(resets), c.kafka(resets, kgo.ConsumerGroup(group), kgo.ConsumeTopics("u"))
 	defer producer.Close()
