@@ -6,8 +6,10 @@ import (
 	"runtime/debug"
 	"runtime/metrics"
 	"syscall"
+	"time"
 
 	"github.com/chronik-stream/chronik/internal/limits/budget"
+	"github.com/chronik-stream/chronik/internal/platform"
 )
 
 // tuneRuntime tunes Go's runtime for a broker. GOMAXPROCS, GOGC and GOMEMLIMIT in the environment take precedence.
@@ -18,7 +20,10 @@ import (
 //   - The live heap is some ten megabytes, since the page cache holds the records. To collect it less often costs little
 //     memory and saves a third of the CPU of indexing. The limit is for small containers, where that could be too much.
 //     A node with much metadata collects sooner: see gcPercent.
+//   - The runtime's monitor thread polls every 20 µs while any goroutine runs or waits for the disk, which is a large
+//     share of the CPU of a quiet node. Timer slack makes it poll less often. Waits for I/O still end immediately.
 func tuneRuntime() {
+	platform.SetTimerSlack(500 * time.Microsecond)
 	if os.Getenv("GOMAXPROCS") == "" {
 		runtime.GOMAXPROCS(max(8, 4*runtime.GOMAXPROCS(0)))
 	}

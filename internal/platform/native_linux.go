@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"syscall"
+	"time"
 
 	"golang.org/x/sys/unix"
 )
@@ -54,6 +56,16 @@ func LowerThreadPriority(nice int) bool {
 	self := unix.Gettid()
 	now, err := unix.Getpriority(unix.PRIO_PROCESS, self) // 20 minus the nice value, so that it is never negative
 	return err == nil && 20-now < nice && unix.Setpriority(unix.PRIO_PROCESS, self, nice) == nil
+}
+
+// SetTimerSlack lets the kernel wake each thread of this process up to slack after its timeout. It keeps a slack that
+// the service manager has set, and does nothing in a binary that is linked with cgo.
+func SetTimerSlack(slack time.Duration) {
+	const kernelDefault = 50 * time.Microsecond
+	current, err := unix.PrctlRetInt(unix.PR_GET_TIMERSLACK, 0, 0, 0, 0)
+	if err == nil && time.Duration(current) == kernelDefault {
+		_, _, _ = syscall.AllThreadsSyscall(unix.SYS_PRCTL, unix.PR_SET_TIMERSLACK, uintptr(slack), 0)
+	}
 }
 
 // Executable returns a path that starts the running program, even if a new release has replaced its file.

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"time"
 )
 
 // HasProc says whether the system has /proc.
@@ -29,6 +30,9 @@ func StartWriteback(*os.File, int64, int64) {}
 
 // LowerThreadPriority does nothing, because a nice value would apply to the whole process.
 func LowerThreadPriority(int) bool { return false }
+
+// SetTimerSlack does nothing.
+func SetTimerSlack(time.Duration) {}
 
 // Executable returns the path of the running program.
 func Executable() (string, error) { return os.Executable() }
