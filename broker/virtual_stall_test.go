@@ -4,7 +4,7 @@ import (
 	"context"
 	"fmt"
 	"maps"
-	"math"
+	"math/rand/v2"
 	"slices"
 	"sync"
 	"testing"
@@ -50,7 +50,7 @@ func longestGap(period time.Duration, try func(context.Context) bool) (longest t
 
 // TestVirtualClientsLeaveAPartitionedBroker uses franz-go's defaults, with which a fetch waits for 5 s. Clients can
 // still reach the broker. It checks the median of three runs, because Raft's timeouts and the client's backoff are
-// random.
+// random. A run takes a little longer if the client asks the partitioned broker for metadata three times in a row.
 func TestVirtualClientsLeaveAPartitionedBroker(t *testing.T) {
 	for _, victim := range []struct{ controller, coordinator bool }{{false, true}, {true, true}, {true, false}} {
 		t.Run(fmt.Sprintf("%+v", victim), func(t *testing.T) {
@@ -68,14 +68,6 @@ func TestVirtualClientsLeaveAPartitionedBroker(t *testing.T) {
 	}
 }
 
-// awaitClientSeed sleeps until a new franz-go client gets a fixed seed, which it takes from the clock. The seed decides
-// which brokers it asks for metadata. With some seeds it asks the partitioned broker three times in a row, and its own
-// backoff then takes 1.7 s. With this one it asks a broker at most twice in a row.
-func awaitClientSeed() {
-	const seed, period = 39937, math.MaxInt32 // math/rand uses a seed modulo this period
-	time.Sleep(time.Duration(period - (time.Now().UnixNano()-seed)%period))
-}
-
 // stalls partitions the leader of a topic from the other nodes. It returns how long clients wait.
 func (c *virtualCluster) stalls(isController, isCoordinator bool) map[string]time.Duration {
 	cut := c.controller()
@@ -84,7 +76,9 @@ func (c *virtualCluster) stalls(isController, isCoordinator bool) map[string]tim
 	}
 	group := c.keyAt(map[bool]int32{true: cut, false: cut%3 + 1}[isCoordinator])
 	c.create("u", cut)
-	awaitClientSeed()
+	// franz-go seeds its choice of brokers from the clock, and every run starts at the same virtual time. Without this
+	// pause, the runs of a median would repeat each other's choices.
+	time.Sleep(rand.N(time.Millisecond))
 	resets := kgo.AlwaysRetryEOF() // the default for a reset, which the virtual network delivers as an EOF
 	producer, consumer := c.kafka(resets), c.kafka(resets, kgo.ConsumerGroup(group), kgo.ConsumeTopics("u"))
 	defer producer.Close()
