@@ -251,7 +251,7 @@ bench-queues: build ## Drain a backlog with 1, 16 and 64 share consumers, from C
 	$(GO) run ./bench/queues $(BENCHFLAGS)
 
 soak: MINUTES = 80
-soak: ## Add MINUTES under load and faults, on CLUSTERS at once, to docs/soak.tsv, and say what its hours allow; RELEASE=TAG starts over
+soak: ## Add MINUTES under load and faults, on CLUSTERS at once, to docs/internals/soak.tsv, and say what its hours allow; RELEASE=TAG starts over
 	$(GO) run ./bench/soak --minutes $(MINUTES) --clusters $(CLUSTERS) --release '$(RELEASE)'
 
 week: ## One broker through seven days of virtual time, and a little more: 10 to 20 minutes

@@ -19,7 +19,7 @@ var update = flag.Bool("update", false, "rewrite the generated parts of docs")
 
 // TestAPIsTableInDocs compares the manual's table of APIs with the registered ones.
 func TestAPIsTableInDocs(t *testing.T) {
-	holdGenerated(t, filepath.Join("..", "docs", "apis.md"), "apis", apisTable(t))
+	holdGenerated(t, filepath.Join("..", "docs", "reference", "apis.md"), "apis", apisTable(t))
 }
 
 // betweenBrokers are the keys that Kafka 2.8 advertises to clients although only brokers send them.
@@ -44,7 +44,7 @@ func apisTable(t *testing.T) string {
 		for _, right := range needs[r.Key] {
 			rights = append(rights, strings.ToLower(fmt.Sprintf("%v %v", right.Operation, right.Kind)))
 		}
-		fmt.Fprintf(&out, "| %d | %s | %d–%d | %s | %s | [%s](../kafkaapi/%s) |\n",
+		fmt.Fprintf(&out, "| %d | %s | %d–%d | %s | %s | [%s](../../kafkaapi/%s) |\n",
 			r.Key, kmsg.NameForKey(r.Key), r.Min, r.Max, then, strings.Join(rights, ", "), file, file)
 	}
 	var absent []string

@@ -9,9 +9,9 @@ import (
 	"github.com/chronik-stream/chronik/internal/config"
 )
 
-// TestConfigTablesInDocs compares docs/configuration.md with the schemas.
+// TestConfigTablesInDocs compares docs/reference/configuration.md with the schemas.
 func TestConfigTablesInDocs(t *testing.T) {
-	path := filepath.Join("..", "docs", "configuration.md")
+	path := filepath.Join("..", "docs", "reference", "configuration.md")
 	topic, broker := splitKeys(config.Topic), splitKeys(config.Broker)
 	holdGenerated(t, path, "topic-configs", topicTable(topic.acting))
 	holdGenerated(t, path, "topic-configs-fixed", fixedTable(topic.fixed))

@@ -266,12 +266,12 @@ func (v *victim) checkMessages(fault corruption) {
 }
 
 func TestEveryKindOfFileIsDocumented(t *testing.T) {
-	page, err := os.ReadFile("../docs/format/README.md")
+	page, err := os.ReadFile("../docs/internals/format/README.md")
 	testutil.Must(t, err)
 	_, table, _ := strings.Cut(string(page), "## Checksums")
 	for kind := range corrupt.Kinds() {
 		if !strings.Contains(table, kind) {
-			t.Errorf("docs/format/README.md does not say what protects %s", kind)
+			t.Errorf("docs/internals/format/README.md does not say what protects %s", kind)
 		}
 	}
 }

@@ -21,7 +21,7 @@ import (
 	"github.com/chronik-stream/chronik/wire/record"
 )
 
-// TestVirtualDeletionRemovesTheBytes holds three nodes with search and scheduled backups to docs/deleting.md. Each topic is
+// TestVirtualDeletionRemovesTheBytes holds three nodes with search and scheduled backups to docs/operate/deleting.md. Each topic is
 // one hard case, and has its name in a value and in a key that must vanish.
 func TestVirtualDeletionRemovesTheBytes(t *testing.T) {
 	if os.Getenv("CHRONIK_DELETION") == "" {

@@ -24,7 +24,7 @@ func testFoundation() *foundation {
 	}
 }
 
-// bootstrapVoteGolden is the file of testFoundation, as docs/format/state.md describes it.
+// bootstrapVoteGolden is the file of testFoundation, as docs/internals/format/state.md describes it.
 const bootstrapVoteGolden = "01" + "00c1000000000000000000000000001d" + "03" +
 	"00000001" + "d1000000000000000000000000000000" + "0d" + "31302e302e302e313a39303933" +
 	"00000002" + "d2000000000000000000000000000000" + "0d" + "31302e302e302e323a39303933" +

@@ -261,7 +261,7 @@ func (n *Node) heartbeatAnswer(resp *kmsg.BrokerHeartbeatResponse, sent time.Tim
 
 // errDiverged stops a node (replication.md 4.2, I20). Its files stay for diagnosis.
 var errDiverged = errors.New("the metadata of this node differ from what the other nodes agree on: " +
-	"move its data directory aside and replace the node (docs/recovery.md)")
+	"move its data directory aside and replace the node (docs/operate/recovery.md)")
 
 // Leave performs a graceful shutdown (replication.md 5.6). It returns when the controller allows the broker to stop, or
 // with ctx's error if that takes too long. Run must be running. In either case the node announces by gossip that it is

@@ -13,7 +13,7 @@ import (
 	"github.com/chronik-stream/chronik/integration/fleet"
 )
 
-var update = flag.Bool("update", false, "write docs/clients.md from this run's matrix")
+var update = flag.Bool("update", false, "write docs/reference/clients.md from this run's matrix")
 
 // repoRoot and cacheDir are absolute: rows run their clients in other directories.
 var repoRoot, cacheDir string

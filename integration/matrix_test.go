@@ -98,7 +98,7 @@ func (m *matrix) row(name, prefix string) *row {
 	return r
 }
 
-// markdown is the beginning of docs/clients.md: the same bytes for the same outcome, so without times.
+// markdown is the beginning of docs/reference/clients.md: the same bytes for the same outcome, so without times.
 func (m *matrix) markdown() string {
 	var b strings.Builder
 	b.WriteString("# Clients\n\n")
@@ -149,7 +149,7 @@ func (m *matrix) table() string {
 	return b.String()
 }
 
-// publish saves the matrix for CI as NAME.json. For Chronik's matrix, it also compares docs/clients.md with it, or
+// publish saves the matrix for CI as NAME.json. For Chronik's matrix, it also compares docs/reference/clients.md with it, or
 // rewrites that file with -update.
 func (m *matrix) publish(t *testing.T, name string, chronik bool) {
 	t.Log("\n" + m.table())
@@ -166,7 +166,7 @@ func (m *matrix) publish(t *testing.T, name string, chronik bool) {
 	if !chronik || t.Failed() || !m.whole() {
 		return // not Chronik's matrix, or not all of it
 	}
-	doc := filepath.Join(repoRoot, "docs", "clients.md")
+	doc := filepath.Join(repoRoot, "docs", "reference", "clients.md")
 	was, err := os.ReadFile(doc)
 	must(t, err)
 	const byHand = "\n## Transactions\n" // and all that follows
@@ -174,7 +174,7 @@ func (m *matrix) publish(t *testing.T, name string, chronik bool) {
 	if *update {
 		must(t, os.WriteFile(doc, []byte(m.markdown()+byHand+rest), 0o666))
 	} else if generated != m.markdown() {
-		t.Error("docs/clients.md is not what this run saw: go test ./integration -run TestClients -update")
+		t.Error("docs/reference/clients.md is not what this run saw: go test ./integration -run TestClients -update")
 	}
 }
 

@@ -15,7 +15,7 @@ const (
 	newCluster = "127.0.0.1:9092"
 )
 
-// TestMigrationPage runs the README's section about Kafka and then docs/migrating.md, while a producer writes
+// TestMigrationPage runs the README's section about Kafka and then docs/migrate/migrating.md, while a producer writes
 // transactions and a group reads them. The group must read each committed record once.
 func TestMigrationPage(t *testing.T) {
 	m := startMigration(t)
@@ -69,7 +69,7 @@ func TestMigrationWithMirrorMaker(t *testing.T) {
 	m.run("bin/chronik consume legacy | paste -s", "first\tsecond\tthird")
 }
 
-const migrationPage = "docs/migrating.md"
+const migrationPage = "docs/migrate/migrating.md"
 
 // migration is a checkout in its own network, where Apache Kafka runs.
 type migration struct {

@@ -8,12 +8,12 @@ import (
 	"testing"
 )
 
-// TestQueuesPage runs the commands of docs/queues.md in order, against the node of `make run`.
+// TestQueuesPage runs the commands of docs/develop/queues.md in order, against the node of `make run`.
 func TestQueuesPage(t *testing.T) {
 	if isReference() {
 		t.Skip("the page is about chronik")
 	}
-	text, err := os.ReadFile(filepath.Join(repoRoot, "docs", "queues.md"))
+	text, err := os.ReadFile(filepath.Join(repoRoot, "docs", "develop", "queues.md"))
 	must(t, err)
 	home := unpacked(t)
 	home.tool(t, "console-share-consumer", "org.apache.kafka.tools.consumer.ConsoleShareConsumer")

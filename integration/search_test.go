@@ -48,7 +48,7 @@ func shellSteps(t *testing.T, page string) (steps []shellStep) {
 
 var anyTime = regexp.MustCompile(`\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}Z`)
 
-// TestSearchPage runs docs/search.md and checks that each command prints what the page shows, apart from the time of
+// TestSearchPage runs docs/search/search.md and checks that each command prints what the page shows, apart from the time of
 // day.
 func TestSearchPage(t *testing.T) {
 	if isReference() {
@@ -59,7 +59,7 @@ func TestSearchPage(t *testing.T) {
 	if err := os.Symlink(brokerBinary(t), filepath.Join(bin, "chronik")); err != nil {
 		t.Fatal(err)
 	}
-	steps := shellSteps(t, "docs/search.md")
+	steps := shellSteps(t, "docs/search/search.md")
 	if len(steps) < 10 {
 		t.Fatalf("the page has %d commands", len(steps))
 	}

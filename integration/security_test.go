@@ -16,8 +16,8 @@ func TestSecurityPage(t *testing.T) {
 		t.Skip("the page is about chronik")
 	}
 	var text []byte
-	for _, page := range []string{"security", "tls", "authentication", "authorization", "quotas", "api-keys", "tenants"} {
-		more, err := os.ReadFile(filepath.Join(repoRoot, "docs", page+".md"))
+	for _, page := range []string{"security", "tls", "authentication", "authorization", "quotas", "tenants"} {
+		more, err := os.ReadFile(filepath.Join(repoRoot, "docs", "secure", page+".md"))
 		must(t, err)
 		text = append(text, more...)
 	}

@@ -9,12 +9,12 @@ import (
 	"testing"
 )
 
-// TestTutorial runs the commands of docs/tutorial.md in one shell, and checks their output against the page.
+// TestTutorial runs the commands of docs/start/tutorial.md in one shell, and checks their output against the page.
 func TestTutorial(t *testing.T) {
 	if isReference() {
 		t.Skip("the tutorial is about chronik")
 	}
-	page, err := os.ReadFile(filepath.Join(repoRoot, "docs", "tutorial.md"))
+	page, err := os.ReadFile(filepath.Join(repoRoot, "docs", "start", "tutorial.md"))
 	must(t, err)
 	prints := []string{"Controller:  broker", "", `{"errors":false}`, "card declined", "1000", "gateway timeout", "1001 lines", "", ""}
 	blocks := regexp.MustCompile("(?ms)^```sh\n(.*?)^```$").FindAllStringSubmatch(string(page), -1)

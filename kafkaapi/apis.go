@@ -8,7 +8,7 @@ import (
 	"github.com/chronik-stream/chronik/wire"
 )
 
-// List returns the APIs that this broker serves to clients. The ApiVersions response and the table in docs/apis.md are
+// List returns the APIs that this broker serves to clients. The ApiVersions response and the table in docs/reference/apis.md are
 // generated from it alone, so an API that is not listed is not advertised. Each API declares the highest version whose
 // semantics its handler implements. That the library can decode a newer version is not a reason to advertise it.
 //

@@ -13,7 +13,7 @@ import (
 // maxSizeAge is how long the measured size of an idle search index is used.
 const maxSizeAge = time.Minute
 
-// indexSizes measures the search indexes on this node by their files (docs/format/index.md). The indexer's own count
+// indexSizes measures the search indexes on this node by their files (docs/internals/format/index.md). The indexer's own count
 // lacks the chunks that are not sealed yet. It belongs to Keeper.Run.
 type indexSizes struct {
 	dir         string

@@ -1,4 +1,4 @@
-# Tests every change. A tag such as v1.2.3 also publishes a release: see docs/testing-deployments.md.
+# Tests every change. A tag such as v1.2.3 also publishes a release: see docs/internals/testing-deployments.md.
 name: CI
 
 on:

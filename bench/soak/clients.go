@@ -25,7 +25,7 @@ const (
 	jobPace     = 10 * time.Second
 )
 
-// client has the timeouts that docs/applications.md names for a quick failover.
+// client has the timeouts that docs/develop/applications.md names for a quick failover.
 func (l *lab) client(more ...kgo.Opt) *kgo.Client {
 	client, err := kgo.NewClient(append([]kgo.Opt{
 		kgo.SeedBrokers(l.fleet.Bootstrap()...), kgo.ProduceRequestTimeout(800 * time.Millisecond), kgo.RequestTimeoutOverhead(250 * time.Millisecond),

@@ -1,5 +1,5 @@
 // Command soak runs three nodes under load and faults for a slice of time, adds the outages that clients saw to a
-// ledger, and prints a summary of all slices of that commit. docs/soak.md has the method.
+// ledger, and prints a summary of all slices of that commit. docs/internals/soak.md has the method.
 package main
 
 import (
@@ -26,7 +26,7 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) error {
 	minutes := f.Int("minutes", 80, "length of this slice; 0 only prints what the ledger says")
 	clusters := f.Int("clusters", 1, "how many clusters run at once; their hours add up")
 	release := f.String("release", "", "tag or commit to run; default that of the last slice. Hours of one do not count for another")
-	path := f.String("ledger", "docs/soak.tsv", "where slices are kept; "+pageName+" beside it gets their statement")
+	path := f.String("ledger", "docs/internals/soak.tsv", "where slices are kept; "+pageName+" beside it gets their statement")
 	dir := f.String("dir", ".cache/soak", "where binary, data and logs stay from one slice to the next")
 	if err := f.Parse(args); err != nil {
 		return err

@@ -12,7 +12,7 @@ import (
 )
 
 // pageName is the page beside a ledger. Its first block of text quotes the statement.
-const pageName = "uptime.md"
+const pageName = "soak.md"
 
 // publish writes the ledger, and updates the page with the summary of its last commit, so that the two always agree. The
 // page is optional.

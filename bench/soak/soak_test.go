@@ -82,11 +82,11 @@ func TestHoursBeginAfterTheFaultsOfAllClusters(t *testing.T) {
 
 func TestThePageSaysWhatTheLedgerDoes(t *testing.T) {
 	var said strings.Builder
-	if err := run(t.Context(), []string{"--minutes", "0", "--ledger", "../../docs/soak.tsv"}, &said, io.Discard); err != nil {
+	if err := run(t.Context(), []string{"--minutes", "0", "--ledger", "../../docs/internals/soak.tsv"}, &said, io.Discard); err != nil {
 		t.Fatal(err)
 	}
-	if page, err := os.ReadFile("../../docs/uptime.md"); err != nil || !strings.Contains(string(page), said.String()) {
-		t.Errorf("docs/uptime.md (%v) has to say:\n%s", err, &said)
+	if page, err := os.ReadFile("../../docs/internals/soak.md"); err != nil || !strings.Contains(string(page), said.String()) {
+		t.Errorf("docs/internals/soak.md (%v) has to say:\n%s", err, &said)
 	}
 }
 

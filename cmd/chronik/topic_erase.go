@@ -21,7 +21,7 @@ import (
 )
 
 const (
-	// eraseSlack is what the promise of docs/deleting.md adds for the commit journal and for periodic work.
+	// eraseSlack is what the promise of docs/operate/deleting.md adds for the commit journal and for periodic work.
 	eraseSlack = 2 * time.Hour
 	// maxVersions bounds the search for the earlier encodings of a key that has a schema.
 	maxVersions = 1000

@@ -1,5 +1,5 @@
 // Package observe defines Chronik's alerts and dashboards. `go test ./deploy/observe -update` writes deploy/prometheus,
-// deploy/grafana and the table of docs/monitoring.md from it, and integration/drills tests it on live clusters.
+// deploy/grafana and the table of docs/operate/monitoring.md from it, and integration/drills tests it on live clusters.
 //
 // Queries distinguish clusters by the label job.
 package observe

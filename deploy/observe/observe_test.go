@@ -15,7 +15,7 @@ import (
 var update = flag.Bool("update", false, "write the files that are made from the list")
 
 func TestFilesFollowTheList(t *testing.T) {
-	const manual = "../../docs/monitoring.md"
+	const manual = "../../docs/operate/monitoring.md"
 	text, err := os.ReadFile(manual)
 	table := regexp.MustCompile(`(?m)^\| alert and runbook .*\n(\|.*\n)+`)
 	if err != nil || !table.Match(text) {
@@ -23,7 +23,7 @@ func TestFilesFollowTheList(t *testing.T) {
 	}
 	rows := []byte("| alert and runbook | severity | when | for |\n| --- | --- | --- | --- |\n")
 	for _, a := range Alerts {
-		rows = fmt.Appendf(rows, "| [%s](runbooks/%[1]s.md) | %s | %s | %v |\n", a.Name, a.Severity, a.Summary, model.Duration(a.For))
+		rows = fmt.Appendf(rows, "| [%s](../runbooks/%[1]s.md) | %s | %s | %v |\n", a.Name, a.Severity, a.Summary, model.Duration(a.For))
 	}
 	files := map[string][]byte{manual: table.ReplaceAllLiteral(text, rows), "../prometheus/rules.yml": Rules(1)}
 	for _, d := range Dashboards {

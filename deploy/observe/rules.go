@@ -18,7 +18,7 @@ var (
 
 // Rules returns the Prometheus rules file, with all durations divided by faster. Only drills use a value other than 1.
 func Rules(faster int) []byte {
-	out := []byte("# Written from deploy/observe. See docs/monitoring.md.\ngroups:\n  - name: chronik\n    rules:\n")
+	out := []byte("# Written from deploy/observe. See docs/operate/monitoring.md.\ngroups:\n  - name: chronik\n    rules:\n")
 	for _, a := range Alerts {
 		summary := label.ReplaceAllStringFunc(a.Summary, func(name string) string { return "{{ $labels." + strings.ToLower(name) + " }}" })
 		out = fmt.Appendf(out, `      - alert: %s

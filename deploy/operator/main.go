@@ -1,4 +1,4 @@
-// Command chronik-operator runs Chronik clusters on Kubernetes, and manages their topics and users. See operator.md.
+// Command chronik-operator runs Chronik clusters on Kubernetes, and manages their topics and users. See docs/kubernetes/operator.md.
 //
 // It is a module of its own, so that programs that embed a node do not depend on Kubernetes' libraries.
 package main

@@ -1,4 +1,4 @@
-# Written from deploy/observe. See docs/monitoring.md.
+# Written from deploy/observe. See docs/operate/monitoring.md.
 groups:
   - name: chronik
     rules:

@@ -37,7 +37,7 @@ const maxPatterns = 100
 
 var validPattern = regexp.MustCompile(`^[a-zA-Z0-9._*-]+$`)
 
-// values is the form in which the metadata holds a template. See docs/format/metadata.md.
+// values is the form in which the metadata holds a template. See docs/internals/format/metadata.md.
 func (t *template) values() map[string]string {
 	return map[string]string{
 		"patterns": strings.Join(t.patterns, ","), "priority": strconv.Itoa(t.priority),

@@ -34,7 +34,7 @@ type lookupResult struct {
 	Warnings  []string         `json:"warnings,omitempty"`
 	// MayBeCompacted is set with the parameter before: the record that was current then may have been removed.
 	MayBeCompacted *bool `json:"may_be_compacted,omitempty"`
-	// These are set if a tombstone would remove the values within a known time; see docs/deleting.md.
+	// These are set if a tombstone would remove the values within a known time; see docs/operate/deleting.md.
 	MaxCompactionLag int64 `json:"max_compaction_lag_ms,omitempty"`
 	DeleteRetention  int64 `json:"delete_retention_ms,omitempty"`
 }

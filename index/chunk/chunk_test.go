@@ -390,7 +390,7 @@ func TestPoisonedRecordIsLeftOut(t *testing.T) {
 	l.check(t, s)
 }
 
-// The bytes of chunk.json, as docs/format/index.md describes them.
+// The bytes of chunk.json, as docs/internals/format/index.md describes them.
 func TestManifestGolden(t *testing.T) {
 	s := open(t, testOptions(t, t.TempDir()))
 	c := s.chunks(false)[0]

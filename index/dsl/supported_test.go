@@ -43,7 +43,7 @@ func supported[P any](all []string, parsers map[string]P) (yes, no []string) {
 
 // The table of queries and aggregations in the manual is generated. After a change: go test ./index/dsl -run InDocs -update
 func TestSupportedInDocs(t *testing.T) {
-	const page = "../../docs/queries.md"
+	const page = "../../docs/reference/queries.md"
 	table := "| | Supported | Rejected |\n| --- | --- | --- |\n"
 	row := func(name string, yes, no []string) {
 		table += "| " + name + " | `" + strings.Join(yes, "`, `") + "` | `" + strings.Join(no, "`, `") + "` |\n"

@@ -1,6 +1,6 @@
 // Package inverted reads the index segments that package invert writes. A segment holds documents in the order of their
 // ids, which are log offsets. For each field it has the terms, a posting list per term, and each document's values.
-// docs/format/index.md describes the bytes.
+// docs/internals/format/index.md describes the bytes.
 //
 // Invariants:
 //

@@ -109,8 +109,10 @@ func (s *site) client(opts ...kgo.Opt) *kgo.Client {
 	return client
 }
 
-// manual returns the commands in a section of docs/backup.md.
-func manual(t *testing.T, heading string) []string { return commandsOf(t, "backup.md", heading) }
+// manual returns the commands in a section of docs/operate/backup.md.
+func manual(t *testing.T, heading string) []string {
+	return commandsOf(t, "operate/backup.md", heading)
+}
 
 func commandsOf(t *testing.T, page, heading string) (lines []string) {
 	text, err := os.ReadFile(filepath.Join(root, "docs", page))

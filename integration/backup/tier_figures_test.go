@@ -83,7 +83,7 @@ func (b *slowBucket) serve(t *testing.T, address string) (location string) {
 	return "s3://backups/figures?endpoint=" + server.URL
 }
 
-// TestTieredFigures prints what docs/tiered-storage.md reports. It fails only if a result is wrong.
+// TestTieredFigures prints what docs/operate/tiered-storage.md reports. It fails only if a result is wrong.
 func TestTieredFigures(t *testing.T) {
 	skipUnless(t, os.Getenv("CHRONIK_TIER_BENCH") != "", "bench-tier")
 	t.Setenv("AWS_ACCESS_KEY_ID", accessKey)

@@ -241,7 +241,7 @@ func TestTieredCluster(t *testing.T) {
 	eachStore(t, func(t *testing.T, store string) {
 		s := newSite(t, store, 3, quickly(store, "--set", "remote.cache.bytes=2097152")...)
 		s.run("chronik serve ")
-		s.run(commandsOf(t, "tiered-storage.md", "Turn it on")[1:]...)
+		s.run(commandsOf(t, "operate/tiered-storage.md", "Turn it on")[1:]...)
 		s.run("chronik cluster reassign logs --replicas 1,2 --wait",
 			"chronik topic alter logs --set segment.bytes=100000 --set local.retention.bytes=0")
 		client := s.client(kgo.ProducerBatchMaxBytes(8000))

@@ -69,7 +69,7 @@ func TestTopicDeletedByMistake(t *testing.T) {
 	s.fails("chronik backup restore orders", "never overwrites")
 	s.run("chronik topic delete orders", "chronik backup now")
 
-	out := s.run(commandsOf(t, "backup.md", "Restore one topic")...)
+	out := s.run(commandsOf(t, "operate/backup.md", "Restore one topic")...)
 	if !strings.Contains(out, "Restored topic orders") || !strings.Contains(out, "billing") || !strings.Contains(out, "remote.storage.enable") {
 		t.Errorf("the manual's commands print:\n%s", out)
 	}
@@ -169,7 +169,7 @@ func TestTopicRestoreAndDeleteOnOneNode(t *testing.T) {
 func TestEraseFollowsTheManual(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, "", 1, "--set", "num.partitions=3")
-	text, err := os.ReadFile(filepath.Join(root, "docs", "deleting.md"))
+	text, err := os.ReadFile(filepath.Join(root, "docs", "operate", "deleting.md"))
 	testutil.Must(t, err)
 	_, block, _ := strings.Cut(string(text), "```sh\n")
 	lines := strings.Split(block, "\n")[:3]

@@ -39,13 +39,13 @@ type exit struct {
 	planned     bool // its pod was being deleted
 }
 
-// onKubernetes runs a test in a directory that holds deploy/kubernetes, deploy/chart, docs/kubernetes.md and a release in dist.
+// onKubernetes runs a test in a directory that holds deploy/kubernetes, deploy/chart, docs/kubernetes/kubernetes.md and a release in dist.
 // kubectl, helm and chronik use a new cluster with that many hosts. Each prepare runs first, outside the lab.
 func onKubernetes(t *testing.T, hosts int, test func(*kube), prepare ...func(t *testing.T, dir string)) {
 	inSandbox(t, func(dir string) {
 		findKubernetes(t)
 		prepareImages(t, dir)
-		sh(t, `cd "$1"; cp -r --parents deploy/kubernetes deploy/chart docs/kubernetes.md "$2"`, checkout, dir)
+		sh(t, `cd "$1"; cp -r --parents deploy/kubernetes deploy/chart docs/kubernetes/kubernetes.md "$2"`, checkout, dir)
 		for _, p := range prepare {
 			p(t, dir)
 		}

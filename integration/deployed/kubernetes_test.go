@@ -83,7 +83,7 @@ func TestKubeRolls(t *testing.T) {
 // TestKubeOperations follows kubernetes.md.
 func TestKubeOperations(t *testing.T) {
 	onKubernetes(t, 4, func(k *kube) {
-		sh(t, "mkdir mine; sed -n '/^namespace: streams/,/^```$/{/^```/q; p}' docs/kubernetes.md > mine/kustomization.yaml")
+		sh(t, "mkdir mine; sed -n '/^namespace: streams/,/^```$/{/^```/q; p}' docs/kubernetes/kubernetes.md > mine/kustomization.yaml")
 		sh(t, gossipKey+`kubectl kustomize mine | sed 's/570s/45s/; s|YOUR-REGISTRY/chronik:vVERSION|chronik:dev|' | `+apply+`-f -; `+rolledOut)
 		await(t, whole)
 		sh(t, `chronik topic create t --partitions 6; seq 100 | chronik produce t`)

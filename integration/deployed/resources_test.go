@@ -136,10 +136,10 @@ func TestKubeOperatorNeverStarted(t *testing.T) {
 	})
 }
 
-// TestKubeOperatorFirstSteps runs the first two blocks of commands of docs/kubernetes.md, and checks that the result is
+// TestKubeOperatorFirstSteps runs the first two blocks of commands of docs/kubernetes/kubernetes.md, and checks that the result is
 // secure. lab/kind stands in for kind. The lab has no network, so `make images` runs before it starts.
 func TestKubeOperatorFirstSteps(t *testing.T) {
-	page, err := os.ReadFile(inCheckout(t, "docs/kubernetes.md"))
+	page, err := os.ReadFile(inCheckout(t, "docs/kubernetes/kubernetes.md"))
 	must(t, err)
 	blocks := regexp.MustCompile("(?ms)^```sh\n(.*?)^```$").FindAllStringSubmatch(string(page), 2)
 	build, install, _ := strings.Cut(blocks[0][1], "\n")

@@ -5,7 +5,7 @@
 // Where Chronik differs on purpose, a Rule names the difference, and OpenSearch gets the search that has Chronik's
 // documented meaning. So the results must still be equal.
 //
-// Where docs/elasticsearch.md lists a difference, OpenSearch gets the search that has Chronik's meaning, or the generator
+// Where docs/migrate/elasticsearch.md lists a difference, OpenSearch gets the search that has Chronik's meaning, or the generator
 // avoids the case. Percentiles are estimates on both sides, so Chronik's are checked against the exact values. Each search
 // must also give the same result with five partitions and shuffled records, with search.max.fields=2, and with
 // search.fields=_value:text. make test-search runs a short version of that part.

@@ -8,7 +8,7 @@ import (
 )
 
 // The generators avoid these differences, or give OpenSearch another search. Here both servers get the same one, so
-// that docs/elasticsearch.md stays true.
+// that docs/migrate/elasticsearch.md stays true.
 func TestIntendedDifferences(t *testing.T) {
 	url := startOpenSearch(t)
 	long := strings.Repeat("x ", 150)

@@ -266,7 +266,7 @@ func areNumbers(bounds obj) bool {
 
 func (g *generator) numberRange() any {
 	f := g.field(integerKind, bigKind, fractionKind, quotedKind)
-	return clause("range", keyword(f), g.bounds(func() any { // see Tuning in docs/search.md for why not f.path
+	return clause("range", keyword(f), g.bounds(func() any { // see Tuning in docs/search/search.md for why not f.path
 		v := g.sample(f)
 		return pick[any](g.chooser, v, v, fmt.Sprint(v), float64(g.IntN(2000)-200)/4)
 	}))

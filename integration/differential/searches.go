@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// Rule is an intended difference from OpenSearch. Each is described in docs/elasticsearch.md.
+// Rule is an intended difference from OpenSearch. Each is described in docs/migrate/elasticsearch.md.
 type Rule string
 
 // The rules that change a search before OpenSearch gets it.

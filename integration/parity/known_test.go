@@ -16,7 +16,7 @@ var known = []knownDifference{
 		"tools for Kafka 3 read them"},
 	{`Configs\[[a-z.]*(throttled\.rate|replica\.alter\.log\.dirs\.io\.max\.bytes\.per\.second)\]: Kafka has not`, "Kafka shows them once they are set"},
 	{`Resources\[GROUP_CONFIG [^]]*\]\.Configs\[(streams\.|(consumer|share)\.assignor\.offload)`, "there are no streams groups, and assignors have no threads of their own"},
-	{`ApiVersions.*ApiKeys\[\d+\]: Kafka has it`, "docs/apis.md lists the APIs that are served"},
+	{`ApiVersions.*ApiKeys\[\d+\]: Kafka has it`, "docs/reference/apis.md lists the APIs that are served"},
 	{`ApiKeys\[\d+\]\.MinVersion`, "Chronik serves clients that are older than Kafka 4 allows"},
 	{`ApiVersions.*(Supported|Finalized)Features(Epoch)?(\[|:)`, "the features of Kafka's metadata log are not those of this one"},
 	{`__consumer_offsets|__transaction_state`, "offsets and transactions are kept in the metadata log"},

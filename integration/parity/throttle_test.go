@@ -30,7 +30,7 @@ var throttleCases = []struct {
 		return c.produce(500)
 	}},
 	{"a debt longer than a minute", 80 * time.Second, time.Minute, func(c *throttled) time.Duration {
-		return c.produce(900) // Chronik limits the time; see docs/quotas.md
+		return c.produce(900) // Chronik limits the time; see docs/secure/quotas.md
 	}},
 	{"the window slides", 0, 0, func(c *throttled) time.Duration {
 		c.produce(90)

@@ -67,7 +67,7 @@ func TestElastAlert(t *testing.T) {
 	finds(t, r.node, "elastalert_error", "*", 0)
 }
 
-// This follows docs/alerts.md. It takes over a minute, because searches are evaluated once a minute.
+// This follows docs/search/alerts.md. It takes over a minute, because searches are evaluated once a minute.
 func TestPrometheusFiresThroughAFailover(t *testing.T) {
 	needTools(t)
 	f := start(t, 3)

@@ -16,7 +16,7 @@ import (
 	"github.com/chronik-stream/chronik/integration/fleet"
 )
 
-// A shipperUnderTest starts a tool, configured as in docs/logs.md, that ships to a topic named after the tool. The
+// A shipperUnderTest starts a tool, configured as in docs/search/logs.md, that ships to a topic named after the tool. The
 // returned function passes one numbered line to the tool.
 type shipperUnderTest func(r rig) (log func(n int))
 

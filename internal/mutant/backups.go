@@ -1,6 +1,6 @@
 package mutant
 
-// The bugs of backups, each with the rule of docs/format/backup.md that it breaks.
+// The bugs of backups, each with the rule of docs/internals/format/backup.md that it breaks.
 const (
 	CutWhenAsked       Bug = "cut-when-asked"        // cut: markers of later decisions get into a backup
 	CompactionNotHeld  Bug = "compaction-not-held"   // cut: a record makes way for one beyond the cut

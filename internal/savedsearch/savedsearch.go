@@ -53,7 +53,7 @@ type Definition struct {
 	TimeField string `json:"time_field"`
 }
 
-// stored is a search as the metadata has it. See docs/format/metadata.md.
+// stored is a search as the metadata has it. See docs/internals/format/metadata.md.
 type stored struct {
 	Definition
 	Owner   string     `json:"owner"`

@@ -19,13 +19,13 @@ import (
 	"github.com/chronik-stream/chronik/internal/mutant"
 )
 
-var update = flag.Bool("update", false, "write the table of seeded bugs in docs/testing.md")
+var update = flag.Bool("update", false, "write the table of seeded bugs in docs/internals/testing.md")
 
 // mutantSeeds is the number of seeds within which a bug must be caught.
 const mutantSeeds = 5000
 
 // TestMutants runs the simulator with each seeded bug until an invariant fails (I49), and compares that invariant with
-// the table in docs/testing.md.
+// the table in docs/internals/testing.md.
 func TestMutants(t *testing.T) {
 	defer mutant.Select("")
 	rules := rulesOfBugs(t)
@@ -96,7 +96,7 @@ func rulesOfBugs(t *testing.T) map[mutant.Bug]string {
 
 func compareTable(t *testing.T, table string) {
 	t.Helper()
-	const path, begin, end = "../../docs/testing.md", "<!-- seeded bugs: begin -->\n", "<!-- seeded bugs: end -->"
+	const path, begin, end = "../../docs/internals/testing.md", "<!-- seeded bugs: begin -->\n", "<!-- seeded bugs: end -->"
 	page, err := os.ReadFile(path)
 	if err != nil {
 		t.Fatal(err)

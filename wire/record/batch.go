@@ -12,7 +12,7 @@ import (
 	"hash/crc32"
 )
 
-// Sizes and positions in a batch of magic 2 (docs/format). Base offset, length and leader epoch lie
+// Sizes and positions in a batch of magic 2 (docs/internals/format). Base offset, length and leader epoch lie
 // outside the CRC, so the log can stamp them without touching the rest.
 const (
 	HeaderSize = 61 // bytes before the first record

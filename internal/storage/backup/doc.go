@@ -2,7 +2,7 @@
 //
 // A point is the metadata as of one Raft entry, and each partition's records up to a cut that fits it. A complete point
 // holds everything that was acknowledged with acks=all before it began, whole transactions only, and no committed offset
-// beyond its records. docs/format/backup.md has the layout and the arguments.
+// beyond its records. docs/internals/format/backup.md has the layout and the arguments.
 //
 //	point.go        names of points and objects
 //	catalog.go      what a point and a manifest contain

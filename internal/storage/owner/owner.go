@@ -1,6 +1,6 @@
 // Package owner decides whether this cluster may write to an object store and delete from it. A copy of a data directory
 // has the id of its original, and takes the original's newer objects for garbage. An empty mount point looks like a
-// store that has lost everything. docs/format/store.md has the protocol.
+// store that has lost everything. docs/internals/format/store.md has the protocol.
 //
 // # Invariants
 //

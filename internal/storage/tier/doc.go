@@ -1,7 +1,7 @@
 // Package tier keeps the old records of partitions, and their search indexes, in an object store (KIP-405).
 //
 // The metadata has a head for each partition, raftmeta.Tier, which names a manifest in the store, which lists objects.
-// docs/replication.md 22 has the invariants and docs/format/tier.md the layout.
+// docs/internals/replication.md 22 has the invariants and docs/internals/format/tier.md the layout.
 //
 //	manifest.go   names and lists of objects
 //	object.go     the format of a log object, and its upload

@@ -15,7 +15,7 @@ import (
 // Fault is one change to one file.
 type Fault struct {
 	File string // relative to the data directory
-	Kind string // of the file, as docs/format/README.md names it
+	Kind string // of the file, as docs/internals/format/README.md names it
 	What string
 	// Noticed means that a checksum covers the change, so a node that starts must name the file.
 	Noticed bool
@@ -63,7 +63,7 @@ func Faults(dataDir string) ([]Fault, error) {
 		}
 		name, _ := filepath.Rel(dataDir, path) // the path lies below it
 		if kindOf(name) == nil {
-			return fmt.Errorf("%s is of an unknown kind: add it to this package and to docs/format/README.md", name)
+			return fmt.Errorf("%s is of an unknown kind: add it to this package and to docs/internals/format/README.md", name)
 		}
 		key := filepath.Dir(name) + numbers.ReplaceAllString(e.Name(), "N")
 		if _, known := place[key]; !known {

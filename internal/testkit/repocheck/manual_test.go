@@ -53,16 +53,16 @@ func TestTextUsesStandardTerms(t *testing.T) {
 
 func TestSearchTermsFindTheirPage(t *testing.T) {
 	for page, terms := range map[string][]string{
-		"authentication": {"authentication", "mTLS", "OIDC", "JWT"},
-		"authorization":  {"authorization", "permission", "audit log"},
-		"tls":            {"certificate rotation"},
-		"quotas":         {"rate limit"},
-		"tenants":        {"multi-tenancy"},
-		"operations":     {"graceful shutdown", "decommission", "rolling restart"},
-		"recovery":       {"quorum", "corruption", "disaster recovery", "backup"},
-		"reliability":    {"high availability", "failover"},
-		"queries":        {"pagination", "wildcard", "BM25"},
-		"benchmarks":     {"benchmark"},
+		"secure/authentication": {"authentication", "mTLS", "OIDC", "JWT"},
+		"secure/authorization":  {"authorization", "permission", "audit log"},
+		"secure/tls":            {"certificate rotation"},
+		"secure/quotas":         {"rate limit"},
+		"secure/tenants":        {"multi-tenancy"},
+		"operate/operations":    {"graceful shutdown", "decommission", "rolling restart"},
+		"operate/recovery":      {"quorum", "corruption", "disaster recovery", "backup"},
+		"operate/reliability":   {"high availability", "failover"},
+		"reference/queries":     {"pagination", "wildcard", "BM25"},
+		"internals/benchmarks":  {"benchmark"},
 	} {
 		text := strings.ToLower(readPage(t, "docs/"+page+".md"))
 		for _, term := range terms {
@@ -76,7 +76,9 @@ func TestSearchTermsFindTheirPage(t *testing.T) {
 func TestIndexListsEveryPage(t *testing.T) {
 	index := readPage(t, "docs/README.md")
 	for _, page := range markdown(t) {
-		if name := filepath.Base(page); filepath.Dir(page) == "docs" && name != "README.md" && !strings.Contains(index, "("+name+")") {
+		name, inManual := strings.CutPrefix(page, "docs/")
+		hasOwnIndex := strings.HasPrefix(name, "runbooks/") || strings.HasPrefix(name, "internals/format/")
+		if inManual && name != "README.md" && !hasOwnIndex && !strings.Contains(index, "("+name+")") {
 			t.Errorf("docs/README.md does not list %s", page)
 		}
 	}

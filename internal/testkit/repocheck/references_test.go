@@ -24,7 +24,7 @@ var (
 
 // TestCitationsLeadSomewhere checks that every page, section and invariant that a comment cites exists.
 func TestCitationsLeadSomewhere(t *testing.T) {
-	protocol := readPage(t, "docs/replication.md")
+	protocol := readPage(t, "docs/internals/replication.md")
 	sections := map[string]bool{}
 	for _, m := range section.FindAllStringSubmatch(protocol, -1) {
 		sections[m[1]] = true
@@ -44,12 +44,12 @@ func TestCitationsLeadSomewhere(t *testing.T) {
 			for _, n := range citedSections(path, text) {
 				cited++
 				if !sections[n] {
-					t.Errorf("%s cites section %s of docs/replication.md, which has none", path, n)
+					t.Errorf("%s cites section %s of docs/internals/replication.md, which has none", path, n)
 				}
 			}
 			for _, n := range invariant.FindAllString(text, -1) {
 				if !strings.Contains(protocol, "| "+n+" |") {
-					t.Errorf("%s cites the invariant %s, which is not in docs/replication.md", path, n)
+					t.Errorf("%s cites the invariant %s, which is not in docs/internals/replication.md", path, n)
 				}
 			}
 		}

@@ -8,17 +8,17 @@ import (
 	"testing"
 )
 
-// TestInvariantsNameTheirTests: the table of invariants in docs/testing.md has a row for each, and every
+// TestInvariantsNameTheirTests: the table of invariants in docs/internals/testing.md has a row for each, and every
 // test that it names is in the package that it names.
 func TestInvariantsNameTheirTests(t *testing.T) {
-	text, err := os.ReadFile(filepath.Join(repoRoot, "docs", "testing.md"))
+	text, err := os.ReadFile(filepath.Join(repoRoot, "docs", "internals", "testing.md"))
 	if err != nil {
 		t.Fatal(err)
 	}
 	_, rest, begins := strings.Cut(string(text), "<!-- invariants: begin -->")
 	table, _, ends := strings.Cut(rest, "<!-- invariants: end -->")
 	if !begins || !ends {
-		t.Fatal("docs/testing.md has no table of invariants between its marks")
+		t.Fatal("docs/internals/testing.md has no table of invariants between its marks")
 	}
 	tests := testsByPackage(t)
 	quoted := regexp.MustCompile("`[^`]+`")

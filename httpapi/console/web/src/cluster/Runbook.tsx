@@ -67,7 +67,7 @@ export function Runbook({ name }: { name: string }) {
     <Dialog wide title={`Runbook: ${name}`}>
       <div class="prose">
         <Loaded from={page}>{(text) => blocksOf(text).map((block, at) => <Block key={at} text={block} />)}</Loaded>
-        <small>The variables in these commands are explained in docs/monitoring.md.</small>
+        <small>The variables in these commands are explained in docs/operate/monitoring.md.</small>
       </div>
     </Dialog>
   );
