@@ -15,7 +15,7 @@ import (
 func (a *API) consumerGroupHeartbeat(r *wire.Request) {
 	req, who := r.Body.(*kmsg.ConsumerGroupHeartbeatRequest), a.caller(r)
 	if slices.ContainsFunc(req.SubscribedTopicNames, func(name string) bool { return !who.May(auth.Describe, auth.Topic, name) }) {
-		r.Reply(a.consumerHeartbeatResponse(groups.ConsumerHeartbeatReply{Err: errTopicForbidden}))
+		r.Reply(a.consumerHeartbeatResponse(req.Version, groups.ConsumerHeartbeatReply{Err: errTopicForbidden}))
 		return
 	}
 	keepsGroup(r, a.settings.Broker().ConsumerGroup.With(a.meta.Image().ConfigOf(groupConfigs(who.tenant, req.Group))).SessionTimeout)
@@ -29,7 +29,7 @@ func (a *API) consumerGroupHeartbeat(r *wire.Request) {
 		Sees: func(topic string) bool { return who.Sees(auth.Topic, topic) },
 	}, func(reply groups.ConsumerHeartbeatReply) {
 		if claim() {
-			r.Reply(a.consumerHeartbeatResponse(reply))
+			r.Reply(a.consumerHeartbeatResponse(req.Version, reply))
 		}
 	})
 }
@@ -48,10 +48,23 @@ func ownedPartitions(topics []kmsg.ConsumerGroupHeartbeatRequestTopic) []raftmet
 	return owned
 }
 
-func (a *API) consumerHeartbeatResponse(reply groups.ConsumerHeartbeatReply) *kmsg.ConsumerGroupHeartbeatResponse {
+// echoedMemberID returns the member id for the response to a member that has chosen the id itself. librdkafka reads the
+// id up to the next zero byte, which is normally the first byte of the epoch. From epoch 2^24 on, as after a restore or a
+// recovery, it would take the epoch for a part of its id, and rejoin forever. A member keeps its id if it gets null.
+func echoedMemberID(reply groups.ConsumerHeartbeatReply) *string {
+	if reply.Epoch >= 1<<24 {
+		return nil
+	}
+	return nullable(reply.MemberID)
+}
+
+func (a *API) consumerHeartbeatResponse(version int16, reply groups.ConsumerHeartbeatReply) *kmsg.ConsumerGroupHeartbeatResponse {
 	resp := &kmsg.ConsumerGroupHeartbeatResponse{
 		ErrorCode: a.codeOf(reply.Err), ErrorMessage: messageOf(reply.Err),
-		MemberID: nullable(reply.MemberID), MemberEpoch: reply.Epoch, HeartbeatIntervalMillis: int32(reply.Interval.Milliseconds()),
+		MemberID: echoedMemberID(reply), MemberEpoch: reply.Epoch, HeartbeatIntervalMillis: int32(reply.Interval.Milliseconds()),
+	}
+	if version == 0 { // the coordinator chooses the id, and Java clients take it from every response
+		resp.MemberID = nullable(reply.MemberID)
 	}
 	if reply.Assignment != nil {
 		resp.Assignment = &kmsg.ConsumerGroupHeartbeatResponseAssignment{}

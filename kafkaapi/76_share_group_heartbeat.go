@@ -34,7 +34,7 @@ func (a *API) shareGroupHeartbeat(r *wire.Request) {
 func (a *API) shareHeartbeatResponse(reply groups.ConsumerHeartbeatReply) *kmsg.ShareGroupHeartbeatResponse {
 	resp := &kmsg.ShareGroupHeartbeatResponse{
 		ErrorCode: a.codeOf(reply.Err), ErrorMessage: messageOf(reply.Err),
-		MemberID: nullable(reply.MemberID), MemberEpoch: reply.Epoch, HeartbeatIntervalMillis: int32(reply.Interval.Milliseconds()),
+		MemberID: echoedMemberID(reply), MemberEpoch: reply.Epoch, HeartbeatIntervalMillis: int32(reply.Interval.Milliseconds()),
 	}
 	if reply.Assignment != nil {
 		resp.Assignment = &kmsg.ShareGroupHeartbeatResponseAssignment{}
