@@ -41,7 +41,9 @@ func (a *API) deleteTopics(r *wire.Request) {
 			continue
 		}
 		work.Go(func() error {
-			topic, err := a.deleteTopic(ctx, who, counted.once(), rt, req.Version)
+			count := counted.once()
+			admit := func(topic *raftmeta.Topic) error { return count(len(topic.Partitions)) }
+			topic, err := a.deleteTopic(ctx, who, admit, rt, req.Version)
 			if topic != nil {
 				t.Topic, t.TopicID = &topic.Name, topic.ID
 			}
@@ -62,8 +64,9 @@ func (a *API) sameTopic(img *raftmeta.Image, tenant string, ref topicRef) topicR
 	return ref
 }
 
-// deleteTopic deletes a topic. It returns the topic if it was found, even if the deletion fails.
-func (a *API) deleteTopic(ctx context.Context, who caller, count func(partitions int) error, rt kmsg.DeleteTopicsRequestTopic, version int16) (*raftmeta.Topic, error) {
+// deleteTopic deletes a topic if the caller is authorized and admit accepts the topic. It returns the topic if it was
+// found, even if the deletion fails.
+func (a *API) deleteTopic(ctx context.Context, who caller, admit func(*raftmeta.Topic) error, rt kmsg.DeleteTopicsRequestTopic, version int16) (*raftmeta.Topic, error) {
 	byID := rt.TopicID != [16]byte{}
 	if byID == (rt.Topic != nil) {
 		return nil, refuse(kerr.InvalidRequest, "a topic is named either by name or by id")
@@ -89,7 +92,7 @@ func (a *API) deleteTopic(ctx context.Context, who caller, count func(partitions
 			}
 			return err
 		}
-		if err := count(len(topic.Partitions)); err != nil {
+		if err := admit(topic); err != nil {
 			return err
 		}
 		_, err = a.meta.Propose(ctx, &raftmeta.DeleteTopic{ID: topic.ID})

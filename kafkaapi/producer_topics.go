@@ -7,18 +7,27 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-stream/chronik/admin"
 	"github.com/chronik-stream/chronik/auth"
+	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/security/audit"
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
-// DeleteTopic deletes a topic as DeleteTopics does.
+// DeleteTopic deletes a searchable topic as DeleteTopics does. Any other topic counts as unknown, because the search API
+// reports it as missing.
 func (p *Producer) DeleteTopic(ctx context.Context, name string) error {
 	const version = 6
-	_, err := p.api.deleteTopic(ctx, p.may, mutations{p.limits, true}.add, kmsg.DeleteTopicsRequestTopic{Topic: &name}, version)
+	admit := func(topic *raftmeta.Topic) error {
+		if !config.Searchable(topic.Config) {
+			return refuse(kerr.UnknownTopicOrPartition, "the topic is not searchable")
+		}
+		return mutations{p.limits, true}.add(len(topic.Partitions))
+	}
+	_, err := p.api.deleteTopic(ctx, p.may, admit, kmsg.DeleteTopicsRequestTopic{Topic: &name}, version)
 	return p.audited("DeleteTopics", name, "", err)
 }
 

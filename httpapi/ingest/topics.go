@@ -150,7 +150,7 @@ func (h *handler) deleteIndex(ctx context.Context, q *request) (reply, error) {
 	case !errors.Is(err, kerr.UnknownTopicOrPartition) && err != nil:
 		return reply{}, err
 	case err != nil && !q.flag("ignore_unavailable"):
-		return reply{}, noIndex(q.index, "")
+		return reply{}, noIndex(q.index, "; to delete a topic that is not searchable, run chronik topic delete")
 	}
 	return q.respond(object{"acknowledged": true})
 }
