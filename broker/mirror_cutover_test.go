@@ -49,6 +49,8 @@ func TestMirrorIsNotPromotedWithoutTheOffsetsOfARunningGroup(t *testing.T) {
 	}
 	until(t, "the member cannot join", func() bool { return heartbeat(0) })
 	s.command("/promote", `"topics":"t"`, http.StatusConflict, "group g has members here, so its offsets in t cannot be copied")
+	s.command("/move-group", `"group":"g"`, http.StatusConflict, "group g has members in this cluster")
+	s.expectConsole("POST group/reset", `{"group":"g","topic":"t","moves":[{"partition":0,"from":"-1","to":2}]}`, http.StatusConflict, "members")
 	until(t, "the member cannot leave", func() bool { return heartbeat(-1) })
 	s.command("/promote", `"topics":"t"`, http.StatusOK, `"g"`)
 	if got, _ := s.b.meta.Image().Offset("", "g", s.topicID("t"), 0); got.Offset != 1 {

@@ -10,8 +10,7 @@ type RestoreTopic struct {
 	// LeaderEpoch is the first leader epoch of each partition. It is above the epochs of the tiered records.
 	LeaderEpoch int32
 	Tiers       []Tier
-	// Offsets are stored even if their groups have members, because no member has a position in a new topic. Only
-	// Group and Offsets count.
+	// Offsets are stored even if their groups have members, so the proposer checks that. Only Group and Offsets count.
 	Offsets []CommitOffsets
 	// State becomes the BackupResource named StateName.
 	StateName string

@@ -17,7 +17,7 @@ type backupRestoreCmd struct {
 	As        string   `help:"Name of the new topic. Default: the same." placeholder:"NAME" env:"-"`
 	Point     string   `help:"ID of the point, from 'chronik backup list'. Default: the newest complete point that has the topic." placeholder:"ID" env:"-"`
 	At        string   `help:"Use the newest point that began by this time, such as 2026-12-20T12:00:00Z." placeholder:"TIME" env:"-"`
-	Group     []string `help:"Also restore the offsets that this group had committed in the topic. Repeatable." placeholder:"GROUP" sep:"none" env:"-"`
+	Group     []string `help:"Also restore the offsets that this group had committed in the topic. Stop its consumers first. Repeatable." placeholder:"GROUP" sep:"none" env:"-"`
 	AllGroups bool     `help:"Also restore the offsets of all groups." env:"-"`
 	topicConfigFlags
 
@@ -48,6 +48,7 @@ func (c *backupRestoreCmd) Run(a *app) (err error) {
 	if r.Earlier != "" {
 		a.note("note", fmt.Sprintf("an earlier topic had the same name; to restore that one, pass --point %s", r.Earlier))
 	}
+	a.warnAll(r.Warnings)
 	r, err = c.await(a, r)
 	if err != nil {
 		return err
@@ -58,6 +59,8 @@ func (c *backupRestoreCmd) Run(a *app) (err error) {
 	groups := "No group's offsets were restored."
 	if len(r.Groups) > 0 {
 		groups = "Groups with restored offsets: " + escape(strings.Join(r.Groups, ", "), "") + "."
+		// A consumer that assigns its partitions is not a member, so the cluster cannot check for it.
+		a.note("note", "a consumer uses the restored offsets only after its next start")
 	}
 	_, err = fmt.Fprintf(a.stdout, "Restored topic %s: %s, %s. %s\n", r.Topic, counted(r.Partitions, "partition"), byteSize(r.Bytes), groups)
 	return err

@@ -83,6 +83,8 @@ type Restoring struct {
 	Problem        string   `json:"problem,omitempty"` // while it is running, the leaders try again
 	// Earlier is the newest point with an earlier topic of the same name, if the point was not named.
 	Earlier string `json:"earlier_point,omitempty"`
+	// Warnings is set only in the response that begins the restore.
+	Warnings []string `json:"warnings,omitempty"`
 }
 
 func jobOf(img *raftmeta.Image, topic uuid.ID) (j restoreJob, ok bool) {
@@ -173,6 +175,10 @@ func (n *Node) RestoreTopic(ctx context.Context, req TopicRestore) (Restoring, e
 	if err != nil {
 		return Restoring{}, err
 	}
+	warnings, err := checkMembers(n.o.Meta.Image(), req, cmd.Offsets)
+	if err != nil {
+		return Restoring{}, err
+	}
 	if _, err := n.o.Meta.Propose(ctx, cmd); errors.Is(err, raftmeta.ErrTooLarge) {
 		return Restoring{}, reject("%v: name fewer groups with --group", err)
 	} else if _, rejected := errors.AsType[raftmeta.Rejection](err); rejected {
@@ -181,8 +187,28 @@ func (n *Node) RestoreTopic(ctx context.Context, req TopicRestore) (Restoring, e
 		return Restoring{}, err
 	}
 	r, err := describeRestore(n.o.Meta.Image(), cmd.Topic.ID)
-	r.Earlier = earlier
+	r.Earlier, r.Warnings = earlier, warnings
 	return r, err
+}
+
+// checkMembers rejects offsets for a group with members if the topic returns under its old name. A running consumer
+// keeps its position by that name, ignores the restored offsets, and overwrites them. Under a new name that is unlikely,
+// so the result is a warning.
+func checkMembers(img *raftmeta.Image, req TopicRestore, commits []raftmeta.CommitOffsets) (warnings []string, _ error) {
+	var active []string
+	for _, commit := range commits {
+		if g, ok := img.Group(req.Tenant, commit.Group); ok && g.HasMembers() && !g.IsShare() { // the command rejects a share group
+			active = append(active, commit.Group)
+		}
+	}
+	if len(active) == 0 {
+		return nil, nil
+	}
+	problem := fmt.Sprintf("groups with members: %.500s. A running consumer can ignore restored offsets, and overwrite them", strings.Join(active, ", "))
+	if req.As == req.Topic {
+		return nil, reject("%s. Nothing was restored: stop the consumers and repeat the command, or name only other groups with --group", problem)
+	}
+	return []string{fmt.Sprintf("%s: restart any that has read a topic named %s before", problem, req.As)}, nil
 }
 
 // choosePoint also returns the newest point that has an earlier topic with the same name. That matters because automatic
