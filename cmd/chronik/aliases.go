@@ -81,7 +81,7 @@ func isGlobal(command *kong.Node, flag *kong.Flag) bool {
 }
 
 // verbComesFirst reports whether the first two words are a command in reverse order. As get is also a command itself, it
-// is a verb only if the other words fit: `get users` lists the users, and `get users u1` looks up a key.
+// is a verb only in a line that is not a lookup: `get users` lists the users, and `get users u1` looks up a key.
 func verbComesFirst(root *kong.Node, args []string) bool {
 	if len(args) < 2 || childOf(root, args[1]) == nil {
 		return false
@@ -90,20 +90,30 @@ func verbComesFirst(root *kong.Node, args []string) bool {
 	if command == nil || args[0] != "get" {
 		return command != nil && childOf(root, args[0]) == nil
 	}
-	arguments, words := 0, translateFlags(command, args[2:])
+	lookup := childOf(root, "get")
+	if arguments, ok := countArguments(lookup, args[1:]); ok && arguments == len(lookup.Positional) {
+		return false
+	}
+	arguments, ok := countArguments(command, args[2:])
+	return ok && arguments <= len(command.Positional)
+}
+
+// countArguments returns the number of positional arguments. ok is false if the command lacks one of the flags.
+func countArguments(command *kong.Node, args []string) (arguments int, ok bool) {
+	words := translateFlags(command, args)
 	for i := 0; i < len(words); i++ {
 		switch flag := flagOf(command, words[i]); {
 		case words[i] == "--":
-			return arguments+len(words[i+1:]) <= len(command.Positional)
+			return arguments + len(words[i+1:]), true
 		case flag != nil:
 			i += wordsOfFlag(flag, words[i]) - 1
 		case strings.HasPrefix(words[i], "-"):
-			return false
+			return 0, false
 		default:
 			arguments++
 		}
 	}
-	return arguments <= len(command.Positional)
+	return arguments, true
 }
 
 // translateFlags rewrites the flags that a command does not have. It leaves the values of its own flags alone.
@@ -119,7 +129,7 @@ func translateFlags(command *kong.Node, args []string) (out []string) {
 		case flag != nil:
 			n = min(wordsOfFlag(flag, args[0]), len(args))
 			out = append(out, args[:n]...)
-		case name == "--topic" && takesTopic && value != "":
+		case name == "--topic" && takesTopic && value != "" && value[0] != '-': // as an argument, such a name would be a flag
 			out = append([]string{value}, out...)
 		case name == "--format" && strings.EqualFold(value, "json"):
 			out = append(out, "--json")

@@ -71,7 +71,7 @@ type savedSaveCmd struct {
 
 func (c *savedSaveCmd) Run(a *app) error {
 	body := map[string]any{
-		"topics": strings.Split(c.Topic, ","), "query": c.Query, "columns": c.Column, "window": c.Window, "time_field": c.TimeField,
+		"topics": strings.Split(literalTopic(c.Topic), ","), "query": c.Query, "columns": c.Column, "window": c.Window, "time_field": c.TimeField,
 	}
 	if done, err := c.ask(a, http.MethodPut, c.Name, body, new(savedSearch)); done {
 		return err

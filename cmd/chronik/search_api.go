@@ -107,10 +107,18 @@ type refusedError struct {
 
 func (e *refusedError) Error() string { return e.reason }
 
+// literalTopic quotes the name of a topic that the search API would take for all topics, or for an exclusion.
+func literalTopic(topics string) string {
+	if topics == "_all" || strings.HasPrefix(topics, "-") && !strings.ContainsAny(topics, ",*") {
+		return `"` + topics + `"`
+	}
+	return topics
+}
+
 // search sends a _search or _count request. If the node responds with an error, that is a *refusedError.
 func (f *httpFlags) search(ctx context.Context, wait time.Duration, topic, endpoint string, values url.Values, body any) (*foundAnswer, error) {
 	var found foundAnswer
-	path := fmt.Sprintf("/%s/%s?%s", url.PathEscape(topic), endpoint, values.Encode())
+	path := fmt.Sprintf("/%s/%s?%s", url.PathEscape(literalTopic(topic)), endpoint, values.Encode())
 	if err := f.send(ctx, wait, http.MethodPost, path, body, &found); err != nil {
 		return nil, err
 	}

@@ -28,7 +28,7 @@ func (c *topicDescribeCmd) index(ctx context.Context, configs []effectiveConfig)
 		return nil, nil
 	}
 	var found topicIndex
-	if err := c.get(ctx, c.Timeout, "/"+url.PathEscape(c.Name)+"/_chronik/status", &found); err != nil {
+	if err := c.get(ctx, c.Timeout, "/"+url.PathEscape(literalTopic(c.Name))+"/_chronik/status", &found); err != nil {
 		return nil, err
 	}
 	return &found, nil

@@ -96,7 +96,8 @@ type txnDescribeCmd struct {
 
 func (c *txnDescribeCmd) Run(a *app) error {
 	var t txnLine
-	if err := c.ask(a, "/"+url.PathEscape(c.ID), &t); err != nil {
+	segment := strings.ReplaceAll(url.PathEscape(c.ID), ".", "%2E") // the ids . and .. would name another route
+	if err := c.ask(a, "/"+segment, &t); err != nil {
 		return err
 	}
 	if a.json {

@@ -86,6 +86,9 @@ type userCreateCmd struct {
 }
 
 func (c *userCreateCmd) Run(a *app) error {
+	if c.Name == "*" || strings.HasPrefix(c.Name, "User:") {
+		return wrongUse("in ACLs and quotas, * and User:NAME stand for other clients: choose another name")
+	}
 	if err := c.checkSuperName(c.Name); c.Super && err != nil {
 		return err
 	}

@@ -3,6 +3,7 @@ package search
 import (
 	"context"
 	"net/http"
+	"strings"
 
 	"github.com/chronik-stream/chronik/index/dsl"
 )
@@ -43,7 +44,7 @@ func (h *handler) status(ctx context.Context, q *request) (reply, error) {
 	if err != nil {
 		return reply{}, err
 	}
-	if len(topics) != 1 || topics[0].Topic.Name != q.topics[0] {
+	if len(topics) != 1 || topics[0].Topic.Name != strings.Trim(q.topics[0], `"`) {
 		return reply{}, refuse(dsl.IllegalArgument, "[%s] is not the name of one topic", q.topics[0])
 	}
 	t := topics[0]
