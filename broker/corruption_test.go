@@ -86,8 +86,9 @@ func (s *specimen) corruptions(t *testing.T) (cases []corruption) {
 			cases = append(cases, corruption{f, whileKilled})
 		}
 	}
-	// These exist for moments, or after a loss. The tests of packages log and hosting flip each of their bits.
-	passing := []string{".swap", "known-new-logs", "missing-records.json"}
+	// These exist for moments, or after a loss. The tests of packages log and hosting flip each of their bits. A start
+	// empties the cache, so it has TestCorruptCache.
+	passing := []string{".swap", "known-new-logs", "missing-records.json", "cache/"}
 	for kind, read := range corrupt.Kinds() {
 		if read && !slices.Contains(passing, kind) && !slices.ContainsFunc(cases, func(c corruption) bool { return c.Kind == kind }) {
 			t.Errorf("the specimen has no %s", kind)

@@ -87,6 +87,8 @@ type Remote struct {
 	start    int64 // of the segment in the object
 	page     int
 	sums     []uint32
+	tail     int // where inverted.Outline.Tail begins in the segment
+	tailSum  uint32
 
 	path    string
 	mapped  mmap.MMap
@@ -134,7 +136,8 @@ func (r *Remote) create(h *head) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, f.Close()) }() // the mapping needs no descriptor
-	if _, err := f.WriteAt(h.Outline.Tail, int64(h.Bytes-len(h.Outline.Tail))); err != nil {
+	r.tail, r.tailSum = h.Bytes-len(h.Outline.Tail), crc32.ChecksumIEEE(h.Outline.Tail)
+	if _, err := f.WriteAt(h.Outline.Tail, int64(r.tail)); err != nil {
 		return err
 	}
 	r.mapped, err = mmap.MapRegion(f, h.Bytes, mmap.RDONLY, 0, 0)
@@ -160,10 +163,12 @@ func (r *Remote) Close() error {
 
 // Part returns the chunk as a part that belongs to no View. Its readers call aside to run each wait for a download.
 func (r *Remote) Part(aside func(wait func())) *Part {
-	return &Part{Info: r.info, remote: func(ctx context.Context) *Reader {
-		loads := 0
-		return &Reader{r.sparse.Reader(func(from, end int) (err error) {
-			first, last := r.missing(from/r.page, (end+r.page-1)/r.page)
+	return &Part{Info: r.info, remote: func(ctx context.Context) (*Reader, error) {
+		loads, verified := 0, make([]bool, len(r.present))
+		need := func(from, end int) (err error) {
+			first, last := from/r.page, (end+r.page-1)/r.page
+			r.verify(first, last, verified)
+			first, last = r.missing(first, last)
 			if first == last {
 				return nil
 			}
@@ -175,8 +180,35 @@ func (r *Remote) Part(aside func(wait func())) *Part {
 			first, last = first/pages*pages, min((last+pages-1)/pages*pages, len(r.present))
 			aside(func() { err = r.load(ctx, first, last) })
 			return err
-		}), r.numbers}
+		}
+		if r.sparse != nil && !r.matches(r.tail, len(r.mapped), r.tailSum) { // a search reads the tail without asking for it
+			if err := need(r.tail, len(r.mapped)); err != nil {
+				return nil, err
+			}
+		}
+		return &Reader{r.sparse.Reader(need), r.numbers}, nil
 	}}
+}
+
+// verify marks the corrupt pages among [first, last) as missing. The file can stay in the cache for hours after its
+// downloads were checked, so each search checks a page when it first needs it, and notes that in verified.
+func (r *Remote) verify(first, last int, verified []bool) {
+	for i := first; i < last; i++ {
+		if !verified[i] && r.present[i].Load() && !r.matches(i*r.page, min((i+1)*r.page, len(r.mapped)), r.sums[i]) {
+			r.present[i].Store(false)
+		}
+		verified[i] = true
+	}
+}
+
+// matches reports whether the bytes [from, end) of the file are readable and have a checksum.
+func (r *Remote) matches(from, end int, sum uint32) bool {
+	return guarded(func() error {
+		if crc32.ChecksumIEEE(r.mapped[from:end]) != sum {
+			return errCorruptObject
+		}
+		return nil
+	}) == nil
 }
 
 // missing trims the pages that are present from both ends of [first, last).

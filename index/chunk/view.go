@@ -56,7 +56,7 @@ type Part struct {
 	chunk  *chunk
 	reader index.IndexReader // for an unsealed chunk: its snapshot from when the view was made
 
-	remote func(context.Context) *Reader // instead of chunk, for one from tiered storage
+	remote func(context.Context) (*Reader, error) // instead of chunk, for one from tiered storage
 }
 
 // Acquire returns a view of the chunks that overlap [from, end). Parts may hold offsets outside that range.
@@ -164,7 +164,7 @@ type Reader struct {
 // segment may make the reader panic or fault in mapped memory, so use it under recover, with debug.SetPanicOnFault.
 func (p *Part) Open(ctx context.Context) (*Reader, error) {
 	if p.remote != nil {
-		return p.remote(ctx), nil
+		return p.remote(ctx)
 	}
 	if p.reader != nil {
 		p.reader.(*scorch.IndexSnapshot).AddRef() // Close releases it

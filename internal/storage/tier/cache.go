@@ -128,25 +128,25 @@ func (c *cache) ready(key string) bool {
 
 func (c *cache) release(e *entry) {
 	c.mu.Lock()
-	defer c.mu.Unlock()
 	e.refs--
-	if e.refs == 0 {
+	unused, forgotten := e.refs == 0, c.entries[e.key] != e
+	if unused && !forgotten {
 		e.idle, e.keepUntil, e.usedAt = c.idle.PushBack(e), time.Time{}, time.Now()
+	}
+	c.mu.Unlock()
+	if unused && forgotten {
+		c.discard(e)
 	}
 }
 
 // forget is release for an entry that turned out to be unusable, so that the next read downloads it again.
 func (c *cache) forget(e *entry) {
 	c.mu.Lock()
-	e.refs--
-	last := e.refs == 0
-	if last {
+	if c.entries[e.key] == e {
 		delete(c.entries, e.key)
 	}
 	c.mu.Unlock()
-	if last {
-		c.discard(e)
-	}
+	c.release(e)
 }
 
 func (c *cache) startLocked(it item) error {

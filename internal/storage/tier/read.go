@@ -277,6 +277,9 @@ type span struct {
 	key         string // in the cache
 	unread      bool   // it counts in Node.unread
 
+	verified int   // the blocks from the first one that the reader needs up to this one match their checksums
+	corrupt  error // why the file cannot be used
+
 	window    []byte // of the file, from windowPos on
 	windowPos int64
 }
@@ -315,7 +318,7 @@ func (r reader) spanFrom(offset int64, single bool) (*span, error) {
 }
 
 func (r reader) span(o extent, f *footer, at int, single bool) (*span, error) {
-	s, files := &span{footer: f}, r.node.files
+	s, files := &span{footer: f, verified: at}, r.node.files
 	s.first, s.last = f.around(at, r.node.spanBytes())
 	if single && !files.has(r.folder.prefix+spanName(o, s.first, s.last)) {
 		s.first, s.last = at, at+1
@@ -342,10 +345,36 @@ func (r reader) span(o extent, f *footer, at int, single bool) (*span, error) {
 	file := s.file
 	s.close = func() {
 		_ = file.Close() // it was only read
-		files.release(e)
+		if s.corrupt == nil {
+			files.release(e)
+			return
+		}
+		r.node.readFailed(s.corrupt)
+		files.forget(e)
 	}
 	return s, nil
 }
+
+// verify checks the blocks that begin before a position of the object. A file can stay in the cache for hours after its
+// download was checked, and most clients do not check the CRC of a batch, so each read checks what it uses.
+func (s *span) verify(end int64) error {
+	for ; s.corrupt == nil && s.verified < s.last && s.blocks[s.verified].Pos < end; s.verified++ {
+		b, next := s.blocks[s.verified], s.blocks[s.verified+1]
+		sum, buffer := crc32.New(castagnoli), verifyBuffers.Get().(*[64 << 10]byte)
+		_, err := io.CopyBuffer(sum, io.NewSectionReader(s.file, b.Pos-s.begin().Pos, next.Pos-b.Pos), buffer[:])
+		verifyBuffers.Put(buffer)
+		if err == nil && sum.Sum32() != b.CRC {
+			err = errors.New("they do not match their checksum")
+		}
+		if err != nil {
+			s.corrupt = fmt.Errorf("offsets %d to %d in the cached copy of %s: %w; the next read downloads them again",
+				b.From, next.From-1, s.key, err)
+		}
+	}
+	return s.corrupt
+}
+
+var verifyBuffers = sync.Pool{New: func() any { return new([64 << 10]byte) }}
 
 func spanName(o extent, first, last int) string { return fmt.Sprintf("%s:%d-%d", o.Name, first, last) }
 
@@ -392,6 +421,9 @@ var spanWriters = sync.Pool{New: func() any { return bufio.NewWriterSize(nil, 25
 // header returns that of the batch at a position of the object. It is valid until the next call.
 func (s *span) header(pos int64) (record.Batch, error) {
 	const windowBytes = 4 << 10
+	if err := s.verify(pos + 1); err != nil {
+		return nil, err
+	}
 	if pos < s.windowPos || pos+record.HeaderSize > s.windowPos+int64(len(s.window)) {
 		if s.window == nil {
 			s.window = make([]byte, windowBytes)
@@ -432,6 +464,9 @@ func (s *span) find(q *Query) (batches log.Range, aborted []log.Aborted, found b
 			return batches, nil, true, nil
 		}
 		end, next, err := s.extend(pos+size, h.NextOffset(), pos+int64(q.MaxBytes), q.Limit)
+		if err == nil {
+			err = s.verify(end)
+		}
 		if q.Committed {
 			aborted = s.abortedIn(q.From, next)
 		}

@@ -118,6 +118,9 @@ func (s *timeSearch) inBlock(o extent, f *footer, at int) error {
 		return err
 	}
 	defer span.close()
+	if err := span.verify(f.blocks[at+1].Pos); err != nil {
+		return err
+	}
 	size := f.blocks[at+1].Pos - f.blocks[at].Pos
 	memory, err := s.node.o.Memory.Wait(s.ctx, s.id.Tenant, size)
 	if err != nil {

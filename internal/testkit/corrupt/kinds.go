@@ -38,7 +38,6 @@ var kinds = []kind{
 	{name: "failed", path: `log/failed`},
 	{name: "raft.db.damaged", path: `raft/raft\.db\.damaged`},
 	{name: "objects/", path: `objects/.*`}, // not this node's alone: see the tests of backups and tiered storage
-	{name: "cache/", path: `cache/.*`},
 
 	{name: "meta.properties", path: `(log/)?meta\.properties`, regions: summedText},
 	{name: "pledge", path: `pledge`, regions: spread},
@@ -68,6 +67,8 @@ var kinds = []kind{
 	{name: "chunk.json", path: `index/[^/]+/[^/]+/chunk\.json`, regions: spread},
 	{name: "root.bolt", path: `index/[^/]+/[^/]+/index/root\.bolt`, regions: spread, mapped: true},
 	{name: ".zap", path: `index/[^/]+/[^/]+/index/[0-9a-f]+\.zap`, regions: spread, mapped: true},
+
+	{name: "cache/", path: `cache/.*`, regions: spread, mapped: true},
 }
 
 var paths = func() (compiled []*regexp.Regexp) {
