@@ -288,3 +288,47 @@ func TestTwoKindsOfCorruptObjects(t *testing.T) {
 	corrupt(t, newest(t, filepath.Join(second, "data"), ".log"))
 	s.run("chronik backup verify --repair | grep '2 objects'", "chronik backup now", "chronik backup verify")
 }
+
+// TestLostBucketIsRepairedFromAllCopies loses the first store after uploads that no backup has, so no store has the
+// newest manifest. The second store has the oldest records and the log the newest, with or without a gap between them.
+func TestLostBucketIsRepairedFromAllCopies(t *testing.T) {
+	t.Parallel()
+	for name, gap := range map[string]bool{"without a gap": false, "with a gap": true} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			first, second := filepath.Join(t.TempDir(), "first"), t.TempDir()
+			testutil.Must(t, os.Mkdir(first, 0o700))
+			s := newSite(t, first, 1, quickly(first, "--backup-store", second)...)
+			s.run("chronik serve ", "chronik topic create logs"+tiering)
+			client := s.client()
+			s.produce(client, "logs", 0, 100)
+			s.awaitTiered(client, "logs", 100)
+			s.run("chronik backup now")
+			local := 100
+			if gap {
+				local = 200
+				s.produce(client, "logs", 100, local)
+				s.awaitTiered(client, "logs", int64(local))
+			}
+			s.run("chronik topic alter logs --set local.retention.bytes=1GB --set segment.bytes=10000")
+			s.produce(s.client(kgo.ProducerBatchMaxBytes(4000)), "logs", local, 400)
+			s.eventually(func() error {
+				if uploaded := listOffset(s, client, "logs", -5).Offset; uploaded <= int64(local) {
+					return fmt.Errorf("the store has the records up to %d", uploaded)
+				}
+				return nil
+			})
+			testutil.Must(t, s.Stop(s.bounded()))
+			s.run(`mv "$STORE" "$STORE.lost" && mkdir "$STORE"`, "chronik serve ", "chronik cluster adopt-store")
+			if gap {
+				s.awaitOutput("chronik status --check", "logs-0 from offset 100 to before 200")
+				s.expectLines("logs", 100)
+				s.run("chronik consume logs --from 200 | wc -l | grep -x 200", `cp -r "$STORE.lost"/tier "$STORE"`, "chronik backup verify --repair")
+			}
+			s.run("chronik status --check", "chronik topic alter logs --set local.retention.bytes=0")
+			s.awaitTiered(client, "logs", 400)
+			s.expectLines("logs", 400)
+			s.run("chronik backup now", "chronik backup verify")
+		})
+	}
+}

@@ -25,9 +25,8 @@ const (
 	keyFence    = "fence"    // changes before each sweep of tiered storage; see Node.fence
 	keyRestored = "restored" // ID of the point from which the cluster was restored
 
-	keyVerifyFrom   = "verify.from"     // time from which the interval of verifications counts
-	keyVerified     = "verify.finished" // time at which the last one ended
-	keyVerifiedLost = "verify.lost"     // the number of lost objects that it found
+	keyVerifyFrom   = "verify.from" // time from which the interval of verifications counts
+	keyVerifiedLost = "verify.lost" // the number of lost objects that the last one found
 )
 
 func millisOf(t time.Time) string { return strconv.FormatInt(t.UnixMilli(), 10) }

@@ -37,7 +37,7 @@ func (n *Node) verification() Verification {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	v := n.verifying
-	v.Finished, v.CheckedBytes = timeOf(s[keyVerified]), n.verified.Load()
+	v.Finished, v.CheckedBytes = timeOf(s[state.KeyVerified]), n.verified.Load()
 	v.LostObjects, _ = strconv.Atoi(s[keyVerifiedLost]) // 0 if there is none
 	return v
 }
@@ -128,7 +128,7 @@ func (n *Node) verifyPass(ctx context.Context, tiered, backups *objstore.Audit) 
 	n.o.Logger.Info("verified the object store", "bytes", n.verified.Load(), "lost_objects", len(reasons))
 	now := millisOf(n.o.Now())
 	return n.coordinator.change(ctx,
-		state.Set(keyVerified, now), state.Set(keyVerifyFrom, now), state.Set(keyVerifiedLost, strconv.Itoa(len(reasons))))
+		state.Set(state.KeyVerified, now), state.Set(keyVerifyFrom, now), state.Set(keyVerifiedLost, strconv.Itoa(len(reasons))))
 }
 
 // judgeAll marks the points that have lost objects, the newest first.

@@ -28,6 +28,9 @@ const Backups = ""
 // KeyLosses, in Backups, changes whenever objects are found to be lost. Older backups may refer to them.
 const KeyLosses = "losses"
 
+// KeyVerified, in Backups, is the time at which the last verification of the store ended.
+const KeyVerified = "verify.finished"
+
 // Of returns the keys of a resource. The map is shared.
 func Of(img *raftmeta.Image, name string) map[string]string {
 	return img.Config(raftmeta.BackupResource, name)

@@ -70,7 +70,7 @@ func (p Partition) inspect(ctx context.Context, read manifests, audit *objstore.
 			for _, key := range LostKeys(img.ClusterID(), state.DecodeLoss(old)) {
 				audit.Suspect(key)
 			}
-			next, err = p.findLoss(ctx, read, audit)
+			next, err = p.findLoss(ctx, read, audit, map[string]bool{})
 			err = errors.Join(err, p.dropLostChunks(ctx, audit))
 		}
 		if err != nil {
@@ -88,7 +88,8 @@ func (p Partition) inspect(ctx context.Context, read manifests, audit *objstore.
 	}
 }
 
-func (p Partition) findLoss(ctx context.Context, read manifests, audit *objstore.Audit) (loss state.Loss, _ error) {
+// findLoss returns the lost objects that the second store cannot replace. copied has the lists that it has put back.
+func (p Partition) findLoss(ctx context.Context, read manifests, audit *objstore.Audit, copied map[string]bool) (loss state.Loss, _ error) {
 	lost, err := p.folder.losses(ctx, read, audit, p.head, func(int64) {})
 	if err != nil || len(lost) == 0 {
 		return loss, err
@@ -107,9 +108,13 @@ func (p Partition) findLoss(ctx context.Context, read manifests, audit *objstore
 	if err := p.node.o.Store.Check(ctx); err != nil {
 		return loss, err
 	}
+	lists := len(copied)
 	for _, e := range lost {
-		if p.copyFromBackup(ctx, e.extent) {
+		if !copied[e.Name] && p.copyFromBackup(ctx, e.extent) == nil {
 			audit.Note(p.folder.prefix+e.Name, nil)
+			if e.isPage() {
+				copied[e.Name] = true
+			}
 			continue
 		}
 		if loss.Objects == 0 {
@@ -120,17 +125,23 @@ func (p Partition) findLoss(ctx context.Context, read manifests, audit *objstore
 			loss.Names = append(loss.Names, e.Name)
 		}
 	}
+	if len(copied) > lists { // the objects of those lists have not been checked
+		return p.findLoss(ctx, read, audit, copied)
+	}
 	return loss, nil
 }
 
-// copyFromBackup puts an object back from the second store, if there is one and it has the object.
-func (p Partition) copyFromBackup(ctx context.Context, e extent) bool {
+// copyFromBackup puts an object back from the second store. Without one, it returns objstore.ErrNotFound.
+func (p Partition) copyFromBackup(ctx context.Context, e extent) error {
 	backups := p.node.o.BackupStore
-	if backups == nil || (folder{backups, p.folder.prefix}).copyTo(ctx, e, p.folder) != nil {
-		return false
+	if backups == nil {
+		return objstore.ErrNotFound
+	}
+	if err := (folder{backups, p.folder.prefix}).copyTo(ctx, e, p.folder); err != nil {
+		return err
 	}
 	p.node.o.Logger.Warn("copied a lost tiered object back from the backup store", "object", p.folder.prefix+e.Name)
-	return true
+	return nil
 }
 
 // dropLostChunks removes them from the catalog. The replicas then index their records again.

@@ -55,7 +55,7 @@ type duty func(context.Context) error
 // done records the finished duties that may not have changed the head.
 type done struct {
 	trimmed  int64  // the start for which the manifest is known to list no expired object
-	repaired string // the last loss and start offset for which a repair was attempted
+	repaired string // the repairState of the last repair
 }
 
 // due returns what the leader has to do next. It makes no request to the store.
@@ -80,11 +80,11 @@ func (l *leader) due(last *done) (_ duty, waiting int64) {
 	switch {
 	case !l.head.Verified:
 		return l.discover, waiting
-	case loss != "" && l.head.HasRecords() && last.repaired != fmt.Sprint(l.head.Start, loss):
+	case loss != "" && l.head.HasRecords() && last.repaired != l.repairState(loss):
 		return func(ctx context.Context) error {
 			err := l.repair(ctx, state.DecodeLoss(loss))
 			if err == nil {
-				last.repaired = fmt.Sprint(l.head.Start, loss)
+				last.repaired = l.repairState(loss)
 			}
 			return err
 		}, waiting

@@ -2,6 +2,7 @@ package tier
 
 import (
 	"context"
+	"fmt"
 	"slices"
 
 	"github.com/chronik-stream/chronik/internal/config"
@@ -20,8 +21,13 @@ func KeepLost(cfg log.Config, encodedLoss string, doubt bool, l *log.Log) log.Co
 	return cfg
 }
 
+// repairState changes when another repair may get further. An operator starts a verification after putting objects back.
+func (l *leader) repairState(encodedLoss string) string {
+	return fmt.Sprint(l.head.Start, encodedLoss, state.Of(l.img, state.Backups)[state.KeyVerified])
+}
+
 // repair uploads the records of lost objects again under new names, if the log has all records of an object. It also
-// rewrites a lost list if the cache has it.
+// rewrites a lost list from the cache, or from other lists.
 func (l *leader) repair(ctx context.Context, loss state.Loss) error {
 	if err := l.checkStore(ctx); err != nil {
 		return err
@@ -41,7 +47,7 @@ func (l *leader) repair(ctx context.Context, loss state.Loss) error {
 		return err
 	}
 	if changed {
-		l.node.o.Logger.Warn("uploaded lost tiered objects again from the local log", "log", l.id.String())
+		l.node.o.Logger.Warn("replaced lost tiered objects from the local log or from other copies", "log", l.id.String())
 	}
 	return l.node.Partition(l.id).inspectListed(ctx)
 }
@@ -49,7 +55,9 @@ func (l *leader) repair(ctx context.Context, loss state.Loss) error {
 // repairList returns the extents that replace those of a manifest or a page. sizes has the intact objects.
 func (l *leader) repairList(ctx context.Context, list extent, sizes map[string]int64) (_ []extent, changed bool, _ error) {
 	m, err := l.waiting(ctx).manifest(list.Name)
-	if objstore.IsLost(err) {
+	if objstore.IsLost(err) && max(list.From, l.head.Start) < l.log.StartOffset() {
+		return l.rebuildList(ctx, list, sizes)
+	} else if objstore.IsLost(err) {
 		return l.uploadAgain(ctx, list)
 	} else if err != nil {
 		return nil, false, err
@@ -62,7 +70,7 @@ func (l *leader) repairList(ctx context.Context, list extent, sizes map[string]i
 		switch {
 		case e.isPage():
 			replacement, replaced, err = l.repairList(ctx, e, sizes)
-			if err == nil && replaced {
+			if err == nil && replaced && !replacement[0].isPage() {
 				e, err = l.folder.putPage(ctx, l.seq(), replacement)
 				replacement = []extent{e}
 			}
