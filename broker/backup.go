@@ -19,9 +19,11 @@ import (
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
+func (o *Options) defaultStore() string { return filepath.Join(o.DataDir, "objects") }
+
 // openStores returns a nil second store unless backups have their own.
 func (o *Options) openStores() (first, second objstore.Store, err error) {
-	first, err = objstore.Open(cmp.Or(o.ObjectStore, filepath.Join(o.DataDir, "objects")))
+	first, err = objstore.Open(cmp.Or(o.ObjectStore, o.defaultStore()))
 	if err != nil || o.BackupStore == "" {
 		return first, nil, wrap("object store", err)
 	}
@@ -85,7 +87,7 @@ func (b *Broker) newBackups() *backup.Node {
 		AskOthers: func(ctx context.Context, take func(int32, []byte)) {
 			b.cluster.AskOthers(ctx, cluster.MethodBackup, take)
 		},
-		Admin: b.newAdmin(),
+		Admin: b.newAdmin(), DefaultStore: b.options.defaultStore(), RestoreSource: b.options.Restore.From,
 		TenantBytes: func(ctx context.Context, name string) int64 {
 			for _, t := range b.tenants.Tenants(ctx) {
 				if t.Name == name {

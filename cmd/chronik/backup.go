@@ -247,6 +247,9 @@ func (c *backupListCmd) print(a *app, s backup.Status) error {
 	for _, problem := range s.Problems {
 		fmt.Fprintln(a.stdout, "Problem:     ", escape(problem, ""))
 	}
+	for _, warning := range s.Warnings {
+		fmt.Fprintln(a.stdout, "Warning:     ", escape(warning, ""))
+	}
 	if s.StoreError != "" { // the caller reports it
 		return nil
 	}

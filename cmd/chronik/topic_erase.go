@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"net/url"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -18,6 +17,7 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/deadline"
 	"github.com/chronik-stream/chronik/internal/schemas/serde"
+	"github.com/chronik-stream/chronik/internal/storage/backup"
 )
 
 const (
@@ -44,7 +44,7 @@ type erasure struct {
 	Partitions []int32   `json:"partitions"` // that got a tombstone
 	Nodes      time.Time `json:"gone_from_nodes"`
 	Key        time.Time `json:"key_gone_from_nodes"`
-	Backups    time.Time `json:"gone_from_backups,omitzero"` // zero if no backup is scheduled, or that is not known
+	Backups    time.Time `json:"gone_from_backups,omitzero"` // zero if that is not known
 }
 
 func (c *topicEraseCmd) Run(a *app) error {
@@ -92,7 +92,7 @@ func (c *topicEraseCmd) Run(a *app) error {
 	lag := *found.MaxCompactionLag
 	e.Nodes = after(after(time.Now().Add(eraseSlack), lag), lag)
 	e.Key = after(e.Nodes, min(found.DeleteRetention, 100*365*24*time.Hour.Milliseconds()))
-	if delay, known := c.backupDelay(a, client); known {
+	if delay, known := c.backupDelay(a); known {
 		e.Backups = after(e.Nodes, delay)
 	}
 	return c.print(a, e)
@@ -190,27 +190,24 @@ func (c *topicEraseCmd) storedKey(a *app, client *kgo.Client, partition int32, o
 	}
 }
 
-// backupDelay is how much longer backups keep a value, in ms. It needs the permission to describe the cluster's configs.
-func (c *topicEraseCmd) backupDelay(a *app, client *kgo.Client) (millis int64, known bool) {
-	ctx, cancel := context.WithTimeout(a.ctx, c.Timeout)
-	defer cancel()
-	meta, err := metadata(ctx, client, false)
-	if err != nil || len(meta.Brokers) == 0 {
+// backupDelay is how much longer backups keep a value, in ms. It is known only if backups are scheduled, succeed and all
+// expire. Otherwise the command warns of what is in the way.
+func (c *topicEraseCmd) backupDelay(a *app) (millis int64, known bool) {
+	var s backup.Status
+	if err := c.get(a.ctx, c.Timeout, "/v1/backups", &s); err != nil {
+		a.warnAll([]string{fmt.Sprint("cannot check when backups expire, which takes a super user of the cluster: ", err)})
 		return 0, false
 	}
-	described, _ := kadm.NewClient(client).DescribeBrokerConfigs(ctx, meta.Brokers[0].NodeID)
-	for _, resource := range described {
-		for _, config := range resource.Configs {
-			value, _ := strconv.ParseInt(config.MaybeValue(), 10, 64)
-			switch config.Key {
-			case "backup.interval.ms":
-				millis, known = millis+value, value > 0
-			case "backup.retention.ms":
-				millis += value
-			}
-		}
+	obstacles := slices.Concat(s.Problems, s.Warnings)
+	if s.StoreError != "" {
+		obstacles = append(obstacles, "the node cannot list its object store: "+s.StoreError)
 	}
-	return millis, known
+	ended := slices.DeleteFunc(s.Runs, func(r backup.Run) bool { return r.State == backup.Waiting || r.State == backup.Running })
+	if n := len(ended); n > 0 && ended[n-1].State != backup.Complete {
+		obstacles = append(obstacles, "the newest complete backup stays until another succeeds, and the last one is "+describeRun(ended[n-1]))
+	}
+	a.warnAll(obstacles)
+	return s.IntervalMS + s.RetentionMS, s.IntervalMS > 0 && len(obstacles) == 0
 }
 
 func (c *topicEraseCmd) print(a *app, e erasure) error {
@@ -221,7 +218,7 @@ func (c *topicEraseCmd) print(a *app, e erasure) error {
 	if len(e.Partitions) > 0 {
 		did = "Wrote tombstones to " + counted(len(e.Partitions), "partition") + "."
 	}
-	backups := "Backups keep the values until they expire, and the newest never does: make one after that time."
+	backups := "No date is known for backups. They keep the values until they expire, and the newest never does: make one after that time."
 	if !e.Backups.IsZero() {
 		backups = "They will be gone from the backups by " + e.Backups.Format(time.RFC3339) + "."
 	}

@@ -24,6 +24,7 @@ const (
 	keyDamaged  = "damaged"  // the time of a complete point that has lost objects, a space, and the reason
 	keyFence    = "fence"    // changes before each sweep of tiered storage; see Node.fence
 	keyRestored = "restored" // ID of the point from which the cluster was restored
+	keyStores   = "stores"   // the locations that may have backups of the cluster's topics, one in each line
 
 	keyVerifyFrom   = "verify.from" // time from which the interval of verifications counts
 	keyVerifiedLost = "verify.lost" // the number of lost objects that the last one found

@@ -13,6 +13,7 @@
 //	restore.go      fills the data directory of a new node
 //	restore_topic.go plans the restore of one topic; restore_load.go carries it out
 //	tier.go         the records that are in tiered storage
+//	leftovers.go    finds the backups that never expire
 //	health.go       what `chronik status` reports
 //	node.go         requests between nodes; schedule.go starts the backups
 //

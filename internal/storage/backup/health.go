@@ -24,7 +24,7 @@ type health struct{ Problems, Warnings []string }
 // Health returns the problems and warnings about backups and tiered storage, from all nodes that respond.
 func (n *Node) Health() (problems, warnings []string) {
 	all := n.ownHealth()
-	if n.interval() > 0 || n.o.Tier.InUse() || n.o.Store.IsClaimed() || len(n.o.Host.Tiered()) > 0 {
+	if n.interval() > 0 || n.usesBackups() || n.o.Tier.InUse() || n.o.Store.IsClaimed() || len(n.o.Host.Tiered()) > 0 {
 		ctx, cancel := context.WithTimeout(context.Background(), healthWait)
 		defer cancel()
 		n.o.AskOthers(ctx, func(_ int32, answer []byte) {
@@ -41,10 +41,14 @@ func (n *Node) Health() (problems, warnings []string) {
 		all.Problems = append(all.Problems, "the newest backup is damaged: "+damage)
 	}
 	slices.Sort(all.Problems)
+	slices.Sort(all.Warnings)
 	return slices.Compact(all.Problems), slices.Compact(all.Warnings)
 }
 
 func (n *Node) ownHealth() (h health) {
+	n.mu.Lock()
+	h.Warnings = slices.Clone(n.leftovers)
+	n.mu.Unlock()
 	if stall := n.o.Tier.Stall(); stall != "" {
 		h.Problems = append(h.Problems, stall)
 	}

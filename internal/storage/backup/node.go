@@ -30,9 +30,12 @@ import (
 
 // Options holds the dependencies of a Node.
 type Options struct {
-	NodeID      int32
-	Store       *owner.Guard // where backups go
-	Tiered      *owner.Guard // where tiered storage goes, which is the same unless there is a second store
+	NodeID int32
+	Store  *owner.Guard // where backups go
+	Tiered *owner.Guard // where tiered storage goes, which is the same unless there is a second store
+	// DefaultStore is the store in the data directory, and RestoreSource the value of --restore. Both may have leftovers.
+	DefaultStore, RestoreSource string
+
 	Logs        *log.Dir
 	Admin       *admin.Service
 	TenantBytes func(ctx context.Context, tenant string) int64 // what counts against its storage_bytes
@@ -77,6 +80,7 @@ type Node struct {
 	dueSince  time.Time  // since when a scheduled backup has been due; zero if none is
 	verifying Verification
 	suspects  []string // the keys that the last verification found to be lost
+	leftovers []string // see findLeftovers
 }
 
 // Run is one backup that the controller makes, on request or on schedule.
@@ -115,6 +119,7 @@ type Status struct {
 	StoreError   string       `json:"object_store_error,omitempty"` // why Points is empty
 	Verification Verification `json:"verification"`
 	Problems     []string     `json:"problems,omitempty"` // see Node.Health
+	Warnings     []string     `json:"warnings,omitempty"`
 }
 
 // Rejection is an error caused by the request itself, so a retry would not help.
@@ -228,6 +233,9 @@ func (n *Node) Serve(ctx context.Context, body []byte) ([]byte, error) {
 	case m.Adopt:
 		for _, store := range n.stores() {
 			err = errors.Join(err, store.Adopt(ctx))
+		}
+		if err == nil {
+			err = n.forgetStores(ctx)
 		}
 	case m.Delete != "":
 		err = n.deletePoint(ctx, m.Delete)
@@ -360,7 +368,9 @@ func (n *Node) Status(ctx context.Context) (s Status, err error) {
 		return s, err
 	}
 	s.Verification, _ = n.Verification(ctx, false) // the controller may run an earlier release
-	s.Problems, _ = n.Health()
+	s.Problems, s.Warnings = n.Health()
+	s.Warnings = append(s.Warnings, n.findLeftovers(ctx, true)...) // the controller may not have looked yet
+	s.Warnings = slices.Compact(slices.Sorted(slices.Values(s.Warnings)))
 	ctx, cancel := context.WithTimeout(ctx, commitWait)
 	defer cancel()
 	s.Points, err = listCluster(ctx, n.o.Store, n.o.Meta.Image().ClusterID())

@@ -28,8 +28,8 @@ const (
 	maxProblems = 10
 )
 
-// Run makes the backups that are requested or due, one at a time, until ctx ends. It also verifies the store, and loads
-// the topics that are being restored.
+// Run makes the backups that are requested or due, one at a time, until ctx ends. It also verifies the store, looks for
+// leftovers, and loads the topics that are being restored.
 func (n *Node) Run(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	var others sync.WaitGroup
@@ -37,6 +37,7 @@ func (n *Node) Run(ctx context.Context) error {
 	defer cancel() // or a panic would wait for the others forever
 	others.Go(func() { n.runVerifications(ctx) })
 	others.Go(func() { n.runRestores(ctx) })
+	others.Go(func() { n.watchLeftovers(ctx) })
 	tick := time.NewTicker(scheduleCheck)
 	defer tick.Stop()
 	for {
@@ -161,6 +162,9 @@ func (n *Node) createPoints(ctx context.Context, run *Run) error {
 	err := n.o.Store.Await(ctx)
 	if err == nil && (n.hasOwnStore() || !n.o.Meta.Image().HasTiers()) { // otherwise a wrong store makes the point partial
 		err = n.o.Store.Check(ctx)
+	}
+	if err == nil {
+		err = n.rememberStores(ctx)
 	}
 	if err != nil {
 		return err
