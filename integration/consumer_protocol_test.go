@@ -159,18 +159,23 @@ type watchedGroup struct {
 	moves int                    // partitions assigned and revoked
 }
 
+// watchGroup creates the topic.
 func watchGroup(t *testing.T, seeds []string, partitions int) *watchedGroup {
+	const name = "orders"
+	_, err := kadm.NewClient(franzClient(t, seeds[0])).CreateTopic(t.Context(), int32(partitions), int16(len(seeds)), nil, name)
+	must(t, err)
+	return watchExistingGroup(t, seeds, name, partitions)
+}
+
+func watchExistingGroup(t *testing.T, seeds []string, name string, partitions int) *watchedGroup {
 	cl, err := kgo.NewClient(kgo.SeedBrokers(seeds...), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.MetadataMinAge(100*time.Millisecond), kgo.UnknownTopicRetries(-1))
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(cl.Close)
 	g := &watchedGroup{
-		t: t, name: "orders", seeds: seeds, partitions: partitions, cl: cl, adm: kadm.NewClient(cl),
+		t: t, name: name, seeds: seeds, partitions: partitions, cl: cl, adm: kadm.NewClient(cl),
 		stop: map[int]func(){}, has: map[int]map[int32]bool{}, reads: map[[2]int64]int{},
-	}
-	if _, err := g.adm.CreateTopic(t.Context(), int32(partitions), int16(len(seeds)), nil, g.name); err != nil {
-		t.Fatal(err)
 	}
 	pace := time.NewTicker(time.Duration(partitions) * 5 * time.Millisecond)
 	g.stopWriting = repeatUntilStopped(t, pace.Stop, func(ctx context.Context) {
