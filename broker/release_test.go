@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net/http"
 	"os"
 	"path/filepath"
 	"slices"
@@ -15,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-stream/chronik/hosting"
+	"github.com/chronik-stream/chronik/raftmeta"
 	"github.com/chronik-stream/chronik/wire/record"
 )
 
@@ -22,7 +24,8 @@ import (
 // with open and sealed index chunks. The second start reads what this release made of it.
 func TestADirectoryOfEachReleaseOpensWhole(t *testing.T) {
 	t.Parallel()
-	for _, release := range []string{"bf47705", "a2363dc", "eacab0f"} {
+	for i, release := range []string{"bf47705", "a2363dc", "eacab0f", "87bed4a2"} {
+		format := i + 1
 		t.Run(release, func(t *testing.T) {
 			n := &testNode{t: t, dir: t.TempDir()}
 			if err := unpack(filepath.Join("testdata", release+".tar.gz"), n.dir); err != nil {
@@ -32,35 +35,67 @@ func TestADirectoryOfEachReleaseOpensWhole(t *testing.T) {
 			for range 2 {
 				n.start()
 				n.holdsTheRelease()
-				if release != "bf47705" {
-					n.holdsFormat2()
-				}
-				if release == "eacab0f" {
-					n.holdsFormat3()
+				for _, holds := range []func(){n.holdsFormat2, n.holdsFormat3, n.holdsFormat4}[:format-1] {
+					holds()
 				}
 				n.stop()
 			}
 			// The index segments of format 1 are rebuilt in the background. Later ones are used unchanged.
-			if now := sealedSegments(t, n.dir); release != "bf47705" && !slices.Equal(now, sealed) {
+			if now := sealedSegments(t, n.dir); format > 1 && !slices.Equal(now, sealed) {
 				t.Errorf("the sealed segments were %v, and are %v", sealed, now)
 			}
 		})
 	}
 }
 
-// TestBackupOfFormat3Restores restores the backup in the fixture's object store into a new node.
-func TestBackupOfFormat3Restores(t *testing.T) {
-	old := t.TempDir()
-	if err := unpack(filepath.Join("testdata", "eacab0f.tar.gz"), old); err != nil {
-		t.Fatal(err)
+// TestABackupOfEachReleaseRestores restores the backup in the fixture's object store into a new node.
+func TestABackupOfEachReleaseRestores(t *testing.T) {
+	for _, release := range []string{"eacab0f", "87bed4a2"} {
+		t.Run(release, func(t *testing.T) {
+			old := t.TempDir()
+			if err := unpack(filepath.Join("testdata", release+".tar.gz"), old); err != nil {
+				t.Fatal(err)
+			}
+			n := &testNode{t: t, dir: t.TempDir(), options: Options{Restore: Restore{From: filepath.Join(old, "objects")}}}
+			n.start()
+			if got := n.partitionValues("plain", 2); len(got) != 200 || got[199] != "plain-2-5-40" {
+				t.Errorf("plain-2 has %d records %.200v", len(got), got)
+			}
+			n.holdsFormat2()
+			n.holdsFormat3()
+			if release != "eacab0f" {
+				n.holdsFormat4()
+			}
+		})
 	}
-	n := &testNode{t: t, dir: t.TempDir(), options: Options{Restore: Restore{From: filepath.Join(old, "objects")}}}
-	n.start()
-	if got := n.partitionValues("plain", 2); len(got) != 200 || got[199] != "plain-2-5-40" {
-		t.Errorf("plain-2 has %d records %.200v", len(got), got)
+}
+
+func (n *testNode) holdsFormat4() {
+	t, img := n.t, n.b.meta.Image()
+	t.Helper()
+	if level := img.FeatureLevel(); level != 5 {
+		t.Errorf("the feature level is %d", level)
 	}
-	n.holdsFormat2()
-	n.holdsFormat3()
+	n.expectWeb("", "GET /v1/searches/errors", "", http.StatusOK, `"topics":["found"],"query":"level:error"`)
+
+	if got := n.partitionValues("copied", 0); len(got) != 30 || got[29] != "copied-30" {
+		t.Errorf("the mirror topic has %v", got)
+	}
+	if topic, _ := img.Topic(defaultTenant, "copied"); topic.Config["mirror.source"] != "old" {
+		t.Errorf("the mirror topic has the config %v", topic.Config)
+	}
+	if n.raw().produce(9, 1, "copied", 0, testBatch(t, nil, "own")).ErrorCode == 0 {
+		t.Error("the mirror topic accepts a record")
+	}
+
+	if got := img.ConfigOf(raftmeta.ConfigKey{Type: raftmeta.GroupResource, Name: "q"}); got["share.delivery.count.limit"] != "7" {
+		t.Errorf("the share group has the config %v", got)
+	}
+	until(t, "the share group does not begin at offset 4 with 5 jobs left", func() bool {
+		req := &kmsg.DescribeShareGroupOffsetsRequest{Groups: []kmsg.DescribeShareGroupOffsetsRequestGroup{{GroupID: "q"}}}
+		topics := n.raw().ask(req, 1).(*kmsg.DescribeShareGroupOffsetsResponse).Groups[0].Topics
+		return len(topics) == 1 && topics[0].Partitions[0].StartOffset == 4 && topics[0].Partitions[0].Lag == 5
+	})
 }
 
 func (n *testNode) holdsFormat3() {

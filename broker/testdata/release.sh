@@ -1,13 +1,23 @@
 #!/bin/bash
-# Makes the data directory fixture of a release, with that release's binary and kcat. See release_test.go.
+# Makes the data directory fixture of a release, with that release's binary and kcat. From 0.4 on, $PYTHON must have
+# confluent-kafka. See release_test.go.
 # Usage: release.sh BINARY ARCHIVE [PORT]
 set -euo pipefail
 chronik=$(realpath "$1") archive=$(realpath "$2") port=${3:-29092} dir=$(mktemp -d)
 export CHRONIK_BOOTSTRAP_SERVER=127.0.0.1:$port CHRONIK_HTTP=http://127.0.0.1:$((port + 3))
-"$chronik" serve --data-dir "$dir" --kafka-listen "127.0.0.1:$port" --peer-listen "127.0.0.1:$((port + 1))" \
-  --gossip-listen "127.0.0.1:$((port + 2))" --http-listen "127.0.0.1:$((port + 3))" 2>/dev/null &
+serve() { # data directory, first port, flags
+  "$chronik" serve --data-dir "$1" --kafka-listen "127.0.0.1:$2" --peer-listen "127.0.0.1:$(($2 + 1))" \
+    --gossip-listen "127.0.0.1:$(($2 + 2))" --http-listen "127.0.0.1:$(($2 + 3))" "${@:3}" 2>/dev/null &
+}
+other=$(mktemp -d) flags=()
+if "$chronik" mirror --help >/dev/null 2>&1; then
+  format4=1 flags=(--mirror-sources "$other")
+  echo "bootstrap-server: 127.0.0.1:$((port + 4))" >"$other/old.yaml"
+  serve "$other/source" $((port + 4))
+fi
+serve "$dir" "$port" "${flags[@]}"
 node=$!
-trap 'kill $node 2>/dev/null && wait; rm -rf "$dir"' EXIT
+trap 'kill $(jobs -p) 2>/dev/null && wait; rm -rf "$dir" "$other"' EXIT
 produce() { kcat -P -b "$CHRONIK_BOOTSTRAP_SERVER" -X acks=all "$@"; }
 requests() { # first, last
   for i in $(seq "$1" "$2"); do
@@ -52,6 +62,27 @@ if "$chronik" schema --help >/dev/null 2>&1; then
   "$chronik" topic create cold --partitions 1 -c retention.ms=-1 -c search.enable=true -c remote.storage.enable=true \
     -c segment.bytes=1500 -c local.retention.bytes=0 -c file.delete.delay.ms=0
   for i in 0 1 2 3; do requests $((i * 15 + 1)) $((i * 15 + 15)) | produce -t cold; done
+fi
+
+if [[ -n ${format4-} ]]; then
+  seq -f copied-%g 30 | "$chronik" produce copied -b "127.0.0.1:$((port + 4))"
+  "$chronik" mirror add old copied --keep -c retention.ms=-1
+  "$chronik" saved-search save errors found level:error --window 5m
+  "$chronik" topic create jobs --partitions 1 -c retention.ms=-1
+  seq -f job-%g 10 | produce -t jobs
+  "$chronik" group alter q --set share.delivery.count.limit=7
+  "$chronik" group reset q --share --topic jobs --to 2
+  # The group finishes the jobs at the offsets 2, 3 and 5, so its state has a gap.
+  "${PYTHON:-python3}" - <<'END'
+import os
+from confluent_kafka import AcknowledgeType, ShareConsumer
+config = {"bootstrap.servers": os.environ["CHRONIK_BOOTSTRAP_SERVER"], "group.id": "q", "share.acknowledgement.mode": "explicit"}
+with ShareConsumer(config) as consumer:
+    consumer.subscribe(["jobs"])
+    for job in consumer.poll(30):
+        consumer.acknowledge(job, AcknowledgeType.ACCEPT if job.offset() in (2, 3, 5) else AcknowledgeType.RELEASE)
+    consumer.commit_sync()
+END
 fi
 
 sleep 20 # for compaction, sealing and uploads

@@ -10,7 +10,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/testkit/testutil"
 )
 
-// TestStoreOfThePreviousRelease reads and restores a store that release 0.3 wrote, and has 0.3 read the objects that
+// TestStoreOfThePreviousRelease reads and restores a store that release 0.4 wrote, and has 0.4 read the objects that
 // this release adds.
 func TestStoreOfThePreviousRelease(t *testing.T) {
 	previous, current := os.Getenv("CHRONIK_PREVIOUS"), binary
@@ -54,7 +54,6 @@ func TestStoreOfThePreviousRelease(t *testing.T) {
 	s = open(current)
 	extend(s)
 	s.run("chronik backup verify --repair | grep ' 0 objects'", "chronik status --check")
-	s.fails("chronik backup restore logs --as copy", "chronik cluster upgrade")
 	testutil.Must(t, s.Stop(s.bounded()))
 	restore(previous)
 

@@ -20,8 +20,14 @@ import (
 
 // The scenarios of this file run under load. Each is a test of its own, and TestKubeOperatorKilled repeats them all.
 
-// previous is the commit of the last release.
-const previous = "a2363dc"
+// origin is an earlier release, and what the cluster's status shows after the upgrade from it: the feature level, and
+// whether a higher one is pending.
+type origin struct{ commit, level string }
+
+var (
+	previous = origin{"87bed4a2", "5 False"} // 0.4
+	older    = origin{"a2363dc", "3 True"}   // 0.2
+)
 
 func scenario(t *testing.T, hosts int, run func(*operated, *testing.T)) {
 	withOperator(t, hosts, func(o *operated) {
@@ -39,17 +45,17 @@ func TestKubeOperatorVolumeGrowth(t *testing.T) { scenario(t, 3, (*operated).gro
 
 func TestKubeOperatorUpgrade(t *testing.T) {
 	withOperator(t, 3, func(o *operated) {
-		o.install(t, `{image: "chronik:`+previous+`"}`)
-		o.upgrade(t)
-	}, preparePrevious)
+		o.install(t, `{image: "chronik:`+previous.commit+`"}`)
+		o.upgrade(t, previous)
+	}, previous.prepare)
 }
 
 func TestKubeOperatorKilled(t *testing.T) {
 	withOperator(t, 3, func(o *operated) {
 		stop := o.killAtEachStep(t)
 		defer stop()
-		o.install(t, `{image: "chronik:`+previous+`"}`)
-		o.upgrade(t) // which is a roll, too
+		o.install(t, `{image: "chronik:`+older.commit+`"}`)
+		o.upgrade(t, older) // which is a roll, too
 		o.scale(t)
 		o.evict(t)
 		o.breakImage(t)
@@ -60,14 +66,14 @@ func TestKubeOperatorKilled(t *testing.T) {
 		if kills < 20 {
 			t.Error("the scenarios have more steps than that")
 		}
-	}, preparePrevious)
+	}, older.prepare)
 }
 
-// preparePrevious builds the previous release from the repository's history, and adds its image.
-func preparePrevious(t *testing.T, dir string) {
+// prepare builds the release from the repository's history, and adds its image.
+func (r origin) prepare(t *testing.T, dir string) {
 	sh(t, `mkdir "$2"/previous; git -C "$1" archive $3 | tar -x -C "$2"/previous; cd "$2"/previous
 		CGO_ENABLED=0 go build -trimpath -buildvcs=false -ldflags "-s -w -X main.version=$3" ./cmd/chronik
-		TEST_LAB=$2 ../bin/push-image chronik:$3 chronik`, checkout, dir, previous)
+		TEST_LAB=$2 ../bin/push-image chronik:$3 chronik`, checkout, dir, r.commit)
 }
 
 func podIDs(t *testing.T) []string {
@@ -222,14 +228,14 @@ func (o *operated) growVolumes(t *testing.T) {
 }
 
 // upgrade runs once, whatever -rounds says: raising the feature level cannot be undone.
-func (o *operated) upgrade(t *testing.T) {
+func (o *operated) upgrade(t *testing.T, from origin) {
 	const versions = `for n in 0 1 2; do kubectl exec chronik-$n -- /chronik version; done | sort -u`
 	const pending = `.conditions[?(@.type=="UpgradePending")].status`
-	same(t, "version", sh(t, versions), "chronik "+previous)
-	measure(t, "upgrade from "+previous, o.brokers, 1, func() {
+	same(t, "version", sh(t, versions), "chronik "+from.commit)
+	measure(t, "upgrade from "+from.commit, o.brokers, 1, func() {
 		change(t, `{image: "chronik:dev"}`)
 		same(t, "version", sh(t, versions), sh(t, `chronik version`))
-		same(t, "feature level, and whether an upgrade is pending", status(t, ".featureLevel")+" "+status(t, pending), "3 True")
+		same(t, "feature level, and whether an upgrade is pending", status(t, ".featureLevel")+" "+status(t, pending), from.level)
 		change(t, `{upgrade: auto}`)
 		same(t, "the same with upgrade: auto", status(t, ".featureLevel")+" "+status(t, pending), "5 False")
 		healthy(t, 3)
