@@ -9,6 +9,11 @@ import (
 	"testing"
 )
 
+var securityPages = []string{
+	"secure/security.md", "operate/listeners.md", "secure/authentication.md", "secure/authorization.md", "secure/quotas.md",
+	"secure/tenants.md",
+}
+
 // TestSecurityPage runs the commands of the security pages in order: a node of `make run` gets users, then restarts with
 // certificates and requires authentication. Like TestREADME it has its own network.
 func TestSecurityPage(t *testing.T) {
@@ -16,8 +21,8 @@ func TestSecurityPage(t *testing.T) {
 		t.Skip("the page is about chronik")
 	}
 	var text []byte
-	for _, page := range []string{"security", "tls", "authentication", "authorization", "quotas", "tenants"} {
-		more, err := os.ReadFile(filepath.Join(repoRoot, "docs", "secure", page+".md"))
+	for _, page := range securityPages {
+		more, err := os.ReadFile(filepath.Join(repoRoot, "docs", page))
 		must(t, err)
 		text = append(text, more...)
 	}
@@ -60,6 +65,8 @@ func TestSecurityPage(t *testing.T) {
 	}
 	home.enter(t, block{"sh", secured + "bin/chronik user list", "bob"})
 	home.enter(t, block{"sh", "! bin/chronik topic list 2>&1", "--tls-ca"})
+	home.enter(t, block{"sh", `curl -so /dev/null -w '%{http_code}' -u "root:$(cat root.password)" http://127.0.0.1:6092/v1/topics`, "403"})
+	home.enter(t, block{"sh", secured + "! bin/chronik topic create other --user alice --password-file alice.password 2>&1", "not authorized"})
 	node.interrupt(t)
 }
 

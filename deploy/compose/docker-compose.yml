@@ -7,7 +7,7 @@
 #
 # A node stops when the cluster can do without it, so `docker-compose restart` takes one after the other.
 # For the same reason a stop of all takes 90 s; `docker-compose down -t 1` kills them, which loses nothing.
-# While a node restarts, Docker's proxy can make franz-go fail records: docs/start/install.md, "As a container", says what to set.
+# While a node restarts, Docker's proxy can make franz-go fail records: docs/start/docker.md says what to set.
 version: "3.7"
 
 x-node: &node

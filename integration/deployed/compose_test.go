@@ -45,7 +45,7 @@ func TestComposeWithProxy(t *testing.T) {
 		await(t, `[[ $(docker inspect -f '{{.RestartCount}}' $1) == 1 ]]`, third)
 		whole("a hang")
 
-		// The options that docs/start/install.md asks for behind the proxy. With its defaults franz-go misses the target here:
+		// The options that docs/start/docker.md asks for behind the proxy. With its defaults franz-go misses the target here:
 		// see docs/operate/reliability.md.
 		holdToTheBar(t, "docker-compose restart, through Docker's proxy", published, func() { restartByCompose(t) },
 			kgo.AlwaysRetryEOF(), kgo.RetryBackoffFn(func(int) time.Duration { return 50 * time.Millisecond }))

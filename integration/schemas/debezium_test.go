@@ -72,7 +72,7 @@ func randomEnvelope(chance *rand.Rand, v, id, n int) map[string]any {
 	return envelope
 }
 
-// showDebezium converts what the library has decoded as docs/develop/schemas.md describes.
+// showDebezium converts what the library has decoded as docs/reference/schema-rules.md describes.
 func showDebezium(record map[string]any) {
 	for name, value := range record {
 		switch nested, _ := value.(map[string]any); {

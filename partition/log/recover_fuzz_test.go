@@ -15,7 +15,7 @@ import (
 // FuzzRecoverSegment opens a log whose segment and indexes are arbitrary bytes. Whatever they are, it
 // opens or is quarantined, what it serves from the recovery point on has valid checksums, and a second
 // recovery changes nothing. Below that point recovery verifies nothing, as it would have to read the whole
-// log at each start: all of it is read here too, but damage is not a failure (KNOWN_ISSUES.md, bit rot).
+// log at each start: all of it is read here too, but damage is not a failure (docs/reference/storage-rules.md).
 func FuzzRecoverSegment(f *testing.F) {
 	w, rng := newTestWorld(f, testConfig())
 	for range 8 {
