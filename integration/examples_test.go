@@ -6,13 +6,15 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
 	"time"
 )
 
-// TestExamples types the README of each example into one shell, in a network of its own. Those with Java take minutes: `make examples`.
+// TestExamples follows the README and then types the README of each example, all against one node. It does that again in the
+// opposite order, so that each of them runs both before and after each other one. Those with Java take minutes: `make examples`.
 func TestExamples(t *testing.T) {
 	if isReference() {
 		t.Skip("the examples are about chronik")
@@ -21,39 +23,86 @@ func TestExamples(t *testing.T) {
 	if err != nil || len(pages) == 0 {
 		t.Fatalf("no examples: %v", err)
 	}
+	prepared := unpacked(t)
+	var examples []example
 	for _, page := range pages {
-		dir := filepath.Dir(page)
-		t.Run(filepath.Base(dir), func(t *testing.T) {
-			if filepath.Base(dir) == "testcontainers" {
-				t.Skip("needs a Docker engine: make testcontainers")
-			}
-			steps, commands := exampleSteps(t, page)
-			if strings.Count(commands, "\n") > 10 {
-				t.Errorf("more than ten commands:\n%s", commands)
-			}
-			if strings.Contains(commands, "mvn ") && os.Getenv("CHRONIK_ALL_EXAMPLES") == "" {
-				t.Skip("takes minutes: make examples")
-			}
-			if !strings.HasPrefix(commands, "go test") { // it needs the surrounding module, and leaves no files
-				source := os.DirFS(dir)
-				dir = t.TempDir()
-				must(t, os.CopyFS(dir, source))
-			}
-			if strings.Contains(commands, "go build") {
-				for _, name := range []string{"go.mod", "go.sum"} {
-					must(t, os.Symlink(filepath.Join(repoRoot, name), filepath.Join(dir, name)))
-				}
-			}
+		scratch := t.TempDir()
+		t.Run("prepare "+filepath.Base(filepath.Dir(page)), func(t *testing.T) {
+			examples = append(examples, prepared.prepareExample(t, page, scratch))
+		})
+	}
+	if len(examples) == 0 {
+		t.Fatal("no example was prepared")
+	}
+	for _, order := range []string{"after the README", "before the README in reverse"} {
+		t.Run(order, func(t *testing.T) {
 			home := unpacked(t)
-			for _, download := range regexp.MustCompile(`(?m)^.*(venv work|pip install|mvn ).*\n`).FindAllString(commands, -1) {
-				home.typeIn(t, dir, []block{{text: download}}) // while the network is available; the second run finds everything cached
+			runs := []func(){func() {
+				for _, b := range shellBlocks(t)[1:] {
+					if !strings.Contains(b.text, "--bootstrap-expect") { // that block starts its own nodes
+						home.enter(t, b)
+					}
+				}
+			}}
+			for _, e := range examples {
+				runs = append(runs, func() { home.typeIn(t, e.freshDir(t), e.steps) })
+			}
+			if strings.HasSuffix(order, "reverse") {
+				slices.Reverse(runs)
 			}
 			ownNetwork(t)
 			node := home.start(t, "bin/chronik serve", "chronik ready")
-			home.typeIn(t, dir, steps)
+			for _, run := range runs {
+				run()
+			}
 			node.interrupt(t)
 		})
 	}
+}
+
+// example is ready to run without a network.
+type example struct {
+	dir     string
+	inPlace bool // dir is in the repository
+	steps   []block
+}
+
+// freshDir returns the example's directory without the files of an earlier run, such as the state of Kafka Streams.
+func (e example) freshDir(t *testing.T) string {
+	if e.inPlace {
+		return e.dir
+	}
+	dir := t.TempDir()
+	must(t, exec.CommandContext(t.Context(), "cp", "-a", e.dir+"/.", dir).Run())
+	return dir
+}
+
+// prepareExample copies an example into the empty directory scratch, and downloads its dependencies.
+func (c checkout) prepareExample(t *testing.T, page, scratch string) example {
+	dir := filepath.Dir(page)
+	if filepath.Base(dir) == "testcontainers" {
+		t.Skip("needs a Docker engine: make testcontainers")
+	}
+	steps, commands := exampleSteps(t, page)
+	if strings.Count(commands, "\n") > 10 {
+		t.Errorf("more than ten commands:\n%s", commands)
+	}
+	if strings.Contains(commands, "mvn ") && os.Getenv("CHRONIK_ALL_EXAMPLES") == "" {
+		t.Skip("takes minutes: make examples")
+	}
+	if !strings.HasPrefix(commands, "go test") { // it needs the surrounding module, and leaves no files
+		must(t, os.CopyFS(scratch, os.DirFS(dir)))
+		dir = scratch
+	}
+	if strings.Contains(commands, "go build") {
+		for _, name := range []string{"go.mod", "go.sum"} {
+			must(t, os.Symlink(filepath.Join(repoRoot, name), filepath.Join(dir, name)))
+		}
+	}
+	for _, download := range regexp.MustCompile(`(?m)^.*(venv work|pip install|mvn ).*\n`).FindAllString(commands, -1) {
+		c.typeIn(t, dir, []block{{text: download}}) // the second run finds everything cached
+	}
+	return example{dir, dir != scratch, steps}
 }
 
 // exampleSteps are the blocks of commands, one to a line, each with the text that the page shows below it.

@@ -26,7 +26,7 @@ def send(topic: str, orders: Iterable[dict[str, Any]]) -> None:
 
 def bill(count: int, currencies: list[str]) -> None:
     consumer = Consumer({**KAFKA, "group.id": "billing", "auto.offset.reset": "earliest", "enable.auto.commit": False})
-    consumer.subscribe(["orders"])
+    consumer.subscribe(["shop-orders"])
     try:
         records = consumer.consume(count, timeout=30)
         failed = []
@@ -39,7 +39,7 @@ def bill(count: int, currencies: list[str]) -> None:
                 where = f"{record.partition()}-{record.offset()}"
                 failed.append({"id": order["id"], "why": f"unknown currency {order['currency']}", "record": where})
         if failed:
-            send("failures", failed)
+            send("shop-failures", failed)
         if records:
             consumer.commit(asynchronous=False)  # last: after a crash orders come twice, and none is missed
         print(f"billed {len(records) - len(failed)} of {len(records)}")
@@ -49,8 +49,8 @@ def bill(count: int, currencies: list[str]) -> None:
 
 def replay(query: str) -> None:
     search = Elasticsearch(SEARCH)
-    hits = search.search(index="failures", q=query, size=1000, allow_partial_search_results=False)["hits"]["hits"]
-    send("orders", (search.get(index="orders", id=hit["_source"]["record"])["_source"] for hit in hits))
+    hits = search.search(index="shop-failures", q=query, size=1000, allow_partial_search_results=False)["hits"]["hits"]
+    send("shop-orders", (search.get(index="shop-orders", id=hit["_source"]["record"])["_source"] for hit in hits))
 
 
 def main() -> None:
@@ -63,7 +63,7 @@ def main() -> None:
     commands.add_parser("replay").add_argument("query")
     args = parser.parse_args()
     if args.command == "order":
-        send("orders", ({"id": f"order-{n}", "currency": "CHF" if n == 42 else "EUR"} for n in range(args.count)))
+        send("shop-orders", ({"id": f"order-{n}", "currency": "CHF" if n == 42 else "EUR"} for n in range(args.count)))
     elif args.command == "bill":
         bill(args.count, args.currencies)
     else:

@@ -20,5 +20,5 @@ for n in range(100):
         "total": Decimal(n * 125) / 100,
         "placed": datetime.now().astimezone(),
     }
-    producer.produce("orders", serialize(order, SerializationContext("orders", MessageField.VALUE)))
+    producer.produce("avro-orders", serialize(order, SerializationContext("avro-orders", MessageField.VALUE)))
 print(f"produced {100 - producer.flush(30)} orders")

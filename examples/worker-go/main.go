@@ -17,7 +17,7 @@ import (
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	client, err := kgo.NewClient(kgo.SeedBrokers("127.0.0.1:9092"), kgo.ShareGroup("workers"), kgo.ConsumeTopics("jobs"),
+	client, err := kgo.NewClient(kgo.SeedBrokers("127.0.0.1:9092"), kgo.ShareGroup("go-workers"), kgo.ConsumeTopics("go-jobs"),
 		kgo.ShareMaxRecords(10), kgo.ShareMaxRecordsStrict(), // no more jobs than it can finish before their locks expire
 		kgo.ShareAckCallback(func(_ *kgo.Client, results kgo.ShareAckResults) {
 			if err := results.Error(); err != nil {

@@ -12,13 +12,13 @@ public final class Worker {
     Map<String, Object> config =
         Map.of(
             "bootstrap.servers", "127.0.0.1:9092",
-            "group.id", "workers",
+            "group.id", "java-workers",
             "share.acknowledgement.mode", "explicit",
             // It takes no more jobs than it can finish before their locks expire.
             "share.acquire.mode", "record_limit",
             "max.poll.records", 10);
     try (var consumer = new KafkaShareConsumer<>(config, new StringDeserializer(), new StringDeserializer())) {
-      consumer.subscribe(List.of("jobs"));
+      consumer.subscribe(List.of("java-jobs"));
       while (true) {
         for (var job : consumer.poll(Duration.ofSeconds(1))) {
           try {
