@@ -83,3 +83,12 @@ func TestIndexListsEveryPage(t *testing.T) {
 		}
 	}
 }
+
+func TestIndexLinksToCommonTasks(t *testing.T) {
+	index := readPage(t, "docs/README.md")
+	for _, task := range []string{"retention", "connect from a container", "connect Grafana", "back up", "replace a failed disk", "upgrade"} {
+		if !regexp.MustCompile(`(?i)\[[^]]*` + task + `[^]]*\]\(`).MatchString(index) {
+			t.Errorf("docs/README.md has no link about %q", task)
+		}
+	}
+}

@@ -114,6 +114,28 @@ func TestLinksLeadSomewhere(t *testing.T) {
 	}
 }
 
+// manualPath matches a path into the manual, also at the end of a URL. Its groups are the path and the anchor.
+var manualPath = regexp.MustCompile(`\b(docs/[\w/-]+\.(?:md|tsv))(?:#([\w-]+))?`)
+
+// TestPathsOfTheManualExist covers the paths outside Markdown links: in messages, help, comments, alerts, scripts, manifests and
+// the console's bundle.
+func TestPathsOfTheManualExist(t *testing.T) {
+	found := map[string]int{} // by the extension of the file that has the path
+	for _, file := range filesOf(t, ".go", ".md", ".yml", ".yaml", ".json", ".js", ".ts", ".tsx", ".sh", ".xml", ".service", ".txt", "Makefile") {
+		for _, m := range manualPath.FindAllStringSubmatch(readPage(t, file), -1) {
+			found[filepath.Ext(file)]++
+			if _, err := os.Stat(filepath.Join(repoRoot, m[1])); err != nil {
+				t.Errorf("%s names %s: %v", file, m[0], err)
+			} else if m[2] != "" && !slices.Contains(anchors(readPage(t, m[1])), m[2]) {
+				t.Errorf("%s names %s: there is no such heading", file, m[0])
+			}
+		}
+	}
+	if found[".go"] == 0 || found[".yml"] == 0 || found[".js"] == 0 {
+		t.Errorf("paths by kind of file: %v; does the test still read the messages, the alerts and the console?", found)
+	}
+}
+
 // anchors are the names that a page's headings have in links.
 func anchors(text string) (names []string) {
 	for _, m := range heading.FindAllStringSubmatch(fenced.ReplaceAllString(text, ""), -1) {
@@ -141,7 +163,10 @@ func readPage(t *testing.T, page string) string {
 }
 
 // markdown lists the documents of the repository.
-func markdown(t *testing.T) (pages []string) {
+func markdown(t *testing.T) []string { return filesOf(t, ".md") }
+
+// filesOf lists the files of the repository whose names have one of the suffixes.
+func filesOf(t *testing.T, suffixes ...string) (pages []string) {
 	t.Helper()
 	err := filepath.WalkDir(repoRoot, func(path string, entry fs.DirEntry, err error) error {
 		if err != nil {
@@ -151,7 +176,7 @@ func markdown(t *testing.T) (pages []string) {
 		if entry.IsDir() && path != repoRoot && (strings.HasPrefix(name, ".") || name == "node_modules" || name == "testdata" || name == "data") {
 			return filepath.SkipDir
 		}
-		if strings.HasSuffix(name, ".md") {
+		if !entry.IsDir() && slices.ContainsFunc(suffixes, func(suffix string) bool { return strings.HasSuffix(name, suffix) }) {
 			rel, err := filepath.Rel(repoRoot, path)
 			if err != nil {
 				return err
