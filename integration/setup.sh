@@ -46,6 +46,7 @@ apt_packages() {
   local missing=()
   if wants clients; then
     command -v kcat >/dev/null || missing+=(kcat)
+    command -v jq >/dev/null || missing+=(jq)
     command -v java >/dev/null && command -v javac >/dev/null || missing+=(default-jdk-headless)
     [[ -z ${CHRONIK_ALL_EXAMPLES:-} ]] || compgen -G '/usr/lib/postgresql/*/bin/postgres' >/dev/null || missing+=(postgresql)
     command -v mvn >/dev/null || missing+=(maven)
