@@ -96,6 +96,6 @@ func (b *Broker) newBackups() *backup.Node {
 			}
 			return 0
 		},
-		Memory: b.budget.Memory, Now: b.now, Logger: b.logger, Registerer: b.options.Registry,
+		Memory: b.budget.Memory, Now: b.now, ClockAhead: b.clockExcess, Logger: b.logger, Registerer: b.options.Registry,
 	})
 }

@@ -160,6 +160,7 @@ type Broker struct {
 	logger     *slog.Logger
 	logLevels  *loglevel.Levels
 	now        func() time.Time
+	started    time.Time
 	nodeID     int32
 	logDirPath string
 	budget     *budget.Node
@@ -262,7 +263,7 @@ func newBroker(o Options) (*Broker, error) {
 		return nil, err
 	}
 	b := &Broker{
-		options: o, store: store, secondStore: secondStore, ports: o.ports(), now: o.Now,
+		options: o, store: store, secondStore: secondStore, ports: o.ports(), now: o.Now, started: o.Now(),
 		logDirPath: filepath.Join(o.DataDir, "log"),
 		open:       make(chan struct{}),
 		logLevels:  loglevel.New(o.Logger.Handler(), o.Now),
@@ -300,7 +301,7 @@ func (b *Broker) initServices(background, requests context.Context) (err error) 
 	b.groups, err = groups.New(groups.Options{
 		Store: groups.MetadataStore{Meta: b.meta}, TopicName: b.topicName, Config: b.groupConfig, Leased: b.cluster.Leased,
 		Admit: b.meta.CheckMember, Memory: b.budget.NewPool("classic_member_bytes", b.budget.Process.ScalableBytes()/8),
-		Now: b.now, Logger: b.logger, Registerer: b.options.Registry,
+		Now: b.now, ClockAhead: b.clockExcess, Logger: b.logger, Registerer: b.options.Registry,
 	})
 	if err != nil {
 		return err
@@ -309,7 +310,7 @@ func (b *Broker) initServices(background, requests context.Context) (err error) 
 	b.txns = txn.New(requests, txn.Options{
 		NodeID: b.nodeID, Meta: b.meta, Host: b.host, Call: b.cluster.Call, Tasks: &b.tasks,
 		Config: func() config.TransactionConfig { return b.settings.Broker().Transactions },
-		Now:    b.now, Logger: b.logger, Registerer: b.options.Registry,
+		Now:    b.now, ClockAhead: b.clockExcess, Logger: b.logger, Registerer: b.options.Registry,
 	})
 	b.rights = rights.New(rights.Options{
 		Image: b.meta.Image, Settings: b.settings, LoginRequired: b.requiresLogin(),
@@ -370,7 +371,7 @@ func (b *Broker) initServices(background, requests context.Context) (err error) 
 		Tenants: b.shareConnections(b.tenants), HTTPAddress: b.httpAddress(), Authn: b.authn, Schemas: b.schemas,
 		Meta: b.meta, Cluster: b.cluster, Host: b.host, LogDir: b.logDirPath, Logs: b.logs, Groups: b.groups, Owners: b.owners, Txns: b.txns,
 		Budget: b.budget, Tier: b.tier,
-		Deadlines: b.deadlines, Tasks: &b.tasks, Now: b.now, Logger: b.logger, LogLevels: b.logLevels, Audit: b.audit, Registerer: b.options.Registry,
+		Deadlines: b.deadlines, Tasks: &b.tasks, Now: b.now, ClockAhead: b.clockExcess, Logger: b.logger, LogLevels: b.logLevels, Audit: b.audit, Registerer: b.options.Registry,
 	})
 	b.backups = b.newBackups()
 	b.mirrors = mirror.New(requests, mirror.Options{

@@ -18,6 +18,14 @@ func (b *Broker) checkClock() {
 		"ahead", ahead.Round(time.Second))
 }
 
+// clockExcess is how far this node's clock is ahead of the time by which data expires. As in the log's retention, that excludes
+// the lead that the clock had at the start, and any jump since.
+func (b *Broker) clockExcess() time.Duration {
+	now := b.now()
+	jumped := now.Round(0).Sub(b.started.Round(0)) - now.Sub(b.started)
+	return max(0, jumped+b.clockLead()).Round(time.Second)
+}
+
 // clockLead is what retention subtracts. checkClock cannot judge the controller, so that compares its clock with the others'.
 func (b *Broker) clockLead() time.Duration {
 	ahead := time.Duration(b.clockAhead.Load())

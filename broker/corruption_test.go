@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
@@ -16,6 +17,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/chronik-stream/chronik/internal/testkit/corrupt"
 	"github.com/chronik-stream/chronik/internal/testkit/testutil"
@@ -278,16 +281,28 @@ func TestEveryKindOfFileIsDocumented(t *testing.T) {
 }
 
 // TestWrongClockAtStartDeletesNothing starts a node with its clock a year ahead and makes it the leader. It must keep
-// records that are seconds old.
+// records and committed offsets that are seconds old.
 func TestWrongClockAtStartDeletesNothing(t *testing.T) {
 	for _, role := range []string{"broker", "controller"} {
 		t.Run(role, func(t *testing.T) {
 			inBubble(t, func(t *testing.T) {
-				c := startVirtual(t, 1, specimenConfig)
+				configs := maps.Clone(specimenConfig)
+				configs["offsets.retention.check.interval.ms"] = "1000"
+				c := startVirtual(t, 1, configs)
 				for _, topic := range specimenTopics {
 					c.create(topic, 1)
 				}
 				c.mustProduce("events", nil, time.Second, "0")
+				const groups = 200 // in nearly every shard, because a returning node gets the empty ones first
+				client := c.kafka()
+				for i := range groups {
+					var offsets kadm.Offsets
+					offsets.AddOffset("events", 0, 1, -1)
+					if err := kadm.NewClient(client).CommitAllOffsets(t.Context(), fmt.Sprint("group", i), offsets); err != nil {
+						t.Fatal(err)
+					}
+				}
+				client.Close()
 				n := c.node(1)
 				n.shutDown()
 				c.tune = append(c.tune, func(o *Options) { o.Now = func() time.Time { return time.Now().Add(365 * day) } })
@@ -303,8 +318,11 @@ func TestWrongClockAtStartDeletesNothing(t *testing.T) {
 					n.b.clockAhead.Store(0) // as if it had been elected before it registered
 				}
 				c.eventually(time.Minute, "the node does not come to lead", func() bool { return c.makeLead(n) })
-				time.Sleep(3 * time.Second)
+				time.Sleep(15 * time.Second) // coordinators are balanced, too
 				c.expect("events", numbers(1))
+				if left := len(slices.Collect(n.b.meta.Image().AllGroups())); left != groups {
+					t.Errorf("%d of %d groups are left", left, groups)
+				}
 			})
 		})
 	}

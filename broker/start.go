@@ -25,7 +25,6 @@ const formLogInterval = 10 * time.Second
 // run owns everything that is open while the node runs. Each resource is closed by a defer next to where it is opened,
 // so a failed start leaks nothing.
 func (b *Broker) run(ctx context.Context, ready func(*Broker)) (err error) {
-	started := b.now()
 	letClientsWait := b.turnClientsAway()
 	defer letClientsWait()
 	if err := makeDurable(b.options.FS, b.options.DataDir, b.logDirPath); err != nil {
@@ -95,7 +94,7 @@ func (b *Broker) run(ctx context.Context, ready func(*Broker)) (err error) {
 		stop()
 		return errors.Join(err, work.Wait())
 	}
-	b.logger.Info("node is ready", "node", b.nodeID, "cluster", identity.clusterID, "partitions", len(b.host.All()), "start", b.now().Sub(started))
+	b.logger.Info("node is ready", "node", b.nodeID, "cluster", identity.clusterID, "partitions", len(b.host.All()), "start", b.now().Sub(b.started))
 	b.health.logs = b.logs
 	work.Go(b.health.settle(background, b.nodeID, b.meta.Image))
 	b.health.serving.Store(true)

@@ -5,6 +5,7 @@ import (
 	"iter"
 	"time"
 
+	"github.com/chronik-stream/chronik/internal/deadline"
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
@@ -63,7 +64,7 @@ func (c *Coordinator) proposeExpiry(key groupKey, reply func(error)) (ev event, 
 	}
 	now, g := c.opts.Now(), e.g
 	if g.op == nil && g.commits == 0 {
-		ev, removed = c.expiry(g, now, reply)
+		ev, removed = c.expiry(g, deadline.ExpiryTime(now, c.opts.ClockAhead), reply)
 	}
 	var fx effects
 	before := g.state

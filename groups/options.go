@@ -77,6 +77,8 @@ type Options struct {
 	Config func() Config
 	// Now is the clock. It must advance at the same rate as the runtime's timers. Default time.Now.
 	Now func() time.Time
+	// ClockAhead returns how far Now is ahead of the cluster's time. The expiry of offsets subtracts it. Nil means 0.
+	ClockAhead func() time.Duration
 	// Logger gets the cause of each rebalance at info level, changes of state at debug level and failures at
 	// warn level. Default none.
 	Logger *slog.Logger

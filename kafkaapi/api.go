@@ -76,6 +76,7 @@ type Options struct {
 	Tasks     *tasks.Group
 
 	Now        func() time.Time
+	ClockAhead func() time.Duration // of Now over the cluster's time, by which expired tokens are removed later; may be nil
 	Logger     *slog.Logger
 	LogLevels  *loglevel.Levels
 	Audit      *audit.Log
@@ -130,6 +131,7 @@ type API struct {
 	tasks          *tasks.Group
 
 	now       func() time.Time
+	ahead     func() time.Duration
 	logger    *slog.Logger
 	logLevels *loglevel.Levels
 	audit     *audit.Log
@@ -149,7 +151,7 @@ func New(life context.Context, o Options) *API {
 	a := &API{
 		nodeID: o.NodeID, epoch: o.Epoch, rack: o.Rack, levels: o.Levels, served: advertised(), settings: o.Settings, rights: o.Rights, quotas: o.Quotas, tenants: o.Tenants,
 		meta: o.Meta, cluster: o.Cluster, host: o.Host, logDir: o.LogDir, logs: o.Logs, groups: o.Groups, owners: o.Owners, txns: o.Txns,
-		polls: deadline.New(), deadlines: o.Deadlines, tasks: o.Tasks, now: o.Now, logger: o.Logger, logLevels: o.LogLevels, audit: o.Audit,
+		polls: deadline.New(), deadlines: o.Deadlines, tasks: o.Tasks, now: o.Now, ahead: o.ClockAhead, logger: o.Logger, logLevels: o.LogLevels, audit: o.Audit,
 		tier: o.Tier, http: o.HTTPAddress, authn: o.Authn, commits: new(recentCommits),
 	}
 	a.admin = admin.New(admin.Options{

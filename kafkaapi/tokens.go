@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/chronik-stream/chronik/auth"
+	"github.com/chronik-stream/chronik/internal/deadline"
 	"github.com/chronik-stream/chronik/internal/uuid"
 	"github.com/chronik-stream/chronik/raftmeta"
 	"github.com/chronik-stream/chronik/rights"
@@ -115,7 +116,7 @@ func (a *API) removeExpired(ctx context.Context) error {
 		if a.cluster.Controller() != a.nodeID {
 			continue
 		}
-		now := a.now().UnixMilli()
+		now := deadline.ExpiryTime(a.now(), a.ahead).UnixMilli()
 		expired := map[string][]string{} // by tenant
 		for token := range a.meta.Image().AllTokens() {
 			if token.Expired(now) {

@@ -30,6 +30,7 @@ type Options struct {
 	Tasks  *tasks.Group
 
 	Now        func() time.Time
+	ClockAhead func() time.Duration // of Now over the cluster's time, by which transactional ids expire later; may be nil
 	Logger     *slog.Logger
 	Registerer prometheus.Registerer
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/chronik-stream/chronik/internal/deadline"
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
@@ -50,7 +51,8 @@ func (c *Coordinator) Run(ctx context.Context) error {
 			c.retry(t, now)
 		}
 		if after := c.o.Config().IDExpiration; len(expiries) == 0 && now.Sub(looked) >= min(expireEvery, after) {
-			expiries, looked = expired(img, c.o.NodeID, now, after, c.o.Meta.HasManyTransactionalIDs), now
+			expiries = expired(img, c.o.NodeID, deadline.ExpiryTime(now, c.o.ClockAhead), after, c.o.Meta.HasManyTransactionalIDs)
+			looked = now
 		}
 		some := min(len(expiries), expiriesAtOnce)
 		c.do(ctx, append(chores, expiries[:some]...))

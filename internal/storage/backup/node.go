@@ -51,6 +51,7 @@ type Options struct {
 	Memory     *budget.Pool
 
 	Now        func() time.Time
+	ClockAhead func() time.Duration // of Now over the cluster's time, by which points expire later; may be nil
 	Logger     *slog.Logger
 	Registerer prometheus.Registerer
 }

@@ -104,7 +104,7 @@ func (n *Node) checkPoints(ctx context.Context, all bool) error {
 
 // expiry returns the time before which points are expired. A point from which a topic is being restored does not expire.
 func (n *Node) expiry() time.Time {
-	expiry := n.o.Now().Add(-n.retention())
+	expiry := deadline.ExpiryTime(n.o.Now(), n.o.ClockAhead).Add(-n.retention())
 	for _, j := range restoreJobs(n.o.Meta.Image()) {
 		if j.Point.Time.Before(expiry) {
 			expiry = j.Point.Time
