@@ -172,6 +172,9 @@ type Broker struct {
 	store, secondStore     objstore.Store // see Options.openStores
 	tierStore, backupStore *owner.Guard   // see guardStores
 
+	pinned *vfs.Pinned        // Options.FS, if that is the operating system's; otherwise nil
+	abort  context.CancelFunc // ends run
+
 	logs    *log.Dir
 	losses  *hosting.Losses
 	cluster *cluster.Node

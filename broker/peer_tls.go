@@ -16,7 +16,6 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/deadline"
 	"github.com/chronik-stream/chronik/internal/security/tlsport"
-	"github.com/chronik-stream/chronik/internal/vfs"
 )
 
 // PeerSecurity configures mutual TLS between nodes. The zero value is plaintext.
@@ -105,7 +104,7 @@ func (b *Broker) openPeerTLS() (err error) {
 
 // markPlaintext creates or removes plaintextMarker. Only the removal has to be durable.
 func (b *Broker) markPlaintext(allowed bool) error {
-	if _, real := b.options.FS.(vfs.OS); !real {
+	if b.pinned == nil {
 		return nil
 	}
 	path := filepath.Join(b.options.DataDir, plaintextMarker)

@@ -91,6 +91,12 @@ func (b *Broker) withRemedy(err error) error {
 		if errors.Is(err, errIdentityLost) {
 			remedy = fmt.Sprintf("put the file back from a backup, or, if other nodes of its cluster are up, start this one on an empty directory, with --join (%s is then of no more use)", dir)
 		}
+	case errors.Is(err, vfs.ErrReplaced):
+		remedy = "if a volume was mounted late, start the node again, and make its service wait for the mount; " +
+			"records that it has accepted since its start are in the directory that it opened then"
+	case errors.Is(err, cluster.ErrNodeIDTaken), errors.Is(err, cluster.ErrRefused):
+		remedy = "leave the running node as it is, and start this one on an empty directory with a new --node-id; " +
+			"to replace the running node, stop it first"
 	case errors.Is(err, vfs.ErrLocked):
 		remedy = "another node runs on that directory: stop it, or use another directory"
 	case vfs.NoSpace(err):

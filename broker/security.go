@@ -14,7 +14,6 @@ import (
 	"github.com/chronik-stream/chronik/internal/localsocket"
 	"github.com/chronik-stream/chronik/internal/security/principal"
 	"github.com/chronik-stream/chronik/internal/security/tlsport"
-	"github.com/chronik-stream/chronik/internal/vfs"
 	"github.com/chronik-stream/chronik/kafkaapi"
 	"github.com/chronik-stream/chronik/rights"
 	"github.com/chronik-stream/chronik/wire"
@@ -132,7 +131,7 @@ const LocalSocket = "admin.sock"
 
 // listenLocally opens the local socket. The node starts even if the socket cannot be created.
 func (b *Broker) listenLocally() net.Listener {
-	if _, real := b.options.FS.(vfs.OS); !real {
+	if b.pinned == nil {
 		return nil
 	}
 	path := filepath.Join(b.options.DataDir, LocalSocket)

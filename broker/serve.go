@@ -86,7 +86,7 @@ func (b *Broker) serve(ctx context.Context) error {
 }
 
 // watchDisk asks to be fenced while the data directory has failed or does not respond: a live heartbeat with a dead disk
-// is worse than a crash (replication.md 5.4). It ends with ctx.
+// is worse than a crash (replication.md 5.4). It stops the node if the directory is replaced. It ends with ctx.
 func (b *Broker) watchDisk(ctx context.Context) error {
 	tick := time.NewTicker(diskCheck)
 	defer tick.Stop()
@@ -96,6 +96,10 @@ func (b *Broker) watchDisk(ctx context.Context) error {
 		case <-ctx.Done():
 			return nil
 		case <-tick.C:
+		}
+		if b.isReplaced() {
+			b.abort()
+			return nil
 		}
 		now := ""
 		if err := b.logs.Failed(); err != nil {
@@ -110,10 +114,12 @@ func (b *Broker) watchDisk(ctx context.Context) error {
 	}
 }
 
+func (b *Broker) isReplaced() bool { return b.pinned != nil && b.pinned.Check() != nil }
+
 // leave moves leadership to other brokers while this node still serves (replication.md 5.6).
 func (b *Broker) leave(ctx context.Context) {
 	b.logger.Info("stopping")
-	if b.options.TurnWait > 0 {
+	if b.options.TurnWait > 0 && !b.isReplaced() {
 		b.awaitTurn(context.WithoutCancel(ctx))
 	}
 	bounded, cancel := context.WithTimeout(context.WithoutCancel(ctx), leaveWait)

@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -35,6 +36,16 @@ func (b *Broker) run(ctx context.Context, ready func(*Broker)) (err error) {
 		return fmt.Errorf("lock data directory %s: %w", b.options.DataDir, err)
 	}
 	defer func() { err = errors.Join(err, lock.Close()) }()
+	if _, real := b.options.FS.(vfs.OS); real {
+		b.pinned, err = vfs.Pin(b.options.DataDir, b.logDirPath)
+		if err != nil {
+			return err
+		}
+		b.options.FS = b.pinned
+		defer func() { err = errors.Join(cmp.Or(b.pinned.Check(), err), b.pinned.Close()) }() // other errors only follow from that
+	}
+	ctx, b.abort = context.WithCancel(ctx)
+	defer b.abort()
 	identity, err := b.findIdentity(b.wantedID())
 	if err != nil {
 		return err

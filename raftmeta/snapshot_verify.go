@@ -34,6 +34,7 @@ const (
 type verifiedSnapshots struct {
 	raft.SnapshotStore
 	dir   string
+	home  fs.FileInfo // of the directory above dir when it was opened
 	fatal func(error) // called if a snapshot has become corrupt since repair; may be nil
 }
 
@@ -45,7 +46,8 @@ func openSnapshots(dir string, logger hclog.Logger) (*verifiedSnapshots, error) 
 	if err != nil {
 		return nil, fmt.Errorf("open the snapshots in %s: %w", dir, err)
 	}
-	return &verifiedSnapshots{SnapshotStore: inner, dir: filepath.Join(dir, snapshotsDir)}, nil
+	home, err := os.Stat(dir)
+	return &verifiedSnapshots{SnapshotStore: inner, dir: filepath.Join(dir, snapshotsDir), home: home}, err
 }
 
 // metaSum is the content of metaSumFile. It leaves out the size and the CRC of state.bin, which are compared with that file.
@@ -61,6 +63,9 @@ func metaSum(m *raft.SnapshotMeta) []byte {
 func (s *verifiedSnapshots) Create(
 	version raft.SnapshotVersion, index, term uint64, c raft.Configuration, cIndex uint64, t raft.Transport,
 ) (raft.SnapshotSink, error) {
+	if home, err := os.Stat(filepath.Dir(s.dir)); err == nil && !os.SameFile(home, s.home) { // a late volume has its own metadata
+		return nil, fmt.Errorf("%s: %w", s.dir, vfs.ErrReplaced)
+	}
 	sink, err := s.SnapshotStore.Create(version, index, term, c, cIndex, t)
 	if err != nil {
 		return nil, err
