@@ -81,10 +81,21 @@ func TestSecondNodeUnderOneIDIsRejected(t *testing.T) {
 func TestNodeOfAnotherClusterIsRejected(t *testing.T) {
 	first := startAll(t, 1, newPlace(t, 1))[0]
 	p := newPlace(t, 2)
-	p.cluster, p.hasState = newID(t), true
+	p.cluster = newID(t)
 	if _, err := p.open(1, first.GossipAddress()); !errors.Is(err, ErrOtherCluster) {
 		t.Errorf("open: %v", err)
 	}
+	// With a metadata log, the node first has to learn that its own cluster has no other member.
+	p = newPlace(t, 2)
+	startAll(t, 1, p)[0].kill()
+	alone, err := p.open(1, first.GossipAddress())
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := alone.start(testContext(t)); !errors.Is(err, ErrOtherCluster) {
+		t.Errorf("join: %v", err)
+	}
+	alone.kill()
 	// The same applies on the peer port, regardless of gossip.
 	stranger, err := p.open(1)
 	if err != nil {
@@ -92,6 +103,27 @@ func TestNodeOfAnotherClusterIsRejected(t *testing.T) {
 	}
 	if _, err := stranger.peers.introduce(testContext(t), first.Peers().Address()); !errors.Is(err, ErrOtherCluster) {
 		t.Errorf("hello: %v", err)
+	}
+}
+
+// TestLogEndComesFromTheBrokerThatIsAsked gives the address of a stopped broker to another node.
+func TestLogEndComesFromTheBrokerThatIsAsked(t *testing.T) {
+	hosts := startAll(t, 3, newPlace(t, 1), newPlace(t, 2), newPlace(t, 3))
+	activate(t, hosts...)
+	hosts[2].kill()
+	listener, err := net.Listen("tcp", hosts[2].Peers().Address())
+	if err != nil {
+		t.Fatal(err)
+	}
+	p := newPlace(t, 4)
+	p.cluster = hosts[0].ClusterID()
+	other, err := p.openOn(listener, 1)
+	if err != nil {
+		t.Fatal(err)
+	}
+	other.answerLogEnd(func([]byte) ([]byte, error) { return make([]byte, 12), nil })
+	if end, err := hosts[0].askLogEnd(testContext(t), 3, nil); !errors.Is(err, errOtherNode) {
+		t.Errorf("%+v, %v", end, err)
 	}
 }
 

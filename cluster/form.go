@@ -79,7 +79,7 @@ func (n *Node) form(ctx context.Context) (Formation, error) {
 		return Formation{ClusterID: n.o.ClusterID}, nil
 	case given == nil && n.alone() && n.o.JoinOnly:
 		return Formation{}, errors.New("there is none to join")
-	case given == nil && n.alone():
+	case given == nil && n.alone() && !n.awaitClaim(ctx):
 		return n.foundAlone(ctx)
 	}
 	waiter := &formWait{node: n, said: n.o.Now()}
@@ -173,7 +173,7 @@ func (n *Node) formStep(ctx context.Context, w *formWait) (f Formation, done boo
 	}
 	candidates := n.candidates(members)
 	if n.o.BootstrapExpect == 1 || n.o.JoinOnly {
-		w.report("looking for a cluster to join")
+		w.report("looking for a cluster to join, with the addresses of --join")
 		return f, false, nil
 	}
 	if !w.unchanged(candidates) || len(candidates) < n.o.BootstrapExpect-1 {

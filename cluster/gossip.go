@@ -29,6 +29,7 @@ type gossip struct {
 	lost     map[int32]string  // gossip addresses of nodes that went silent, to be looked for again
 	taken    *member           // another node that runs with this node's ID
 	foreign  *member           // a node of another cluster, found among the join addresses
+	twin     string            // the peer address of another run on this node's directory, or on a copy
 	stale    map[uuid.ID]bool  // dead directories with this node's ID that other nodes still report as alive
 	shunned  map[identity]bool // rejected nodes that were already logged
 	news     chan struct{}     // closed when members change
@@ -195,13 +196,14 @@ func (g *gossip) NotifyAlive(node *memberlist.Node) error {
 	defer g.mu.Unlock()
 	switch {
 	case m.identity == g.self.identity && m.run != g.self.run:
+		g.twin = m.peerAddress
 		return errEarlierRun
-	case m.node == g.self.node && m.directory != g.self.directory:
-		g.shunLocked(m, "another node runs under this node's id, and is ignored")
-		return ErrNodeIDTaken
 	case !g.self.mayMeet(m):
 		g.shunLocked(m, "a node of another cluster is ignored")
 		return ErrOtherCluster
+	case m.node == g.self.node && m.directory != g.self.directory:
+		g.shunLocked(m, "another node runs under this node's id, and is ignored")
+		return ErrNodeIDTaken
 	}
 	return nil
 }
@@ -242,12 +244,12 @@ func (g *gossip) NotifyMerge(nodes []*memberlist.Node) error {
 			continue
 		}
 		switch {
+		case !g.self.mayMeet(m): // first, because node ids are unique only within a cluster
+			g.foreign = &m
+			return ErrOtherCluster
 		case m.node == g.self.node && m.directory != g.self.directory && !g.stale[m.directory]:
 			g.taken = &m
 			return ErrNodeIDTaken
-		case !g.self.mayMeet(m):
-			g.foreign = &m
-			return ErrOtherCluster
 		}
 	}
 	return nil

@@ -30,6 +30,7 @@ func (n *Node) keepJoined(ctx context.Context, first chan<- error) {
 		default:
 		}
 		said = n.reportJoin(said, err)
+		n.callVoters(ctx)
 		pause := rejoinInterval
 		if members, _ := n.gossip.view(); len(members) == 0 {
 			pause, backoff = backoff, min(2*backoff, maxJoinBackoff)
@@ -77,6 +78,11 @@ func (n *Node) joinOnce(ctx context.Context) error {
 			errs = append(errs, fmt.Errorf("%s: %w", address, n.judgeJoin(ctx, err)))
 		}
 	}
+	if address := n.gossip.takeTwin(); address != "" {
+		if err := n.checkTwin(ctx, address); err != nil {
+			n.refuse(err)
+		}
+	}
 	return errors.Join(errs...)
 }
 
@@ -103,8 +109,12 @@ func (n *Node) judgeJoin(ctx context.Context, err error) error {
 	taken, foreign := n.gossip.objections()
 	switch {
 	case foreign != nil:
-		err = fmt.Errorf("%w: node %d is of cluster %s, this directory of %s", ErrOtherCluster, foreign.node, foreign.clusterID, n.ClusterID())
-		n.refuse(err)
+		err = fmt.Errorf("%w: node %d is of cluster %s, this directory of %s. What to do: correct --join or --data-dir; "+
+			"to add a node to another cluster, start it on an empty directory", ErrOtherCluster, foreign.node, foreign.clusterID, n.ClusterID())
+		n.foreign.Store(&err)
+		if !n.o.HasState { // otherwise the node may find its own cluster without that address; see checkPlace
+			n.refuse(err)
+		}
 	case taken != nil:
 		met, _ := n.peers.introduce(ctx, taken.peerAddress)
 		if met.identity != taken.identity {
@@ -125,6 +135,14 @@ func (g *gossip) objections() (taken, foreign *member) {
 	taken, foreign = g.taken, g.foreign
 	g.taken, g.foreign = nil, nil
 	return taken, foreign
+}
+
+func (g *gossip) takeTwin() string {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	address := g.twin
+	g.twin = ""
+	return address
 }
 
 // bury records that another directory with this node's ID is dead, regardless of what gossip reports.

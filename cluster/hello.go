@@ -100,6 +100,12 @@ func (p *Peers) hello(conn net.Conn) (kind byte, err error) {
 	}
 	own := *p.clusterID.Load()
 	code, refused := h.judge(in[1], own, p.self)
+	if h.from == p.self {
+		p.ownCalls.Add(1)
+	}
+	if claimed := p.claimed.Load(); claimed != nil && h.kind == kindRaft && (code == helloOtherCluster || code == helloNotFormed) {
+		(*claimed)(h)
+	}
 	answer := append([]byte{code}, own[:]...)
 	if _, err := conn.Write(appendIdentity(answer, p.self)); err != nil {
 		return 0, fmt.Errorf("answer hello: %w", err)

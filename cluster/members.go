@@ -136,7 +136,7 @@ func (n *Node) changeVoter(ctx context.Context, meta *raftmeta.Node, decidedFor 
 }
 
 // Join retries until this server is in the Raft group at its current address. A new server joins as a nonvoter. Join
-// fails if another process has this node's ID.
+// fails if another process has this node's ID, or if this node is a cluster of one and Options.Join leads to another.
 func (n *Node) Join(ctx context.Context) error {
 	meta := n.metadata()
 	if meta == nil {
@@ -144,6 +144,9 @@ func (n *Node) Join(ctx context.Context) error {
 	}
 	ctx, cancel := n.whileOpen(ctx)
 	defer cancel()
+	if err := n.checkPlace(ctx, meta); err != nil {
+		return err
+	}
 	said := ""
 	for pause := joinPause; ; pause = min(2*pause, maxJoinPause) {
 		err := n.joinGroup(ctx, meta)
@@ -179,7 +182,7 @@ func (n *Node) joinGroup(ctx context.Context, meta *raftmeta.Node) error {
 		return nil
 	}
 	if meta.IsLeader() {
-		return meta.AddNonvoter(ctx, own) // this node is the leader, so it updates its own address
+		return n.addServer(ctx, meta, n.self, own) // this node is the leader, so it updates its own address
 	}
 	body := appendPeerAddress([]byte{mayForward}, own.Address)
 	body = append(body, own.ID...)
@@ -277,10 +280,10 @@ func (n *Node) addServer(ctx context.Context, meta *raftmeta.Node, who identity,
 			return nil
 		case err != nil || old == who || old.node != who.node && m.Address != s.Address:
 			continue
-		case n.answers(ctx, m.Server, old):
+		case old.node == who.node && n.answers(ctx, m.Server, old):
 			return fmt.Errorf("%w: %w: %s answers at %s", ErrRefused, ErrNodeIDTaken, m.ID, n.addressOf(m.Server))
-		case m.Address == s.Address: // Raft requires unique addresses
-			if err := n.replaceServer(ctx, meta, members, m); err != nil {
+		case m.Address == s.Address:
+			if err := n.freeAddress(ctx, meta, members, m, old); err != nil {
 				return err
 			}
 		}
@@ -298,6 +301,19 @@ func (n *Node) answers(ctx context.Context, s raftmeta.Server, id identity) bool
 	met, _ := n.peers.introduce(ctx, n.addressOf(s))
 	return met.identity == id
 }
+
+// freeAddress takes an address from a server, because Raft requires unique addresses. If the server runs elsewhere, it keeps
+// its vote and gets a placeholder until its own Join succeeds: its new address may still be listed for a third server, as when
+// nodes have swapped theirs. Meanwhile gossip says where it is.
+func (n *Node) freeAddress(ctx context.Context, meta *raftmeta.Node, members []raftmeta.Member, m raftmeta.Member, id identity) error {
+	if id != n.self && !n.answers(ctx, m.Server, id) {
+		return n.replaceServer(ctx, meta, members, m)
+	}
+	return meta.AddNonvoter(ctx, raftmeta.Server{ID: m.ID, Address: movedPrefix + m.ID})
+}
+
+// movedPrefix begins an address without a port, which fails to dial without a name lookup.
+const movedPrefix = "moved-"
 
 // replaceServer removes a server that is being replaced, if the others keep a quorum without it.
 func (n *Node) replaceServer(ctx context.Context, meta *raftmeta.Node, members []raftmeta.Member, gone raftmeta.Member) error {

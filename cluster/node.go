@@ -31,6 +31,8 @@ type Node struct {
 	handlers       [256]Handler
 	bootstrapVotes *bootstrapVotes
 	refused        atomic.Pointer[error]
+	foreign        atomic.Pointer[error] // a node at a Join address belongs to another cluster
+	claim          atomic.Pointer[hello] // see claimed
 
 	calls, brokerCalls, enrolments, markers, produces lane
 
@@ -46,8 +48,8 @@ type Node struct {
 }
 
 // Open listens on the peer and gossip ports and starts looking for other nodes. It fails if one of them has the same
-// node ID with a different directory, or belongs to another cluster. If no node responds right away, the search
-// continues in the background and Form returns such an error instead.
+// node ID, or belongs to another cluster while this node has no metadata log. If no node responds right away, the search
+// continues in the background and Form or Join returns such an error instead.
 func Open(o Options) (*Node, error) {
 	o = o.withDefaults()
 	if err := o.Validate(); err != nil {
@@ -80,7 +82,12 @@ func Open(o Options) (*Node, error) {
 	n.markers = newLane(n.peers, txnLinksPerPeer, callTimeout)
 	n.produces = newLane(n.peers, brokerLinksPerPeer, callTimeout)
 	n.brokerCalls = newLane(n.peers, brokerLinksPerPeer, brokerCallTimeout)
-	if err := n.openGossip(); err != nil {
+	n.peers.claimed.Store(new(n.claimed))
+	err = n.checkClaim()
+	if err == nil {
+		err = n.openGossip()
+	}
+	if err != nil {
 		n.end()
 		return nil, errors.Join(err, n.peers.Close())
 	}
@@ -91,6 +98,7 @@ func Open(o Options) (*Node, error) {
 	n.handlers[MethodOutcome] = n.serveOutcome
 	n.handlers[MethodHealth] = n.serveHealth
 	if err := n.lookAround(); err != nil {
+		_ = n.gossip.leave(goodbye) // or for some seconds, the others would look for the original of a copy here
 		return nil, errors.Join(err, n.Close())
 	}
 	return n, nil

@@ -67,6 +67,9 @@ type Options struct {
 	RestorePoint string
 	// JoinOnly keeps the node from proposing a new cluster.
 	JoinOnly bool
+	// FoundAfter is how long a new node without Join listens for a cluster that has a member at its address, before it founds
+	// its own. If such a cluster calls later, the node stops.
+	FoundAfter time.Duration
 
 	// IsolationGrace is how long a node without a Raft leader keeps serving. A longer time survives longer outages, but
 	// lets clients of a partitioned node read stale data for longer. Default 10 s.
@@ -94,8 +97,8 @@ type Options struct {
 	// PromoteAfter is how long a server must have kept up before it gets a vote. Default 10 s.
 	PromoteAfter time.Duration
 
-	// Fatal is called when this node must stop, because its metadata has diverged or another process has its ID. It must
-	// not return. Default: log and exit with status 1.
+	// Fatal is called when this node must stop, because its metadata has diverged, another process has its ID, or another
+	// cluster has its address. It must not return. Default: log and exit with status 1.
 	Fatal func(error)
 	// Now is the clock for liveness, which uses its monotonic reading. Default time.Now.
 	Now func() time.Time

@@ -44,7 +44,9 @@ type Peers struct {
 	warned    atomic.Int64                             // when a peer's TLS was last logged, in seconds
 	connect   func(ctx context.Context, network, address string) (net.Conn, error)
 	logger    *slog.Logger
-	clusterID atomic.Pointer[uuid.ID] // zero before the node has one
+	clusterID atomic.Pointer[uuid.ID]     // zero before the node has one
+	claimed   atomic.Pointer[func(hello)] // see Node.claimed; may be nil
+	ownCalls  atomic.Int64                // hellos with this node's own identity
 
 	raft, kafka, relayed *acceptQueue
 	library              connSet // Raft's connections

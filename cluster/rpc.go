@@ -192,6 +192,14 @@ func (n *Node) callBroker(ctx context.Context, broker int32, method Method, body
 	if !known {
 		return nil, errProbe
 	}
+	// Elections rely on the responses, and the address of a broker that is down may have passed to another.
+	met, err := n.peers.introduce(ctx, address)
+	if err != nil {
+		return nil, err
+	}
+	if met.node != broker {
+		return nil, fmt.Errorf("%w: %s", errOtherNode, met.identity)
+	}
 	return n.Call(ctx, address, method, body)
 }
 

@@ -1,0 +1,139 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/chronik-stream/chronik/internal/deadline"
+	"github.com/chronik-stream/chronik/internal/vfs"
+	"github.com/chronik-stream/chronik/raftmeta"
+)
+
+// This file finds a node that an operator has started on the wrong directory or at the wrong address, and stops that node
+// instead of the others.
+//
+// A node without Join cannot tell a new installation from a member that has lost its disk. But the member's cluster keeps
+// calling its address with Raft's hello, five times a second. If such a call comes first, the node founds no cluster, and waits
+// until gossip finds it. If the call comes later, the node is a second cluster at the address where the first one's clients
+// connect. It stops, and leaves claimFile, so that it acknowledges no more records when a service manager restarts it.
+//
+// Only a cluster of one node yields in this way. A larger one was meant, and the caller may be the last of an old cluster.
+
+// claimFile holds the peer address that another cluster has called, and in a second line that cluster's id.
+const claimFile = "address-claimed"
+
+// hasFixedPorts is false if the operating system chose the ports. Then another cluster knows them only by chance.
+func (n *Node) hasFixedPorts() bool {
+	_, port, _ := splitHostPort(n.o.GossipListen)
+	return port != 0
+}
+
+// claimed is called with the hello of a Raft server that looks for a member of its cluster here, and was rejected.
+func (n *Node) claimed(h hello) {
+	if !n.hasFixedPorts() {
+		return
+	}
+	meta := n.metadata()
+	if meta == nil {
+		n.claim.Store(&h)
+		return
+	}
+	if members, err := meta.Members(); err != nil || len(members) != 1 || members[0].ID != meta.ServerID() {
+		return
+	}
+	text := n.peers.Address() + "\n" + h.clusterID.String() + "\n"
+	err := vfs.WriteFileAtomic(n.o.FS, filepath.Join(n.o.DataDir, claimFile), []byte(text))
+	n.o.Fatal(errors.Join(n.claimError(h.clusterID.String()), err))
+}
+
+// checkClaim fails if an earlier run at this address has stopped because of another cluster.
+func (n *Node) checkClaim() error {
+	text, err := vfs.ReadFile(n.o.FS, filepath.Join(n.o.DataDir, claimFile), 2*maxAddress)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if address, other, _ := strings.Cut(string(text), "\n"); err == nil && address == n.peers.Address() {
+		return n.claimError(strings.TrimSpace(other))
+	}
+	return err
+}
+
+func (n *Node) claimError(other string) error {
+	return fmt.Errorf("cluster %s has a member at this node's address %s, but %s holds a separate cluster, whose records the other never gets. "+
+		"What to do: to replace that member, start this node on an empty directory, with --join and the gossip address of another member. "+
+		"To keep this cluster, give the node other ports, or stop the other cluster or remove that member from it, and then delete %s",
+		other, n.peers.Address(), n.o.DataDir, filepath.Join(n.o.DataDir, claimFile))
+}
+
+// awaitClaim reports whether a cluster expects a member at this address, so that the node must not found its own.
+func (n *Node) awaitClaim(ctx context.Context) bool {
+	if n.hasFixedPorts() {
+		_ = deadline.Sleep(ctx, n.o.FoundAfter) // the caller notices if ctx has ended
+	}
+	h := n.claim.Load()
+	if h != nil {
+		n.log.Error("a cluster has a member at this node's address, so the node founds no new cluster, and waits to be found. "+
+			"To replace that member, start the node with --join and the gossip address of another member. "+
+			"To found a new cluster, give the node other ports, or stop the other cluster first", "cluster", h.clusterID, "member", h.to.node)
+	}
+	return h != nil
+}
+
+// callVoters says Raft's hello to the voters while this node has neither a vote nor a leader. Raft itself is silent then, as in
+// a cluster of two whose only voter has lost its disk.
+func (n *Node) callVoters(ctx context.Context) {
+	meta := n.metadata()
+	if meta == nil {
+		return
+	}
+	members, err := meta.Members()
+	votes := slices.ContainsFunc(members, func(m raftmeta.Member) bool { return m.Voter && m.ID == meta.ServerID() })
+	if _, led := meta.Leader(); led || votes || err != nil {
+		return
+	}
+	for _, m := range members {
+		if to, err := parseServerID(m.ID); err == nil && m.Voter {
+			if conn, _, err := n.peers.dial(ctx, kindRaft, n.addressOf(m.Server), to); err == nil {
+				_ = conn.Close()
+			}
+		}
+	}
+}
+
+// checkTwin fails if another process answers at an address as this node, on a copy of its directory. The copy that starts later
+// would otherwise take the place of the one that has the newest records and votes.
+func (n *Node) checkTwin(ctx context.Context, address string) error {
+	if address == n.peers.Address() {
+		return nil
+	}
+	before := n.peers.ownCalls.Load()
+	met, _ := n.peers.introduce(ctx, address)
+	if met.identity != n.self || n.peers.ownCalls.Load() != before { // the latter: it is another name of this node's address
+		return nil
+	}
+	return fmt.Errorf("%w: node %d answers at %s, on a copy of this directory or on its original", ErrNodeIDTaken, n.self.node, address)
+}
+
+// checkPlace is for a node that has opened its metadata log, and so knows whether its cluster has other members.
+func (n *Node) checkPlace(ctx context.Context, meta *raftmeta.Node) error {
+	members, err := meta.Members()
+	if err != nil {
+		return err
+	}
+	own := slices.IndexFunc(members, func(m raftmeta.Member) bool { return m.ID == meta.ServerID() })
+	if own < 0 {
+		return nil
+	}
+	if len(members) > 1 {
+		return n.checkTwin(ctx, members[own].Address)
+	}
+	if err := n.foreign.Load(); err != nil { // a cluster of one cannot have meant any of its members with Join
+		return *err
+	}
+	return nil
+}
