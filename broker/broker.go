@@ -124,6 +124,8 @@ type Options struct {
 	Rack string
 	// Config holds Kafka broker configs by their Kafka names (--set).
 	Config map[string]string
+	// Kept names the settings that the operator omitted and the caller has kept from an earlier start. Status warns of them.
+	Kept []string
 
 	// Version is the program's version, which clients can request.
 	Version string
@@ -384,7 +386,7 @@ func (b *Broker) initServices(background, requests context.Context) (err error) 
 	})
 	b.status = status.New(status.Options{
 		NodeID: b.nodeID, Meta: b.meta, Cluster: b.cluster, Host: b.host, Groups: b.groups, Txns: b.txns, Index: b.searching.IndexOf,
-		StoreHealth: b.backups.Health, MaxGroups: func() int { return b.settings.Broker().MetricsMaxGroups }, Now: b.now, Registerer: b.options.Registry,
+		StartupWarnings: b.startupWarnings, StoreHealth: b.backups.Health, MaxGroups: func() int { return b.settings.Broker().MetricsMaxGroups }, Now: b.now, Registerer: b.options.Registry,
 	})
 	b.openHTTP(requests, gate, apiKeys)
 	close(b.open)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/chronik-stream/chronik/cluster"
 	"github.com/chronik-stream/chronik/httpapi/console"
+	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/localsocket"
 	"github.com/chronik-stream/chronik/internal/security/principal"
 	"github.com/chronik-stream/chronik/internal/security/tlsport"
@@ -32,7 +33,8 @@ type Security struct {
 	KafkaTLS string
 	// ClientCert is "off", "optional" or "required". Default: "optional" with a ClientCAFile, else "off".
 	ClientCert string
-	// KafkaAuth is "optional" (the default) or "required", which serves only authenticated clients.
+	// KafkaAuth is "optional" or "required", which serves only authenticated clients. If one node requires authentication,
+	// all do. The default is "optional", unless the cluster requires it already.
 	KafkaAuth string
 	// HTTPTLS is "optional" or "required": then only /healthz and /readyz answer over plain HTTP. Default "optional".
 	// It has no meaning for a Listener.
@@ -137,7 +139,7 @@ func (b *Broker) listenLocally() net.Listener {
 	path := filepath.Join(b.options.DataDir, LocalSocket)
 	ln, err := localsocket.Listen(path)
 	if err != nil {
-		b.logger.Info("cannot create admin.sock; to recover from lost passwords, restart this node without --kafka-auth",
+		b.logger.Info("cannot create admin.sock; to recover from lost passwords, restart all nodes with --kafka-auth optional",
 			"path", path, "err", err)
 		return nil
 	}
@@ -183,6 +185,9 @@ func (b *Broker) meet(ctx context.Context, p *clientPort, nc net.Conn) (secured 
 		}
 	}
 	peer, err = b.api.Receive(terms, who)
+	if b.settings.Broker().Safest[p.authSetting()] == config.Required { // on another node
+		peer.LoginFirst = true
+	}
 	return nc, peer, err
 }
 

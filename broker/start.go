@@ -307,6 +307,9 @@ func (b *Broker) joinCluster(ctx context.Context, identity *identity, loaded fun
 	if err := b.finishBootstrap(ctx); err != nil {
 		return err
 	}
+	if err := b.publishProtections(ctx); err != nil {
+		return err
+	}
 	b.readAdvertiseFile()
 	if err := b.setEndpoints(ctx); err != nil && !errors.Is(err, errEndpointsLater) {
 		return err

@@ -109,7 +109,7 @@ func (r *reconciler) apply(changes raftmeta.Changes, img *raftmeta.Image) {
 	affects := func(key raftmeta.ConfigKey) bool {
 		return key.Type != raftmeta.BackupResource || key.Name == state.Doubt
 	}
-	if changes.All || slices.ContainsFunc(changes.Configs, affects) {
+	if changes.All || slices.ContainsFunc(changes.Configs, affects) || (changes.Brokers && r.lostPublisher(img)) {
 		r.everything(img) // a broker default may be part of any topic's config
 		return
 	}
@@ -125,6 +125,16 @@ func (r *reconciler) apply(changes raftmeta.Changes, img *raftmeta.Image) {
 			r.topic(img, t)
 		}
 	}
+}
+
+// lostPublisher reports whether a broker has been removed whose startup configs still count.
+func (r *reconciler) lostPublisher(img *raftmeta.Image) bool {
+	for id := range r.settings.Broker().Published {
+		if _, ok := img.Broker(id); !ok {
+			return true
+		}
+	}
+	return false
 }
 
 // everything does a full reconciliation. It reloads the configs, drops the replicas of deleted topics, and then

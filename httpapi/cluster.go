@@ -32,6 +32,9 @@ type Cluster struct {
 	// What is wrong with backups and tiered storage, and what may become so.
 	StoreProblems []string `json:"store_problems,omitempty"`
 	StoreWarnings []string `json:"store_warnings,omitempty"`
+
+	// Settings that nodes were started without, or in which they differ.
+	StartupWarnings []string `json:"startup_warnings,omitempty"`
 }
 
 // ClusterCounts are the full lengths of a Cluster's lists.

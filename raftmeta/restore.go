@@ -5,10 +5,12 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/hashicorp/raft"
 
+	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/uuid"
 )
 
@@ -69,6 +71,9 @@ func (r *Restoration) Image(backup *Image) *Image {
 		e.putGroup(g.emptied(r.Now))
 	}
 	for _, name := range im.ConfigNames("", BrokerResource) { // configs of single brokers, or of the old cluster's bootstrap
+		if strings.HasPrefix(name, config.PublishedPrefix) { // the new nodes inherit the protections that they are started without
+			continue
+		}
 		if id, err := strconv.ParseInt(name, 10, 32); name != "" && (err != nil || !slices.Contains(fresh, int32(id))) {
 			e.putConfig(ConfigKey{Type: BrokerResource, Name: name}, nil)
 		}

@@ -53,7 +53,7 @@ func (j *Judge) lookup(c Caller, now basis) *cached {
 		return known
 	}
 	t, acls := j.rulesOf(c.Tenant)
-	known = &cached{t.basis, t.accessOf(c, acls, j.o.Settings.Broker(), j.o.LoginRequired)}
+	known = &cached{t.basis, t.accessOf(c, acls, j.o.Settings.Broker(), j.loginRequired())}
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	if len(j.callers) >= maxCallers {

@@ -92,6 +92,9 @@ func New(o Options) *Judge {
 	return j
 }
 
+// loginRequired reports whether this node or another requires authentication.
+func (j *Judge) loginRequired() bool { return j.o.LoginRequired || j.o.Settings.Broker().LoginRequired }
+
 // Of returns a caller's current permissions.
 func (j *Judge) Of(c Caller) Rights { return j.Recall(c, nil) }
 
@@ -117,7 +120,7 @@ func (j *Judge) Recall(c Caller, m *Memo) Rights {
 	switch {
 	case c.Tenant != "":
 		mode = config.SecurityEnforcing
-	case mode == config.SecurityOpen && !j.o.LoginRequired:
+	case mode == config.SecurityOpen && !j.loginRequired():
 		return Rights{}
 	}
 	if c.Principal == "" {
@@ -162,8 +165,8 @@ func RuleOf(a *raftmeta.ACL) (r auth.Rule, ok bool) {
 }
 
 // SuperUsers returns the principals that may do everything. The config separates them with semicolons, because
-// certificate names contain commas. The result combines the dynamic config with this node's static config, so an
-// operator who can start a node can always regain access.
+// certificate names contain commas. The result combines the dynamic config with the static one, which has only the
+// principals that all nodes were started with.
 func SuperUsers(l config.Layers) map[string]bool {
 	super := map[string]bool{}
 	for _, layer := range []map[string]string{l.Static, l.DynamicDefault, l.Dynamic} {
@@ -195,7 +198,7 @@ func (r Rights) MayAsSuper() bool { return r.asSuper(r.judge != nil && r.judge.I
 // IsolatesTenants reports whether the node requires authentication and the cluster has tenants. Then whatever reaches
 // into them is authorized in every ACL mode.
 func (j *Judge) IsolatesTenants() bool {
-	if j.o.LoginRequired {
+	if j.loginRequired() {
 		for range j.o.Image().Tenants() {
 			return true
 		}
@@ -205,7 +208,7 @@ func (j *Judge) IsolatesTenants() bool {
 
 // MayManageTenants is MayAsSuper for changes of tenants, including the creation of the first.
 func (r Rights) MayManageTenants() bool {
-	return r.caller.Tenant == "" && r.asSuper(r.judge != nil && r.judge.o.LoginRequired)
+	return r.caller.Tenant == "" && r.asSuper(r.judge != nil && r.judge.loginRequired())
 }
 
 func (r Rights) asSuper(strict bool) bool {

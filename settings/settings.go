@@ -5,6 +5,7 @@ package settings
 import (
 	"maps"
 	"strconv"
+	"strings"
 	"sync/atomic"
 
 	"github.com/chronik-stream/chronik/internal/config"
@@ -25,6 +26,7 @@ type Settings struct {
 
 // inForce is an immutable snapshot of the broker's config.
 type inForce struct {
+	static   map[string]string // the startup values, raised to those of other nodes where these are safer
 	resolved *config.Resolved
 	broker   config.BrokerConfig
 }
@@ -42,10 +44,44 @@ func (s *Settings) Follow(image func() *raftmeta.Image) {
 	s.Reload()
 }
 
-// Reload must be called after a dynamic config changes.
+// Reload must be called after a dynamic config changes, and after a broker is removed.
 func (s *Settings) Reload() {
-	resolved := config.ResolveBroker(s.Layers())
-	s.now.Store(&inForce{resolved, resolved.Broker()})
+	published := s.published()
+	safest := published.Safest()
+	now := &inForce{static: config.Harden(s.static, safest)}
+	now.resolved = config.ResolveBroker(s.layers(now.static))
+	now.broker = now.resolved.Broker()
+	now.broker.Published = published
+	now.broker.Safest = safest
+	now.broker.LoginRequired = safest[config.HTTPAuth] == config.Required
+	s.now.Store(now)
+}
+
+// published returns the protections that the brokers have published. In a cluster that has just been restored, no broker may
+// have published any, and then those of the backup's brokers count.
+func (s *Settings) published() config.Published {
+	image := s.image.Load()
+	if image == nil {
+		return nil
+	}
+	img := (*image)()
+	registered, former := config.Published{}, config.Published{}
+	for _, name := range img.ConfigNames("", raftmeta.BrokerResource) {
+		text, found := strings.CutPrefix(name, config.PublishedPrefix)
+		id, err := strconv.ParseInt(text, 10, 32)
+		if !found || err != nil {
+			continue
+		}
+		into := former
+		if _, ok := img.Broker(int32(id)); ok {
+			into = registered
+		}
+		into[int32(id)] = img.Config(raftmeta.BrokerResource, name)
+	}
+	if len(registered) == 0 {
+		return former
+	}
+	return registered
 }
 
 // Broker returns the effective broker config.
@@ -70,20 +106,22 @@ func (s *Settings) Topic(t *raftmeta.Topic) *config.TopicConfig {
 }
 
 // Layers are the broker's configs from the least to the most specific, as committed now.
-func (s *Settings) Layers() config.Layers {
+func (s *Settings) Layers() config.Layers { return s.layers(s.now.Load().static) }
+
+func (s *Settings) layers(static map[string]string) config.Layers {
 	image := s.image.Load()
 	if image == nil {
-		return config.Layers{Static: s.static}
+		return config.Layers{Static: static}
 	}
 	img := (*image)()
 	layers := config.Layers{
-		Static:         s.static,
+		Static:         static,
 		DynamicDefault: img.Config(raftmeta.BrokerResource, ""),
 		Dynamic:        img.Config(raftmeta.BrokerResource, strconv.Itoa(int(s.nodeID))),
 	}
 	if defaults := img.Config(raftmeta.BrokerResource, Bootstrap); len(defaults) > 0 {
 		layers.Static = maps.Clone(defaults)
-		maps.Copy(layers.Static, s.static)
+		maps.Copy(layers.Static, static)
 	}
 	if self, ok := img.Broker(s.nodeID); ok && self.Draining {
 		dynamic := map[string]string{config.Draining: "true"} // shown as the config by which it was set

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"slices"
 	"strings"
 	"time"
 )
@@ -134,6 +135,7 @@ type clusterState struct {
 	SingleReplicaTopics int      `json:"single_replica_topics"`
 	StoreProblems       []string `json:"store_problems"`
 	StoreWarnings       []string `json:"store_warnings"`
+	StartupWarnings     []string `json:"startup_warnings"`
 	MirrorTopics        int      `json:"mirror_topics"`
 	DeadLettersOwed     int64    `json:"dead_letters_owed"`
 
@@ -202,7 +204,7 @@ func (s *clusterState) warnings() []string {
 		list = append(list, fmt.Sprintf("dead letters that share groups have not written yet: %d. If this lasts, see `chronik group describe` and the leaders' logs",
 			s.DeadLettersOwed))
 	}
-	return append(append(list, s.StoreWarnings...), s.mirrorWarnings...)
+	return append(list, slices.Concat(s.StartupWarnings, s.StoreWarnings, s.mirrorWarnings)...)
 }
 
 func (s *clusterState) table() *table {

@@ -85,7 +85,7 @@ func (c *Console) admit(w http.ResponseWriter, r *http.Request, rt *route) (q *r
 	q.client, q.memory = c.o.Client(who, clientID), c.o.Budget.Memory.Meter(who.Tenant)
 	judged := who.Tenant != "" || c.o.Settings.Broker().Security == config.SecurityEnforcing
 	switch {
-	case rt.access >= monitors && q.anonymous() && c.o.LoginRequired:
+	case rt.access >= monitors && q.anonymous() && c.loginRequired():
 		return nil, refuse(http.StatusUnauthorized, "this node requires authentication: sign in")
 	case rt.access >= reads && judged && c.o.Isolated():
 		return nil, refuse(http.StatusServiceUnavailable, "this node has no contact with the cluster: use another node")

@@ -102,7 +102,7 @@ func (c *Console) session(_ context.Context, q *request) (any, error) {
 	info := sessionInfo{Tenant: q.login.Tenant, ReadOnly: q.readOnly, Security: c.o.Settings.Broker().Security}
 	if !q.anonymous() {
 		info.User = strings.TrimPrefix(q.login.Principal, "User:")
-	} else if c.o.LoginRequired || !q.seesAnything() {
+	} else if c.loginRequired() || !q.seesAnything() {
 		return sessionInfo{LoginRequired: true}, nil
 	}
 	if info.Tenant != "" {
@@ -113,6 +113,9 @@ func (c *Console) session(_ context.Context, q *request) (any, error) {
 	return info, nil
 }
 
+// loginRequired reports whether this node or another requires authentication.
+func (c *Console) loginRequired() bool { return c.o.LoginRequired || c.o.Settings.Broker().LoginRequired }
+
 func (q *request) seesAnything() bool {
 	some := func(kind auth.Kind) bool { return q.may.HasSome(auth.Describe, kind) }
 	return q.may.Super() || slices.ContainsFunc([]auth.Kind{auth.Topic, auth.Group, auth.Cluster}, some)
@@ -120,7 +123,7 @@ func (q *request) seesAnything() bool {
 
 // isSuperUser reports whether the user is a super user of the cluster, not only of a tenant.
 func (c *Console) isSuperUser(q *request) bool {
-	return q.login.Tenant == "" && q.may.Super() && (!c.o.LoginRequired || c.o.Rights.Enforced(q.login.Caller).Super())
+	return q.login.Tenant == "" && q.may.Super() && (!c.loginRequired() || c.o.Rights.Enforced(q.login.Caller).Super())
 }
 
 func (c *Console) permissions(q *request) clusterPermissions {

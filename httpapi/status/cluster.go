@@ -53,6 +53,9 @@ func (s *Node) Cluster() httpapi.Cluster {
 	for share := range img.AllShares() {
 		v.out.DeadLettersOwed += share.Owed()
 	}
+	if s.startup != nil {
+		v.out.StartupWarnings = s.startup()
+	}
 	v.countShards()
 	v.out.Brokers = []httpapi.Broker{}
 	for broker := range img.Brokers() {

@@ -30,6 +30,8 @@ type Options struct {
 	MaxGroups   func() int                           // metrics.max.groups
 	StoreHealth func() (problems, warnings []string) // of the whole cluster; may be nil
 	Registerer  prometheus.Registerer
+
+	StartupWarnings func() []string // of the whole cluster; may be nil
 }
 
 // Node reports the status of a node as one tenant sees it. It implements httpapi.Source.
@@ -44,6 +46,7 @@ type Node struct {
 	now     func() time.Time
 	index   func(hosting.Key) *httpapi.Index
 	store   func() (problems, warnings []string)
+	startup func() []string
 
 	askBounds func(ctx context.Context, tenant string, topics []string) lag.Bounds // nil until SetBounds
 }
@@ -51,6 +54,7 @@ type Node struct {
 // New makes the Node of o, and registers its metrics.
 func New(o Options) *Node {
 	s := &Node{nodeID: o.NodeID, meta: o.Meta, cluster: o.Cluster, host: o.Host, groups: o.Groups, txns: o.Txns, now: o.Now, index: o.Index, store: o.StoreHealth}
+	s.startup = o.StartupWarnings
 	o.Registerer.MustRegister(partitionMetrics{o.NodeID, o.Meta}, lagMetrics{s, o.MaxGroups})
 	return s
 }

@@ -4,7 +4,7 @@ package config
 func backupKeys() []*Key {
 	const year = 366 * 24 * 60 * 60 * 1000
 	return []*Key{
-		key("backup.interval.ms", TypeLong, "0",
+		key(BackupInterval, TypeLong, "0",
 			"Time between backups to the object store, in ms. 0: only `chronik backup now` makes one.", between(0, year)),
 		key("backup.retention.ms", TypeLong, "86400000",
 			"Age at which a backup is deleted, in ms. The newest complete one is always kept.", between(0, 100*year)),

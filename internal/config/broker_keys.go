@@ -201,7 +201,7 @@ func securityKeys() []*Key {
 	return []*Key{
 		key(Security, TypeString, SecurityOpen, "ACL mode. open: every operation is allowed. observing: every operation is allowed, and those that ACLs would deny are logged. enforcing: ACLs are enforced. Set it with `chronik security`.",
 			oneOf(SecurityOpen, SecurityObserving, SecurityEnforcing)),
-		key(SuperUsers, TypeString, "", "Principals to whom ACLs do not apply, separated by semicolons: User:alice;User:CN=bob. A node uses both its startup value and the dynamic one."),
+		key(SuperUsers, TypeString, "", "Principals to whom ACLs do not apply, separated by semicolons: User:alice;User:CN=bob. Those of the dynamic value apply, and those that the startup values of all nodes have."),
 		key(quotaScope, TypeString, "broker", "Scope of byte rate quotas. broker: each broker allows the full rate, as in Kafka. cluster: all brokers share the rate. Set it for the whole cluster.",
 			oneOf("broker", scopeCluster)),
 		key(EveryoneIfNoACL, TypeBoolean, "false", "Whether all users may access a resource that has no ACL."),

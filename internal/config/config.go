@@ -14,6 +14,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 )
 
 // Type is a config's type, numbered as in DescribeConfigs v3+.
@@ -114,7 +115,7 @@ type InvalidError struct {
 const maxShown = 100
 
 func (e *InvalidError) Error() string {
-	shown := fmt.Sprintf("%.*q", maxShown, e.Value)
+	shown := fmt.Sprintf("%.*q", maxShown, e.Key.Shown(e.Value))
 	if e.Key.Sensitive {
 		shown = "(hidden)"
 	}
@@ -125,6 +126,30 @@ func (e *InvalidError) Error() string {
 		return fmt.Sprintf("config %s: invalid value %s: want a %s", e.Key.Name, shown, e.Key.Type)
 	}
 	return fmt.Sprintf("config %s: invalid value %s: want a %s in %s", e.Key.Name, shown, e.Key.Type, e.Key.Valid)
+}
+
+// Redact hides the user and password of a URL, even of a malformed one. It returns other text as it is.
+func Redact(text string) string {
+	end := strings.LastIndex(text, "@")
+	if end < 0 {
+		return text
+	}
+	start := 0
+	if scheme := strings.Index(text[:end], "://"); scheme >= 0 {
+		start = scheme + len("://")
+	}
+	return text[:start] + "(hidden)" + text[end:]
+}
+
+// Shown returns a value of this key as errors and logs may show it.
+func (k *Key) Shown(raw string) string {
+	switch {
+	case k.Sensitive:
+		return "(hidden)"
+	case strings.HasSuffix(k.Name, ".url"), strings.Contains(raw, "://"):
+		return Redact(raw)
+	}
+	return raw
 }
 
 // ErrUnknownKey is a config that the schema does not have (INVALID_CONFIG).

@@ -206,6 +206,11 @@ type BrokerConfig struct {
 	EveryoneIfNoACL bool
 	PrincipalRules  string // ssl.principal.mapping.rules
 	QuotasShared    bool   // byte rate quotas apply to the whole cluster
+
+	// Package settings fills these in from the metadata.
+	Published     Published
+	Safest        map[string]string // Published.Safest
+	LoginRequired bool              // some node requires authentication, so the HTTP ports of all do
 }
 
 // Broker parses a result of ResolveBroker. It panics for any other Resolved.

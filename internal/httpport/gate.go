@@ -20,7 +20,8 @@ type Gate struct {
 	Authn    *authn.Authenticator
 	Rights   *rights.Judge
 	Settings *settings.Settings
-	// LoginRequired rejects anonymous requests in every ACL mode. AnonymousSearch exempts those that only search.
+	// LoginRequired rejects anonymous requests in every ACL mode. AnonymousSearch exempts those that only search. Other
+	// nodes can make both stricter.
 	LoginRequired, AnonymousSearch bool
 }
 
@@ -28,8 +29,9 @@ var errAnonymous = errors.New("this request needs authentication: send a user an
 
 // Caller returns the sender of a request.
 func (g *Gate) Caller(r *http.Request) (rights.Caller, error) {
-	who, err := g.identify(r, g.LoginRequired)
-	if err == nil && g.LoginRequired && who.Principal == rights.Anonymous {
+	required := g.loginRequired()
+	who, err := g.identify(r, required)
+	if err == nil && required && who.Principal == rights.Anonymous {
 		err = errAnonymous
 	}
 	return who, err
@@ -37,11 +39,13 @@ func (g *Gate) Caller(r *http.Request) (rights.Caller, error) {
 
 // Searcher is like Caller, for the search API.
 func (g *Gate) Searcher(r *http.Request) (rights.Caller, error) {
-	if g.AnonymousSearch && search.OnlyReads(r) {
-		return g.identify(r, g.LoginRequired)
+	if g.AnonymousSearch && g.Settings.Broker().Safest[config.AnonymousSearch] != "false" && search.OnlyReads(r) {
+		return g.identify(r, g.loginRequired())
 	}
 	return g.Caller(r)
 }
+
+func (g *Gate) loginRequired() bool { return g.LoginRequired || g.Settings.Broker().LoginRequired }
 
 // User is like Caller, but requires an authenticated user in every ACL mode.
 func (g *Gate) User(r *http.Request) (authn.Login, error) {

@@ -1,0 +1,85 @@
+package broker
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/chronik-stream/chronik/internal/config"
+	"github.com/chronik-stream/chronik/kafkaapi"
+	"github.com/chronik-stream/chronik/raftmeta"
+)
+
+// publishProtections tells the other nodes which startup settings protect this node's data, so that all use the safest; see
+// config.Protection. It comes after the registration, because only the values of registered brokers count.
+func (b *Broker) publishProtections(ctx context.Context) error {
+	values, inherited := b.start().Publication(b.settings.Broker().Safest)
+	for _, name := range inherited {
+		b.logger.Warn("a setting that protects data was omitted, so the node takes the cluster's value; "+
+			"add it, or give another value, or remove it from all nodes with --unset "+name, "name", name, "value", values[name])
+	}
+	img := b.meta.Image()
+	own := config.PublishedPrefix + strconv.Itoa(int(b.nodeID))
+	if !maps.Equal(values, img.Config(raftmeta.BrokerResource, own)) {
+		if err := b.replaceConfig(ctx, own, values); err != nil {
+			return err
+		}
+	}
+	for _, name := range img.ConfigNames("", raftmeta.BrokerResource) {
+		text, published := strings.CutPrefix(name, config.PublishedPrefix)
+		id, _ := strconv.ParseInt(text, 10, 32)
+		if _, registered := img.Broker(int32(id)); published && !registered {
+			if err := b.replaceConfig(ctx, name, nil); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+func (b *Broker) replaceConfig(ctx context.Context, resource string, values map[string]string) error {
+	change := raftmeta.ConfigChange{Replace: true}
+	for _, key := range slices.Sorted(maps.Keys(values)) {
+		change.Ops = append(change.Ops, raftmeta.ConfigOp{Kind: raftmeta.ConfigSet, Key: key, Value: values[key]})
+	}
+	return b.propose(ctx, "publish the startup settings", &raftmeta.SetConfig{Type: raftmeta.BrokerResource, Name: resource, Change: change})
+}
+
+// start returns the options that protect data under the names of their flags.
+func (b *Broker) start() config.Start {
+	o, s := &b.options, &b.options.Security
+	given := map[string]string{config.AnonymousSearch: strconv.FormatBool(s.AnonymousSearch), "http-tls": cmp.Or(s.HTTPTLS, "optional")}
+	maps.Copy(given, o.Config)
+	if b.requiresLogin() {
+		given[config.HTTPAuth] = config.Required
+	}
+	if s.KafkaAuth != "" {
+		given[config.KafkaAuth] = s.KafkaAuth
+	}
+	if s.usesTLS() {
+		given["kafka-tls"] = cmp.Or(s.KafkaTLS, "optional")
+	}
+	for _, p := range b.ports[1:] {
+		given[p.authSetting()] = cmp.Or(p.security.KafkaAuth, "optional")
+	}
+	joins := slices.ContainsFunc(o.Join, func(address string) bool { return address != b.cluster.GossipAddress() })
+	return config.Start{Settings: given, Kept: o.Kept, Joins: joins}
+}
+
+// authSetting names the protection that says whether the port requires authentication.
+func (p *clientPort) authSetting() string {
+	if p.name == kafkaapi.MainListener {
+		return config.KafkaAuth
+	}
+	return config.ListenerAuth(p.name)
+}
+
+// startupWarnings is for status.
+func (b *Broker) startupWarnings() []string {
+	img := b.meta.Image()
+	brokers := len(slices.Collect(img.Brokers()))
+	return b.settings.Broker().Published.Warnings(brokers, img.Config(raftmeta.BrokerResource, ""))
+}

@@ -1,0 +1,156 @@
+package config
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// PublishedPrefix, followed by a node's id, names the broker resource in which the node publishes its protections. Clients
+// cannot alter it, because the name is not a broker id. Earlier releases store and ignore it.
+const PublishedPrefix = "startup."
+
+// Besides protections, a node publishes these keys for status.
+const (
+	keptKey   = "kept"    // the settings that it was started without, and keeps
+	noJoinKey = "no-join" // it has no address of another node
+)
+
+// Published holds, by node, the values of the protections whose scope is the cluster. A node of an earlier release is missing,
+// and so is the value for a listener that a node does not have.
+type Published map[int32]map[string]string
+
+// Safest returns the value that the cluster uses of each shared protection.
+func (all Published) Safest() map[string]string {
+	safest := map[string]string{}
+	for _, node := range slices.Sorted(maps.Keys(all)) {
+		for name, value := range all[node] {
+			p, ok := ProtectionOf(name)
+			if !ok || p.Scope != Shared {
+				continue
+			}
+			if other, ok := safest[name]; ok {
+				value = p.safer(other, value)
+			}
+			safest[name] = value
+		}
+	}
+	return safest
+}
+
+// Harden returns a node's startup configs, raised to the result of Safest. It does not modify them.
+func Harden(static, safest map[string]string) map[string]string {
+	hardened := map[string]string{}
+	maps.Copy(hardened, static)
+	for _, p := range Protections {
+		other, shared := safest[p.Name]
+		if !shared || Broker.keys[p.Name] == nil {
+			continue
+		}
+		own, _ := p.In(static)
+		if safer := p.safer(own, other); safer != own {
+			hardened[p.Name] = safer
+		}
+	}
+	return hardened
+}
+
+// Start describes how a node was started.
+type Start struct {
+	Settings map[string]string // broker configs and flags, without those that were omitted
+	Kept     []string          // the names of settings that come from the node's last start
+	Joins    bool
+}
+
+// Publication returns what a node publishes, and the names of the protections that it inherits. It inherits one that it was
+// started without, if the cluster's value protects more than the default. So the protection outlives the nodes that were given
+// it, when they are replaced or the cluster is restored.
+func (s Start) Publication(safest map[string]string) (values map[string]string, inherited []string) {
+	values = map[string]string{}
+	for name, value := range s.Settings {
+		if strings.HasPrefix(name, "listener.") && strings.HasSuffix(name, ".auth") {
+			values[name] = value
+		}
+	}
+	for _, p := range Protections {
+		if p.Scope == OfNode {
+			continue
+		}
+		value, given := p.In(s.Settings)
+		// A restored cluster may be a rehearsal, which must not begin to make backups.
+		inherits := !given && p.Name != BackupInterval && p.Name != HTTPAuth
+		if other, ok := safest[p.Name]; ok && inherits && p.ExceedsDefault(other) {
+			value = other
+			inherited = append(inherited, p.Name)
+		}
+		values[p.Name] = value
+	}
+	if values[KafkaAuth] == Required {
+		values[HTTPAuth] = Required
+	}
+	if kept := slices.Concat(s.Kept, inherited); len(kept) > 0 {
+		values[keptKey] = strings.Join(kept, ",")
+	}
+	if !s.Joins {
+		values[noJoinKey] = "true"
+	}
+	return values, inherited
+}
+
+// Warnings says which nodes were started without a setting, and in which settings the nodes differ. It skips those that the
+// dynamic config of the cluster overrides.
+func (all Published) Warnings(brokers int, dynamic map[string]string) (list []string) {
+	names := map[string]bool{}
+	for _, node := range slices.Sorted(maps.Keys(all)) {
+		for name := range all[node] {
+			names[name] = true
+		}
+		if kept := SplitList(all[node][keptKey]); len(kept) > 0 {
+			list = append(list, fmt.Sprintf("node %d was started without settings for authentication, TLS, retention or storage, and keeps their "+
+				"earlier values: %s. Add them to its flags or config file, or give other values, or remove them with --unset %s",
+				node, strings.Join(kept, ", "), strings.Join(kept, ",")))
+		}
+		if all[node][noJoinKey] != "" && brokers > 1 {
+			list = append(list, fmt.Sprintf("node %d has no --join, so it could not find the cluster after losing its disk. "+
+				"Add --join with the gossip addresses of the other nodes before its next start", node))
+		}
+	}
+	safest := all.Safest()
+	for _, name := range slices.Sorted(maps.Keys(names)) {
+		p, ok := ProtectionOf(name)
+		_, overridden := dynamic[name]
+		values := all.differences(name)
+		if !ok || values == "" || (overridden && name != SuperUsers) {
+			continue
+		}
+		uses := "Each node uses its own"
+		if p.Scope == Shared {
+			uses = fmt.Sprintf("All nodes use %q, which is safer", safest[name])
+		}
+		if name == HTTPAuth {
+			name = "whether a listener requires authentication, which then also applies to HTTP"
+		}
+		list = append(list, fmt.Sprintf("the nodes differ in %s: %s. %s. Start all nodes with the same value", name, values, uses))
+	}
+	return list
+}
+
+// differences lists the nodes by their value of a setting. It is empty if they all have the same.
+func (all Published) differences(name string) string {
+	nodes := map[string][]string{}
+	for _, node := range slices.Sorted(maps.Keys(all)) {
+		if value, ok := all[node][name]; ok {
+			nodes[value] = append(nodes[value], strconv.Itoa(int(node)))
+		}
+	}
+	if len(nodes) < 2 {
+		return ""
+	}
+	var parts []string
+	for _, value := range slices.Sorted(maps.Keys(nodes)) {
+		parts = append(parts, fmt.Sprintf("%q on node %s", value, strings.Join(nodes[value], " and ")))
+	}
+	return strings.Join(parts, ", ")
+}
