@@ -8,8 +8,6 @@ import (
 	"io"
 	"os"
 	"os/signal"
-	"reflect"
-	"slices"
 	"strings"
 	"sync/atomic"
 	"syscall"
@@ -89,7 +87,7 @@ func (a *app) runClient(parsed *kong.Context) error {
 		a.given[flag.Name] = true
 	}
 	cmd := parsed.Selected().Target.Addr().Interface()
-	if err := rejectEmptySelectors(parsed, cmd); err != nil {
+	if err := a.rejectEmptySelectors(parsed, cmd); err != nil {
 		return err
 	}
 	if reader, ok := cmd.(interface{ readsStdin() bool }); ok {
@@ -107,33 +105,6 @@ func (a *app) runClient(parsed *kong.Context) error {
 	}
 	return out.failure()
 }
-
-// rejectEmptySelectors fails if a command that deletes or overwrites something has an empty value, as an unset shell
-// variable gives. It would act on more than was meant, or on another tenant.
-func rejectEmptySelectors(parsed *kong.Context, cmd any) error {
-	d, deletes := cmd.(destructive)
-	deletes = deletes && d.question() != ""
-	if _, overwrites := cmd.(*quotaSetCmd); !deletes && !overwrites {
-		return nil
-	}
-	for _, step := range parsed.Path {
-		value := step.Positional
-		if step.Flag != nil && !step.Resolved && slices.Contains(selectors, step.Flag.Name) {
-			value = step.Flag.Value
-		}
-		if value == nil {
-			continue
-		}
-		list, isList := value.Target.Interface().([]string)
-		if value.Target.Kind() == reflect.String && value.Target.Len() == 0 || isList && (len(list) == 0 || slices.Contains(list, "")) {
-			return wrongUse("the value of %s is empty", value.ShortSummary())
-		}
-	}
-	return nil
-}
-
-// selectors are the flags that choose what a command acts on.
-var selectors = []string{"tenant", "profile", "topic", "group", "transactional-id", "client-id", "ip", "host"}
 
 // checkedWriter remembers a failed write, so that no command succeeds whose result, such as a new password, was lost.
 type checkedWriter struct {

@@ -55,7 +55,7 @@ func loadProfiles() (*profiles, error) {
 		all.path = filepath.Join(dir, "chronik", "profiles.yaml")
 		text, err := textfile.Read(all.path)
 		if err == nil {
-			err = textfile.DecodeYAML(text, all)
+			err = errors.Join(textfile.DecodeYAML(text, all), rejectEmptyInProfiles(text))
 		}
 		if err != nil && !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, fs.ErrPermission) {
 			return nil, fmt.Errorf("%s: %w", all.path, err)

@@ -60,7 +60,7 @@ func TestBothAddressesAskForThePasswordOnce(t *testing.T) {
 func TestProfiles(t *testing.T) {
 	t.Setenv("XDG_CONFIG_HOME", t.TempDir())
 	prod, test := addressedNode(t), addressedNode(t)
-	t.Setenv("CHRONIK_HTTP", "")
+	must(t, os.Unsetenv("CHRONIK_HTTP")) // node restores it
 	ok(t, "", "profile", "create", "prod", "-b", prod.kafka)
 	ok(t, "", "profile", "create", "test", "--http", test.http, "--use")
 	fails(t, 1, "already exists", "profile", "create", "test", "-b", prod.kafka)
