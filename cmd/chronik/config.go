@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"os"
 	"slices"
 	"strings"
 
@@ -14,57 +13,41 @@ import (
 	"github.com/chronik-stream/chronik/internal/textfile"
 )
 
-// configFile is the --config flag. The file supplies every flag that neither the command line nor the environment sets.
-type configFile string
-
-// BeforeResolve is the hook that kong calls after it parses the command line and before it applies defaults.
-func (c configFile) BeforeResolve(k *kong.Kong, ctx *kong.Context, trace *kong.Path) error {
-	path, _ := ctx.FlagValue(trace.Flag).(configFile)
-	text, err := textfile.Read(string(path))
+// readConfigFile returns the settings of a YAML file whose keys are the names of flags.
+func readConfigFile(flags []*kong.Flag, path string) (given []setting, err error) {
+	text, err := textfile.Read(path)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	var document yaml.Node
 	if err := textfile.DecodeYAML(text, &document); err != nil {
-		return fmt.Errorf("%s: %w", path, err)
+		return nil, fmt.Errorf("%s: %w", path, err)
 	}
 	nodes, err := keysOf(&document)
 	if err != nil {
-		return fmt.Errorf("%s: %w", path, err)
+		return nil, fmt.Errorf("%s: %w", path, err)
 	}
-	flags := map[string]*kong.Flag{}
-	for _, flag := range ctx.Selected().Flags {
-		flags[flag.Name] = flag
+	byName := map[string]*kong.Flag{}
+	for _, flag := range flags {
+		byName[flag.Name] = flag
 	}
-	values := map[string]string{}
-	for key, node := range nodes {
-		flag := flags[key]
-		if flag == trace.Flag {
-			return fmt.Errorf("%s: a config file cannot include another; Kafka configs go below the key set", path)
+	for _, key := range slices.Sorted(maps.Keys(nodes)) {
+		flag, node := byName[key], nodes[key]
+		if key == "config" {
+			return nil, fmt.Errorf("%s: a config file cannot include another; Kafka configs go below the key set", path)
 		}
 		if flag == nil {
-			return fmt.Errorf("%s: no flag is called %q%s", path, key, instead(key, slices.Collect(maps.Keys(flags))))
+			return nil, fmt.Errorf("%s: no flag is called %q%s", path, key, instead(key, slices.Collect(maps.Keys(byName))))
 		}
-		value, given, err := flagText(flag, &node)
+		value, ok, err := flagText(flag, &node)
 		if err != nil {
-			return fmt.Errorf("%s: line %d: %s: %w", path, node.Line, key, err)
+			return nil, fmt.Errorf("%s: line %d: %s: %w", path, node.Line, key, err)
 		}
-		if given {
-			values[key] = value
+		if ok {
+			given = append(given, setting{flag: flag, value: value, source: path})
 		}
 	}
-	ctx.AddResolver(resolver(values))
-	return nil
-}
-
-func resolver(values map[string]string) kong.ResolverFunc {
-	return func(_ *kong.Context, _ *kong.Path, flag *kong.Flag) (any, error) {
-		value, given := values[flag.Name]
-		if !given || slices.ContainsFunc(flag.Envs, func(name string) bool { _, set := os.LookupEnv(name); return set }) {
-			return nil, nil // the environment wins
-		}
-		return value, nil
-	}
+	return given, nil
 }
 
 // keysOf returns the entries of a mapping, and rejects duplicate keys.

@@ -14,7 +14,7 @@ type listenerFlag struct {
 	broker.Listener
 }
 
-// parseListener reads one value of --listener.
+// parseListener reads one value of --listener. A listener that other machines can reach requires authentication by default.
 func parseListener(text string) (l listenerFlag, err error) {
 	bad := func(format string, args ...any) (listenerFlag, error) {
 		return l, wrongUse("--listener %q: "+format, append([]any{text}, args...)...)
@@ -46,7 +46,7 @@ func parseListener(text string) (l listenerFlag, err error) {
 		case to != nil:
 			*to = value
 		default:
-			l.AdvertiseHost, l.AdvertisePort, err = splitHostPort(value)
+			l.AdvertiseHost, l.AdvertisePort, err = splitAdvertised(value)
 			if err != nil {
 				return bad("advertise: %w", err)
 			}
@@ -56,19 +56,18 @@ func parseListener(text string) (l listenerFlag, err error) {
 	if mechanisms != "" {
 		l.Mechanisms = strings.Split(strings.ToUpper(mechanisms), ",")
 	}
+	if host, _, _ := net.SplitHostPort(address); security.KafkaAuth == "" && !isLoopback(host) {
+		security.KafkaAuth = "required"
+	}
 	return l, nil
 }
 
-// openListeners opens the ports of --listener. A listener that other machines can reach requires authentication by
-// default.
+// openListeners opens the ports of --listener.
 func (c *serveCmd) openListeners(a *app, o *broker.Options) (opened []net.Listener, err error) {
 	for _, text := range c.Listener {
 		l, err := parseListener(text)
 		if err != nil {
 			return opened, err
-		}
-		if host, _, _ := net.SplitHostPort(l.address); l.Security.KafkaAuth == "" && !isLoopback(host) {
-			l.Security.KafkaAuth = "required"
 		}
 		l.Port, err = listen(a.ctx, o.Logger, "--listener "+l.Name, l.address, l.Security.KafkaAuth == "required")
 		if err != nil {

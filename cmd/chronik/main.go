@@ -112,7 +112,7 @@ func run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.
 	var c cli
 	parser := newParser(&c, stdout, stderr, onlyCommand(args)...)
 	args = translateSyntax(parser.Model, args)
-	parsed, err := parser.Parse(args)
+	parsed, err := c.parse(parser, args, os.LookupEnv)
 	a := &app{ctx: ctx, stdin: stdin, stdout: stdout, stderr: stderr, json: c.JSON || err != nil && slices.Contains(args, "--json"), model: parser.Model}
 	if err == nil {
 		if parsed.Selected().Name != "serve" { // serve logs these warnings instead
@@ -126,6 +126,29 @@ func run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.
 		err = a.do(parsed)
 	}
 	return a.end(err)
+}
+
+// parse reads a command line into c. The settings of a node have several sources, which kong cannot merge, so it gets them as
+// one command line.
+func (c *cli) parse(parser *kong.Kong, args []string, variable func(string) (string, bool)) (*kong.Context, error) {
+	if len(args) == 0 || args[0] != "serve" {
+		return parser.Parse(args)
+	}
+	serve := childOf(parser.Model.Node, "serve")
+	typed, rest := typedSettings(serve, args[1:])
+	if slices.Contains(rest, "--help") || slices.Contains(rest, "-h") {
+		return parser.Parse(args)
+	}
+	resolved, err := resolveSettings(serve, typed, variable)
+	if err != nil {
+		return nil, usageError{err}
+	}
+	for _, flag := range serve.Flags {
+		flag.Tag.Envs = nil // they have been read
+	}
+	parsed, err := parser.Parse(slices.Concat(args[:1], resolved.args(), rest))
+	c.Serve.resolved = resolved
+	return parsed, err
 }
 
 // onlyCommand leaves the other commands out of the parser if the first argument names one. Describing all of them takes

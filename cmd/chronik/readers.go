@@ -16,6 +16,8 @@ import (
 	"time"
 
 	"github.com/alecthomas/kong"
+
+	"github.com/chronik-stream/chronik/internal/config"
 )
 
 // readers returns the parsers that turn the text of flags, variables and config files into numbers, durations and URLs.
@@ -86,6 +88,9 @@ func readPairs(text string, to reflect.Value) error {
 		case last != "" && !pairStart.MatchString(part) && strings.Contains(part, ":"):
 			pairs[last] += ";" + part
 		case !ok:
+			if k, known := config.Broker.Lookup(last); known && k.Shown(pairs[last]+";"+part) != pairs[last]+";"+part {
+				return fmt.Errorf(`expected KEY=VALUE after %s; write a semicolon in its value as \;`, last) // the rest of a secret
+			}
 			return fmt.Errorf("expected KEY=VALUE but got %q", part)
 		default:
 			pairs[key], last = value, key

@@ -52,7 +52,7 @@ func TestConfigFileValues(t *testing.T) {
 			t.Fatal(err)
 		}
 		var c cli
-		_, err := newParser(&c, nil, nil).Parse([]string{"serve", "--config", file})
+		_, err := c.parse(newParser(&c, nil, nil), []string{"serve", "--config", file}, os.LookupEnv)
 		return c.Serve, err
 	}
 	got, err := parse("\ufeffrack: 1\r\nnode-id: 010\r\ndata-dir: 2026-12-20\r\njoin: [a:1, b:2]\r\ngossip-key:\r\nwatchdog: 1s\r\nset:\r\n" +

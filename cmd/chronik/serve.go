@@ -10,11 +10,9 @@ import (
 	"os"
 	"runtime"
 	"strconv"
-	"strings"
 	"syscall"
 	"time"
 
-	"github.com/alecthomas/kong"
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/collectors"
 
@@ -27,7 +25,9 @@ import (
 // serveCmd runs a node. A single node is a cluster of one. Nodes that name each other with --join form a cluster once
 // --bootstrap-expect of them have met.
 type serveCmd struct {
-	Config            configFile        `help:"YAML file whose keys are the names of these flags. The command line overrides the environment, which overrides the file." placeholder:"FILE"`
+	Config            []string          `sep:"none" help:"YAML file whose keys are the names of these flags; repeatable. Key by key, the command line overrides the environment, which overrides the files." placeholder:"FILE"`
+	Unset             []string          `help:"Let a setting that the node remembers from its last start return to its default: a flag such as tls-cert, a broker config, or listener.NAME." placeholder:"NAME"`
+	Container         bool              `help:"Use the defaults of the container image: serve Kafka and HTTP on all addresses, and advertise 127.0.0.1 to clients."`
 	DataDir           string            `default:"./data" help:"Everything durable. Default: ${default}." placeholder:"DIR"`
 	NodeID            int32             `name:"node-id" default:"0" help:"Kafka broker id, at least 1. 0: choose one at the first start and keep it."`
 	KafkaListen       string            `default:"127.0.0.1:9092" help:"Address for Kafka clients. Port 0 picks a free one. Default: ${default}." placeholder:"HOST:PORT"`
@@ -36,7 +36,7 @@ type serveCmd struct {
 	TLSKey            string            `name:"tls-key" help:"Private key of --tls-cert (PEM, not encrypted)." placeholder:"FILE"`
 	TLSClientCA       string            `name:"tls-client-ca" help:"CA bundle (PEM) for client certificate authentication (mTLS)." placeholder:"FILE"`
 	KafkaTLS          string            `name:"kafka-tls" help:"off, optional (accept TLS and plaintext) or required. Default: optional with --tls-cert, otherwise off." placeholder:"WHEN"`
-	KafkaAuth         string            `name:"kafka-auth" default:"optional" help:"Whether Kafka and HTTP clients must authenticate: optional or required. Default: ${default}." placeholder:"WHEN"`
+	KafkaAuth         string            `name:"kafka-auth" help:"Whether Kafka and HTTP clients must authenticate: optional or required. Default: optional." placeholder:"WHEN"`
 	AnonymousSearch   bool              `help:"Let HTTP clients search without credentials although authentication is required. Enforced ACLs still apply, to User:ANONYMOUS."`
 	HTTPTLS           string            `name:"http-tls" help:"optional (accept HTTPS and HTTP) or required (only /healthz and /readyz answer over HTTP). Default: optional." placeholder:"WHEN"`
 	Listener          []string          `sep:";" help:"Additional port for Kafka clients, with its own addresses and rules; repeatable: 'PUBLIC=0.0.0.0:9094 advertise=b1.example.org:9094 tls=required auth=required'. Clients are told only about listeners with the same name." placeholder:"NAME=HOST:PORT …"`
@@ -70,6 +70,8 @@ type serveCmd struct {
 	StopWait          time.Duration     `default:"${stop_wait}" help:"Time limit for a graceful shutdown. The node keeps serving until it is safe to stop, or only 30s are left. 0: stop at once. Default: 2m as a systemd service of Type=notify, else 0." placeholder:"DURATION"`
 	LogLevel          slog.Level        `default:"info" help:"debug, info, warn or error."`
 	LogFormat         string            `default:"text" enum:"text,json" help:"text or json."`
+
+	resolved *resolution // where the values above came from
 }
 
 // stopReserve is the last part of --stop-wait. It is reserved for moving leadership, sending outstanding responses, and
@@ -96,6 +98,9 @@ func (c *serveCmd) Run(a *app) error {
 	err = c.guarded(options.Logger, func() error {
 		return c.notifying(ctx, options, func(b *broker.Broker) {
 			served = true
+			if err := c.resolved.remember(c.DataDir); err != nil { // a full disk must not prevent the start
+				options.Logger.Warn("the node cannot remember its settings, so the next start must repeat them all", "err", err)
+			}
 			// The one line that scripts wait for.
 			fmt.Fprintf(a.stdout, "chronik ready node=%d kafka=%s peer=%s gossip=%s http=%s\n",
 				b.NodeID(), options.Kafka.Addr(), options.Peer.Addr(), b.GossipAddress(), options.HTTP.Addr())
@@ -135,6 +140,7 @@ func (c *serveCmd) options(a *app) (o broker.Options, err error) {
 	for _, warning := range a.environmentWarnings(true) {
 		logger.Warn(warning)
 	}
+	c.resolved.log(logger)
 	if runtime.GOOS == "darwin" {
 		logger.Warn("macOS is supported only for development; if producing is slow, try --set log.flush.mode=os")
 	}
@@ -163,6 +169,7 @@ func (c *serveCmd) options(a *app) (o broker.Options, err error) {
 		Console: c.Console, ConsoleHosts: c.ConsoleHost, AdvertiseFile: c.AdvertiseFile,
 	}
 	o.BackupStore, o.MirrorSources = c.BackupStore, c.MirrorSources
+	o.Kept = c.resolved.keptNames()
 	o.ObjectStore, o.Restore, err = c.backupOptions()
 	if err != nil {
 		return o, err
@@ -177,7 +184,7 @@ func (c *serveCmd) options(a *app) (o broker.Options, err error) {
 		return o, wrongUse("%w", err)
 	}
 	if c.KafkaAdvertise != "" {
-		o.AdvertiseHost, o.AdvertisePort, err = splitHostPort(c.KafkaAdvertise)
+		o.AdvertiseHost, o.AdvertisePort, err = splitAdvertised(c.KafkaAdvertise)
 		if err != nil {
 			return o, wrongUse("--kafka-advertise: %w", err)
 		}
@@ -238,7 +245,7 @@ func (c *serveCmd) check() error {
 		if given.address == "" {
 			continue
 		}
-		if _, _, err := splitHostPort(given.address); err != nil {
+		if _, _, err := splitAdvertised(given.address); err != nil {
 			return wrongUse("%s: %w", given.flag, err)
 		}
 	}
@@ -305,7 +312,8 @@ func listen(ctx context.Context, logger *slog.Logger, flag, address string, guar
 	return l, nil
 }
 
-func splitHostPort(s string) (host string, port int, err error) {
+// splitAdvertised parses an address that others are told to connect to.
+func splitAdvertised(s string) (host string, port int, err error) {
 	host, text, err := net.SplitHostPort(s)
 	if err != nil {
 		return "", 0, err
@@ -314,17 +322,8 @@ func splitHostPort(s string) (host string, port int, err error) {
 	if err != nil || port < 0 || port > 65535 || host == "" {
 		return "", 0, fmt.Errorf("%q is not HOST:PORT", s)
 	}
-	return host, port, nil
-}
-
-// Validate rejects the empty values that an unset shell variable leaves. They would start an empty cluster in place of a
-// restore, or keep backups on the node's own disk.
-func (c *serveCmd) Validate(parsed *kong.Context) error {
-	for _, given := range parsed.Path {
-		f := given.Flag
-		if f != nil && (f.Name == "object-store" || f.Name == "backup-store" || strings.HasPrefix(f.Name, "restore")) && parsed.FlagValue(f) == "" {
-			return fmt.Errorf("--%s is empty: give it a value, or leave it out", f.Name)
-		}
+	if net.ParseIP(host).IsUnspecified() {
+		return "", 0, fmt.Errorf("%s is a wildcard address, to which others cannot connect: give a name or an IP address of this machine", s)
 	}
-	return nil
+	return host, port, nil
 }

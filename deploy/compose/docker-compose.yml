@@ -12,7 +12,7 @@ version: "3.7"
 
 x-node: &node
   image: ${CHRONIK_IMAGE:-chronik:dev}
-  command: ["serve"] # the image's own flags are for a node alone, and would win over the environment
+  command: ["serve"] # without the image's --data-dir and its defaults for a single node
   restart: unless-stopped
   stop_grace_period: 130s
   networks: [cluster]

@@ -35,7 +35,7 @@ func (r release) container() container {
 			ExposedPorts: map[string]struct{}{"9092/tcp": {}, "9093/tcp": {}, "7946/tcp": {}, "7946/udp": {}, "6092/tcp": {}},
 			Volumes:      map[string]struct{}{"/data": {}},
 			Entrypoint:   []string{"/chronik"},
-			Cmd:          strings.Fields("serve --data-dir /data --kafka-listen 0.0.0.0:9092 --kafka-advertise 127.0.0.1:9092 --http-listen 0.0.0.0:6092"),
+			Cmd:          strings.Fields("serve --data-dir /data --container"),
 			Labels: map[string]string{
 				oci.AnnotationTitle: r.program(), oci.AnnotationDescription: summary, oci.AnnotationSource: homepage, oci.AnnotationLicenses: spdxID,
 				oci.AnnotationVersion: r.version, oci.AnnotationRevision: r.commit,
