@@ -89,7 +89,7 @@ test-all: test ## All that CI runs: `make test`, the linters, the race detector 
 
 test-replication: build test-long ## Replication and storage: simulators, seeded bugs, crashes, chaos, backups (needs root)
 	$(MAKE) sim mutants SEEDS=2000
-	$(SUITE) ./integration/chaos ./integration/backup ./integration/rolling ./integration/fleet
+	$(SUITE) ./integration/chaos ./integration/backup ./integration/rolling ./integration/fleet ./integration/startup
 
 test-clients: build fuzz-seeded ## The protocol: stock clients, Apache Kafka beside Chronik, the manual's commands (needs root)
 	./integration/setup.sh clients

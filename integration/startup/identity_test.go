@@ -1,0 +1,175 @@
+package startup
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+)
+
+// grow starts a single node, and adds others to it. So the first has no --join.
+func grow(t *testing.T, size int) []*node {
+	nodes := []*node{newNode(t, 1).start()}
+	for id := 2; id <= size; id++ {
+		nodes = append(nodes, newNode(t, id, "--join", nodes[0].gossip).start())
+	}
+	return nodes
+}
+
+func (n *node) fill() {
+	n.admin("", "topic", "create", "orders", "-r", "3")
+	n.admin("before\n", "produce", "orders")
+}
+
+func expectServing(nodes ...*node) {
+	for _, n := range nodes {
+		n.await("nodes 1, 2, 3", "status", "--check")
+		n.await("before", "consume", "orders")
+	}
+}
+
+func TestFirstNodeOnAnEmptyDisk(t *testing.T) {
+	t.Parallel()
+	nodes := grow(t, 3)
+	first, others := nodes[0], nodes[1:]
+	first.await("node 1 has no --join", "status")
+	first.await("nodes 1, 2, 3", "status", "--check")
+	first.fill()
+
+	// The cluster is up, so the node founds none and is found.
+	first.loseDisk().start()
+	first.awaitLog("founds no new cluster")
+	expectServing(nodes...)
+
+	// The cluster calls too late.
+	for _, n := range others {
+		must(t, n.Signal(syscall.SIGSTOP))
+	}
+	first.loseDisk().start()
+	for _, n := range others {
+		must(t, n.Signal(syscall.SIGCONT))
+	}
+	first.awaitFailure("separate cluster", "--join")
+	for _, n := range others { // a restart must not serve until the next call
+		must(t, n.Signal(syscall.SIGSTOP))
+	}
+	first.launch().awaitFailure("separate cluster")
+	for _, n := range others {
+		must(t, n.Signal(syscall.SIGCONT))
+	}
+
+	first.loseDisk().start("--join", others[0].gossip)
+	expectServing(nodes...)
+	if out := first.admin("", "status"); strings.Contains(out, "--join") {
+		t.Errorf("status still warns:\n%s", out)
+	}
+}
+
+func TestOnlyVoterOnAnEmptyDisk(t *testing.T) {
+	t.Parallel()
+	nodes := grow(t, 2)
+	must(t, nodes[1].Signal(syscall.SIGSTOP))
+	nodes[0].loseDisk().start()
+	must(t, nodes[1].Signal(syscall.SIGCONT))
+	nodes[0].awaitFailure("separate cluster")
+}
+
+func TestSwappedAddresses(t *testing.T) {
+	t.Parallel()
+	nodes := newCluster(t)
+	nodes[0].fill()
+	for _, order := range [][3]int{{1, 2, 0}, {1, 0, 2}} {
+		machines := []machine{nodes[0].machine, nodes[1].machine, nodes[2].machine}
+		for i, n := range nodes {
+			must(t, n.Kill())
+			n.machine = machines[order[i]]
+		}
+		startAll(nodes)
+		expectServing(nodes...)
+	}
+}
+
+func TestWrongDirectoryBesideARunningCluster(t *testing.T) {
+	t.Parallel()
+	nodes := newCluster(t)
+	clone := filepath.Join(t.TempDir(), "clone")
+	nodes[2].stop()
+	must(t, exec.Command("cp", "-a", nodes[2].dir, clone).Run())
+	nodes[2].start()
+	nodes[0].fill()
+	foreign := newNode(t, 7).start().stop().dir
+	join := "--join=" + nodes[0].gossip
+	for _, c := range []struct {
+		id    int
+		dir   string
+		flags []string
+		says  string
+	}{
+		{3, clone, []string{join}, "on a copy of this directory"},
+		{0, clone, nil, "on a copy of this directory"},
+		{2, clone, []string{join}, "belongs to node 3, not 2: use another directory"},
+		{3, t.TempDir(), []string{join}, "with a new --node-id"},
+		{7, foreign, []string{join}, "correct --join or --data-dir"},
+	} {
+		wrong := newNode(t, c.id, c.flags...)
+		wrong.dir = c.dir
+		wrong.launch().awaitFailure(c.says)
+		expectServing(nodes[2])
+	}
+
+	// Another name of its own address is no copy.
+	_, port, _ := strings.Cut(nodes[2].peer, ":")
+	nodes[2].stop().start("--peer-advertise", "localhost:"+port)
+	expectServing(nodes...)
+}
+
+func TestForeignNodeAtAJoinAddress(t *testing.T) {
+	t.Parallel()
+	nodes := newCluster(t)
+	nodes[0].fill()
+	foreign := newNode(t, 1).start()
+	for _, n := range nodes {
+		must(t, n.Kill())
+	}
+	startAll(nodes, "--join", foreign.gossip)
+	expectServing(nodes...)
+	nodes[1].awaitLog("belongs to another cluster")
+	foreign.await("Topics:      0", "status", "--check")
+}
+
+func TestRemovedNodeSaysSo(t *testing.T) {
+	t.Parallel()
+	nodes := newCluster(t)
+	removed := newNode(t, 4, "--join", nodes[0].gossip).start()
+	if strings.Contains(removed.LogTail(1000), "was removed") {
+		t.Error("a new node says that it was removed")
+	}
+	removed.stop()
+	nodes[0].await("", "cluster", "remove", "4", "--yes")
+	removed.start().awaitLog("was removed from the cluster")
+	nodes[0].await("", "status", "--check")
+}
+
+func TestReplacedDirectoryStopsTheNode(t *testing.T) {
+	t.Parallel()
+	for _, part := range []string{"", "log"} {
+		n := newNode(t, 0).start()
+		n.admin("bill\n", "produce", "bills")
+		volume := n.stop().dir
+		n.dir = t.TempDir()
+		n.start()
+		// A rename has the effect of a mount, and needs no privileges.
+		must(t, os.Rename(filepath.Join(n.dir, part), filepath.Join(t.TempDir(), "hidden")))
+		must(t, os.Rename(filepath.Join(volume, part), filepath.Join(n.dir, part)))
+		_, _ = n.try("other\n", "produce", "bills", "--timeout", "1s") // the node may already be gone
+		n.awaitFailure("has been replaced", "wait for the mount")
+
+		must(t, os.Rename(filepath.Join(n.dir, part), filepath.Join(volume, part)))
+		n.dir = volume
+		if got := n.start().admin("", "consume", "bills"); got != "bill\n" {
+			t.Errorf("the volume has %q", got)
+		}
+	}
+}
