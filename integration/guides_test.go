@@ -25,9 +25,10 @@ type guide struct {
 }
 
 const (
-	oneNode    = "chronik serve"
-	threeNodes = "node 1; node 2; node 3; healthy"
-	errorLogs  = `chronik topic create logs -c search.enable=true; printf '{"level":"%s"}\n' error info error | chronik produce logs`
+	oneNode      = "chronik serve"
+	threeNodes   = "node 1; node 2; node 3; healthy"
+	thirdIsEmpty = `eventually prints '^3\*\? .* 0  *0  *yes' chronik cluster brokers`
+	errorLogs    = `chronik topic create logs -c search.enable=true; printf '{"level":"%s"}\n' error info error | chronik produce logs`
 )
 
 var guides = map[string]guide{
@@ -36,7 +37,7 @@ var guides = map[string]guide{
 		// The node of the Compose file runs without a container, and 127.0.0.2 stands for the container's name.
 		check: `mapfile -t flags < <(sed -n 's/^      - --/--/p' docs/start/docker.md | sed 's,=/data,=data,; s,=chronik:,=127.0.0.2:,')
 			chronik serve "${flags[@]}"
-			chronik topic create greetings --if-not-exists --bootstrap-server=127.0.0.2:9094
+			eventually chronik topic create greetings --if-not-exists --bootstrap-server=127.0.0.2:9094
 			echo hello | kcat -P -b 127.0.0.2:9094 -t greetings
 			kcat -L -b 127.0.0.2:9094 | grep 'at 127.0.0.2:9094'
 			kcat -L -b 127.0.0.1:9092 | grep 'at 127.0.0.1:9092'
@@ -57,7 +58,7 @@ var guides = map[string]guide{
 	"develop/schemas.md": {setup: oneNode, check: "if echo plain | chronik produce payments; then exit 1; fi"},
 	"develop/transactions.md": {
 		setup: oneNode,
-		before: map[string]string{"txn abort": `chronik consume invoices | grep 'invoice 17'
+		before: map[string]string{"txn abort": `eventually prints 'invoice 17' chronik consume invoices
 			{ echo init p; echo write p unfinished invoices; exec sleep 100; } |
 				python "$CLIENTS"/transactor_confluent.py 127.0.0.1:9092 billing-1 &
 			eventually prints Ongoing chronik txn list`},
@@ -93,13 +94,14 @@ var guides = map[string]guide{
 			// A reassignment to a node that is down stays in progress.
 			"--cancel":       "healthy; chronik cluster reassign orders:7 --replicas 1,2,3 --wait; stop 4; chronik cluster reassign orders:7 --replicas 1,2,4",
 			"cluster drain":  "node 4; healthy",
-			"cluster remove": `eventually prints '^3\*\? .* 0  *0  *yes' chronik cluster brokers`,
+			"cluster remove": thirdIsEmpty,
 		},
 		check: "brokers 3",
 	},
 	"operate/recovery.md": {
 		setup:   threeNodes + "; chronik topic create orders --partitions 3; node 4; eventually brokers 4; healthy; stop 3",
 		replace: []string{"TOPIC", "orders"},
+		before:  map[string]string{"cluster remove": thirdIsEmpty},
 		check:   "brokers 3",
 	},
 	"operate/monitoring.md": {setup: threeNodes, check: "chronik log level --broker 2 | grep -i 'groups.*debug'"},
