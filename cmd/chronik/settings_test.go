@@ -2,12 +2,14 @@ package main
 
 import (
 	"bytes"
+	"encoding/json"
 	"fmt"
 	"io"
 	"log/slog"
 	"os"
 	"path/filepath"
 	"reflect"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -167,6 +169,42 @@ func TestSettingsMergeByKey(t *testing.T) {
 	}
 	if strings.Count(log, "overrides another") != 6 || strings.Contains(log, "secret") || strings.Contains(log, "c2Vj") {
 		t.Errorf("the log has\n%s", log)
+	}
+}
+
+// TestShippedFilesKeepAConfigFile gives a config file to the command lines and variables that we ship.
+func TestShippedFilesKeepAConfigFile(t *testing.T) {
+	read := func(name string) string {
+		text, err := os.ReadFile(filepath.Join("../..", name))
+		must(t, err)
+		return string(text)
+	}
+	for name, want := range map[string]string{
+		"deploy/compose/docker-compose.yml":       "default.replication.factor:3",
+		"deploy/kubernetes/base/statefulset.yaml": "default.replication.factor:3",
+		"Dockerfile":                  "0.0.0.0:6092",
+		"deploy/systemd/chronik.yaml": "/var/lib/chronik",
+	} {
+		text := read(name)
+		s := startup{files: []string{"kafka-auth: required\nset: {log.retention.hours: 8760}\n"}, variables: map[string]string{}}
+		for _, m := range regexp.MustCompile(`(?m)(CHRONIK_\w+)(?::|, value:) "?([^"}\n]+)`).FindAllStringSubmatch(text, -1) {
+			s.variables[m[1]] = m[2]
+		}
+		for _, m := range regexp.MustCompile(`(?m)^ +- (--\S+)`).FindAllStringSubmatch(text, -1) {
+			s.args = append(s.args, m[1])
+		}
+		if _, command, found := strings.Cut(text, "\nCMD "); found {
+			must(t, json.Unmarshal([]byte(command), &s.args))
+			s.args = s.args[1:]
+		}
+		if strings.Contains(name, "systemd") {
+			s.files = append(s.files, text)
+		}
+		c, _, err := s.parse(t)
+		must(t, err)
+		if c.KafkaAuth != "required" || c.Set["log.retention.hours"] != "8760" || !strings.Contains(fmt.Sprint(*c), want) {
+			t.Errorf("%s: %+v", name, c)
+		}
 	}
 }
 
