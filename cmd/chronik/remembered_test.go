@@ -64,13 +64,17 @@ func (s startup) restart(t *testing.T, dir string) (values map[string]string, lo
 func withArgs(args ...string) startup { return startup{args: args} }
 
 func TestOnlyAnExplicitValueLowersAProtection(t *testing.T) {
+	manual, err := os.ReadFile("../../docs/reference/configuration.md")
+	must(t, err)
+	_, section, _ := strings.Cut(string(manual), "## Settings that a node remembers")
+	section, _, _ = strings.Cut(section, "\n## ")
 	for _, p := range config.Protections {
 		if p.Name == config.HTTPAuth { // it follows from the others
 			continue
 		}
 		values, listed := protectiveValues[p.Name]
-		if !listed {
-			t.Fatalf("add %s to protectiveValues", p.Name)
+		if !listed || !strings.Contains(section, "`"+p.Name+"`") {
+			t.Fatalf("add %s to protectiveValues and to the manual", p.Name)
 		}
 		safe, lower := values[0], values[1]
 		flag, prefix := p.Name, ""
