@@ -8,7 +8,7 @@
 //	leader.go     what the leader of a partition uploads and commits
 //	discover.go   its first look into the store, and the one after a rollback
 //	shared.go     the proofs that a node and its followers see the cluster's store
-//	inspect.go    finds and records lost objects; repair.go uploads them again
+//	inspect.go    finds and records lost objects; repair.go uploads them again, and repair_list.go rebuilds lists
 //	retention.go  retention.* of a whole partition
 //	read.go       reads by offset; times.go has those by timestamp
 //	index.go      the chunks of search indexes
