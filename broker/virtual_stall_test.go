@@ -1,23 +1,21 @@
 package broker
 
 import (
-	"context"
 	"fmt"
-	"maps"
-	"math/rand/v2"
-	"slices"
 	"sync"
 	"testing"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
-const longestStall = 3 * time.Second
+const (
+	longestRejection = 2 * time.Second // a session of 1.2 s, which begins when a controller has given up its lease
+	longestFailover  = 3 * time.Second // this includes Raft's elections, whose timeouts are random
+)
 
 // keyAt returns a group or transactional id that a node coordinates.
 func (c *virtualCluster) keyAt(node int32) string {
@@ -34,75 +32,81 @@ func (c *virtualCluster) keyAt(node int32) string {
 	return key
 }
 
-// longestGap calls try every 50 ms for a period, and returns the longest time without a success.
-func longestGap(period time.Duration, try func(context.Context) bool) (longest time.Duration) {
-	ctx, cancel := context.WithTimeout(context.Background(), period)
-	defer cancel()
-	for last := time.Now(); ctx.Err() == nil; time.Sleep(50 * time.Millisecond) {
-		ok := try(ctx)
-		longest = max(longest, time.Since(last))
-		if ok {
-			last = time.Now()
-		}
-	}
-	return longest
-}
-
-// TestVirtualClientsLeaveAPartitionedBroker uses franz-go's defaults, with which a fetch waits for 5 s. Clients can
-// still reach the broker. It checks the median of three runs, because Raft's timeouts and the client's backoff are
-// random. A run takes a little longer if the client asks the partitioned broker for metadata three times in a row.
+// TestVirtualClientsLeaveAPartitionedBroker checks what a client needs to leave a broker that it can still reach. The broker must
+// end the requests that wait there, and the other brokers must name new leaders and coordinators. How soon a client acts on
+// that depends on its random choice of a broker for metadata, which `make bench-stalls` measures.
 func TestVirtualClientsLeaveAPartitionedBroker(t *testing.T) {
 	for _, victim := range []struct{ controller, coordinator bool }{{false, true}, {true, true}, {true, false}} {
 		t.Run(fmt.Sprintf("%+v", victim), func(t *testing.T) {
-			for good, bad := 0, 0; good < 2; {
-				var stalls map[string]time.Duration
-				virtually(t, func(t *testing.T, c *virtualCluster) { stalls = c.stalls(victim.controller, victim.coordinator) })
-				t.Log(stalls)
-				if slices.Max(slices.Collect(maps.Values(stalls))) <= longestStall {
-					good++
-				} else if bad++; bad == 2 {
-					t.Fatalf("the median stall is above %v", longestStall)
-				}
-			}
+			virtually(t, func(t *testing.T, c *virtualCluster) { c.checkLeaving(victim.controller, victim.coordinator) })
 		})
 	}
 }
 
-// stalls partitions the leader of a topic from the other nodes. It returns how long clients wait.
-func (c *virtualCluster) stalls(isController, isCoordinator bool) map[string]time.Duration {
+// checkLeaving partitions the leader of a topic from the other nodes.
+func (c *virtualCluster) checkLeaving(isController, isCoordinator bool) {
 	cut := c.controller()
 	if !isController {
 		cut = cut%3 + 1
 	}
-	group := c.keyAt(map[bool]int32{true: cut, false: cut%3 + 1}[isCoordinator])
+	other := cut%3 + 1
+	group := c.keyAt(map[bool]int32{true: cut, false: other}[isCoordinator])
 	c.create("u", cut)
-	// franz-go seeds its choice of brokers from the clock, and every run starts at the same virtual time. Without this
-	// pause, the runs of a median would repeat each other's choices.
-	time.Sleep(rand.N(time.Millisecond))
-	resets := kgo.AlwaysRetryEOF() // the default for a reset, which the virtual network delivers as an EOF
-	producer, consumer := c.kafka(resets), c.kafka(resets, kgo.ConsumerGroup(group), kgo.ConsumeTopics("u"))
-	defer producer.Close()
-	defer consumer.Close()
-	record := func() *kgo.Record { return &kgo.Record{Topic: "u"} }
-	if err := producer.ProduceSync(c.t.Context(), record()).FirstErr(); err != nil {
-		c.t.Fatal(err)
+	commit := func(to int32) error {
+		req := &kmsg.OffsetCommitRequest{Group: group, Generation: -1, Topics: []kmsg.OffsetCommitRequestTopic{
+			{Topic: "u", Partitions: []kmsg.OffsetCommitRequestTopicPartition{{LeaderEpoch: -1}}},
+		}}
+		resp, err := c.ask(to, req, 8, time.Minute)
+		if err != nil {
+			return err
+		}
+		return kerr.ErrorForCode(resp.(*kmsg.OffsetCommitResponse).Topics[0].Partitions[0].ErrorCode)
 	}
-	first := consumer.PollFetches(c.t.Context()).Records()[0]
-	time.Sleep(6 * time.Second) // franz-go refreshes its metadata at most every 5 s
 
-	var clients sync.WaitGroup
-	var produce, fetch, commit time.Duration
-	measure := func(gap *time.Duration, try func(context.Context) bool) {
-		clients.Go(func() { *gap = longestGap(7*time.Second, try) })
-	}
-	measure(&produce, func(ctx context.Context) bool { return producer.ProduceSync(ctx, record()).FirstErr() == nil })
-	measure(&fetch, func(ctx context.Context) bool { return consumer.PollFetches(ctx).NumRecords() > 0 })
-	measure(&commit, func(ctx context.Context) bool { return consumer.CommitRecords(ctx, first) == nil })
-	time.Sleep(time.Second)
+	var requests sync.WaitGroup
 	c.cutOff(c.node(cut), true, true)
-	clients.Wait()
+	began := time.Now()
+	within := func(limit time.Duration, what string, done func() bool) {
+		requests.Go(func() {
+			for !done() && time.Since(began) <= limit {
+				time.Sleep(10 * time.Millisecond)
+			}
+			if took := time.Since(began); took > limit {
+				c.t.Errorf("%s after %v, want at most %v", what, took, limit)
+			}
+		})
+	}
+	within(longestRejection, "a produce request is rejected", func() bool {
+		_, err := c.produce(cut, "u", nil, time.Minute, "lost")
+		return err != nil
+	})
+	within(longestRejection, "a waiting fetch is rejected", func() bool {
+		req := fetchRequest("u", [16]byte{}, 0, 0)
+		req.MaxWaitMillis = 5000 // franz-go's default
+		resp, err := c.ask(cut, req, 12, time.Minute)
+		return err != nil || resp.(*kmsg.FetchResponse).Topics[0].Partitions[0].ErrorCode != 0
+	})
+	if isCoordinator {
+		within(longestRejection, "a commit is rejected", func() bool { return commit(cut) != nil })
+	}
+	within(longestFailover, "another broker names a new leader", func() bool {
+		resp, err := c.ask(other, &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: new("u")}}}, 9, time.Minute)
+		if err != nil {
+			return false
+		}
+		leader := resp.(*kmsg.MetadataResponse).Topics[0].Partitions[0].Leader
+		return leader >= 0 && leader != cut
+	})
+	within(longestFailover, "another broker names a coordinator that commits", func() bool {
+		resp, err := c.ask(other, &kmsg.FindCoordinatorRequest{CoordinatorKey: group}, 2, time.Minute)
+		if err != nil {
+			return false
+		}
+		found := resp.(*kmsg.FindCoordinatorResponse)
+		return found.ErrorCode == 0 && found.NodeID != cut && commit(found.NodeID) == nil
+	})
+	requests.Wait()
 	c.net.heal()
-	return map[string]time.Duration{"produce": produce, "fetch": fetch, "commit": commit}
 }
 
 // TestVirtualPartitionedCoordinator sends each request that needs a coordinator just after the partition, when it has
