@@ -12,6 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/chronik-stream/chronik/internal/offsetreset"
 )
 
 type groupResetCmd struct {
@@ -191,8 +193,8 @@ func (c *groupResetCmd) shifted(a *app, old kadm.OffsetResponses, resolve func(s
 			a.note("warning", fmt.Sprintf("%s:%d has no committed offset, and is left as it is", end.Topic, end.Partition))
 			continue
 		}
-		at += min(*c.ShiftBy, end.At-at) // which cannot overflow
-		offsets.AddOffset(end.Topic, end.Partition, max(at, starts[end.Topic][end.Partition].At), -1)
+		log := offsetreset.Log{Start: starts[end.Topic][end.Partition].At, End: end.At}
+		offsets.AddOffset(end.Topic, end.Partition, log.Shift(at, *c.ShiftBy), -1)
 	}
 	return offsets, nil
 }

@@ -8,6 +8,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/chronik-stream/chronik/internal/offsetreset"
 )
 
 type topicDeleteRecordsCmd struct {
@@ -107,7 +109,7 @@ func resolvePlace(ctx context.Context, a *app, adm *kadm.Client, q placeRequest)
 		}
 		furthest = max(furthest, o.Offset)
 		if to.offset >= 0 {
-			o.Offset = min(max(to.offset, starts[q.topic][p].Offset), o.Offset)
+			o.Offset = offsetreset.Log{Start: starts[q.topic][p].Offset, End: o.Offset}.Nearest(to.offset)
 		}
 		offsets.AddOffset(q.topic, p, o.Offset, -1)
 	}

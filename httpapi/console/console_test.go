@@ -55,7 +55,7 @@ func TestResetStaysWithinTheLog(t *testing.T) {
 		{"latest", 0, 3, 0, 100, 90}, // deleted records are not skipped
 		{"offset", 500, 50, 0, 100, 50},
 		{"shift", math.MaxInt64, 50, 0, 100, 50},
-		{"shift", -5, math.MaxInt64, 0, 95, -5},
+		{"shift", -5, math.MaxInt64, 0, 100, 0}, // as in Kafka, a shift counts from the committed offset
 		{"time", 0, 50, 20, 20, -30},
 		{"time", 0, 50, -1, 90, 40},
 	} {

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-stream/chronik/auth"
+	"github.com/chronik-stream/chronik/internal/offsetreset"
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
@@ -84,22 +85,22 @@ func (c *Console) previewReset(ctx context.Context, q *request) (any, error) {
 
 // move keeps the target within the log. atTime is -1 if the partition has no record from that time on.
 func (r *resetQuestion) move(partition int32, from, atTime int64, f figures) move {
-	within := func(offset int64) int64 { return min(max(offset, f.Start), f.End) }
+	log := offsetreset.Log{Start: f.Start, End: f.End}
 	m := move{Partition: partition, From: from, To: f.End}
 	switch {
 	case r.To == "earliest":
 		m.To = f.Start
 	case r.To == "offset":
-		m.To = within(r.Value)
+		m.To = log.Nearest(r.Value)
 	case r.To == "shift":
-		m.To = within(within(from) + min(max(r.Value, -f.End), f.End)) // bounded, so that the sum cannot overflow
+		m.To = log.Shift(from, r.Value)
 	case r.To == "time" && atTime >= 0:
-		m.To = within(atTime)
+		m.To = log.Nearest(atTime)
 	case r.To == "time":
 		m.To = f.Stable // an open transaction may yet commit records from that time on
 	}
 	if from >= 0 {
-		m.Records = new(m.To - within(from))
+		m.Records = new(m.To - log.Nearest(from))
 	}
 	return m
 }
