@@ -6,18 +6,19 @@ import (
 	"slices"
 
 	"github.com/chronik-stream/chronik/index/follow"
-	"github.com/chronik-stream/chronik/index/schema"
 )
 
 // commitReport is a report with the commit points of the node's replicas, and askingCommits the request for it.
-// Earlier releases reject the request.
+// Releases before 0.3 reject the request, so their nodes count as having no indexes.
 type (
 	commitReport struct {
 		report
 		Commits []follow.Commit
 	}
-	askingCommits struct{ asking }
+	askingCommits struct{}
 )
+
+func (*askingCommits) code(*coder) {}
 
 func (r *commitReport) code(c *coder) {
 	r.report.code(c)
@@ -32,41 +33,24 @@ func (r *commitReport) code(c *coder) {
 	}
 }
 
-// reportsCommits is listed under sureNode by the nodes that support askingCommits.
-const reportsCommits = "commits"
-
-// reportsCommits reports whether the node runs a release after 0.2.
-func (k *knowledge) reportsCommits() bool {
-	return slices.Contains(k.learned[sureNode], schema.Field{Path: reportsCommits})
-}
-
 func (s *Searcher) commitsHere(context.Context, *askingCommits) (*commitReport, error) {
 	return &commitReport{*s.report(), s.o.Keeper.Commits()}, nil
 }
 
-// askReport asks a node for its report, in the form that its release understands.
 func (s *Searcher) askReport(ctx context.Context, node int32) (*commitReport, error) {
-	full, err := ask[commitReport](ctx, s, node, &askingCommits{})
-	if err == nil || ctx.Err() != nil {
-		return full, err
-	}
-	plain, err := ask[report](ctx, s, node, &asking{})
-	if err != nil {
-		return nil, err
-	}
-	return &commitReport{report: *plain}, nil
+	return ask[commitReport](ctx, s, node, &askingCommits{})
 }
 
 // commits returns what the in-sync replicas of a partition last reported.
 func (s *Searcher) commits(t *Topic, partition int32) (commits []follow.Commit) {
-	id, p := follow.ID{Topic: t.ID, Partition: partition}, t.Partitions[partition]
-	for _, node := range p.ISR {
+	id := follow.ID{Topic: t.ID, Partition: partition}
+	for _, node := range t.Partitions[partition].ISR {
 		var c follow.Commit
 		var ok bool
 		if node == s.o.Cluster.NodeID() {
 			c, ok = s.o.Keeper.Commit(id)
 		} else if k := s.peers.of(node); k != nil {
-			c, ok = k.commit(id, node == p.Leader)
+			c, ok = k.commits[id]
 		}
 		if ok {
 			commits = append(commits, c)
@@ -75,28 +59,15 @@ func (s *Searcher) commits(t *Topic, partition int32) (commits []follow.Commit) 
 	return commits
 }
 
-// commit returns the commit point that a node reported. A node of an earlier release reports only a high watermark.
-// That counts as confirmed if the node leads, or no search could wait for one during a rolling upgrade.
-func (k *knowledge) commit(id follow.ID, leads bool) (follow.Commit, bool) {
-	if k.reportsCommits() {
-		c, ok := k.commits[id]
-		return c, ok
-	}
-	status, ok := k.shards[id]
-	return follow.Commit{ID: id, LeaderEpoch: unknownEpoch, LastStable: status.HighWatermark, Confirmed: leads}, ok
-}
-
-const unknownEpoch = -1
-
 // committed returns the highest offset that any replica knows to be committed. It is confirmed if nothing above it was
 // acknowledged, which holds if a leader reports that and no replica has seen a later leader epoch.
 func committed(commits []follow.Commit) (offset int64, confirmed bool) {
-	latest := int32(unknownEpoch)
+	latest := int32(-1)
 	for _, c := range commits {
 		offset, latest = max(offset, c.LastStable), max(latest, c.LeaderEpoch)
 	}
 	return offset, slices.ContainsFunc(commits, func(c follow.Commit) bool {
-		return c.Confirmed && (c.LeaderEpoch == latest || c.LeaderEpoch == unknownEpoch)
+		return c.Confirmed && c.LeaderEpoch == latest
 	})
 }
 

@@ -1,8 +1,10 @@
 package index
 
 import (
+	"context"
+	"errors"
 	"net/url"
-	"strings"
+	"slices"
 	"testing"
 	"time"
 
@@ -27,11 +29,10 @@ func TestCommittedNeedsTheLatestLeader(t *testing.T) {
 		offset    int64
 		confirmed bool
 	}{
-		"no report":                    {nil, 0, false},
-		"followers only":               {[]follow.Commit{other(3, 10), other(3, 20)}, 20, false},
-		"leader":                       {[]follow.Commit{other(3, 10), leader(3, 60)}, 60, true},
-		"deposed leader":               {[]follow.Commit{leader(3, 10), other(4, 20)}, 20, false},
-		"leader of an earlier release": {[]follow.Commit{leader(unknownEpoch, 60), other(4, 20)}, 60, true},
+		"no report":      {nil, 0, false},
+		"followers only": {[]follow.Commit{other(3, 10), other(3, 20)}, 20, false},
+		"leader":         {[]follow.Commit{other(3, 10), leader(3, 60)}, 60, true},
+		"deposed leader": {[]follow.Commit{leader(3, 10), other(4, 20)}, 20, false},
 	} {
 		if offset, confirmed := committed(c.commits); offset != c.offset || confirmed != c.confirmed {
 			t.Errorf("%s: committed = %d, %t; want %d, %t", name, offset, confirmed, c.offset, c.confirmed)
@@ -95,69 +96,32 @@ func TestUnconfirmedHighWatermark(t *testing.T) {
 	}
 }
 
-func TestEarlierReleaseLacksUnnamedFields(t *testing.T) {
+// Releases before 0.3 can miss records without a warning, so searches neither go to their nodes nor come from them.
+func TestReleasesBeforeCommitReportsAreRejected(t *testing.T) {
 	w := newWorld(t, 2)
-	topic := w.topic("logs", "_value:text,level:keyword,*", []int32{2})
+	topic := w.topic("logs", "level:keyword", []int32{2})
 	w.append(topic, 0, lines(0, 10)...)
 	w.indexed()
-	s := w.nodes[1].searcher
-	s.peers.mu.Lock()
-	s.peers.known[2] = &knowledge{ // as release bf47705 reports; newer than any poll
-		asked: time.Now().Add(time.Hour), shards: map[follow.ID]follow.Status{{Topic: topic.ID}: {IndexedTo: 10}},
-	}
-	s.peers.mu.Unlock()
-	for body, partial := range map[string]bool{
-		`{}`:                                         false,
-		`{"query":{"term":{"level":"info"}}}`:        false,
-		`{"query":{"term":{"user":"ann"}}}`:          true,
-		`{"query":{"exists":{"field":"user"}}}`:      true,
-		`{"sort":[{"ms":{"unmapped_type":"long"}}]}`: true,
-		`{"aggs":{"a":{"terms":{"field":"user"}}}}`:  true,
-	} {
-		if a := w.nodes[1].search(body); a.Partial() != partial {
-			t.Errorf("%s: partial = %t, want %t: %+v", body, a.Partial(), partial, a.Shards)
+	w.breakNetwork(func(_ context.Context, _, _ int32, body []byte) error {
+		if body[1] == kindOf(&askingCommits{}) {
+			return errMessage
 		}
+		t.Errorf("a node that rejects the request for its report got request %d", body[1])
+		return nil
+	})
+	if a := w.nodes[1].search(`{}`); !a.Partial() || a.Total != 0 {
+		t.Errorf("%d hits from %+v; want an incomplete result", a.Total, a.Shards)
+	}
+	const plainReport = 1
+	if _, err := w.nodes[2].searcher.Serve(t.Context(), []byte{wireVersion, plainReport}); !errors.Is(err, errMessage) {
+		t.Errorf("the request of release 0.2 for a report: %v; want %v", err, errMessage)
 	}
 }
 
-// Release 0.1 does not check phrases on texts without positions, so its hits must not be shown.
-func TestEarlierReleaseIsNotAskedForPhrases(t *testing.T) {
-	w := newWorld(t, 2)
-	topic := w.topic("logs", "_value:text", []int32{2})
-	w.append(topic, 0, lines(0, 10)...)
-	w.indexed()
-	s := w.nodes[1].searcher
-	s.peers.mu.Lock()
-	s.peers.known[2] = &knowledge{
-		asked: time.Now().Add(time.Hour), shards: map[follow.ID]follow.Status{{Topic: topic.ID}: {IndexedTo: 10}},
-	}
-	s.peers.mu.Unlock()
-	a := w.nodes[1].search(`{"query":{"match_phrase":{"_value":"level info"}}}`)
-	if !a.Partial() || len(a.Hits) > 0 || !strings.Contains(a.Shards[0].Failure, "release 0.1") {
-		t.Errorf("%d hits from %+v", len(a.Hits), a.Shards)
-	}
-}
-
-// Release 0.2 indexes unmapped fields, but not all their values.
-func TestPreviousReleaseMayMissUnmappedValues(t *testing.T) {
-	w := newWorld(t, 2)
-	topic := w.topic("logs", "_value:text,level:keyword,*", []int32{2})
-	w.append(topic, 0, lines(0, 10)...)
-	w.indexed()
-	s := w.nodes[1].searcher
-	s.peers.mu.Lock()
-	s.peers.known[2] = &knowledge{
-		asked: time.Now().Add(time.Hour), shards: map[follow.ID]follow.Status{{Topic: topic.ID}: {IndexedTo: 10}},
-		learned: map[uuid.ID][]schema.Field{sureNode: {{Path: "yes"}}},
-	}
-	s.peers.mu.Unlock()
-	for body, partial := range map[string]bool{
-		`{"query":{"term":{"level":"info"}}}`:          false,
-		`{"query":{"term":{"n":7}}}`:                   true,
-		`{"query":{"range":{"@timestamp":{"gte":0}}}}`: true,
-	} {
-		if a := w.nodes[1].search(body); a.Partial() != partial {
-			t.Errorf("%s: partial = %t, want %t: %+v", body, a.Partial(), partial, a.Shards)
-		}
+func TestReportHasTheFlagsThatEarlierReleasesRead(t *testing.T) {
+	learned := newWorld(t, 1).nodes[1].searcher.report().Learned
+	want := []schema.Field{{Path: "yes"}, {Path: "commits"}}
+	if len(learned) != 1 || learned[0].Topic != (uuid.ID{}) || !slices.Equal(learned[0].Fields, want) {
+		t.Errorf("the report lists %+v; want %+v under the zero ID", learned, want)
 	}
 }

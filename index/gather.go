@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"sync"
 	"time"
@@ -231,49 +230,25 @@ func (g *gathering) aim() (all bool) {
 				continue
 			}
 			one := &target{topic: t, id: follow.ID{Topic: t.ID, Partition: partition}, node: noNode}
-			replicas := g.s.replicas(t, partition)
 			need, known := g.needs[one.id]
 			if !known {
 				commits := func() []follow.Commit { return g.s.commits(t, partition) }
 				need, known = needed(g.search, t.Name, partition, commits)
 			}
 			one.need, one.unconfirmed = need, !known
-			failure := "no replica that is in sync has an index of it"
-			for j := range replicas {
-				r := &replicas[j]
-				r.outdated = g.outdated(t, r.node)
-				if plan := g.plans[t.Name]; plan != nil && plan.NeedsVerify() && g.s.peers.of(r.node).earlier() {
-					// Such a node returns hits that it has not checked against their records.
-					r.known, failure = false, fmt.Sprintf("node %d runs release 0.1, which cannot serve this search; upgrade it", r.node)
-				}
-			}
 			c := choice{
 				self: g.s.o.Cluster.NodeID(), id: one.id, need: one.need, preference: g.search.Options.Preference,
 				latest: t.Config.Start == schema.StartLatest,
 			}
-			one.replicas = c.order(replicas)
+			one.replicas = c.order(g.s.replicas(t, partition))
 			if !one.next() {
-				one.finished, all = finished{Absent: true, Failure: failure}, false
+				one.finished = finished{Absent: true, Failure: "no replica that is in sync has an index of it"}
+				all = false
 			}
 			g.targets = append(g.targets, one)
 		}
 	}
 	return all
-}
-
-// outdated reports whether a node runs an earlier release that could silently miss records for this search. Those
-// releases index a limited number of unmapped fields, and the first KiB of each. They round large integers, take a
-// field's type from its first value, and do not read every @timestamp as a date.
-func (g *gathering) outdated(t *Topic, node int32) bool {
-	k, plan := g.s.peers.of(node), g.plans[t.Name]
-	if plan == nil || k == nil || k.shards == nil || k.reportsCommits() {
-		return false
-	}
-	made := schema.PreviousMapping(t.Config)
-	if k.earlier() {
-		made = schema.EarlierMapping(t.Config)
-	}
-	return !plan.Reads(made.With(k.learned[t.ID])) || len(plan.DynamicFields()) > 0 || plan.UsesEventTime()
 }
 
 // wanted reports whether a search includes a partition.
@@ -424,8 +399,6 @@ func (g *gathering) ask(ctx context.Context, e *errand, q *question) (*finding, 
 			p.fail("offsets from %d on are not indexed yet, and were waited for up to %d", p.End, t.need-1)
 		case t.unconfirmed:
 			p.fail("no leader has confirmed the high watermark, so records from offset %d on may be missing", p.End)
-		case p.End > 0 && g.outdated(t.topic, e.node):
-			p.fail("node %d runs an earlier release, whose index lacks what this search needs; upgrade it", e.node)
 		}
 	}
 	return f, nil

@@ -64,7 +64,7 @@ func codeFields(c *coder, fields *[]schema.Field) {
 		c.string(&f.Path)
 		c.byte((*byte)(&f.Kind))
 		c.string(&f.Analyzer)
-		c.bool(&f.Mixed) // release 0.2 has Positions here, which no learned field has and which it ignores in one
+		c.bool(&f.Mixed)
 	})
 }
 
@@ -118,11 +118,6 @@ func (f *finding) codeResult(c *coder) {
 	c.bytes(&f.Found)
 	c.bool(&f.TimedOut)
 }
-
-// asking is the request for a report.
-type asking struct{}
-
-func (*asking) code(*coder) {}
 
 // report is the status of a node's indexes.
 type report struct {

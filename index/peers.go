@@ -3,7 +3,6 @@ package index
 import (
 	"context"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -149,14 +148,7 @@ func (k *knowledge) take(r *commitReport) {
 	}
 	k.learned = make(map[uuid.ID][]schema.Field, len(r.Learned))
 	for _, l := range r.Learned {
-		k.learned[l.Topic] = received(l.Fields)
-	}
-	if !k.reportsCommits() { // it runs an earlier release
-		for topic, fields := range k.learned {
-			if topic != sureNode {
-				k.learned[topic] = schema.Uncertain(fields)
-			}
-		}
+		k.learned[l.Topic] = l.Fields
 	}
 }
 
@@ -174,24 +166,13 @@ func (s *Searcher) report() *report {
 	for topic, fields := range learned {
 		r.Learned = append(r.Learned, learnedFields{topic, fields})
 	}
-	r.Learned = append(r.Learned, learnedFields{sureNode, []schema.Field{{Path: "yes"}, {Path: reportsCommits}}})
+	r.Learned = append(r.Learned, featureFlags)
 	return r
 }
 
-// sureNode is a fake topic ID that carries a node's feature flags in a report: the node returns only hits that its
-// records confirm, and accepts positions in search_after. The previous release does not send it, and its reports have
-// no other field for such flags.
-var sureNode uuid.ID
-
-// current reports whether all nodes that may serve topics report sureNode.
-func (s *Searcher) current(topics []*Topic) bool {
-	return !slices.ContainsFunc(s.others(topics), func(node int32) bool {
-		return s.peers.of(node).earlier()
-	})
-}
-
-// earlier reports whether the node is known to run a release without sureNode. k may be nil.
-func (k *knowledge) earlier() bool { return k != nil && k.shards != nil && k.learned[sureNode] == nil }
+// featureFlags ends every report, as the fields of a topic whose ID is zero. Nodes of releases 0.3 and 0.4 take a peer
+// that lacks them for one of 0.1 or 0.2, and mark its results as incomplete. This release does not read them.
+var featureFlags = learnedFields{Fields: []schema.Field{{Path: "yes"}, {Path: "commits"}}}
 
 // taught returns the fields that a shard has learned from records.
 func taught(shard *follow.Shard) []schema.Field {
@@ -210,18 +191,4 @@ func union(fields, more []schema.Field) []schema.Field {
 		return fields
 	}
 	return schema.Union(fields, more)
-}
-
-// received normalizes a peer's learned fields. Earlier releases send them in any order, and send a boolean without the
-// Analyzer that distinguishes it from a mapped field.
-func received(fields []schema.Field) []schema.Field {
-	byPath := func(a, b schema.Field) int { return strings.Compare(a.Path, b.Path) }
-	earlier := func(f schema.Field) bool { return f.Kind != 0 && f.Analyzer == "" && !f.IsHeader() }
-	if slices.ContainsFunc(fields, earlier) {
-		fields = schema.Uncertain(fields)
-	}
-	if slices.IsSortedFunc(fields, byPath) {
-		return fields
-	}
-	return slices.SortedFunc(slices.Values(fields), byPath)
 }

@@ -21,8 +21,6 @@ type replica struct {
 	node  int32
 	known bool // the node reported that it has an index
 	slow  bool // the node has recently delayed a search
-
-	outdated bool // see gathering.outdated
 	follow.Status
 }
 
@@ -37,7 +35,6 @@ type choice struct {
 
 // order sorts replicas, best first, and drops those without an index. The criteria are, in this order:
 //
-//	runs a release that can answer the search
 //	has everything below need
 //	will have it: a leader that has stopped indexing never will
 //	has no gaps, and not much to catch up with
@@ -53,7 +50,6 @@ func (c *choice) order(replicas []replica) []replica {
 	replicas = slices.DeleteFunc(replicas, func(r replica) bool { return !r.known })
 	slices.SortFunc(replicas, func(a, b replica) int {
 		by := cmp.Or(
-			trueFirst(!a.outdated, !b.outdated),
 			trueFirst(a.has(c.need), b.has(c.need)),
 			trueFirst(a.has(c.need) || a.Active, b.has(c.need) || b.Active),
 			trueFirst(a.whole(), b.whole()),

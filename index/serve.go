@@ -17,9 +17,9 @@ const MaxMessage = 4 << 20
 const wireVersion = 1
 
 // questions has one row for each request type. A row's index is the second byte of the message, so never move a row,
-// and add new ones at the end.
+// and add new ones at the end. Row 1 stays empty. It is how releases before 0.3 ask for a report, and without a report
+// they send this node no searches.
 var questions = []askable{
-	1: asked(func(s *Searcher, _ context.Context, _ *asking) (*report, error) { return s.report(), nil }),
 	2: asked(func(s *Searcher, ctx context.Context, q *waiting) (*waited, error) { return s.waitHere(ctx, q), nil }),
 	3: asked[question]((*Searcher).searchHere),
 	4: asked[reading]((*Searcher).readHere),
@@ -87,7 +87,7 @@ func (s *Searcher) Serve(ctx context.Context, body []byte) ([]byte, error) {
 		return nil, errMessage
 	}
 	kind := int(body[1])
-	if kind == 0 || kind >= len(questions) {
+	if kind >= len(questions) || questions[kind].empty == nil {
 		return nil, errMessage
 	}
 	q := questions[kind].empty()

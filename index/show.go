@@ -173,7 +173,7 @@ func (g *gathering) page(ctx context.Context, s *dsl.Search, hits []exec.Hit) (s
 
 // tied reports whether records may have equal sort keys. In that case each record's position is appended to its sort
 // values, as Elasticsearch does for a point in time, so that passing them as search_after gives the next page without a
-// gap. A node of the previous release would reject it.
+// gap.
 func (g *gathering) tied() bool {
 	unique := func(s dsl.Sort) bool {
 		switch s.Field {
@@ -186,7 +186,7 @@ func (g *gathering) tied() bool {
 		}
 		return false
 	}
-	return len(g.search.Sort) > 0 && !slices.ContainsFunc(g.search.Sort, unique) && g.s.current(g.topics)
+	return len(g.search.Sort) > 0 && !slices.ContainsFunc(g.search.Sort, unique)
 }
 
 // unread reports whether a partition's records could not be read, which does not mean that they are gone.

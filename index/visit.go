@@ -85,7 +85,7 @@ func (v *visit) addTopic(t *topicPart) {
 			continue
 		}
 		if plan == nil { // all shards of a topic have the same config, except while it changes
-			mapping = schema.NewMapping(shard.Partition().Config).With(schema.Union(received(t.Learned), taught(shard)))
+			mapping = schema.NewMapping(shard.Partition().Config).With(schema.Union(t.Learned, taught(shard)))
 			// The coordinating node has validated the search, so a value that does not fit here fits another topic.
 			limits := v.s.settings().Chunk
 			limits.Memory = v.memory

@@ -25,7 +25,7 @@ func messages() []message {
 		&offering{id, 4}, &offered{[]byte("{}")}, &copied{[]byte{1}},
 		&copying{id, chunk.Piece{Base: 1, File: "a.zap", Bytes: 2, CRC32: 1 << 31, At: 3}},
 		&askingCommits{}, &commitReport{Commits: []follow.Commit{{ID: id, LeaderEpoch: 1, LastStable: 2, Confirmed: true}}},
-		&asking{}, &done{}, &rebuilding{Topic: id.Topic}, &waited{All: true},
+		&done{}, &rebuilding{Topic: id.Topic}, &waited{All: true},
 		&waiting{Left: time.Second, Offsets: []partitionOffset{{id, 7}}},
 		&question{
 			Now: 5, Left: time.Minute, Raw: dsl.Raw{Form: dsl.CountForm, Values: url.Values{"q": {"a&b", "c"}}, Body: []byte("{}")},
@@ -62,8 +62,8 @@ func TestMessagesArriveAsTheyWereSent(t *testing.T) {
 
 // TestQuestionsKeepTheirNumbers matters because nodes of different releases send each other requests.
 func TestQuestionsKeepTheirNumbers(t *testing.T) {
-	for i, q := range []message{&asking{}, &waiting{}, &question{}, &reading{}, &rebuilding{}, &offering{}, &copying{}, &billedQuestion{}, &askingCommits{}} {
-		if want := byte(i + 1); kindOf(q) != want || reflect.TypeOf(questions[want].empty()) != reflect.TypeOf(q) {
+	for i, q := range []message{&waiting{}, &question{}, &reading{}, &rebuilding{}, &offering{}, &copying{}, &billedQuestion{}, &askingCommits{}} {
+		if want := byte(i + 2); kindOf(q) != want || reflect.TypeOf(questions[want].empty()) != reflect.TypeOf(q) {
 			t.Errorf("%T has the number %d, not %d", q, kindOf(q), want)
 		}
 	}
@@ -116,12 +116,4 @@ func FuzzServe(f *testing.F) {
 			t.Fatalf("an answer of %d bytes", len(answer))
 		}
 	})
-}
-
-func TestLearnedFieldsOfAnEarlierReleaseStayDynamic(t *testing.T) {
-	sent := []schema.Field{{Path: "ok", Kind: schema.Boolean}, {Path: "ms", Kind: schema.Double, Analyzer: schema.DefaultAnalyzer}}
-	m := schema.NewMapping(schema.DefaultConfig()).With(schema.Union(received(sent), received(sent[1:])))
-	if f, _ := m.Resolve("ok"); f.Kind != schema.Dynamic || len(m.Learned()) != 2 {
-		t.Errorf("ok is %v among %v", f, m.Learned())
-	}
 }
