@@ -9,7 +9,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/chronik-stream/chronik/internal/mutant"
 	"github.com/chronik-stream/chronik/partition"
 	"github.com/chronik-stream/chronik/partition/core"
 	"github.com/chronik-stream/chronik/raftmeta"
@@ -49,7 +48,7 @@ func (a *API) peerFetch(r *wire.Request) {
 // checkRun rejects a broker incarnation that is older than the registered one (I11). One that is newer than this node
 // knows is accepted, because the metadata log, which has the registration, validates its entry into the ISR.
 func (a *API) checkRun(f *follower) error {
-	if known, ok := a.meta.Image().Broker(f.id); ok && f.epoch < known.Epoch && !mutant.On(mutant.OldRunFetch) {
+	if known, ok := a.meta.Image().Broker(f.id); ok && core.BrokerEpoch(f.epoch).Precedes(core.BrokerEpoch(known.Epoch)) {
 		return raftmeta.ErrStaleBrokerEpoch
 	}
 	return nil

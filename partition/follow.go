@@ -3,7 +3,6 @@ package partition
 import (
 	"fmt"
 
-	"github.com/chronik-stream/chronik/internal/mutant"
 	"github.com/chronik-stream/chronik/internal/storage/batches"
 	"github.com/chronik-stream/chronik/partition/core"
 	"github.com/chronik-stream/chronik/partition/log"
@@ -59,10 +58,7 @@ func (r *Replica) Replicate(a Answer) error {
 		return err
 	}
 	if a.Diverging != nil {
-		if mutant.On(mutant.HWBeforeTruncation) {
-			r.followHW(a.HighWatermark, false)
-		}
-		return r.truncate(*a.Diverging)
+		return r.truncate(*a.Diverging, a.HighWatermark)
 	}
 	if err := r.acceptPurge(&a); err != nil {
 		return err
@@ -110,9 +106,9 @@ func (r *Replica) checkAnswer(a *Answer) error {
 	return r.core.CheckAnswer(a.Epoch, a.From)
 }
 
-func (r *Replica) truncate(diverging core.EpochEnd) error {
+func (r *Replica) truncate(diverging core.EpochEnd, leaderHW int64) error {
 	r.mu.Lock()
-	to, err := r.core.Truncation(diverging)
+	to, err := r.core.Diverged(diverging, leaderHW)
 	unclean := r.core.MayLoseAcknowledged()
 	r.mu.Unlock()
 	if err != nil {

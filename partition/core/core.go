@@ -129,6 +129,12 @@ func (l *Leader) UnderMin() bool { return len(l.view.ISR) < l.view.MinISR }
 // RefusesAppend reports whether a batch with acks=all must be rejected before it is written (7.1).
 func (l *Leader) RefusesAppend() bool { return l.UnderMin() && !mutant.On(mutant.AppendBelowMin) }
 
+// Precedes reports whether a fetch with this epoch comes from an earlier incarnation of the broker than a known one, so that
+// it must not count (I11).
+func (e BrokerEpoch) Precedes(known BrokerEpoch) bool {
+	return e < known && !mutant.On(mutant.OldRunFetch)
+}
+
 // Fetched records a valid fetch in this epoch, which shows that the follower has everything below q.From. end is the
 // leader's log end.
 func (l *Leader) Fetched(q *Fetch, end int64) error {
@@ -136,7 +142,7 @@ func (l *Leader) Fetched(q *Fetch, end int64) error {
 	if f == nil {
 		return ErrNotReplica
 	}
-	if f.end != noOffset && q.BrokerEpoch < f.brokerEpoch && !mutant.On(mutant.OldRunFetch) {
+	if f.end != noOffset && q.BrokerEpoch.Precedes(f.brokerEpoch) {
 		return ErrNotReplica // a delayed fetch from an earlier incarnation of the broker (I11)
 	}
 	switch {

@@ -47,6 +47,15 @@ func (r *Replica[W]) Truncation(diverging EpochEnd) (to int64, _ error) {
 	return to, nil
 }
 
+// Diverged is Truncation for a whole response. It ignores the leader's high watermark, which says nothing about records that
+// the leader does not have (I12).
+func (r *Replica[W]) Diverged(diverging EpochEnd, leaderHW int64) (to int64, _ error) {
+	if mutant.On(mutant.HWBeforeTruncation) {
+		r.FollowHW(leaderHW)
+	}
+	return r.Truncation(diverging)
+}
+
 // MayLoseAcknowledged reports whether there was an unclean election that this log has not seen yet. A truncation may
 // then cut acknowledged records, also above the high watermark, which lags.
 func (r *Replica[W]) MayLoseAcknowledged() bool { return r.uncleanEpoch > r.log.LatestEpoch() }

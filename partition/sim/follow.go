@@ -4,7 +4,6 @@ import (
 	"errors"
 	"time"
 
-	"github.com/chronik-stream/chronik/internal/mutant"
 	"github.com/chronik-stream/chronik/partition/core"
 )
 
@@ -112,10 +111,7 @@ func (r *replica) replicate(asked *core.FetchPosition, a *got) (news bool) {
 		r.b.id, r.part.index, r.log.EndOffset(), r.core.Epoch(), asked.From, asked.Epoch)
 	defer w.checkFollower(r, r.core.HighWatermark(), a)
 	if a.diverging != nil {
-		if mutant.On(mutant.HWBeforeTruncation) {
-			r.core.FollowHW(a.hw)
-		}
-		return r.truncate(*a.diverging)
+		return r.truncate(*a.diverging, a.hw)
 	}
 	if !r.acceptPurge(a) || !r.appendReplicated(a) {
 		return false
@@ -156,9 +152,9 @@ func (r *replica) appendReplicated(a *got) bool {
 	return true
 }
 
-func (r *replica) truncate(diverging core.EpochEnd) bool {
+func (r *replica) truncate(diverging core.EpochEnd, leaderHW int64) bool {
 	w, end, hw := r.b.w, r.log.EndOffset(), r.core.HighWatermark()
-	to, err := r.core.Truncation(diverging)
+	to, err := r.core.Diverged(diverging, leaderHW)
 	if err != nil {
 		w.note(noteWouldLose, int(r.b.id), r.part.index, int(hw), int(diverging.Epoch), int(diverging.End))
 		w.checkWouldLose(r, diverging)

@@ -5,7 +5,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/chronik-stream/chronik/internal/mutant"
 	"github.com/chronik-stream/chronik/partition/core"
 	"github.com/chronik-stream/chronik/raftmeta"
 )
@@ -61,7 +60,7 @@ func (b *broker) serveFetch(from int32, brokerEpoch core.BrokerEpoch, pt *part, 
 		r.witness[from].atEnd = w.now
 		return got{base: at.From, hw: r.core.HighWatermark(), start: r.log.StartOffset(), purge: r.log.purge}
 	}
-	if known, ok := b.image().Broker(from); ok && brokerEpoch < core.BrokerEpoch(known.Epoch) && !mutant.On(mutant.OldRunFetch) {
+	if known, ok := b.image().Broker(from); ok && brokerEpoch.Precedes(core.BrokerEpoch(known.Epoch)) {
 		return got{err: errStaleBroker}
 	}
 	before := r.followerEnd(from)
