@@ -172,7 +172,7 @@ func (n *Node) formStep(ctx context.Context, w *formWait) (f Formation, done boo
 		return Formation{ClusterID: id}, free, err
 	}
 	candidates := n.candidates(members)
-	if n.o.BootstrapExpect == 1 || n.o.JoinOnly {
+	if n.o.BootstrapExpect == 1 || n.o.JoinOnly || n.isClaimed() {
 		w.report("looking for a cluster to join, with the addresses of --join")
 		return f, false, nil
 	}

@@ -18,9 +18,10 @@ import (
 // instead of the others.
 //
 // A node without Join cannot tell a new installation from a member that has lost its disk. But the member's cluster keeps
-// calling its address with Raft's hello, five times a second. If such a call comes first, the node founds no cluster, and waits
-// until gossip finds it. If the call comes later, the node is a second cluster at the address where the first one's clients
-// connect. It stops, and leaves claimFile, so that it acknowledges no more records when a service manager restarts it.
+// calling its address with Raft's hello, five times a second. If such a call comes first, the node founds no cluster, alone or
+// with others, and waits until gossip finds it. If the call comes later, the node is a second cluster at the address where the
+// first one's clients connect. It stops, and leaves claimFile, so that it acknowledges no more records when a service manager
+// restarts it.
 //
 // Only a cluster of one node yields in this way. A larger one was meant, and the caller may be the last of an old cluster.
 
@@ -75,11 +76,16 @@ func (n *Node) awaitClaim(ctx context.Context) bool {
 	if n.hasFixedPorts() {
 		_ = deadline.Sleep(ctx, n.o.FoundAfter) // the caller notices if ctx has ended
 	}
+	return n.isClaimed()
+}
+
+// isClaimed is awaitClaim without the wait. It logs the first time that it returns true.
+func (n *Node) isClaimed() bool {
 	h := n.claim.Load()
-	if h != nil {
+	if h != nil && !n.saidClaim.Swap(true) {
 		n.log.Error("a cluster has a member at this node's address, so the node founds no new cluster, and waits to be found. "+
 			"To replace that member, start the node with --join and the gossip address of another member. "+
-			"To found a new cluster, give the node other ports, or stop the other cluster first", "cluster", h.clusterID, "member", h.to.node)
+			"To found a new cluster, give the node other ports, or stop the other cluster and restart this node", "cluster", h.clusterID, "member", h.to.node)
 	}
 	return h != nil
 }

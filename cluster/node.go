@@ -33,6 +33,7 @@ type Node struct {
 	refused        atomic.Pointer[error]
 	foreign        atomic.Pointer[error] // a node at a Join address belongs to another cluster
 	claim          atomic.Pointer[hello] // see claimed
+	saidClaim      atomic.Bool
 
 	calls, brokerCalls, enrolments, markers, produces lane
 
