@@ -14,7 +14,8 @@ var ErrReplaced = errors.New("the directory has been replaced while the node was
 // at the same path, and that one may hold data. From then on, Pinned opens and changes nothing by name.
 type Pinned struct {
 	OS
-	dirs []*os.File // open, so that their inode numbers stay the same and are not reused
+	dirs   []*os.File // open, so that their inode numbers stay the same and are not reused
+	opened []fs.FileInfo
 }
 
 // Pin opens a directory, and others inside it. If one of those is missing later, that is not ErrReplaced.
@@ -26,6 +27,11 @@ func Pin(dirs ...string) (*Pinned, error) {
 			return nil, errors.Join(err, p.Close())
 		}
 		p.dirs = append(p.dirs, f)
+		info, err := f.Stat()
+		if err != nil {
+			return nil, errors.Join(err, p.Close())
+		}
+		p.opened = append(p.opened, info)
 	}
 	return p, nil
 }
@@ -41,13 +47,9 @@ func (p *Pinned) Close() (err error) {
 // Check returns ErrReplaced or nil. It leaves other errors to the calls that meet them.
 func (p *Pinned) Check() error {
 	for i, dir := range p.dirs {
-		opened, err := dir.Stat()
-		if err != nil {
-			continue
-		}
 		named, err := os.Stat(dir.Name())
 		gone := i == 0 && errors.Is(err, fs.ErrNotExist)
-		if gone || (err == nil && !os.SameFile(opened, named)) {
+		if gone || (err == nil && !os.SameFile(p.opened[i], named)) {
 			return fmt.Errorf("%s: %w", dir.Name(), ErrReplaced)
 		}
 	}
