@@ -222,6 +222,7 @@ type Broker struct {
 	clockAhead  atomic.Int64      // see checkClock
 	brokerEpoch atomic.Int64      // from this run's registration; 0 until then
 	founders    []raftmeta.Server // the initial voters, if this node forms the cluster in this run
+	restored    bool              // from a backup, in this run
 	endWaiting  func()            // set by startServices
 }
 

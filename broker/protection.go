@@ -21,7 +21,15 @@ func (b *Broker) publishProtections(ctx context.Context) error {
 		b.logger.Warn("a setting that protects data was omitted, so the node takes the cluster's value; "+
 			"add it, or give another value, or remove it from all nodes with --unset "+name, "name", name, "value", values[name])
 	}
+	all := config.Published{}
+	maps.Copy(all, b.settings.Broker().Published)
+	all[b.nodeID] = values
 	img := b.meta.Image()
+	if !b.restored { // then the others are those of the backup
+		for _, difference := range all.Differences(img.Config(raftmeta.BrokerResource, "")) {
+			b.logger.Warn(difference)
+		}
+	}
 	own := config.PublishedPrefix + strconv.Itoa(int(b.nodeID))
 	if !maps.Equal(values, img.Config(raftmeta.BrokerResource, own)) {
 		if err := b.replaceConfig(ctx, own, values); err != nil {
@@ -62,11 +70,12 @@ func (b *Broker) start() config.Start {
 	if s.usesTLS() {
 		given["kafka-tls"] = cmp.Or(s.KafkaTLS, "optional")
 	}
+	listeners := map[string]string{}
 	for _, p := range b.ports[1:] {
-		given[p.authSetting()] = cmp.Or(p.security.KafkaAuth, "optional")
+		listeners[p.name] = p.security.KafkaAuth
 	}
 	joins := slices.ContainsFunc(o.Join, func(address string) bool { return address != b.cluster.GossipAddress() })
-	return config.Start{Settings: given, Kept: o.Kept, Joins: joins}
+	return config.Start{Settings: given, Listeners: listeners, Kept: o.Kept, Joins: joins, Restored: b.restored}
 }
 
 // authSetting names the protection that says whether the port requires authentication.

@@ -247,6 +247,7 @@ func (b *Broker) openMeta(ctx context.Context, identity *identity, source restor
 		if err := b.restore(ctx, source, formation); err != nil {
 			return err
 		}
+		b.restored = true
 	}
 	if err := b.openLogs(); err != nil {
 		return err

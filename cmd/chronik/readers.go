@@ -91,7 +91,8 @@ func readPairs(text string, to reflect.Value) error {
 			if k, known := config.Broker.Lookup(last); known && k.Shown(pairs[last]+";"+part) != pairs[last]+";"+part {
 				return fmt.Errorf(`expected KEY=VALUE after %s; write a semicolon in its value as \;`, last) // the rest of a secret
 			}
-			return fmt.Errorf("expected KEY=VALUE but got %q", part)
+			word, _, _ := strings.Cut(strings.TrimSpace(part), " ") // in KEY: VALUE, the value may be a secret
+			return fmt.Errorf("expected KEY=VALUE but got %q", config.Redact(word))
 		default:
 			pairs[key], last = value, key
 		}

@@ -59,6 +59,11 @@ func (r *resolution) keepRemembered() error {
 			r.keepListener(name, before[name])
 		}
 	}
+	for i, s := range r.settings {
+		if l, err := parseListener(s.value); s.flag.Name == "listener" && unset[s.name()] && err == nil && l.Security.KafkaAuth == "" {
+			r.settings[i].value += " auth=optional" // explicit, like the shared settings above
+		}
+	}
 	return nil
 }
 

@@ -46,6 +46,7 @@ var protectiveValues = map[string][2]string{
 	"transactional.id.expiration.ms":     {"2000000000", "1"},
 	"producer.id.expiration.ms":          {"2000000000", "1"},
 	"delete.topic.enable":                {"false", "true"},
+	"unclean.recovery.strategy":          {"None", "Balanced"},
 	"backup.retention.ms":                {"864000000", "1"},
 	"backup.interval.ms":                 {"60000", "0"},
 	"min.insync.replicas":                {"2", "1"},
@@ -136,6 +137,7 @@ func TestRememberedSettingsThatBelongTogether(t *testing.T) {
 		{withArgs(public + " tls=required"), withArgs(public + " tls=off"), "listener.PUBLIC=PUBLIC=0.0.0.0:9094 tls=off"},
 		{withArgs(public), startup{}, "listener.PUBLIC=PUBLIC=0.0.0.0:9094"}, // it protects the HTTP port
 		{withArgs(public), withArgs("--unset=listener.PUBLIC"), ""},
+		{withArgs("--listener=A=[::1]:1 auth=required"), withArgs("--listener=A=[::1]:1", "--unset=listener.A"), "listener.A=A=[::1]:1 auth=optional"},
 		{withArgs(public, "--kafka-auth=required"), withArgs("--kafka-auth=required"), "kafka-auth=required"},
 	} {
 		dir := t.TempDir()

@@ -218,6 +218,7 @@ func TestMalformedSettingsAreErrors(t *testing.T) {
 		"--rack has no value: --kafka-auth follows":     {args: []string{"--rack", "--kafka-auth=required"}},
 		"CHRONIK_NODE_ID: --node-id":                    {variables: map[string]string{"CHRONIK_NODE_ID": "one"}, args: []string{"--node-id=1"}},
 		"log.cleanup.policy is empty, and another":      {files: []string{"set: {log.cleanup.policy: compact}"}, args: []string{"--set=log.cleanup.policy="}},
+		"expected KEY=VALUE":                            {args: []string{"--set", "schema.registry.basic.auth.user.info: u:secret"}},
 		"--unset rack: the node remembers no setting":   {args: []string{"--unset=rack"}},
 		"after schema.registry.basic.auth.user.info; w": {variables: map[string]string{"CHRONIK_SET": "schema.registry.basic.auth.user.info=u:a;secret"}},
 	} {

@@ -83,6 +83,7 @@ var Protections = []Protection{
 	protective("transactional.id.expiration.ms", Shared, longer),
 	protective("producer.id.expiration.ms", Shared, longer),
 	protective("delete.topic.enable", Shared, rising("true", "false")),
+	protective("unclean.recovery.strategy", Shared, rising("Balanced", "None")),
 	protective("backup.retention.ms", Shared, longer),
 	protective(BackupInterval, Shared, shorter),
 	protective("min.insync.replicas", OfNode, longer), // one node's higher value must not stop writes on all

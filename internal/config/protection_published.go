@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -59,9 +60,11 @@ func Harden(static, safest map[string]string) map[string]string {
 
 // Start describes how a node was started.
 type Start struct {
-	Settings map[string]string // broker configs and flags, without those that were omitted
-	Kept     []string          // the names of settings that come from the node's last start
-	Joins    bool
+	Settings  map[string]string // broker configs and flags, without those that were omitted
+	Listeners map[string]string // auth= of each additional listener, by name; empty if it was omitted
+	Kept      []string          // the names of settings that come from the node's last start
+	Joins     bool
+	Restored  bool // in this run
 }
 
 // Publication returns what a node publishes, and the names of the protections that it inherits. It inherits one that it was
@@ -69,11 +72,6 @@ type Start struct {
 // it, when they are replaced or the cluster is restored.
 func (s Start) Publication(safest map[string]string) (values map[string]string, inherited []string) {
 	values = map[string]string{}
-	for name, value := range s.Settings {
-		if strings.HasPrefix(name, "listener.") && strings.HasSuffix(name, ".auth") {
-			values[name] = value
-		}
-	}
 	for _, p := range Protections {
 		if p.Scope == OfNode {
 			continue
@@ -87,6 +85,21 @@ func (s Start) Publication(safest map[string]string) (values map[string]string, 
 		}
 		values[p.Name] = value
 	}
+	for _, listener := range slices.Sorted(maps.Keys(s.Listeners)) {
+		name := ListenerAuth(listener)
+		values[name] = cmp.Or(s.Listeners[listener], "optional")
+		if s.Listeners[listener] == "" && safest[name] == Required {
+			values[name] = Required
+			values[HTTPAuth] = Required
+			inherited = append(inherited, "listener."+listener)
+		}
+	}
+	// The backup's HTTP port was protected by a listener that this node lacks.
+	lostListener := s.Restored && safest[HTTPAuth] == Required && values[HTTPAuth] != Required
+	if lostListener && s.Settings[KafkaAuth] == "" && values[KafkaAuth] != Required {
+		values[KafkaAuth] = Required
+		inherited = append(inherited, KafkaAuth)
+	}
 	if values[KafkaAuth] == Required {
 		values[HTTPAuth] = Required
 	}
@@ -99,14 +112,9 @@ func (s Start) Publication(safest map[string]string) (values map[string]string, 
 	return values, inherited
 }
 
-// Warnings says which nodes were started without a setting, and in which settings the nodes differ. It skips those that the
-// dynamic config of the cluster overrides.
+// Warnings says which nodes were started without a setting, and adds the Differences.
 func (all Published) Warnings(brokers int, dynamic map[string]string) (list []string) {
-	names := map[string]bool{}
 	for _, node := range slices.Sorted(maps.Keys(all)) {
-		for name := range all[node] {
-			names[name] = true
-		}
 		if kept := SplitList(all[node][keptKey]); len(kept) > 0 {
 			list = append(list, fmt.Sprintf("node %d was started without settings for authentication, TLS, retention or storage, and keeps their "+
 				"earlier values: %s. Add them to its flags or config file, or give other values, or remove them with --unset %s",
@@ -117,11 +125,20 @@ func (all Published) Warnings(brokers int, dynamic map[string]string) (list []st
 				"Add --join with the gossip addresses of the other nodes before its next start", node))
 		}
 	}
+	return append(list, all.Differences(dynamic)...)
+}
+
+// Differences says in which settings the nodes differ. It skips those that the dynamic config of the cluster overrides.
+func (all Published) Differences(dynamic map[string]string) (list []string) {
+	names := map[string]string{}
+	for _, values := range all {
+		maps.Copy(names, values)
+	}
 	safest := all.Safest()
 	for _, name := range slices.Sorted(maps.Keys(names)) {
 		p, ok := ProtectionOf(name)
 		_, overridden := dynamic[name]
-		values := all.differences(name)
+		values := all.nodesByValue(name)
 		if !ok || values == "" || (overridden && name != SuperUsers) {
 			continue
 		}
@@ -137,8 +154,8 @@ func (all Published) Warnings(brokers int, dynamic map[string]string) (list []st
 	return list
 }
 
-// differences lists the nodes by their value of a setting. It is empty if they all have the same.
-func (all Published) differences(name string) string {
+// nodesByValue lists the nodes by their value of a setting. It is empty if they all have the same.
+func (all Published) nodesByValue(name string) string {
 	nodes := map[string][]string{}
 	for _, node := range slices.Sorted(maps.Keys(all)) {
 		if value, ok := all[node][name]; ok {

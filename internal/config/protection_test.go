@@ -73,3 +73,21 @@ func TestNodeInheritsOnlyWhatItOmits(t *testing.T) {
 		t.Errorf("%q", list)
 	}
 }
+
+func TestRestoredNodeInheritsWhatAListenerProtected(t *testing.T) {
+	backup, _ := Start{Settings: map[string]string{HTTPAuth: Required}, Listeners: map[string]string{"PUBLIC": Required}}.Publication(nil)
+	for _, c := range []struct {
+		start           Start
+		inherited, http string
+	}{
+		{Start{Restored: true}, KafkaAuth, Required},
+		{Start{Restored: true, Listeners: map[string]string{"PUBLIC": ""}}, "listener.PUBLIC", Required},
+		{Start{Restored: true, Settings: map[string]string{KafkaAuth: "optional"}}, "", "optional"},
+		{Start{}, "", "optional"}, // a node beside those that have the listener
+	} {
+		values, inherited := c.start.Publication(Published{1: backup}.Safest())
+		if strings.Join(inherited, ",") != c.inherited || values[HTTPAuth] != c.http {
+			t.Errorf("%+v: inherited %q, published %v", c.start, inherited, values)
+		}
+	}
+}
