@@ -19,7 +19,7 @@ func (r *reconciler) checkLogDir() {
 	case same:
 		r.suspectReason = "it is an older copy: this node has run with a newer one"
 	case known && (len(last.StorageIDs) > 1 || r.logs.Unused()):
-		r.suspectReason = "it is not the one that this node had: that one is lost, or was replaced"
+		r.suspectReason = "it is not the one with which this node last ran; unless a disk was replaced, check --data-dir and the mount"
 	default: // a new node, or one whose previous release did not report on its logs
 		r.logs.ForgetWitness()
 		return

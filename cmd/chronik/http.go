@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/chronik-stream/chronik/httpapi"
 )
 
 // httpFlags are the clientFlags that concern the HTTP port.
@@ -132,6 +134,8 @@ type clusterState struct {
 		Reassignments   int `json:"reassignments"`
 		Incomplete      int `json:"incomplete"`
 	} `json:"counts"`
+	Incomplete []httpapi.Incomplete `json:"incomplete"`
+
 	SingleReplicaTopics int      `json:"single_replica_topics"`
 	StoreProblems       []string `json:"store_problems"`
 	StoreWarnings       []string `json:"store_warnings"`
@@ -190,6 +194,10 @@ func (s *clusterState) troubles() []string {
 	add(s.Counts.UnderMinISR, "partitions with too few replicas in sync for acks=all: %d")
 	add(s.Counts.UnderReplicated, "partitions with replicas out of sync: %d")
 	add(s.Counts.Incomplete, "partitions that lack records which no replica has: %d, listed in missing-records.json in a data directory")
+	if len(s.Incomplete) > 0 {
+		p := s.Incomplete[0]
+		list = append(list, fmt.Sprintf("one is %s:%d on node %d, so check that node's --data-dir and its mount", escape(p.Topic, ""), p.Partition, p.Broker))
+	}
 	return append(list, s.StoreProblems...)
 }
 
