@@ -3,6 +3,7 @@ package broker
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"maps"
 	"slices"
 	"strconv"
@@ -48,6 +49,23 @@ func (b *Broker) publishProtections(ctx context.Context) error {
 	return nil
 }
 
+// checkStores keeps a new or replaced node out of a cluster whose nodes all have a store that it lacks. As the controller, it
+// would send the backups elsewhere. It cannot inherit the location, because it opens its stores before it finds the cluster.
+func (b *Broker) checkStores() error {
+	all := b.settings.Broker().Published
+	if !b.logs.Unused() || b.restored || len(b.founders) > 0 || len(all) == 0 {
+		return nil
+	}
+	own := b.start().Settings
+	for _, flag := range []string{"object-store", "backup-store"} {
+		lacks := func(values map[string]string) bool { return values[flag] == "" }
+		if lacks(own) && !slices.ContainsFunc(slices.Collect(maps.Values(all)), lacks) {
+			return fmt.Errorf("all nodes of the cluster have --%s, and this one has none. What to do: start it with the same --%[1]s as the others", flag)
+		}
+	}
+	return nil
+}
+
 func (b *Broker) replaceConfig(ctx context.Context, resource string, values map[string]string) error {
 	change := raftmeta.ConfigChange{Replace: true}
 	for _, key := range slices.Sorted(maps.Keys(values)) {
@@ -66,6 +84,11 @@ func (b *Broker) start() config.Start {
 	}
 	if s.KafkaAuth != "" {
 		given[config.KafkaAuth] = s.KafkaAuth
+	}
+	for flag, location := range map[string]string{"object-store": o.ObjectStore, "backup-store": o.BackupStore} {
+		if location != "" {
+			given[flag] = "given"
+		}
 	}
 	if s.usesTLS() {
 		given["kafka-tls"] = cmp.Or(s.KafkaTLS, "optional")

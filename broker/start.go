@@ -299,6 +299,9 @@ func (b *Broker) joinCluster(ctx context.Context, identity *identity, loaded fun
 		return err
 	}
 	b.settings.Reload()
+	if err := b.checkStores(); err != nil {
+		return err
+	}
 	b.host.Begin(b.searching)
 	if err := b.register(ctx, identity); err != nil {
 		return err

@@ -64,7 +64,9 @@ func TestProtectionOutlivesItsNode(t *testing.T) {
 	first := newNode(t, 1, store).start(protections...)
 	first.produceOld()
 
-	added := newNode(t, 2, store, often, "--join", first.gossip).start()
+	added := newNode(t, 2, often, "--join", first.gossip)
+	added.launch().awaitFailure("the same --object-store")
+	added.start(store)
 	first.admin("", "cluster", "reassign", "invoices", "--replicas", "2", "--wait")
 	added.await("node 2 was started without", "status", "--check")
 	added.expectProtected()

@@ -61,8 +61,8 @@ var Protections = []Protection{
 	{"peer-tls-ca", "", OfNode, nil},
 	{"console", "auto", OfNode, rising("on", "auto", "read", "off")},
 	{"audit-log", "", OfNode, nil},
-	{"object-store", "", OfNode, nil}, // package owner compares the stores of nodes
-	{"backup-store", "", OfNode, nil},
+	{"object-store", "", Compared, nil}, // only whether it is given, because nodes may reach one store in different ways
+	{"backup-store", "", Compared, nil},
 
 	protective(Security, Shared, rising(SecurityOpen, SecurityObserving, SecurityEnforcing)),
 	protective(SuperUsers, Shared, common(Principals, ";")),
