@@ -10,8 +10,6 @@ import (
 	"slices"
 	"strings"
 	"time"
-
-	"github.com/chronik-stream/chronik/httpapi"
 )
 
 // httpFlags are the clientFlags that concern the HTTP port.
@@ -134,7 +132,10 @@ type clusterState struct {
 		Reassignments   int `json:"reassignments"`
 		Incomplete      int `json:"incomplete"`
 	} `json:"counts"`
-	Incomplete []httpapi.Incomplete `json:"incomplete"`
+	Incomplete []struct {
+		Topic             string
+		Partition, Broker int32
+	} `json:"incomplete"`
 
 	SingleReplicaTopics int      `json:"single_replica_topics"`
 	StoreProblems       []string `json:"store_problems"`
