@@ -4,7 +4,6 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"log/slog"
 	"maps"
@@ -13,6 +12,8 @@ import (
 	"slices"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/chronik-stream/chronik/internal/storage/boltpages"
 )
 
 // damagedSuffix is appended to the name of a corrupt raft.db when it is replaced.
@@ -110,46 +111,16 @@ func readableEntries(name string) (map[uint64]*raft.Log, error) {
 		return nil, err
 	}
 	defer func() { _ = f.Close() }() // it was only read
-	pageSize := int64(os.Getpagesize())
-	header := make([]byte, pageHeader)
-	for at := int64(0); ; at += pageSize {
-		if _, err := f.ReadAt(header, at); errors.Is(err, io.EOF) {
-			return found, nil
-		} else if err != nil {
-			continue // perhaps a bad sector; the next page may be readable
-		}
-		size := (int64(binary.LittleEndian.Uint32(header[12:])) + 1) * pageSize
-		if binary.LittleEndian.Uint64(header) != uint64(at/pageSize) || size > maxStorePage {
-			continue
-		}
-		page := make([]byte, size)
-		n, _ := f.ReadAt(page, at) // a short read is detected when the page is decoded
-		collectEntries(page[:n], found)
-	}
-}
-
-// collectEntries adds the entries of one page, or of a page within a page, as far as they can be read.
-func collectEntries(page []byte, found map[uint64]*raft.Log) {
-	if len(page) < pageHeader || binary.LittleEndian.Uint16(page[8:]) != leafPage {
-		return
-	}
-	for i := range int(binary.LittleEndian.Uint16(page[10:])) {
-		at := pageHeader + i*pageElement
-		if at+pageElement > len(page) {
+	boltpages.Scavenge(f, func(key, value []byte) {
+		if len(key) != 8 {
 			return
 		}
-		key, value, _, bucket, ok := readElement(page[at:], leafPage)
-		switch {
-		case !ok:
-		case bucket && len(value) > bucketHeader:
-			collectEntries(value[bucketHeader:], found)
-		case !bucket && len(key) == 8:
-			entry, err := decodeLog(value)
-			if index := binary.BigEndian.Uint64(key); err == nil && entry.Index == index && (found[index] == nil || found[index].Term <= entry.Term) {
-				found[index] = entry
-			}
+		entry, err := decodeLog(value)
+		if index := binary.BigEndian.Uint64(key); err == nil && entry.Index == index && (found[index] == nil || found[index].Term <= entry.Term) {
+			found[index] = entry
 		}
-	}
+	})
+	return found, nil
 }
 
 // decodeLog reads an entry as the store writes it.

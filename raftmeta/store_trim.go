@@ -91,16 +91,16 @@ func punchFreePages(name string) (err error) {
 		return err
 	}
 	p, err := readStorePages(f, info.Size())
-	if err != nil || p.hasFreeList {
+	if err != nil || p.HasFreeList() { // this release writes none, but bbolt's tools do
 		return err
 	}
-	for id := uint64(2); id < p.end; id++ {
+	for id := uint64(2); id < p.End; id++ {
 		first := id
-		for id < p.end && !p.seen[id] {
+		for id < p.End && !p.Uses(id) {
 			id++
 		}
 		if id > first {
-			if err := platform.PunchHole(f, int64(first)*p.pageSize, int64(id-first)*p.pageSize); err != nil {
+			if err := platform.PunchHole(f, int64(first)*p.PageSize, int64(id-first)*p.PageSize); err != nil {
 				return err
 			}
 		}

@@ -2,6 +2,7 @@ package chunk
 
 import (
 	"context"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -154,16 +155,24 @@ func TestCheckBoltFindsAPageThatIsUsedAndFree(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	b, root, free, err := newBoltCheck(data)
-	if err != nil {
-		t.Fatal(err)
+	const (
+		pageHeader = 16
+		rootAt     = pageHeader + 16 // in a meta page
+		freeListAt = pageHeader + 32
+		txAt       = pageHeader + 48
+	)
+	le := binary.LittleEndian
+	meta := data
+	if other := data[os.Getpagesize():]; le.Uint64(other[txAt:]) > le.Uint64(meta[txAt:]) {
+		meta = other
 	}
-	if le.Uint16(data[int(free)*b.pageSize+10:]) == 0 {
+	freeList := data[int(le.Uint64(meta[freeListAt:]))*os.Getpagesize():]
+	if le.Uint16(freeList[10:]) == 0 {
 		t.Fatal("no page is free")
 	}
-	le.PutUint64(data[int(free)*b.pageSize+boltHeaderSize:], root)
+	le.PutUint64(freeList[pageHeader:], le.Uint64(meta[rootAt:]))
 	if _, err := checkBoltBytes(data); err == nil {
-		t.Error("nobody minds")
+		t.Error("the file is accepted")
 	}
 }
 
