@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/chronik-stream/chronik/admin"
-	"github.com/chronik-stream/chronik/cluster"
 	"github.com/chronik-stream/chronik/internal/storage/backup"
 	"github.com/chronik-stream/chronik/internal/storage/objstore"
 	"github.com/chronik-stream/chronik/internal/storage/owner"
@@ -84,9 +83,6 @@ func (b *Broker) newBackups() *backup.Node {
 	return backup.New(backup.Options{
 		NodeID: b.nodeID, Store: b.backupStore, Tiered: b.tierStore, Meta: b.meta, Host: b.host, Logs: b.logs, Tier: b.tier,
 		Settings: b.settings, Controller: b.cluster.Controller, Ready: b.health.Ready, Call: b.cluster.Call,
-		AskOthers: func(ctx context.Context, take func(int32, []byte)) {
-			b.cluster.AskOthers(ctx, cluster.MethodBackup, take)
-		},
 		Admin: b.newAdmin(), DefaultStore: b.options.defaultStore(), RestoreSource: b.options.Restore.From,
 		TenantBytes: func(ctx context.Context, name string) int64 {
 			for _, t := range b.tenants.Tenants(ctx) {

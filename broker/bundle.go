@@ -4,12 +4,11 @@ import (
 	"context"
 	"errors"
 	"runtime"
-	"slices"
-	"sync"
 	"time"
 
 	"github.com/chronik-stream/chronik/broker/internal/bundle"
 	"github.com/chronik-stream/chronik/cluster"
+	"github.com/chronik-stream/chronik/internal/fanout"
 )
 
 // bundleWait is how long a node may take for its part of a bundle.
@@ -25,22 +24,24 @@ func (b *Broker) bundleOfAll(ctx context.Context) ([]byte, error) {
 	defer b.bundling.Unlock()
 	ctx, cancel := context.WithTimeout(ctx, bundleWait)
 	defer cancel()
-	brokers := slices.Collect(b.meta.Image().Brokers())
-	parts := make([]bundle.Part, len(brokers))
-	var asking sync.WaitGroup
-	for i, one := range brokers {
-		asking.Go(func() {
-			p := &parts[i]
-			p.Node = one.ID
-			if one.ID == b.nodeID {
-				p.Archive, p.Err = b.ownBundle(ctx, nil)
-			} else {
-				p.Archive, p.Err = b.cluster.Call(ctx, one.PeerAddress, cluster.MethodBundle, nil)
-			}
-		})
+	var brokers []int32
+	for one := range b.meta.Image().Brokers() {
+		brokers = append(brokers, one.ID)
 	}
-	asking.Wait()
+	archives := map[int32][]byte{}
+	failed := fanout.Ask(ctx, brokers, b.bundleOf, func(broker int32, archive []byte) { archives[broker] = archive })
+	var parts []bundle.Part
+	for _, broker := range brokers {
+		parts = append(parts, bundle.Part{Node: broker, Archive: archives[broker], Err: failed[broker]})
+	}
 	return bundle.Join(parts)
+}
+
+func (b *Broker) bundleOf(ctx context.Context, broker int32) ([]byte, error) {
+	if broker == b.nodeID {
+		return b.ownBundle(ctx, nil)
+	}
+	return fanout.New(b.nodeID, b.meta.Image, b.cluster.Call, cluster.MethodBundle).Send(ctx, broker, nil)
 }
 
 // ownBundle is a cluster.Handler.

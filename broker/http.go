@@ -52,8 +52,6 @@ func (b *Broker) openHTTP(life context.Context, gate *httpport.Gate, apiKeys *ke
 		Meta: b.meta, Host: b.host, Rights: b.rights, Settings: b.settings, Isolated: b.cluster.Isolated,
 		Mirrors: b.mirrors.Describe, Schemas: b.schemas.Of, Budget: b.budget, Tasks: &b.tasks, Now: b.now, Logger: b.logger, Audit: b.audit,
 	})
-	b.api.SetBounds(b.console.Bounds)
-	b.status.SetBounds(b.console.Bounds)
 	b.web.Open(httpport.APIs{
 		Gate: gate, Console: b.console, Search: b.searching, Tenants: b.tenants, Backups: b.backups, Mirrors: b.mirrors, Audit: b.audit,
 		Status: func(tenant string) httpapi.Source { return b.status.In(tenant) },

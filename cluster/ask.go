@@ -3,9 +3,8 @@ package cluster
 import (
 	"context"
 	"errors"
-	"sync"
 
-	"github.com/chronik-stream/chronik/raftmeta"
+	"github.com/chronik-stream/chronik/internal/fanout"
 )
 
 // AskOthers sends a request to all other unfenced brokers in parallel and passes their responses to take, one at a
@@ -15,21 +14,8 @@ func (n *Node) AskOthers(ctx context.Context, method Method, take func(broker in
 	if meta == nil {
 		return
 	}
-	var mu sync.Mutex // serializes the calls of take
-	var asking sync.WaitGroup
-	for other := range meta.Image().Brokers() {
-		if other.ID == n.o.NodeID || other.State == raftmeta.Fenced {
-			continue
-		}
-		asking.Go(func() {
-			if answer, err := n.Call(ctx, other.PeerAddress, method, nil); err == nil {
-				mu.Lock()
-				defer mu.Unlock()
-				take(other.ID, answer)
-			}
-		})
-	}
-	asking.Wait()
+	peers := fanout.New(n.o.NodeID, meta.Image, n.Call, method)
+	fanout.Ask(ctx, peers.Others(), func(ctx context.Context, broker int32) ([]byte, error) { return peers.Send(ctx, broker, nil) }, take)
 }
 
 // AskMember returns the first response of a member of the cluster that Form has found. It works before this node has

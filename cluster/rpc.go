@@ -43,7 +43,7 @@ const (
 	MethodWants      Method = 67 // the demand for cluster-wide quotas; see package quota
 	MethodHolds      Method = 68 // the transactions that hold readers back; see package status
 	MethodBundle     Method = 69 // a node's part of a debug bundle
-	MethodConsole    Method = 70 // a Kafka request of a console user, or offsets and sizes; see package console
+	MethodConsole    Method = 70 // a Kafka request of a console user, or offsets and sizes; see packages console and survey
 	MethodBackup     Method = 71 // upload partitions, or start or list backups; see package backup
 	MethodTier       Method = 72 // whether a node sees the same object store; see package tier
 	MethodBatches    Method = 73 // committed batches, to repair a corrupt segment; see package hosting

@@ -17,7 +17,7 @@ import (
 // shareCatchUp bounds the wait for the progress that other nodes have just stored.
 const shareCatchUp = time.Second
 
-// SetBounds gives the API its way to ask the leaders of topics for their offsets. Call it before the API serves clients.
+// SetBounds replaces how the API asks the leaders of topics for their offsets. Call it before the API serves clients.
 func (a *API) SetBounds(ask func(ctx context.Context, tenant string, topics []string) lag.Bounds) {
 	a.askBounds = ask
 }

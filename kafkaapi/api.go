@@ -25,6 +25,7 @@ import (
 	"github.com/chronik-stream/chronik/groups"
 	"github.com/chronik-stream/chronik/hosting"
 	"github.com/chronik-stream/chronik/internal/deadline"
+	"github.com/chronik-stream/chronik/internal/fanout"
 	"github.com/chronik-stream/chronik/internal/lag"
 	"github.com/chronik-stream/chronik/internal/limits/budget"
 	"github.com/chronik-stream/chronik/internal/limits/rate"
@@ -33,6 +34,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/security/audit"
 	"github.com/chronik-stream/chronik/internal/share"
 	"github.com/chronik-stream/chronik/internal/storage/tier"
+	"github.com/chronik-stream/chronik/internal/survey"
 	"github.com/chronik-stream/chronik/internal/tasks"
 	"github.com/chronik-stream/chronik/partition/log"
 	"github.com/chronik-stream/chronik/quota"
@@ -116,7 +118,7 @@ type API struct {
 	owners  *groups.Ownership
 	txns    *txn.Coordinator
 
-	askBounds func(ctx context.Context, tenant string, topics []string) lag.Bounds // nil until SetBounds
+	askBounds func(ctx context.Context, tenant string, topics []string) lag.Bounds
 
 	memory         *budget.Pool // nil for no limit
 	schemas        *schemas.Registry
@@ -166,6 +168,10 @@ func New(life context.Context, o Options) *API {
 		a.memory = o.Budget.Memory
 		a.sessions.memory = o.Budget.NewPool("fetch_session_bytes", o.Budget.Process.ScalableBytes()/32)
 	}
+	a.askBounds = survey.Node{
+		Peers: fanout.New(o.NodeID, o.Meta.Image, o.Cluster.Call, cluster.MethodConsole),
+		Host:  o.Host, Isolated: o.Cluster.Isolated, Memory: a.memory, Logger: o.Logger,
+	}.Bounds
 	a.shares = a.newShares(life, o)
 	a.producerIDs = newProducerIDs(a.reserveProducerIDs)
 	a.livenessProbes = &livenessProbes{

@@ -21,6 +21,7 @@ import (
 	"github.com/chronik-stream/chronik/groups"
 	"github.com/chronik-stream/chronik/hosting"
 	"github.com/chronik-stream/chronik/httpapi"
+	"github.com/chronik-stream/chronik/internal/fanout"
 	"github.com/chronik-stream/chronik/internal/limits/budget"
 	"github.com/chronik-stream/chronik/raftmeta"
 )
@@ -64,9 +65,9 @@ type Usage struct {
 type Keeper struct {
 	o      Options
 	image  func() *raftmeta.Image
-	ask    func(context.Context, cluster.Method, func(broker int32, answer []byte)) // all other nodes
-	stored atomic.Pointer[map[string]int64]                                         // on this node, by tenant
-	others atomic.Pointer[map[string]Usage]                                         // on all other nodes together
+	peers  fanout.Peers                     // for MethodUsage
+	stored atomic.Pointer[map[string]int64] // on this node, by tenant
+	others atomic.Pointer[map[string]Usage] // on all other nodes together
 
 	measured     context.Context // ends with the first measurement, or when that is overdue
 	markMeasured context.CancelFunc
@@ -80,10 +81,10 @@ type Keeper struct {
 
 // New makes a Keeper, and registers its metrics.
 func New(o Options) *Keeper {
-	k := &Keeper{o: o, connections: map[string]int64{}, leaving: map[string]time.Time{}}
+	k := &Keeper{o: o, image: o.Meta.Image, connections: map[string]int64{}, leaving: map[string]time.Time{}}
 	k.indexes = indexSizes{dir: o.IndexDir, statusOf: o.Index}
 	k.measured, k.markMeasured = context.WithTimeout(context.Background(), 5*lookInterval)
-	k.image, k.ask = o.Meta.Image, o.Cluster.AskOthers
+	k.peers = fanout.New(o.NodeID, o.Meta.Image, o.Cluster.Call, MethodUsage)
 	k.stored.Store(&map[string]int64{})
 	k.others.Store(&map[string]Usage{})
 	o.Registerer.MustRegister(collector{k})
@@ -176,11 +177,7 @@ func (k *Keeper) askOthers(ctx context.Context) map[string]Usage {
 	ctx, cancel := context.WithTimeout(ctx, lookInterval)
 	defer cancel()
 	all := map[string]Usage{}
-	k.ask(ctx, MethodUsage, func(_ int32, answer []byte) {
-		var theirs map[string]Usage
-		if json.Unmarshal(answer, &theirs) != nil {
-			return
-		}
+	fanout.Collect(ctx, k.peers, func(_ int32, theirs map[string]Usage) {
 		for tenant, u := range theirs {
 			all[tenant] = all[tenant].plus(u)
 		}

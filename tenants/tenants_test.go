@@ -2,21 +2,28 @@ package tenants
 
 import (
 	"context"
+	"fmt"
 	"sync"
 	"sync/atomic"
 	"testing"
 
-	"github.com/chronik-stream/chronik/cluster"
+	"github.com/chronik-stream/chronik/internal/fanout"
+	"github.com/chronik-stream/chronik/internal/testkit/testutil"
+	"github.com/chronik-stream/chronik/internal/uuid"
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
 // threeNodes returns Keepers that know the tenant acme and can ask each other, but do not poll.
 func threeNodes(t *testing.T, limits map[string]int64) []*Keeper {
-	put := &raftmeta.PutTenant{Tenant: raftmeta.Tenant{Name: "acme", Limits: limits}}
-	img, _, err := raftmeta.Apply(raftmeta.NewImage(), 1, 1, put)
-	if err != nil {
-		t.Fatal(err)
+	img := raftmeta.NewImage()
+	apply := func(cmd raftmeta.Command) (result raftmeta.Result) {
+		var err error
+		img, result, err = raftmeta.Apply(img, img.Index()+1, 1, cmd)
+		testutil.Must(t, err)
+		return result
 	}
+	apply(&raftmeta.PutTenant{Tenant: raftmeta.Tenant{Name: "acme", Limits: limits}})
+	byAddress := map[string]*Keeper{}
 	nodes := make([]*Keeper, 3)
 	for i := range nodes {
 		k := &Keeper{image: func() *raftmeta.Image { return img }, connections: map[string]int64{}}
@@ -24,13 +31,17 @@ func threeNodes(t *testing.T, limits map[string]int64) []*Keeper {
 		k.markMeasured()
 		k.stored.Store(&map[string]int64{})
 		k.others.Store(&map[string]Usage{})
-		k.ask = func(ctx context.Context, _ cluster.Method, take func(int32, []byte)) {
-			for id, other := range nodes {
-				if answer, err := other.ServeUsage(ctx, nil); err == nil && other != k {
-					take(int32(id), answer)
-				}
-			}
-		}
+		id := int32(i + 1)
+		address := fmt.Sprint("node-", id)
+		registered := apply(&raftmeta.RegisterBroker{
+			ID: id, Incarnation: uuid.ID{byte(id)}, StorageIDs: []uuid.ID{{byte(id)}}, KafkaHost: "host", KafkaPort: id,
+			PeerAddress: address, Levels: raftmeta.SupportedLevels,
+		})
+		apply(&raftmeta.ActivateBroker{ID: id, Epoch: registered.BrokerEpoch})
+		k.peers = fanout.Peers{NodeID: id, Image: k.image, Call: func(ctx context.Context, to string, body []byte) ([]byte, error) {
+			return byAddress[to].ServeUsage(ctx, body)
+		}}
+		byAddress[address] = k
 		nodes[i] = k
 	}
 	return nodes

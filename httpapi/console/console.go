@@ -21,11 +21,14 @@ import (
 	"github.com/chronik-stream/chronik/authn"
 	"github.com/chronik-stream/chronik/hosting"
 	"github.com/chronik-stream/chronik/httpapi/search"
+	"github.com/chronik-stream/chronik/internal/fanout"
 	"github.com/chronik-stream/chronik/internal/fresh"
+	"github.com/chronik-stream/chronik/internal/lag"
 	"github.com/chronik-stream/chronik/internal/limits/budget"
 	"github.com/chronik-stream/chronik/internal/mirror"
 	"github.com/chronik-stream/chronik/internal/schemas/serde"
 	"github.com/chronik-stream/chronik/internal/security/audit"
+	"github.com/chronik-stream/chronik/internal/survey"
 	"github.com/chronik-stream/chronik/internal/tasks"
 	"github.com/chronik-stream/chronik/raftmeta"
 	"github.com/chronik-stream/chronik/rights"
@@ -101,6 +104,7 @@ type Console struct {
 	pipes   *pipeListener
 	history *history
 	fresh   *fresh.Metadata
+	leaders survey.Node
 	mux     func() *http.ServeMux // built on first use
 }
 
@@ -111,9 +115,19 @@ func New(life context.Context, o Options) *Console {
 		pipes:   newPipeListener(),
 		fresh:   fresh.New(life, o.Tasks, o.Meta.CatchUp),
 		history: newHistory(min(maxHistoryBytes, o.Budget.Process.ScalableBytes()/64)),
+		leaders: survey.Node{
+			Peers: fanout.Peers{NodeID: o.NodeID, Image: o.Meta.Image, Call: o.Call},
+			Host:  o.Host, Isolated: o.Isolated, Memory: o.Budget.Memory, Logger: o.Logger,
+		},
 	}
 	c.mux = sync.OnceValue(c.newMux)
 	return c
+}
+
+// Bounds asks the leaders of some topics for their offsets, also if the console is turned off. The caller applies the
+// ACLs.
+func (c *Console) Bounds(ctx context.Context, tenant string, topics []string) lag.Bounds {
+	return c.leaders.Bounds(ctx, tenant, topics)
 }
 
 const (

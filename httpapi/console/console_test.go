@@ -9,6 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/chronik-stream/chronik/internal/survey"
 	"github.com/chronik-stream/chronik/wire/record"
 )
 
@@ -46,7 +47,7 @@ func TestSeriesKeepsTheHighestLagOfEachStep(t *testing.T) {
 }
 
 func TestResetStaysWithinTheLog(t *testing.T) {
-	log := figures{Start: 10, Stable: 90, End: 100}
+	log := survey.Figures{Start: 10, Stable: 90, End: 100}
 	for _, c := range []struct {
 		to                                     string
 		value, from, atTime, want, wantRecords int64

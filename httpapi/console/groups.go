@@ -9,6 +9,7 @@ import (
 
 	"github.com/chronik-stream/chronik/auth"
 	"github.com/chronik-stream/chronik/internal/lag"
+	"github.com/chronik-stream/chronik/internal/survey"
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
@@ -47,20 +48,20 @@ func (c *Console) listGroups(ctx context.Context, q *request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	list, s := groupList{Total: len(lines)}, survey{Tenant: q.login.Tenant, By: byGroup}
+	list, s := groupList{Total: len(lines)}, survey.Request{Tenant: q.login.Tenant, By: survey.ByGroup}
 	if l.sort != "lag" { // then only the lag of one page is needed
 		lines = pageOf(l, lines, func(g *groupLine) (string, int64) { return g.Name, int64(g.Members) })
-		s.Groups = map[key]bool{}
+		s.Groups = map[survey.Key]bool{}
 		for _, line := range lines {
-			s.Groups[keyOf(line.Name)] = true
+			s.Groups[survey.KeyOf(line.Name)] = true
 		}
 	}
-	sums, err := c.survey(ctx, s, q.memory)
+	sums, err := c.leaders.Ask(ctx, s, q.memory)
 	if err != nil {
 		return nil, err
 	}
 	for _, line := range lines {
-		if f := sums[keyOf(line.Name)]; f.Partitions == line.offsets && !line.hidden {
+		if f := sums[survey.KeyOf(line.Name)]; f.Partitions == line.offsets && !line.hidden {
 			line.Lag = &f.Lag
 		}
 	}
@@ -176,7 +177,7 @@ func (c *Console) describeGroup(ctx context.Context, q *request) (any, error) {
 	if !line.hidden {
 		detail.History = c.history.of(g)
 	}
-	found, err := c.survey(ctx, survey{Tenant: g.Tenant, By: byPartition, Topics: topics}, q.memory)
+	found, err := c.leaders.Ask(ctx, survey.Request{Tenant: g.Tenant, By: survey.ByPartition, Topics: topics}, q.memory)
 	if err != nil {
 		return nil, err
 	}
@@ -198,9 +199,9 @@ func (c *Console) describeGroup(ctx context.Context, q *request) (any, error) {
 	return detail, nil
 }
 
-func offsetLineOf(t *raftmeta.Topic, o lag.Position, found tally) offsetLine {
+func offsetLineOf(t *raftmeta.Topic, o lag.Position, found survey.Tally) offsetLine {
 	line := offsetLine{Topic: t.Name, Partition: o.Partition, Committed: o.Offset, CommittedAt: o.CommittedAt, Owed: o.Owed()}
-	if f := found[partitionKey(t.Name, o.Partition)]; f.Partitions == 1 {
+	if f := found[survey.PartitionKey(t.Name, o.Partition)]; f.Partitions == 1 {
 		line.End = &f.End
 		if records := o.Lag(f.Start, f.End); records != lag.Unknown {
 			line.Lag = &records

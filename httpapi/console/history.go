@@ -9,6 +9,7 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/lag"
 	"github.com/chronik-stream/chronik/internal/limits/budget"
+	"github.com/chronik-stream/chronik/internal/survey"
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
@@ -33,7 +34,7 @@ type history struct {
 	watched chan struct{} // holds one token: a tenant was added
 
 	mu      sync.Mutex // guards the fields below
-	tenants map[string]map[key]*groupHistory
+	tenants map[string]map[survey.Key]*groupHistory
 }
 
 type groupHistory struct {
@@ -66,7 +67,7 @@ func (s *series) put(at time.Time, lag int64) {
 func newHistory(limit int64) *history {
 	return &history{
 		pool: budget.NewPool("console_history_bytes", limit), watched: make(chan struct{}, 1),
-		tenants: map[string]map[key]*groupHistory{},
+		tenants: map[string]map[survey.Key]*groupHistory{},
 	}
 }
 
@@ -74,7 +75,7 @@ func (h *history) watch(tenant string) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.tenants[tenant] == nil {
-		h.tenants[tenant] = map[key]*groupHistory{}
+		h.tenants[tenant] = map[survey.Key]*groupHistory{}
 		select {
 		case h.watched <- struct{}{}:
 		default:
@@ -83,7 +84,7 @@ func (h *history) watch(tenant string) {
 }
 
 // record takes the lag of all groups that a tenant has now, and forgets the others.
-func (h *history) record(tenant string, at time.Time, lags map[key]int64) {
+func (h *history) record(tenant string, at time.Time, lags map[survey.Key]int64) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	groups := h.tenants[tenant]
@@ -131,7 +132,7 @@ func (s *series) shown() lagSeries {
 func (h *history) of(group *raftmeta.Group) *lagHistory {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	g := h.tenants[group.Tenant][keyOf(group.ID)]
+	g := h.tenants[group.Tenant][survey.KeyOf(group.ID)]
 	if g == nil {
 		return nil
 	}
@@ -173,15 +174,15 @@ func (c *Console) sample(ctx context.Context, tenant string, at time.Time) {
 		return
 	}
 	defer c.o.Tasks.Leave()
-	img, lags := c.o.Meta.Image(), map[key]int64{}
+	img, lags := c.o.Meta.Image(), map[survey.Key]int64{}
 	memory := c.o.Budget.Memory.Meter(tenant)
 	defer memory.Release()
-	var sums tally
+	var sums survey.Tally
 	for g := range img.Groups(tenant) {
 		if len(lags) == 0 { // a tenant without groups needs no survey
-			sums, _ = c.survey(ctx, survey{Tenant: tenant, By: byGroup}, memory) // without memory, the lag is unknown
+			sums, _ = c.leaders.Ask(ctx, survey.Request{Tenant: tenant, By: survey.ByGroup}, memory) // without memory, the lag is unknown
 		}
-		k, offsets := keyOf(g.ID), 0
+		k, offsets := survey.KeyOf(g.ID), 0
 		for range lag.Partitions(img, g) {
 			offsets++
 		}

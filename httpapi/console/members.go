@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-stream/chronik/auth"
+	"github.com/chronik-stream/chronik/internal/survey"
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
@@ -34,7 +35,7 @@ func memberCount(g *raftmeta.Group) int {
 
 // describeMembers asks the coordinator, which alone knows of a rebalance in progress.
 func (c *Console) describeMembers(ctx context.Context, q *request, g *raftmeta.Group, into *groupDetail) error {
-	ctx, cancel := context.WithTimeout(ctx, surveyWait)
+	ctx, cancel := context.WithTimeout(ctx, survey.Wait)
 	defer cancel()
 	if g.IsShare() {
 		return c.describeShareGroup(ctx, q, into)

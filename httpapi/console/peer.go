@@ -13,14 +13,15 @@ import (
 
 	"github.com/chronik-stream/chronik/cluster"
 	"github.com/chronik-stream/chronik/internal/deadline"
+	"github.com/chronik-stream/chronik/internal/survey"
 	"github.com/chronik-stream/chronik/rights"
 )
 
-// peerCall is cluster.MethodConsole. It has either a Kafka request, whose response comes back as it is, or a survey,
-// whose figures come back as JSON.
+// peerCall is cluster.MethodConsole. It has either a Kafka request, whose response comes back as it is, or a request of
+// package survey, which shares the method.
 type peerCall struct {
-	Kafka  *kafkaCall `json:"kafka,omitempty"`
-	Survey *survey    `json:"survey,omitempty"`
+	Kafka  *kafkaCall      `json:"kafka,omitempty"`
+	Survey *survey.Request `json:"survey,omitempty"`
 }
 
 // kafkaCall is a request of a user whom the calling node has authenticated. The called node authorizes it.
@@ -43,13 +44,7 @@ func (c *Console) ServePeer(ctx context.Context, body []byte) ([]byte, error) {
 	}
 	switch k := call.Kafka; {
 	case call.Survey != nil:
-		found := c.surveyHere(call.Survey)
-		memory, err := c.o.Budget.Memory.Reserve(call.Survey.Tenant, int64(len(found))*figureBytes)
-		if err != nil {
-			return nil, err
-		}
-		defer memory.Release()
-		return json.Marshal(found)
+		return c.leaders.Serve(call.Survey)
 	case k != nil:
 		ctx, cancel := context.WithTimeout(ctx, maxWait)
 		defer cancel()

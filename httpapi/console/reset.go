@@ -11,6 +11,7 @@ import (
 
 	"github.com/chronik-stream/chronik/auth"
 	"github.com/chronik-stream/chronik/internal/offsetreset"
+	"github.com/chronik-stream/chronik/internal/survey"
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
@@ -71,7 +72,7 @@ func (c *Console) previewReset(ctx context.Context, q *request) (any, error) {
 	}
 	plan := resetPlan{Group: g.ID, Topic: t.Name}
 	for _, p := range partitions {
-		f := found[partitionKey(t.Name, p)]
+		f := found[survey.PartitionKey(t.Name, p)]
 		if f.Partitions != 1 {
 			return nil, refuse(http.StatusServiceUnavailable, "partition %d has no leader that responds", p)
 		}
@@ -84,7 +85,7 @@ func (c *Console) previewReset(ctx context.Context, q *request) (any, error) {
 }
 
 // move keeps the target within the log. atTime is -1 if the partition has no record from that time on.
-func (r *resetQuestion) move(partition int32, from, atTime int64, f figures) move {
+func (r *resetQuestion) move(partition int32, from, atTime int64, f survey.Figures) move {
 	log := offsetreset.Log{Start: f.Start, End: f.End}
 	m := move{Partition: partition, From: from, To: f.End}
 	switch {

@@ -11,6 +11,7 @@ import (
 	"github.com/chronik-stream/chronik/auth"
 	"github.com/chronik-stream/chronik/internal/schemas/schemaid"
 	"github.com/chronik-stream/chronik/internal/schemas/serde"
+	"github.com/chronik-stream/chronik/internal/survey"
 	"github.com/chronik-stream/chronik/raftmeta"
 	"github.com/chronik-stream/chronik/wire/record"
 )
@@ -124,7 +125,7 @@ func (s *scanner) plan(ctx context.Context, c *Console, q *request, t *raftmeta.
 		return nil, err
 	}
 	partitions = slices.DeleteFunc(partitions, func(p int32) bool {
-		missing := found[partitionKey(t.Name, p)].Partitions != 1
+		missing := found[survey.PartitionKey(t.Name, p)].Partitions != 1
 		if missing {
 			s.fail(p, errors.New("its leader is down, cannot be reached, or runs a release without the console"))
 			if at, ok := s.Cursor[p]; ok {
@@ -141,7 +142,7 @@ func (s *scanner) plan(ctx context.Context, c *Console, q *request, t *raftmeta.
 		}
 	}
 	for _, p := range partitions {
-		f := found[partitionKey(t.Name, p)]
+		f := found[survey.PartitionKey(t.Name, p)]
 		at := min(max(s.position(p, f, atTime[p]), f.Start), f.Stable)
 		sp := span{p, at, f.Stable}
 		if s.Backward {
@@ -157,7 +158,7 @@ func (s *scanner) plan(ctx context.Context, c *Console, q *request, t *raftmeta.
 	return spans, nil
 }
 
-func (s *scanner) position(partition int32, f figures, atTime int64) int64 {
+func (s *scanner) position(partition int32, f survey.Figures, atTime int64) int64 {
 	switch at, ok := s.Cursor[partition]; {
 	case ok:
 		return at

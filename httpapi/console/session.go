@@ -15,6 +15,7 @@ import (
 	"github.com/chronik-stream/chronik/httpapi/search"
 	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/security/keyscope"
+	"github.com/chronik-stream/chronik/internal/survey"
 	"github.com/chronik-stream/chronik/rights"
 )
 
@@ -27,7 +28,7 @@ const (
 
 // cookieName differs between clusters, because a browser sends a cookie to all ports of a host.
 func (q *request) cookieName() string {
-	return fmt.Sprintf("chronik_session_%08x", uint32(keyOf(q.image.ClusterID().String())))
+	return fmt.Sprintf("chronik_session_%08x", uint32(survey.KeyOf(q.image.ClusterID().String())))
 }
 
 // setCookie deletes the cookie if value is empty.
@@ -114,7 +115,9 @@ func (c *Console) session(_ context.Context, q *request) (any, error) {
 }
 
 // loginRequired reports whether this node or another requires authentication.
-func (c *Console) loginRequired() bool { return c.o.LoginRequired || c.o.Settings.Broker().LoginRequired }
+func (c *Console) loginRequired() bool {
+	return c.o.LoginRequired || c.o.Settings.Broker().LoginRequired
+}
 
 func (q *request) seesAnything() bool {
 	some := func(kind auth.Kind) bool { return q.may.HasSome(auth.Describe, kind) }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/chronik-stream/chronik/auth"
 	"github.com/chronik-stream/chronik/internal/config"
+	"github.com/chronik-stream/chronik/internal/survey"
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
@@ -63,10 +64,10 @@ func (c *Console) listTopics(ctx context.Context, q *request) (any, error) {
 	}
 	q.charge(began)
 
-	var sums tally
+	var sums survey.Tally
 	value := func(t *raftmeta.Topic) (string, int64) { return t.Name, int64(len(t.Partitions)) }
 	if l.sort == "records" || l.sort == "bytes" {
-		sums, err = c.survey(ctx, survey{Tenant: q.login.Tenant, By: byTopic}, q.memory)
+		sums, err = c.leaders.Ask(ctx, survey.Request{Tenant: q.login.Tenant, By: survey.ByTopic}, q.memory)
 		if err != nil {
 			return nil, err
 		}
@@ -75,11 +76,11 @@ func (c *Console) listTopics(ctx context.Context, q *request) (any, error) {
 	}
 	page := pageOf(l, topics, value)
 	if sums == nil && len(page) > 0 && values.Get("figures") != "false" {
-		s := survey{Tenant: q.login.Tenant, By: byTopic}
+		s := survey.Request{Tenant: q.login.Tenant, By: survey.ByTopic}
 		for _, t := range page {
 			s.Topics = append(s.Topics, t.Name)
 		}
-		sums, err = c.survey(ctx, s, q.memory)
+		sums, err = c.leaders.Ask(ctx, s, q.memory)
 		if err != nil {
 			return nil, err
 		}
@@ -93,15 +94,15 @@ func (c *Console) listTopics(ctx context.Context, q *request) (any, error) {
 	}
 	list := topicList{Topics: []topicLine{}, Total: len(topics)}
 	for _, t := range page {
-		list.Topics = append(list.Topics, c.topicLine(q, t, sums[keyOf(t.Name)], mirrors[t.Name]))
+		list.Topics = append(list.Topics, c.topicLine(q, t, sums[survey.KeyOf(t.Name)], mirrors[t.Name]))
 	}
 	return list, nil
 }
 
-func sizesOf(topics []*raftmeta.Topic, sums tally, column string) map[*raftmeta.Topic]int64 {
+func sizesOf(topics []*raftmeta.Topic, sums survey.Tally, column string) map[*raftmeta.Topic]int64 {
 	sizes := make(map[*raftmeta.Topic]int64, len(topics))
 	for _, t := range topics {
-		f := sums[keyOf(t.Name)]
+		f := sums[survey.KeyOf(t.Name)]
 		sizes[t] = f.Bytes
 		if column == "records" {
 			sizes[t] = f.End - f.Start
@@ -110,7 +111,7 @@ func sizesOf(topics []*raftmeta.Topic, sums tally, column string) map[*raftmeta.
 	return sizes
 }
 
-func (c *Console) topicLine(q *request, t *raftmeta.Topic, f figures, status *mirrorLine) topicLine {
+func (c *Console) topicLine(q *request, t *raftmeta.Topic, f survey.Figures, status *mirrorLine) topicLine {
 	can := func(o auth.Operation) bool { return q.can(o, auth.Topic, t.Name) }
 	isMirror := config.IsMirror(t.Config)
 	line := topicLine{
@@ -166,16 +167,21 @@ func (c *Console) describeTopic(ctx context.Context, q *request) (any, error) {
 		return nil, err
 	}
 	var detail topicDetail
-	sum := tally{}
+	sum := survey.Tally{}
 	for i := range t.Partitions {
 		p := &t.Partitions[i]
 		line := partitionLine{Partition: int32(i), Leader: p.Leader, Replicas: p.Replicas, ISR: append([]int32{}, p.ISR...)}
-		if f := found[partitionKey(t.Name, line.Partition)]; f.Partitions == 1 {
+		if f := found[survey.PartitionKey(t.Name, line.Partition)]; f.Partitions == 1 {
 			line.Start, line.End, line.Bytes = &f.Start, &f.End, &f.Bytes
-			sum.add(0, f)
+			sum.Add(0, f)
 		}
 		detail.Partitions = append(detail.Partitions, line)
 	}
 	detail.Topic = c.topicLine(q, t, sum[0], mirrors[t.Name])
 	return detail, nil
+}
+
+// partitionsOf surveys each partition of one topic.
+func (c *Console) partitionsOf(ctx context.Context, q *request, t *raftmeta.Topic) (survey.Tally, error) {
+	return c.leaders.Ask(ctx, survey.Request{Tenant: t.Tenant, By: survey.ByPartition, Topics: []string{t.Name}}, q.memory)
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/chronik-stream/chronik/cluster"
 	"github.com/chronik-stream/chronik/httpapi"
+	"github.com/chronik-stream/chronik/internal/fanout"
 )
 
 // MethodIncomplete asks another node for its incomplete partitions. The answer is their list in JSON.
@@ -31,17 +32,12 @@ func (s *Node) PeerIncomplete(context.Context, []byte) ([]byte, error) {
 	return json.Marshal(list[:min(len(list), httpapi.MaxListed)])
 }
 
-// allIncomplete lists the incomplete partitions of all nodes that respond. Nodes of earlier releases report none.
+// allIncomplete lists the incomplete partitions of all nodes that respond.
 func (s *Node) allIncomplete() []httpapi.Incomplete {
 	ctx, cancel := context.WithTimeout(context.Background(), incompleteWait)
 	defer cancel()
 	list := s.incomplete()
-	s.cluster.AskOthers(ctx, MethodIncomplete, func(_ int32, answer []byte) {
-		var theirs []httpapi.Incomplete
-		if json.Unmarshal(answer, &theirs) == nil {
-			list = append(list, theirs...)
-		}
-	})
+	fanout.Collect(ctx, s.peers(MethodIncomplete), func(_ int32, theirs []httpapi.Incomplete) { list = append(list, theirs...) })
 	slices.SortFunc(list, httpapi.Incomplete.Compare)
 	return list
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/chronik-stream/chronik/groups"
 	"github.com/chronik-stream/chronik/hosting"
 	"github.com/chronik-stream/chronik/httpapi"
+	"github.com/chronik-stream/chronik/internal/fanout"
 	"github.com/chronik-stream/chronik/internal/lag"
 	"github.com/chronik-stream/chronik/raftmeta"
 	"github.com/chronik-stream/chronik/txn"
@@ -63,6 +64,10 @@ func New(o Options) *Node {
 // replicas. It must be called before the first request.
 func (s *Node) SetBounds(ask func(ctx context.Context, tenant string, topics []string) lag.Bounds) {
 	s.askBounds = ask
+}
+
+func (s *Node) peers(method cluster.Method) fanout.Peers {
+	return fanout.New(s.nodeID, s.meta.Image, s.cluster.Call, method)
 }
 
 // In returns the view of the node for a tenant.

@@ -9,6 +9,7 @@ import (
 
 	"github.com/chronik-stream/chronik/cluster"
 	"github.com/chronik-stream/chronik/httpapi"
+	"github.com/chronik-stream/chronik/internal/fanout"
 	"github.com/chronik-stream/chronik/raftmeta"
 	"github.com/chronik-stream/chronik/txn"
 )
@@ -37,12 +38,7 @@ func (s *Node) allHolds() map[holdKey]txn.Hold {
 	ctx, cancel := context.WithTimeout(context.Background(), incompleteWait)
 	defer cancel()
 	list := s.txns.Holds()
-	s.cluster.AskOthers(ctx, MethodHolds, func(_ int32, answer []byte) {
-		var theirs []txn.Hold
-		if json.Unmarshal(answer, &theirs) == nil {
-			list = append(list, theirs...)
-		}
-	})
+	fanout.Collect(ctx, s.peers(MethodHolds), func(_ int32, theirs []txn.Hold) { list = append(list, theirs...) })
 	holds := map[holdKey]txn.Hold{}
 	for _, h := range list {
 		holds[holdKey{h.Producer.ID, h.Partition}] = h

@@ -5,12 +5,14 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"sync"
+	"maps"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/chronik-stream/chronik/cluster"
 	"github.com/chronik-stream/chronik/groups"
+	"github.com/chronik-stream/chronik/internal/fanout"
 	"github.com/chronik-stream/chronik/internal/uuid"
 	"github.com/chronik-stream/chronik/raftmeta"
 )
@@ -78,38 +80,18 @@ func (n *Node) ask(ctx context.Context, broker int32, req *peerRequest) (resp pe
 	if broker == n.o.NodeID {
 		return n.handle(ctx, req)
 	}
-	b, ok := n.o.Meta.Image().Broker(broker)
-	if !ok || b.State == raftmeta.Fenced {
+	if b, ok := n.o.Meta.Image().Broker(broker); !ok || b.State == raftmeta.Fenced {
 		return resp, fmt.Errorf("broker %d is not available", broker)
 	}
-	body, err := json.Marshal(req)
-	if err == nil {
-		body, err = n.o.Call(ctx, b.PeerAddress, cluster.MethodMirror, body)
-	}
-	if err == nil {
-		err = json.Unmarshal(body, &resp)
-	}
-	return resp, err
+	return fanout.JSON[peerResponse](ctx, fanout.New(n.o.NodeID, n.o.Meta.Image, n.o.Call, cluster.MethodMirror).Send, broker, req)
 }
 
-// askAll returns the responses that arrive within statusWait, by broker.
-func (n *Node) askAll(ctx context.Context, asks map[int32]*peerRequest) map[int32]peerResponse {
+// askAll passes take the responses that arrive within statusWait, one at a time.
+func (n *Node) askAll(ctx context.Context, asks map[int32]*peerRequest, take func(broker int32, resp peerResponse)) {
 	ctx, cancel := context.WithTimeout(ctx, statusWait)
 	defer cancel()
-	var mu sync.Mutex // guards responses
-	responses := map[int32]peerResponse{}
-	var asking sync.WaitGroup
-	for broker, req := range asks {
-		asking.Go(func() {
-			if resp, err := n.ask(ctx, broker, req); err == nil {
-				mu.Lock()
-				defer mu.Unlock()
-				responses[broker] = resp
-			}
-		})
-	}
-	asking.Wait()
-	return responses
+	ask := func(ctx context.Context, broker int32) (peerResponse, error) { return n.ask(ctx, broker, asks[broker]) }
+	fanout.Ask(ctx, slices.Collect(maps.Keys(asks)), ask, take)
 }
 
 var errHasMembers = errors.New("the group has members in this cluster")

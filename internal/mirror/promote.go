@@ -400,6 +400,6 @@ func (p *promotion) detach(ctx context.Context, force bool) error {
 	for b := range p.node.o.Meta.Image().Brokers() {
 		asks[b.ID] = &peerRequest{CatchUp: true}
 	}
-	p.node.askAll(ctx, asks)
+	p.node.askAll(ctx, asks, func(int32, peerResponse) {})
 	return nil
 }

@@ -82,7 +82,7 @@ func (n *Node) Describe(ctx context.Context, topics []*raftmeta.Topic) []Topic {
 			}
 		}
 	}
-	for leader, resp := range n.askAll(ctx, asks) {
+	n.askAll(ctx, asks, func(leader int32, resp peerResponse) {
 		for id, part := range resp.Topics {
 			t := &list[positions[id]]
 			t.SyncError, t.SourcePartitions = t.SyncError+part.SyncError, max(t.SourcePartitions, part.SourcePartitions)
@@ -92,7 +92,7 @@ func (n *Node) Describe(ctx context.Context, topics []*raftmeta.Topic) []Topic {
 				}
 			}
 		}
-	}
+	})
 	for i := range list {
 		list[i].summarize()
 		if list[i].lacksPartitions() {

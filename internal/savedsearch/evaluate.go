@@ -17,6 +17,7 @@ import (
 	"github.com/chronik-stream/chronik/index"
 	"github.com/chronik-stream/chronik/index/dsl"
 	"github.com/chronik-stream/chronik/internal/deadline"
+	"github.com/chronik-stream/chronik/internal/fanout"
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
@@ -233,21 +234,21 @@ func (s *Service) addResults(ctx context.Context, img *raftmeta.Image, tenant st
 			one.AlertRule, byNode[node] = alertRule(tenant, one.Name), append(byNode[node], one)
 		}
 	}
-	var asking sync.WaitGroup
-	defer asking.Wait()
+	results := map[int32]map[string]Result{}
+	ask := func(ctx context.Context, node int32) (map[string]Result, error) {
+		return s.resultsOf(ctx, node, tenant)
+	}
+	failed := fanout.Ask(ctx, slices.Collect(maps.Keys(byNode)), ask, func(node int32, r map[string]Result) { results[node] = r })
 	for node, searches := range byNode {
-		asking.Go(func() {
-			results, err := s.resultsOf(ctx, node, tenant)
-			for _, one := range searches {
-				r, evaluated := results[one.Name]
-				if err != nil {
-					r.Error = fmt.Sprintf("node %d, which evaluates this search, does not respond", node)
-				} else if !evaluated {
-					r.Error = "it has not been evaluated yet"
-				}
-				one.Last = &r
+		for _, one := range searches {
+			r, evaluated := results[node][one.Name]
+			if failed[node] != nil {
+				r.Error = fmt.Sprintf("node %d, which evaluates this search, does not respond", node)
+			} else if !evaluated {
+				r.Error = "it has not been evaluated yet"
 			}
-		})
+			one.Last = &r
+		}
 	}
 }
 

@@ -2,11 +2,11 @@ package backup
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"slices"
 	"time"
 
+	"github.com/chronik-stream/chronik/internal/fanout"
 	"github.com/chronik-stream/chronik/internal/storage/owner"
 	"github.com/chronik-stream/chronik/internal/storage/tier"
 )
@@ -27,11 +27,9 @@ func (n *Node) Health() (problems, warnings []string) {
 	if n.interval() > 0 || n.usesBackups() || n.o.Tier.InUse() || n.o.Store.IsClaimed() || len(n.o.Host.Tiered()) > 0 {
 		ctx, cancel := context.WithTimeout(context.Background(), healthWait)
 		defer cancel()
-		n.o.AskOthers(ctx, func(_ int32, answer []byte) {
-			var h health
-			if json.Unmarshal(answer, &h) == nil {
-				all.Problems, all.Warnings = append(all.Problems, h.Problems...), append(all.Warnings, h.Warnings...)
-			}
+		fanout.Collect(ctx, n.peers(), func(_ int32, h health) {
+			all.Problems = append(all.Problems, h.Problems...)
+			all.Warnings = append(all.Warnings, h.Warnings...)
 		})
 	}
 	if loss := tier.LossProblem(n.o.Meta.Image()); loss != "" {

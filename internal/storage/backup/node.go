@@ -16,6 +16,7 @@ import (
 	"github.com/chronik-stream/chronik/admin"
 	"github.com/chronik-stream/chronik/cluster"
 	"github.com/chronik-stream/chronik/hosting"
+	"github.com/chronik-stream/chronik/internal/fanout"
 	"github.com/chronik-stream/chronik/internal/limits/budget"
 	"github.com/chronik-stream/chronik/internal/limits/rate"
 	"github.com/chronik-stream/chronik/internal/storage/objstore"
@@ -39,16 +40,14 @@ type Options struct {
 	Logs        *log.Dir
 	Admin       *admin.Service
 	TenantBytes func(ctx context.Context, tenant string) int64 // what counts against its storage_bytes
-	// AskOthers calls Serve on all other nodes with an empty body.
-	AskOthers  func(ctx context.Context, take func(broker int32, answer []byte))
-	Meta       *raftmeta.Node
-	Host       *hosting.Host
-	Tier       *tier.Node
-	Settings   *settings.Settings
-	Controller func() int32 // negative if there is none
-	Ready      func() error
-	Call       func(ctx context.Context, address string, method cluster.Method, body []byte) ([]byte, error)
-	Memory     *budget.Pool
+	Meta        *raftmeta.Node
+	Host        *hosting.Host
+	Tier        *tier.Node
+	Settings    *settings.Settings
+	Controller  func() int32 // negative if there is none
+	Ready       func() error
+	Call        func(ctx context.Context, address string, method cluster.Method, body []byte) ([]byte, error)
+	Memory      *budget.Pool
 
 	Now        func() time.Time
 	ClockAhead func() time.Duration // of Now over the cluster's time, by which points expire later; may be nil
@@ -249,19 +248,16 @@ func (n *Node) Serve(ctx context.Context, body []byte) ([]byte, error) {
 	return json.Marshal(r)
 }
 
-func (n *Node) call(ctx context.Context, to *raftmeta.Broker, m message, response any) error {
-	body, err := json.Marshal(m)
-	switch {
-	case err != nil:
-	case to.ID == n.o.NodeID:
-		body, err = n.Serve(ctx, body)
-	default:
-		body, err = n.o.Call(ctx, to.PeerAddress, cluster.MethodBackup, body)
+func (n *Node) peers() fanout.Peers {
+	return fanout.New(n.o.NodeID, n.o.Meta.Image, n.o.Call, cluster.MethodBackup)
+}
+
+// send passes body to Serve on a broker, which may be this one.
+func (n *Node) send(ctx context.Context, broker int32, body []byte) ([]byte, error) {
+	if broker == n.o.NodeID {
+		return n.Serve(ctx, body)
 	}
-	if err != nil {
-		return err
-	}
-	return json.Unmarshal(body, response)
+	return n.peers().Send(ctx, broker, body)
 }
 
 // askLeader gives up when the leader is fenced, because one that is paused or partitioned would never respond.
@@ -278,34 +274,34 @@ func (n *Node) askLeader(ctx context.Context, leader *raftmeta.Broker, req uploa
 			cancel(errors.New("it is not active"))
 		}
 	})
-	err = n.call(ctx, leader, message{Upload: &req}, &outcomes)
+	outcomes, err = fanout.JSON[[]outcome](ctx, n.send, leader.ID, message{Upload: &req})
 	if err != nil && ctx.Err() != nil {
 		err = context.Cause(ctx)
 	}
 	return outcomes, err
 }
 
-func (n *Node) askController(ctx context.Context, m message, wait time.Duration, response any) error {
+func askController[R any](ctx context.Context, n *Node, m message, wait time.Duration) (response R, _ error) {
 	img := n.o.Meta.Image()
 	if img.FeatureLevel() < raftmeta.ComparisonLevel {
-		return fmt.Errorf("%w: backups need level %d; upgrade all nodes, then run `chronik cluster upgrade`",
+		return response, fmt.Errorf("%w: backups need level %d; upgrade all nodes, then run `chronik cluster upgrade`",
 			raftmeta.ErrLevelTooLow, raftmeta.ComparisonLevel)
 	}
 	controller, ok := img.Broker(n.o.Controller())
 	if !ok {
-		return errors.New("the cluster has no controller at the moment")
+		return response, errors.New("the cluster has no controller at the moment")
 	}
 	ctx, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
-	return n.call(ctx, controller, m, response)
+	return fanout.JSON[R](ctx, n.send, controller.ID, m)
 }
 
 // orderWait gives a new controller time to confirm that it owns the store.
 const orderWait = 10 * time.Minute
 
 // order is like askController, for a message that gets a reply.
-func (n *Node) order(ctx context.Context, m message, wait time.Duration) (r reply, _ error) {
-	err := n.askController(ctx, m, wait, &r)
+func (n *Node) order(ctx context.Context, m message, wait time.Duration) (reply, error) {
+	r, err := askController[reply](ctx, n, m, wait)
 	if _, old := errors.AsType[*json.UnmarshalTypeError](err); old {
 		return r, reject("the controller runs an earlier release: upgrade all nodes first")
 	} else if r.Rejection != "" {
@@ -347,8 +343,7 @@ func (n *Node) Topics(ctx context.Context, id string) ([]Topic, error) {
 
 // Start has the controller begin a backup as soon as the running one has ended.
 func (n *Node) Start(ctx context.Context, full bool) (Run, error) {
-	var runs []Run
-	err := n.askController(ctx, message{Start: true, Full: full}, commitWait, &runs)
+	runs, err := askController[[]Run](ctx, n, message{Start: true, Full: full}, commitWait)
 	if err != nil || len(runs) == 0 {
 		return Run{}, errors.Join(errors.New("cannot start a backup"), err)
 	}
@@ -356,9 +351,8 @@ func (n *Node) Start(ctx context.Context, full bool) (Run, error) {
 }
 
 // Runs returns the last few runs of the controller, oldest first.
-func (n *Node) Runs(ctx context.Context) (runs []Run, _ error) {
-	err := n.askController(ctx, message{}, commitWait, &runs)
-	return runs, err
+func (n *Node) Runs(ctx context.Context) ([]Run, error) {
+	return askController[[]Run](ctx, n, message{}, commitWait)
 }
 
 // Status asks the controller for its runs, and the store for the points of this cluster.

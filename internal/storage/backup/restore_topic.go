@@ -14,6 +14,7 @@ import (
 
 	"github.com/chronik-stream/chronik/admin"
 	"github.com/chronik-stream/chronik/internal/config"
+	"github.com/chronik-stream/chronik/internal/fanout"
 	"github.com/chronik-stream/chronik/internal/storage/objstore"
 	"github.com/chronik-stream/chronik/internal/storage/state"
 	"github.com/chronik-stream/chronik/internal/storage/tier"
@@ -416,9 +417,8 @@ func (n *Node) checkRoom(ctx context.Context, tenant string, bytes int64, needs 
 		}
 	}
 	for id, need := range needs {
-		b, ok := img.Broker(id)
-		var r reply
-		if ok && n.call(ctx, b, message{Room: true}, &r) == nil && r.Room < need { // each leader also checks as it loads
+		r, err := fanout.JSON[reply](ctx, n.send, id, message{Room: true})
+		if err == nil && r.Room < need { // each leader also checks as it loads
 			return reject("broker %d needs %d MiB for its replicas, and has %d MiB above its disk's reserve", id, need>>20+1, max(r.Room, 0)>>20)
 		}
 	}

@@ -51,7 +51,8 @@ var components = map[string]component{
 	"auth":           {2, ""},
 
 	"internal/placement":     {3, "raftmeta"},
-	"cluster":                {3, "raftmeta wire internal/placement"},
+	"internal/fanout":        {3, "raftmeta"},
+	"cluster":                {3, "raftmeta wire internal/placement internal/fanout"},
 	"settings":               {3, "raftmeta"},
 	"quota":                  {3, "raftmeta"},
 	"rights":                 {3, "auth settings raftmeta"},
@@ -59,16 +60,17 @@ var components = map[string]component{
 	"internal/storage/owner": {3, "raftmeta internal/storage/objstore internal/storage/state"},
 	"internal/storage/tier":  {3, "internal/storage/owner internal/storage/state partition partition/log raftmeta wire/record internal/storage/batches internal/storage/epochs internal/storage/objstore"},
 
-	"hosting":        {4, "settings cluster partition partition/core partition/log raftmeta internal/storage/state internal/storage/tier internal/storage/batches wire/record"},
-	"groups":         {4, "raftmeta"},
-	"txn":            {4, "hosting cluster partition partition/log raftmeta wire/record"},
-	"index/internal": {4, ""},
-	"index/inverted": {4, ""},
-	"index/invert":   {4, "index/inverted"},
-	"index/schema":   {4, "index/invert index/inverted"},
-	"index/chunk":    {4, "index/invert index/inverted index/schema internal/schemas/schemaid"},
-	"index/dsl":      {4, "index/internal"},
-	"index/exec":     {4, "index/dsl index/inverted index/schema index/internal"},
+	"hosting":         {4, "settings cluster partition partition/core partition/log raftmeta internal/storage/state internal/storage/tier internal/storage/batches wire/record"},
+	"internal/survey": {4, "hosting partition raftmeta internal/fanout internal/lag"},
+	"groups":          {4, "raftmeta"},
+	"txn":             {4, "hosting cluster partition partition/log raftmeta wire/record"},
+	"index/internal":  {4, ""},
+	"index/inverted":  {4, ""},
+	"index/invert":    {4, "index/inverted"},
+	"index/schema":    {4, "index/invert index/inverted"},
+	"index/chunk":     {4, "index/invert index/inverted index/schema internal/schemas/schemaid"},
+	"index/dsl":       {4, "index/internal"},
+	"index/exec":      {4, "index/dsl index/inverted index/schema index/internal"},
 	"index/follow": {4, `index/chunk index/schema internal/storage/batches internal/storage/tier partition partition/log wire/record
 		internal/schemas/schemaid internal/schemas/serde`},
 	"index": {4, "index/chunk index/dsl index/exec index/follow index/schema"},
@@ -76,33 +78,33 @@ var components = map[string]component{
 	"admin":                {5, "rights index/schema settings raftmeta internal/placement"},
 	"authn":                {5, "auth rights raftmeta"},
 	"internal/lag":         {3, "raftmeta"},
-	"internal/savedsearch": {5, "auth rights raftmeta index index/dsl index/schema"},
+	"internal/savedsearch": {5, "auth rights raftmeta index index/dsl index/schema internal/fanout"},
 	"keys":                 {5, "auth rights httpapi/search index index/dsl raftmeta"},
-	"tenants":              {5, "httpapi hosting groups cluster raftmeta"},
+	"tenants":              {5, "httpapi hosting groups cluster raftmeta internal/fanout"},
 	"internal/schemas": {5, `raftmeta wire/record
 		internal/schemas/schemaid internal/schemas/serde internal/schemas/confluent`},
 	"internal/storage/backup": {5, `internal/storage/tier internal/storage/objstore internal/storage/batches
-		internal/storage/owner internal/storage/state admin hosting settings cluster partition partition/log raftmeta wire/record`},
-	"internal/mirror": {5, "admin hosting groups settings cluster partition partition/log raftmeta wire/record internal/storage/batches internal/storage/state"},
+		internal/storage/owner internal/storage/state admin hosting settings cluster partition partition/log raftmeta wire/record internal/fanout`},
+	"internal/mirror": {5, "admin hosting groups settings cluster partition partition/log raftmeta wire/record internal/fanout internal/storage/batches internal/storage/state"},
 	"internal/share":  {5, "hosting settings partition partition/log raftmeta wire/record internal/storage/batches internal/storage/epochs internal/storage/tier"},
 	"kafkaapi": {5, `internal/share internal/schemas internal/storage/batches internal/storage/tier admin authn auth rights quota hosting groups txn settings cluster
-		partition partition/core partition/log raftmeta wire wire/record internal/lag`},
+		partition partition/core partition/log raftmeta wire wire/record internal/lag internal/fanout internal/survey`},
 	"searching": {5, `internal/storage/tier internal/schemas/serde auth rights hosting httpapi httpapi/search
 		index index/dsl index/exec index/follow index/schema settings raftmeta internal/schemas/schemaid internal/savedsearch`},
 	"httpapi":        {5, ""},
-	"httpapi/status": {5, "httpapi hosting groups txn cluster raftmeta internal/lag"},
+	"httpapi/status": {5, "httpapi hosting groups txn cluster raftmeta internal/lag internal/fanout"},
 	"httpapi/search": {5, "httpapi index index/chunk index/dsl index/exec index/follow index/schema internal/savedsearch"},
 	"httpapi/ingest": {5, "admin auth rights httpapi index/dsl index/schema settings raftmeta wire/record"},
 	"httpapi/registry": {5, `auth rights httpapi settings raftmeta
 		internal/schemas internal/schemas/schemaid internal/schemas/serde internal/schemas/confluent`},
-	"httpapi/console": {5, `internal/lag auth authn rights httpapi httpapi/search hosting cluster settings partition raftmeta wire/record docs
-		internal/mirror internal/schemas/schemaid internal/schemas/serde`},
+	"httpapi/console": {5, `internal/lag auth authn rights httpapi httpapi/search hosting cluster settings raftmeta wire/record docs
+		internal/mirror internal/schemas/schemaid internal/schemas/serde internal/fanout internal/survey`},
 	"internal/httpport": {5, `auth authn rights settings raftmeta internal/mirror internal/storage/backup internal/schemas/confluent
 		httpapi httpapi/console httpapi/ingest httpapi/registry httpapi/search`},
 
 	"broker": {6, `authn auth rights quota kafkaapi keys searching tenants hosting groups txn settings cluster partition/log raftmeta wire
 		httpapi httpapi/console httpapi/ingest httpapi/registry httpapi/status internal/httpport internal/placement
-		internal/mirror internal/schemas internal/schemas/schemaid
+		internal/mirror internal/schemas internal/schemas/schemaid internal/fanout internal/survey
 		internal/storage/tier internal/storage/backup internal/storage/objstore internal/storage/owner admin`},
 
 	"cmd": {top, `auth broker internal/lag internal/mirror internal/placement partition/log wire/record internal/storage/backup internal/storage/objstore
