@@ -118,6 +118,7 @@ export interface Cluster {
   dead_letters_owed?: number;
   store_problems?: string[];
   store_warnings?: string[];
+  startup_warnings?: string[];
 }
 
 export interface Raft {
