@@ -42,6 +42,7 @@ var protectiveValues = map[string][2]string{
 	"log.cleaner.enable":                 {"false", "true"},
 	"log.cleaner.delete.retention.ms":    {"864000000", "1"},
 	"log.cleaner.min.compaction.lag.ms":  {"1000", "0"},
+	"log.cleaner.max.compaction.lag.ms":  {"60000", "120000"},
 	"offsets.retention.minutes":          {"100000", "1"},
 	"transactional.id.expiration.ms":     {"2000000000", "1"},
 	"producer.id.expiration.ms":          {"2000000000", "1"},

@@ -79,6 +79,7 @@ var Protections = []Protection{
 	protective("log.cleaner.enable", Shared, rising("true", "false")),
 	protective("log.cleaner.delete.retention.ms", Shared, longer),
 	protective("log.cleaner.min.compaction.lag.ms", Shared, longer),
+	protective("log.cleaner.max.compaction.lag.ms", Shared, shorter), // `topic erase` promises a date by it
 	protective("offsets.retention.minutes", Shared, longer),
 	protective("transactional.id.expiration.ms", Shared, longer),
 	protective("producer.id.expiration.ms", Shared, longer),
