@@ -95,8 +95,8 @@ func (b *Broker) withRemedy(err error) error {
 		remedy = "if a volume was mounted late, start the node again, and make its service wait for the mount; " +
 			"records that it has accepted since its start are in the directory that it opened then"
 	case errors.Is(err, cluster.ErrNodeIDTaken), errors.Is(err, cluster.ErrRefused):
-		remedy = "leave the running node as it is, and start this one on an empty directory with a new --node-id; " +
-			"to replace the running node, stop it first"
+		remedy = "check which of the two has the node's newest data; if this one has, stop the other and start this one again; " +
+			"otherwise start this one on an empty directory with a new --node-id"
 	case errors.Is(err, vfs.ErrLocked):
 		remedy = "another node runs on that directory: stop it, or use another directory"
 	case vfs.NoSpace(err):
