@@ -21,6 +21,9 @@ func readConfigFile(flags []*kong.Flag, path string) (given []setting, err error
 	}
 	var document yaml.Node
 	if err := textfile.DecodeYAML(text, &document); err != nil {
+		if strings.Contains(err.Error(), "unknown anchor") { // the message has the value, which may be a secret
+			err = errors.New("a value begins with *, and no anchor has that name: put the value in quotes")
+		}
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}
 	nodes, err := keysOf(&document)

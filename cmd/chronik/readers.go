@@ -88,11 +88,10 @@ func readPairs(text string, to reflect.Value) error {
 		case last != "" && !pairStart.MatchString(part) && strings.Contains(part, ":"):
 			pairs[last] += ";" + part
 		case !ok:
-			if k, known := config.Broker.Lookup(last); known && k.Shown(pairs[last]+";"+part) != pairs[last]+";"+part {
-				return fmt.Errorf(`expected KEY=VALUE after %s; write a semicolon in its value as \;`, last) // the rest of a secret
+			if last != "" { // the part may be the rest of a secret
+				return fmt.Errorf(`expected KEY=VALUE after %s; write a semicolon in its value as \;`, last)
 			}
-			word, _, _ := strings.Cut(strings.TrimSpace(part), " ") // in KEY: VALUE, the value may be a secret
-			return fmt.Errorf("expected KEY=VALUE but got %q", config.Redact(word))
+			return fmt.Errorf("expected KEY=VALUE but got %q", config.NameIn(part))
 		default:
 			pairs[key], last = value, key
 		}

@@ -219,6 +219,7 @@ func TestMalformedSettingsAreErrors(t *testing.T) {
 		"CHRONIK_NODE_ID: --node-id":                    {variables: map[string]string{"CHRONIK_NODE_ID": "one"}, args: []string{"--node-id=1"}},
 		"log.cleanup.policy is empty, and another":      {files: []string{"set: {log.cleanup.policy: compact}"}, args: []string{"--set=log.cleanup.policy="}},
 		"expected KEY=VALUE":                            {args: []string{"--set", "schema.registry.basic.auth.user.info: u:secret"}},
+		"put the value in quotes":                       {files: []string{"gossip-key: *secret"}},
 		"--unset rack: the node remembers no setting":   {args: []string{"--unset=rack"}},
 		"after schema.registry.basic.auth.user.info; w": {variables: map[string]string{"CHRONIK_SET": "schema.registry.basic.auth.user.info=u:a;secret"}},
 	} {
@@ -229,6 +230,7 @@ func TestMalformedSettingsAreErrors(t *testing.T) {
 	for _, flag := range []string{
 		"--kafka-advertise=0.0.0.0:9092", "--peer-advertise=[::]:9093", "--gossip-advertise=0.0.0.0:7946",
 		"--set=schema.registry.url=http://u:secret@host", "--set=schema.registry.url=u:secret@host", "--object-store=s3://u:secret@bucket",
+		"--set=schema.registry.basic.auth.user.info:secret", "--set=schema.registry.basic.auth.user.info:secret=",
 		"--set=sasl.oauthbearer.jwks.endpoint.url=http://u:secret@host",
 	} {
 		if r := command(t, "", "serve", "--data-dir", t.TempDir(), flag); r.code != 2 || strings.Contains(r.stderr, "secret") {

@@ -141,6 +141,16 @@ func Redact(text string) string {
 	return text[:start] + "(hidden)" + text[end:]
 }
 
+// NameIn returns text that was meant as the name of a config. After a typo such as KEY:VALUE it holds a value too, which may be
+// secret and is left out.
+func NameIn(text string) string {
+	text = strings.TrimSpace(text)
+	if end := strings.IndexAny(text, ": "); end > 0 {
+		return text[:end+1] + "…"
+	}
+	return text
+}
+
 // Shown returns a value of this key as errors and logs may show it.
 func (k *Key) Shown(raw string) string {
 	switch {
@@ -201,7 +211,7 @@ func (s *Schema) Keys() []*Key { return slices.Clone(s.order) }
 func (s *Schema) Validate(name, raw string) error {
 	k, ok := s.keys[name]
 	if !ok {
-		return fmt.Errorf("%w for a %s: %.*q", ErrUnknownKey, s.kind, maxShown, name)
+		return fmt.Errorf("%w for a %s: %.*q", ErrUnknownKey, s.kind, maxShown, NameIn(name))
 	}
 	return k.Validate(raw)
 }
