@@ -66,6 +66,10 @@ func (c *topicCreateCmd) Run(a *app) error {
 				"name": c.Name, "id": uuid.ID(topic.ID), "partitions": topic.NumPartitions, "replication_factor": topic.ReplicationFactor, "created": !exists,
 			})
 		}
+		if topic.NumPartitions < 0 { // the user may not describe the topic's configs
+			_, err = fmt.Fprintf(a.stdout, "Created topic %s.\n", c.Name)
+			return err
+		}
 		_, err = fmt.Fprintf(a.stdout, "Created topic %s with %s.\n", c.Name, counted(int(topic.NumPartitions), "partition"))
 		return err
 	})
