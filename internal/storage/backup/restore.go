@@ -6,8 +6,10 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"path"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -21,6 +23,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/storage/objstore"
 	"github.com/chronik-stream/chronik/internal/storage/state"
 	"github.com/chronik-stream/chronik/internal/storage/tier"
+	"github.com/chronik-stream/chronik/internal/uuid"
 	"github.com/chronik-stream/chronik/partition/log"
 	"github.com/chronik-stream/chronik/raftmeta"
 	"github.com/chronik-stream/chronik/wire/record"
@@ -95,6 +98,7 @@ func (r *Restore) Run(ctx context.Context) error {
 		r.Cluster.Starts[raftmeta.TopicPartition{TopicID: e.Topic, Partition: e.Number}] = e.Start
 	}
 	r.img = r.Cluster.Image(c.img)
+	r.warnOfLosses(ctx, c.img)
 	own := slices.DeleteFunc(c.entries, func(e entry) bool {
 		t, ok := r.img.TopicByID(e.Topic)
 		return !ok || !t.Has(e.Number) || !slices.Contains(t.Partitions[e.Number].Replicas, r.NodeID)
@@ -248,6 +252,30 @@ func (r *Restore) loadOrSkip(ctx context.Context, dir *log.Dir, e entry) error {
 	}
 	r.skip(e, err)
 	return l.Reset(e.End)
+}
+
+// warnOfLosses logs what the operator may expect of a restore and does not get. old is the metadata of the point.
+func (r *Restore) warnOfLosses(ctx context.Context, old *raftmeta.Image) {
+	for b := range old.Brokers() {
+		name := strconv.Itoa(int(b.ID))
+		if configs := old.Config(raftmeta.BrokerResource, name); len(configs) > 0 && r.img.Config(raftmeta.BrokerResource, name) == nil {
+			r.Logger.Warn("no new node has the id of this broker, so its own configs are not restored; set those that you need at once",
+				"broker", b.ID, "configs", strings.Join(slices.Sorted(maps.Keys(configs)), ", "))
+		}
+	}
+	points, _ := List(ctx, r.Store) // the restore does not depend on the list
+	seen := map[uuid.ID]bool{r.Point.Cluster: true}
+	for _, p := range slices.Backward(points) {
+		if seen[p.Cluster] || p.Partial || !p.Time.After(r.Point.Time) {
+			continue
+		}
+		seen[p.Cluster] = true
+		if img, err := p.readMetadata(ctx, r.Store); err == nil && strings.HasPrefix(RestoredFrom(img), r.Point.Cluster.String()+"/") {
+			r.Logger.Warn("a cluster that was restored from this one has a newer backup; if this node replaces that cluster, stop it, "+
+				"and restore that point into an empty directory", "restoring", r.Point.ID(), "newer", p.ID())
+			return
+		}
+	}
 }
 
 // load makes the log of a partition equal to its copy. A partition that never had a record needs no log.
