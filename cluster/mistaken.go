@@ -25,7 +25,7 @@ import (
 //
 // Only a cluster of one node yields in this way. A larger one was meant, and the caller may be the last of an old cluster.
 
-// claimFile holds the peer address that another cluster has called, and in a second line that cluster's id.
+// claimFile has three lines: the peer address that another cluster has called, that cluster's id, and its member's node id.
 const claimFile = "address-claimed"
 
 // hasFixedPorts is false if the operating system chose the ports. Then another cluster knows them only by chance.
@@ -47,9 +47,9 @@ func (n *Node) claimed(h hello) {
 	if members, err := meta.Members(); err != nil || len(members) != 1 || members[0].ID != meta.ServerID() {
 		return
 	}
-	text := n.peers.Address() + "\n" + h.clusterID.String() + "\n"
+	text := fmt.Sprintf("%s\n%s\n%d\n", n.peers.Address(), h.clusterID, h.to.node)
 	err := vfs.WriteFileAtomic(n.o.FS, filepath.Join(n.o.DataDir, claimFile), []byte(text))
-	n.o.Fatal(errors.Join(n.claimError(h.clusterID.String()), err))
+	n.o.Fatal(errors.Join(n.claimError(h.clusterID.String(), fmt.Sprint(h.to.node)), err))
 }
 
 // checkClaim fails if an earlier run at this address has stopped because of another cluster.
@@ -58,17 +58,18 @@ func (n *Node) checkClaim() error {
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
-	if address, other, _ := strings.Cut(string(text), "\n"); err == nil && address == n.peers.Address() {
-		return n.claimError(strings.TrimSpace(other))
+	if lines := strings.Fields(string(text)); err == nil && len(lines) == 3 && lines[0] == n.peers.Address() {
+		return n.claimError(lines[1], lines[2])
 	}
 	return err
 }
 
-func (n *Node) claimError(other string) error {
-	return fmt.Errorf("cluster %s has a member at this node's address %s, but %s holds a separate cluster, whose records the other never gets. "+
-		"What to do: to replace that member, start this node on an empty directory, with --join and the gossip address of another member. "+
-		"To keep this cluster, give the node other ports, or stop the other cluster or remove that member from it, and then delete %s",
-		other, n.peers.Address(), n.o.DataDir, filepath.Join(n.o.DataDir, claimFile))
+func (n *Node) claimError(other, member string) error {
+	return fmt.Errorf("cluster %s has its node %s at this node's address %s, but %s holds a separate cluster, whose records the other never gets. "+
+		"What to do: if that node's directory still exists, check --data-dir and the mount. "+
+		"If it is lost, start this node on an empty directory, with --node-id %[2]s and with --join and the gossip address of another member. "+
+		"To keep this cluster, give the node other ports, or stop the other cluster or remove that node from it, and then delete %[5]s",
+		other, member, n.peers.Address(), n.o.DataDir, filepath.Join(n.o.DataDir, claimFile))
 }
 
 // awaitClaim reports whether a cluster expects a member at this address, so that the node must not found its own.
@@ -84,7 +85,8 @@ func (n *Node) isClaimed() bool {
 	h := n.claim.Load()
 	if h != nil && !n.saidClaim.Swap(true) {
 		n.log.Error("a cluster has a member at this node's address, so the node founds no new cluster, and waits to be found. "+
-			"To replace that member, start the node with --join and the gossip address of another member. "+
+			"If that member's directory still exists, check --data-dir and the mount. If it is lost, start this node with that "+
+			"member's --node-id, and with --join and the gossip address of another member. "+
 			"To found a new cluster, give the node other ports, or stop the other cluster and restart this node", "cluster", h.clusterID, "member", h.to.node)
 	}
 	return h != nil
