@@ -22,6 +22,15 @@ func (b *Broker) publishProtections(ctx context.Context) error {
 		b.logger.Warn("a setting that protects data was omitted, so the node takes the cluster's value; "+
 			"add it, or give another value, or remove it from all nodes with --unset "+name, "name", name, "value", values[name])
 	}
+	for _, p := range b.ports[1:] {
+		s := &p.security
+		values[config.ListenerRules(p.name)] = fmt.Sprintf("tls=%s client-cert=%s tenant=%s mechanisms=%v",
+			s.tlsMode(), cmp.Or(s.ClientCert, "default"), p.terms.Tenant, slices.Sorted(slices.Values(p.terms.Mechanisms)))
+	}
+	if len(slices.Collect(b.meta.Image().Brokers())) > 1 {
+		values[config.EpochKey] = strconv.FormatInt(b.brokerEpoch.Load(), 10)
+	}
+	b.warnOfUnknownPast()
 	all := config.Published{}
 	maps.Copy(all, b.settings.Broker().Published)
 	all[b.nodeID] = values
@@ -31,7 +40,7 @@ func (b *Broker) publishProtections(ctx context.Context) error {
 			b.logger.Warn(difference)
 		}
 	}
-	own := config.PublishedPrefix + strconv.Itoa(int(b.nodeID))
+	own := publishedBy(b.nodeID)
 	if !maps.Equal(values, img.Config(raftmeta.BrokerResource, own)) {
 		if err := b.replaceConfig(ctx, own, values); err != nil {
 			return err
@@ -48,6 +57,8 @@ func (b *Broker) publishProtections(ctx context.Context) error {
 	}
 	return nil
 }
+
+func publishedBy(node int32) string { return config.PublishedPrefix + strconv.Itoa(int(node)) }
 
 // checkStores keeps a new or replaced node out of a cluster whose nodes all have a store that it lacks. As the controller, it
 // would send the backups elsewhere. It cannot inherit the location, because it opens its stores before it finds the cluster.
@@ -90,9 +101,7 @@ func (b *Broker) start() config.Start {
 			given[flag] = "given"
 		}
 	}
-	if s.usesTLS() {
-		given["kafka-tls"] = cmp.Or(s.KafkaTLS, "optional")
-	}
+	given["kafka-tls"] = s.tlsMode()
 	listeners := map[string]string{}
 	for _, p := range b.ports[1:] {
 		listeners[p.name] = p.security.KafkaAuth
@@ -109,9 +118,39 @@ func (p *clientPort) authSetting() string {
 	return config.ListenerAuth(p.name)
 }
 
+// warnOfUnknownPast is for a node whose cluster or backup comes from a release that published nothing. The node cannot tell
+// whether a protection that it was started without had been set.
+func (b *Broker) warnOfUnknownPast() {
+	if len(b.settings.Broker().Published) > 0 || (len(b.founders) > 0 && !b.restored) {
+		return
+	}
+	given := b.start().Settings
+	omitted := slices.DeleteFunc([]string{config.KafkaAuth, config.Security, "log.retention.ms"}, func(name string) bool {
+		p, _ := config.ProtectionOf(name)
+		_, isGiven := p.In(given)
+		return isGiven
+	})
+	if len(omitted) > 0 {
+		b.logger.Warn("an earlier release did not record the settings of this cluster, and this node uses the defaults of some "+
+			"that protect data; if the cluster had other values, stop the node now and add them", "names", strings.Join(omitted, ", "))
+	}
+}
+
 // startupWarnings is for status.
-func (b *Broker) startupWarnings() []string {
+func (b *Broker) startupWarnings() (list []string) {
 	img := b.meta.Image()
-	brokers := len(slices.Collect(img.Brokers()))
-	return b.settings.Broker().Published.Warnings(brokers, img.Config(raftmeta.BrokerResource, ""))
+	current := config.Published{}
+	brokers := slices.Collect(img.Brokers())
+	for _, broker := range brokers {
+		values := img.Config(raftmeta.BrokerResource, publishedBy(broker.ID))
+		epoch := values[config.EpochKey]
+		rolledBack := epoch != "" && epoch != strconv.FormatInt(broker.Epoch, 10)
+		if broker.State != raftmeta.Active || (values != nil && !rolledBack) { // a node publishes before it becomes active
+			current[broker.ID] = values
+			continue
+		}
+		list = append(list, fmt.Sprintf("node %d runs an earlier release, which uses only its own settings for authentication and "+
+			"retention, and does not remember them. Check that all nodes have the same ones, and finish the upgrade", broker.ID))
+	}
+	return append(list, current.Warnings(len(brokers), img.Config(raftmeta.BrokerResource, ""))...)
 }

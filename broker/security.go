@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -75,6 +76,13 @@ func (s *Security) Check() error {
 }
 
 func (s *Security) usesTLS() bool { return s.CertFile != "" && s.KafkaTLS != "off" }
+
+func (s *Security) tlsMode() string {
+	if !s.usesTLS() {
+		return "off"
+	}
+	return cmp.Or(s.KafkaTLS, "optional")
+}
 
 // openTLS loads the certificates of the client ports that have TLS.
 func (b *Broker) openTLS() (err error) {

@@ -133,12 +133,18 @@ func common(split func(string) []string, separator string) func(a, b string) str
 // ListenerAuth returns the name of the protection that says whether an additional listener requires authentication.
 func ListenerAuth(listener string) string { return "listener." + listener + ".auth" }
 
+// ListenerRules returns the name under which nodes compare the other restrictions of an additional listener.
+func ListenerRules(listener string) string { return "listener." + listener + ".rules" }
+
 // ProtectionOf finds a protection by its name, or by that of a synonym.
 func ProtectionOf(name string) (Protection, bool) {
 	if strings.HasPrefix(name, "listener.") && strings.HasSuffix(name, ".auth") {
 		p, _ := ProtectionOf(KafkaAuth)
 		p.Name = name
 		return p, true
+	}
+	if strings.HasPrefix(name, "listener.") && strings.HasSuffix(name, ".rules") {
+		return Protection{Name: name, Scope: Compared}, true
 	}
 	main := Synonyms(name)[0].Name
 	i := slices.IndexFunc(Protections, func(p Protection) bool { return p.Name == main })

@@ -17,6 +17,8 @@ const PublishedPrefix = "startup."
 const (
 	keptKey   = "kept"    // the settings that it was started without, and keeps
 	noJoinKey = "no-join" // it has no address of another node
+	// EpochKey is the broker epoch of the run that published the values. It is missing in a cluster of one.
+	EpochKey = "epoch"
 )
 
 // Published holds, by node, the values of the protections whose scope is the cluster. A node of an earlier release is missing,
