@@ -5,14 +5,15 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"math"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/chronik-stream/chronik/cluster"
+	"github.com/chronik-stream/chronik/internal/storage/logread"
 	"github.com/chronik-stream/chronik/partition/log"
 	"github.com/chronik-stream/chronik/raftmeta"
-	"github.com/chronik-stream/chronik/wire/record"
 )
 
 const (
@@ -41,19 +42,14 @@ func (h *Host) Batches(_ context.Context, body []byte) (data []byte, _ error) {
 		return nil, errors.Join(err, kerr.UnknownTopicOrPartition)
 	}
 	l := p.Replica.Log()
-	for from := req.From; len(data) < req.Size; {
-		view, err := l.Read(from, l.HighWatermark(), req.Size-len(data), false)
-		if err != nil || view.Size() == 0 {
-			return data, err
-		}
-		at := len(data)
-		data, err = view.Bytes(data)
-		view.Release()
+	read := func(from int64) (log.View, error) { return l.Read(from, l.HighWatermark(), req.Size-len(data), false) }
+	for b, err := range logread.Batches(read, req.From, math.MaxInt64) {
 		if err != nil {
 			return nil, err
 		}
-		for ; at < len(data); at += record.Batch(data[at:]).Size() {
-			from = record.Batch(data[at:]).NextOffset()
+		data = append(data, b.Batch...)
+		if len(data) >= req.Size { // the batch after the requested ones may be corrupt here
+			break
 		}
 	}
 	return data, nil

@@ -3,6 +3,7 @@ package follow
 import (
 	"github.com/chronik-stream/chronik/index/chunk"
 	"github.com/chronik-stream/chronik/internal/storage/batches"
+	"github.com/chronik-stream/chronik/internal/storage/logread"
 	"github.com/chronik-stream/chronik/partition/log"
 	"github.com/chronik-stream/chronik/wire/record"
 )
@@ -58,39 +59,28 @@ func (s *Shard) left(l *log.Log, from, end int64) (offsets []int64, to int64, er
 	defer s.reads.leave()
 	memory := s.keeper.limits.Memory.Meter(s.Partition().Tenant)
 	defer memory.Release()
-	var raw []byte
-	for from < end && len(offsets) < purgeRecords && s.life.Err() == nil {
-		view, err := l.Read(from, l.EndOffset(), batchBytes, true) // after a crash, the index can be ahead of the high watermark
+	read := func(from int64) (log.View, error) {
+		return l.Read(from, l.EndOffset(), batchBytes, true) // after a crash, the index can be ahead of the high watermark
+	}
+	for b, err := range logread.Batches(read, from, end) {
 		if err != nil {
 			return nil, from, err
 		}
-		raw, err = view.Bytes(raw[:0])
-		view.Release()
-		if err != nil {
-			return nil, from, err
-		}
-		if len(raw) == 0 {
-			return offsets, end, nil
-		}
-		for rest := raw; len(rest) > 0 && len(offsets) < purgeRecords; {
-			b, after, err := record.Next(rest)
-			if err != nil {
-				return nil, from, err
-			}
-			known := len(offsets)
-			err = batches.Unpack(b, memory, func(limits record.Limits) error { // a batch that cannot be opened was never indexed
-				offsets = offsets[:known]
-				return b.Each(limits, func(r *record.Record) error {
-					offsets = append(offsets, r.Offset)
-					return nil
-				})
+		known := len(offsets)
+		err = batches.Unpack(b.Batch, memory, func(limits record.Limits) error { // a batch that cannot be opened was never indexed
+			offsets = offsets[:known]
+			return b.Each(limits, func(r *record.Record) error {
+				offsets = append(offsets, r.Offset)
+				return nil
 			})
-			memory.Rewind(0)
-			if atLimit(err) {
-				return nil, from, err
-			}
-			from, rest = b.NextOffset(), after
+		})
+		memory.Rewind(0)
+		if atLimit(err) {
+			return nil, from, err
+		}
+		if len(offsets) >= purgeRecords || s.life.Err() != nil {
+			return offsets, min(b.NextOffset(), end), s.life.Err()
 		}
 	}
-	return offsets, min(from, end), s.life.Err()
+	return offsets, end, s.life.Err()
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/limits/budget"
 	"github.com/chronik-stream/chronik/internal/schemas/schemaid"
 	"github.com/chronik-stream/chronik/internal/storage/batches"
+	"github.com/chronik-stream/chronik/internal/storage/logread"
 	"github.com/chronik-stream/chronik/internal/storage/tier"
 	"github.com/chronik-stream/chronik/partition/log"
 	"github.com/chronik-stream/chronik/wire/record"
@@ -97,10 +98,7 @@ func (c *Cursor) open(ctx context.Context, offset int64) error {
 	if err := ctx.Err(); err != nil {
 		return err
 	}
-	view, err := c.local(offset)
-	if errors.Is(err, log.ErrOffsetOutOfRange) {
-		view, err = c.tiered(ctx, offset)
-	}
+	view, err := c.read(ctx, offset)
 	if errors.Is(err, log.ErrOffsetOutOfRange) {
 		return nil
 	}
@@ -114,44 +112,39 @@ func (c *Cursor) open(ctx context.Context, offset int64) error {
 	if c.buffer == nil {
 		c.buffer = batchBuffers.Get().(*[]byte)
 	}
-	*c.buffer, err = view.Bytes((*c.buffer)[:0])
+	piece := logread.Piece{Data: *c.buffer}
+	err = piece.Load(view)
 	view.Release()
-	if err != nil || len(*c.buffer) == 0 {
-		return err
+	*c.buffer = piece.Data
+	for b := range piece.All() { // there is at most one
+		c.from, c.next = min(offset, b.BaseOffset()), b.NextOffset()
+		c.readable = !b.Hidden
 	}
-	b := record.Batch(*c.buffer)
-	c.from, c.next = min(offset, b.BaseOffset()), b.NextOffset()
-	c.readable = !b.IsControl() && !log.SetOf(view.Aborted()).Has(b)
-	return nil
-}
-
-func (c *Cursor) local(offset int64) (log.View, error) {
-	if !c.shard.reads.enter() {
-		return log.View{}, chunk.ErrClosed
-	}
-	defer c.shard.reads.leave()
-	l := c.shard.Partition().Replica.Log()
-	hw := l.HighWatermark()
-	if hw <= offset && offset < l.EndOffset() && !c.shard.Commit().Confirmed { // it may have been indexed before a crash
-		return log.View{}, fmt.Errorf("this replica does not know yet whether offset %d is committed", offset)
-	}
-	return l.ReadCommitted(offset, min(hw, l.FirstUnstableOffset()), 0) // only the first batch
+	return err
 }
 
 // singleReads is how many blocks a cursor downloads one at a time. A cursor that reads more is likely to need many more.
 const singleReads = 4
 
-// tiered is like local, for a record that the local log no longer has.
-func (c *Cursor) tiered(ctx context.Context, offset int64) (view log.View, err error) {
-	p, ok := c.shard.tiered()
-	if !ok || offset >= c.shard.Partition().Replica.Log().StartOffset() {
-		return view, log.ErrOffsetOutOfRange
+// read returns only the batch that contains offset, from the log or from tiered storage.
+func (c *Cursor) read(ctx context.Context, offset int64) (view log.View, err error) {
+	if !c.shard.reads.enter() {
+		return view, chunk.ErrClosed
 	}
-	view, _, err = p.Read(batchAt(offset, c.downloads < singleReads))
+	l := c.shard.Partition().Replica.Log()
+	hw := l.HighWatermark()
+	source := tier.Log{Local: l, Node: c.shard.keeper.opt.Tier, End: min(hw, l.FirstUnstableOffset())}
+	q := batchAt(offset, c.downloads < singleReads)
+	if hw <= offset && offset < l.EndOffset() && !c.shard.Commit().Confirmed { // it may have been indexed before a crash
+		err = fmt.Errorf("this replica does not know yet whether offset %d is committed", offset)
+	} else {
+		view, _, err = source.Read(q)
+	}
+	c.shard.reads.leave() // a download must not delay the closing of the shard
 	if _, pending := errors.AsType[*tier.Pending](err); !pending {
 		return view, err
 	}
-	wait := func() { view, _, err = p.ReadWait(ctx, batchAt(offset, c.downloads < singleReads)) }
+	wait := func() { view, _, err = source.ReadWait(ctx, q) }
 	if c.Aside != nil {
 		c.Aside(wait)
 	} else {

@@ -10,6 +10,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/limits/budget"
 	"github.com/chronik-stream/chronik/internal/schemas/schemaid"
 	"github.com/chronik-stream/chronik/internal/storage/batches"
+	"github.com/chronik-stream/chronik/internal/storage/logread"
 	"github.com/chronik-stream/chronik/internal/storage/tier"
 	"github.com/chronik-stream/chronik/partition/log"
 	"github.com/chronik-stream/chronik/wire/record"
@@ -20,9 +21,8 @@ type feed struct {
 	maxDocs, maxBytes int   // of one batch of the index
 	end               int64 // the end of the records that wait to be indexed
 
-	raw     []byte         // batches as stored in the log
-	aborted log.AbortedSet // the aborted transactions in raw
-	arena   []byte         // the memory that records point into
+	piece   logread.Piece // batches as stored in the log
+	arena   []byte        // the memory that records point into
 	headers []schema.Header
 	records []schema.Record
 
@@ -71,17 +71,16 @@ func (f *feed) run(s *Shard, set *chunk.Set, p Partition, r chunk.Range, visible
 	} else if err != nil {
 		return err
 	}
-	if len(f.raw) == 0 && next > f.from {
+	if len(f.piece.Data) == 0 && next > f.from {
 		f.at = min(next, r.End)
 		f.epoch = p.Replica.History().EpochAt(f.at - 1)
 	}
 	if err := f.offerBorder(); err != nil {
 		return err
 	}
-	for rest := f.raw; len(rest) > 0 && f.at < r.End; {
-		b, after, err := record.Next(rest)
-		if err != nil {
-			return fmt.Errorf("batch of the log after offset %d: %w", f.at, err)
+	for b := range f.piece.All() {
+		if f.at >= r.End {
+			break
 		}
 		if n := f.docs + len(f.records); n > 0 && n+int(b.Count()) > f.maxDocs {
 			break
@@ -89,24 +88,18 @@ func (f *feed) run(s *Shard, set *chunk.Set, p Partition, r chunk.Range, visible
 		if err := f.take(b, r.End); err != nil {
 			return err
 		}
-		rest = after
 	}
 	return f.commit(f.at)
 }
 
-// read fills raw with the batches from the one that contains f.from on. If there are none, because compaction removed
+// read fills piece with the batches from the one that contains f.from on. If there are none, because compaction removed
 // them, next is where to continue. It does not wait for tiered storage.
 func (f *feed) read(l *log.Log) (next int64, err error) {
-	f.raw, f.borders = f.raw[:0], l.SegmentOffsets()
-	view, err := l.ReadCommitted(f.from, f.visible, f.maxBytes)
-	if errors.Is(err, log.ErrOffsetOutOfRange) && f.from < l.StartOffset() {
-		if p, ok := f.shard.tiered(); ok {
-			view, next, err = p.Read(tier.Query{
-				From: f.from, Limit: min(f.visible, l.StartOffset()), MaxBytes: f.maxBytes, AtLeastOne: true,
-				Reader: log.Reader{Markers: true, Committed: true},
-			})
-		}
-	}
+	f.piece.Data = f.piece.Data[:0]
+	f.borders = l.SegmentOffsets()
+	view, next, err := tier.Log{Local: l, Node: f.shard.keeper.opt.Tier, End: f.visible}.Read(tier.Query{
+		From: f.from, Limit: f.visible, MaxBytes: f.maxBytes, AtLeastOne: true, Reader: log.Reader{Markers: true, Committed: true},
+	})
 	if err != nil || view.Size() == 0 && next > f.from {
 		return next, err
 	}
@@ -116,9 +109,7 @@ func (f *feed) read(l *log.Log) (next int64, err error) {
 		if err := f.memory.Add(min(int64(view.Size()), f.memory.Most()/4)); err != nil {
 			return f.from, err
 		}
-		f.aborted = log.SetOf(view.Aborted())
-		f.raw, err = view.Bytes(f.raw)
-		return f.from, err
+		return f.from, f.piece.Load(view)
 	}
 	if gone, err := f.missing(l); !gone {
 		return f.from, err
@@ -163,15 +154,15 @@ func (f *feed) isBorder(offset int64) bool {
 
 // take adds the records of one log batch, except markers and aborted records. A batch that cannot be opened is omitted
 // and makes searches incomplete, because a producer can send anything.
-func (f *feed) take(b record.Batch, end int64) error {
+func (f *feed) take(b logread.Batch, end int64) error {
 	if b.LeaderEpoch() != f.epoch { // records that are indexed together have the same epoch
 		if err := f.commit(f.at); err != nil {
 			return err
 		}
 		f.epoch = b.LeaderEpoch()
 	}
-	if !b.IsControl() && !f.aborted.Has(b) {
-		if err := f.takeRecords(b, end); err != nil {
+	if !b.Hidden {
+		if err := f.takeRecords(b.Batch, end); err != nil {
 			return err
 		}
 	}
@@ -303,7 +294,7 @@ func (f *feed) reset() {
 	if cap(f.arena)+headerBytes*cap(f.headers) > maxIdle {
 		f.arena, f.headers = nil, nil
 	}
-	if cap(f.raw) > maxIdle {
-		f.raw = nil // run keeps its own slice of it
+	if cap(f.piece.Data) > maxIdle {
+		f.piece.Data = nil // run iterates over its own copy of the piece
 	}
 }

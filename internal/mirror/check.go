@@ -10,6 +10,7 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/limits/budget"
+	"github.com/chronik-stream/chronik/internal/storage/logread"
 	"github.com/chronik-stream/chronik/partition/log"
 	"github.com/chronik-stream/chronik/raftmeta"
 	"github.com/chronik-stream/chronik/wire/record"
@@ -126,31 +127,18 @@ func (c *copier) completeCheck(ctx context.Context, t *raftmeta.Topic, reason st
 }
 
 // eachCommitted visits the batches in [from, until) that have committed records. No transaction is open before until.
+// visit must not keep a batch.
 func eachCommitted(l *log.Log, from, until int64, visit func(record.Batch) error) error {
-	for from < until {
-		view, err := l.ReadCommitted(from, until, minFetchBytes)
+	read := func(from int64) (log.View, error) { return l.ReadCommitted(from, until, minFetchBytes) }
+	for b, err := range logread.Batches(read, from, until) {
 		if err != nil {
 			return stop(Paused, err)
 		}
-		data, err := view.Bytes(nil)
-		aborted := log.SetOf(view.Aborted())
-		view.Release()
-		if err != nil {
-			return stop(Paused, err)
+		if b.Count() == 0 || b.Hidden {
+			continue
 		}
-		if len(data) == 0 {
-			break
-		}
-		for len(data) > 0 {
-			var b record.Batch
-			b, data, _ = record.Next(data) // Bytes has verified it
-			from = b.NextOffset()
-			if b.Count() == 0 || b.IsControl() || aborted.Has(b) {
-				continue
-			}
-			if err := visit(b); err != nil {
-				return err
-			}
+		if err := visit(b.Batch); err != nil {
+			return err
 		}
 	}
 	return nil

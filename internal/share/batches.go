@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/chronik-stream/chronik/internal/storage/batches"
+	"github.com/chronik-stream/chronik/internal/storage/logread"
 	"github.com/chronik-stream/chronik/partition"
 	"github.com/chronik-stream/chronik/partition/log"
 	"github.com/chronik-stream/chronik/wire/record"
@@ -58,29 +59,28 @@ var errBusy = errors.New("no memory to open record batches")
 // takeVerified is takeDense for any batches. It finishes the offsets that compaction has removed, because some clients
 // never acknowledge a response that has only those.
 func (q *queue) takeVerified(ctx context.Context, sel *selection, view log.View) (taken log.Range, _ error) {
-	all, aborted := view.Ranges()[0], log.SetOf(view.Aborted())
+	all := view.Ranges()[0]
 	taken = log.Range{File: all.File, Off: all.Off}
 	var first record.Batch // the header of the first batch, once it is verified
 	var readError error
 	err := q.node.o.Open(ctx, q.group.Tenant, view.Size(), func(limits record.Limits) error {
-		var data []byte
-		data, readError = view.Bytes(nil)
-		for readError == nil && len(data) > 0 {
-			b, rest, _ := record.Next(data) // Bytes has verified it
+		var piece logread.Piece
+		readError = piece.Load(view)
+		for b := range piece.All() {
 			if first == nil {
-				first = append(first, b[:record.HeaderSize]...)
+				first = append(first, b.Batch[:record.HeaderSize]...)
 			}
 			left := sel.left
-			if b.IsControl() || aborted.Has(b) {
+			if b.Hidden {
 				return nil // the next read skips it
 			}
-			if err := takeRecords(sel, b, limits); err != nil && taken.Len == 0 {
+			if err := takeRecords(sel, b.Batch, limits); err != nil && taken.Len == 0 {
 				return err
 			}
 			if sel.left == left {
 				return nil
 			}
-			taken.Len, data = taken.Len+int64(len(b)), rest
+			taken.Len += int64(len(b.Batch))
 		}
 		return nil
 	})

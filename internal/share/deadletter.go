@@ -11,6 +11,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/deadline"
 	"github.com/chronik-stream/chronik/internal/storage/batches"
+	"github.com/chronik-stream/chronik/internal/storage/logread"
 	"github.com/chronik-stream/chronik/internal/storage/tier"
 	"github.com/chronik-stream/chronik/partition"
 	"github.com/chronik-stream/chronik/partition/log"
@@ -176,13 +177,16 @@ func (l *letters) addCopies(ctx context.Context) error {
 	}
 	unreadable := first + 1 // the end of the batch that cannot be decoded
 	err = l.node.o.Open(ctx, l.group.Tenant, view.Size(), func(limits record.Limits) error {
-		data, err := view.Bytes(nil)
-		for more := true; more && err == nil && len(data) > 0 && len(l.owed) > 0; {
-			var b record.Batch
-			b, data, err = record.Next(data)
-			if err == nil && l.owed[0].first < b.NextOffset() {
+		var piece logread.Piece
+		err := piece.Load(view)
+		more := true
+		for b := range piece.All() {
+			if !more || err != nil || len(l.owed) == 0 {
+				break
+			}
+			if l.owed[0].first < b.NextOffset() {
 				unreadable = b.NextOffset()
-				more, err = l.addFrom(b, limits)
+				more, err = l.addFrom(b.Batch, limits)
 			}
 		}
 		if len(l.done) > 0 {

@@ -3,7 +3,6 @@ package backup
 import (
 	"bufio"
 	"context"
-	"crypto/md5"
 	"errors"
 	"fmt"
 	"hash/crc32"
@@ -11,6 +10,7 @@ import (
 	"slices"
 
 	"github.com/chronik-stream/chronik/internal/storage/batches"
+	"github.com/chronik-stream/chronik/internal/storage/logread"
 	"github.com/chronik-stream/chronik/internal/storage/objstore"
 	"github.com/chronik-stream/chronik/partition/log"
 	"github.com/chronik-stream/chronik/wire/record"
@@ -25,49 +25,30 @@ const (
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// putObject uploads the batches from an offset up to limit. It reads them twice, first to verify them and compute the
-// checksum, and then as the request body, so that a large object needs little memory.
+// putObject uploads the batches from an offset up to limit.
 func (u *uploader) putObject(ctx context.Context, key string, l *log.Log, from, limit int64) (object, error) {
-	o, sum := object{Key: key, From: from, Next: from}, md5.New()
-	var ranges []log.Range
-	var piece []byte
-	sequence := batches.From(0)
-	for pieces := 0; o.Next < limit && o.Size < u.objectBytes && pieces < maxPieces; pieces++ {
-		view, err := u.read(ctx, l, o.Next, limit)
-		if err != nil {
-			return o, err
-		}
-		defer view.Release()
-		if view.Size() == 0 {
-			return o, fmt.Errorf("the log has no batch from offset %d to %d", o.Next, limit)
-		}
-		memory, err := u.memory.Wait(ctx, memoryHolder, int64(view.Size()))
-		if err != nil {
-			return o, err
-		}
-		piece, err = view.Bytes(piece[:0])
-		if err == nil {
-			err = sequence.Verify(piece)
-		}
-		memory.Release()
-		if err != nil {
-			return o, err
-		}
-		o.Next = sequence.End
-		_, _ = sum.Write(piece) // a hash does not fail
-		o.Size, o.CRC = o.Size+int64(len(piece)), crc32.Update(o.CRC, castagnoli, piece)
+	o := object{Key: key, From: from, Next: from}
+	upload := &logread.Upload{Memory: u.memory, Holder: memoryHolder, Read: func(from int64) (log.View, error) {
+		return u.read(ctx, l, from, limit)
+	}}
+	defer upload.Release()
+	take := func(b record.Batch) {
+		o.Next = b.NextOffset()
+		o.Size += int64(len(b))
+		o.CRC = crc32.Update(o.CRC, castagnoli, b)
+	}
+	pieces := 0
+	full := func(log.View) bool {
+		pieces++
 		if o.Next <= l.StartOffset() && u.tier != nil { // it may be from the cache, which one upload must not fill
 			pieces += maxPieces / 4
 		}
-		ranges = append(ranges, view.Ranges()...)
+		return o.Size >= u.objectBytes || pieces >= maxPieces
 	}
-	err := u.store.Put(ctx, key, objstore.Body{Size: o.Size, MD5: [md5.Size]byte(sum.Sum(nil)), Open: func() io.Reader {
-		parts := make([]io.Reader, len(ranges))
-		for i, r := range ranges {
-			parts[i] = io.NewSectionReader(r.File, r.Off, r.Len)
-		}
-		return io.MultiReader(parts...)
-	}})
+	if err := upload.Fill(ctx, from, limit, take, full); err != nil {
+		return o, err
+	}
+	err := u.store.Put(ctx, key, upload.Body(nil))
 	if err == nil {
 		u.uploaded.Add(float64(o.Size))
 	}

@@ -210,21 +210,15 @@ func (n *Node) topicsOfAll(ctx context.Context, now *raftmeta.Image) (map[uuid.I
 // read returns batches from an offset on. The log may have deleted records since the point began, because they have
 // been tiered.
 func (u *uploader) read(ctx context.Context, l *log.Log, from, limit int64) (log.View, error) {
-	size := int(min(pieceBytes, u.objectBytes))
+	source := tier.Log{Local: l, Node: u.tier, End: limit}
 	for {
-		view, err := l.Read(from, limit, size, true)
-		if !errors.Is(err, log.ErrOffsetOutOfRange) || u.tier == nil {
+		view, next, err := source.ReadWait(ctx, tier.Query{
+			From: from, Limit: limit, MaxBytes: int(min(pieceBytes, u.objectBytes)), AtLeastOne: true, Reader: log.Reader{Markers: true},
+		})
+		if err != nil || view.Size() > 0 || next == from || next >= limit {
 			return view, err
 		}
-		stored := u.tier.Partition(l.Ident())
-		if !stored.Head().HasRecords() || from > l.EndOffset() {
-			return view, err
-		}
-		q := tier.Query{From: from, Limit: limit, MaxBytes: size, AtLeastOne: true, Reader: log.Reader{Markers: true}}
-		view, from, err = stored.ReadWait(ctx, q)
-		if err != nil || view.Size() > 0 || from >= limit {
-			return view, err
-		}
+		from = next
 	}
 }
 

@@ -1,22 +1,17 @@
 package tier
 
 import (
-	"bytes"
 	"cmp"
 	"context"
-	"crypto/md5"
 	"encoding/binary"
 	"errors"
-	"fmt"
-	"hash"
 	"hash/crc32"
-	"io"
 	"maps"
 	"slices"
 	"sort"
 
-	"github.com/chronik-stream/chronik/internal/storage/batches"
 	"github.com/chronik-stream/chronik/internal/storage/epochs"
+	"github.com/chronik-stream/chronik/internal/storage/logread"
 	"github.com/chronik-stream/chronik/internal/storage/objstore"
 	"github.com/chronik-stream/chronik/partition/log"
 	"github.com/chronik-stream/chronik/wire/record"
@@ -104,97 +99,58 @@ func (f *footer) abortedIn(from, end int64) (found []log.Aborted) {
 // draft is a log object that is being assembled from a log.
 type draft struct {
 	extent
-	sequence   batches.Sequence
 	blockBytes int64
 	blocks     []block
 	aborted    map[int64]log.Aborted // by marker
 	epochs     epochs.History
-	sum        hash.Hash
-	views      []log.View
 }
 
-// add verifies and records batches that continue the object.
-func (d *draft) add(piece []byte) error {
-	_, _ = d.sum.Write(piece) // a hash does not fail
-	for len(piece) > 0 {
-		b, rest, err := d.sequence.Next(piece)
-		if err == nil && b.NextOffset() <= d.Next {
-			err = fmt.Errorf("a batch begins at offset %d", b.BaseOffset())
-		}
-		if err != nil {
-			return fmt.Errorf("%w after offset %d: %w", log.ErrCorrupt, d.Next, err)
-		}
-		if n := len(d.blocks); n == 0 || d.Bytes-d.blocks[n-1].Pos >= d.blockBytes {
-			d.blocks = append(d.blocks, block{From: d.Next, Pos: d.Bytes, MaxTime: record.NoTimestamp})
-		}
-		last := &d.blocks[len(d.blocks)-1]
-		last.MaxTime, last.CRC = max(last.MaxTime, b.MaxTimestamp()), crc32.Update(last.CRC, castagnoli, b)
-		d.epochs = d.epochs.With(b.LeaderEpoch(), max(b.BaseOffset(), d.Next))
-		d.Next, d.Bytes, d.MaxTime = b.NextOffset(), d.Bytes+int64(len(b)), max(d.MaxTime, b.MaxTimestamp())
-		piece = rest
+// add records the next batch of the object.
+func (d *draft) add(b record.Batch) {
+	if n := len(d.blocks); n == 0 || d.Bytes-d.blocks[n-1].Pos >= d.blockBytes {
+		d.blocks = append(d.blocks, block{From: d.Next, Pos: d.Bytes, MaxTime: record.NoTimestamp})
 	}
-	return nil
+	last := &d.blocks[len(d.blocks)-1]
+	last.MaxTime, last.CRC = max(last.MaxTime, b.MaxTimestamp()), crc32.Update(last.CRC, castagnoli, b)
+	d.epochs = d.epochs.With(b.LeaderEpoch(), max(b.BaseOffset(), d.Next))
+	d.Next, d.Bytes, d.MaxTime = b.NextOffset(), d.Bytes+int64(len(b)), max(d.MaxTime, b.MaxTimestamp())
 }
 
-// finish returns the body: the batches from their files, then the footer.
-func (d *draft) finish() objstore.Body {
+// finish returns the body: the batches of upload, then the footer.
+func (d *draft) finish(upload *logread.Upload) objstore.Body {
 	byFirst := func(a, b log.Aborted) int { return cmp.Compare(a.First, b.First) }
 	f := footer{append(d.blocks, block{From: d.Next, Pos: d.Bytes}), slices.SortedFunc(maps.Values(d.aborted), byFirst)}
-	encoded := f.encode()
-	_, _ = d.sum.Write(encoded) // a hash does not fail
-	d.FooterBytes, d.MD5 = int64(len(encoded)), d.sum.Sum(nil)
-	return objstore.Body{Size: d.Bytes + d.FooterBytes, MD5: [md5.Size]byte(d.MD5), Open: func() io.Reader {
-		var parts []io.Reader
-		for _, view := range d.views {
-			for _, r := range view.Ranges() {
-				parts = append(parts, io.NewSectionReader(r.File, r.Off, r.Len))
-			}
-		}
-		return io.MultiReader(append(parts, bytes.NewReader(encoded))...)
-	}}
+	body := upload.Body(f.encode())
+	d.FooterBytes, d.MD5 = body.Size-d.Bytes, body.MD5[:]
+	return body
 }
 
-// putObject uploads the batches from an offset up to limit, and returns the object and the updated epoch history. It
-// reads the batches twice, first to verify them and then as the request body, so that a large object needs little
-// memory.
+// putObject uploads the batches from an offset up to limit, and returns the object and the updated epoch history.
 func (l *leader) putObject(ctx context.Context, from, limit int64) (extent, epochs.History, error) {
 	n := l.node
 	d := &draft{
 		extent:     extent{Name: newName(logFolder, l.seq(), "log"), From: from, Next: from, MaxTime: record.NoTimestamp},
-		blockBytes: n.sizes.block, aborted: map[int64]log.Aborted{}, epochs: l.head.Epochs, sum: md5.New(),
-		sequence: batches.From(0),
+		blockBytes: n.sizes.block, aborted: map[int64]log.Aborted{}, epochs: l.head.Epochs,
 	}
-	var piece []byte
-	for d.Next < limit && d.Bytes < n.sizes.object && len(d.views) < maxPieces && len(d.aborted) < maxAborted {
-		view, err := l.read(d.Next, limit, int(min(pieceBytes, n.sizes.object)))
-		if err != nil {
-			return extent{}, nil, err
-		}
-		defer view.Release()
-		if view.Size() == 0 {
-			return extent{}, nil, fmt.Errorf("the log has no batch from offset %d to %d", d.Next, limit)
-		}
-		memory, err := n.o.Memory.Wait(ctx, memoryHolder, int64(view.Size()))
-		if err != nil {
-			return extent{}, nil, err
-		}
-		piece, err = view.Bytes(piece[:0])
-		if err == nil {
-			err = d.add(piece)
-		}
-		memory.Release()
-		if err != nil {
-			return extent{}, nil, err
-		}
+	upload := &logread.Upload{Memory: n.o.Memory, Holder: memoryHolder, Read: func(from int64) (log.View, error) {
+		return l.read(from, limit, int(min(pieceBytes, n.sizes.object)))
+	}}
+	defer upload.Release()
+	pieces := 0
+	full := func(view log.View) bool {
+		pieces++
 		for _, t := range view.Aborted() {
 			d.aborted[t.Marker] = t
 		}
-		d.views = append(d.views, view)
+		return d.Bytes >= n.sizes.object || pieces >= maxPieces || len(d.aborted) >= maxAborted
+	}
+	if err := upload.Fill(ctx, from, limit, d.add, full); err != nil {
+		return extent{}, nil, err
 	}
 	d.Newest = d.MaxTime
 	if d.MaxTime == record.NoTimestamp {
 		d.Newest = n.o.Now().UnixMilli()
 	}
-	err := n.put(ctx, l.folder, d.Name, d.finish())
+	err := n.put(ctx, l.folder, d.Name, d.finish(upload))
 	return d.extent, d.epochs, err
 }

@@ -41,6 +41,7 @@ var components = map[string]component{
 	"internal/storage/batches":   {1, "wire/record"},
 	"partition/log":              {1, "wire/record internal/storage/batches"},
 	"internal/storage/objstore":  {1, ""},
+	"internal/storage/logread":   {1, "partition/log wire/record internal/storage/batches internal/storage/objstore"},
 	"internal/schemas/schemaid":  {1, ""},
 	"internal/schemas/serde":     {1, "internal/schemas/schemaid"},
 	"internal/schemas/confluent": {1, "internal/schemas/schemaid internal/schemas/serde"},
@@ -58,9 +59,9 @@ var components = map[string]component{
 	"rights":                 {3, "auth settings raftmeta"},
 	"internal/storage/state": {3, "raftmeta"},
 	"internal/storage/owner": {3, "raftmeta internal/storage/objstore internal/storage/state"},
-	"internal/storage/tier":  {3, "internal/storage/owner internal/storage/state partition partition/log raftmeta wire/record internal/storage/batches internal/storage/epochs internal/storage/objstore"},
+	"internal/storage/tier":  {3, "internal/storage/logread internal/storage/owner internal/storage/state partition partition/log raftmeta wire/record internal/storage/batches internal/storage/epochs internal/storage/objstore"},
 
-	"hosting":         {4, "settings cluster partition partition/core partition/log raftmeta internal/storage/state internal/storage/tier internal/storage/batches wire/record"},
+	"hosting":         {4, "internal/storage/logread settings cluster partition partition/core partition/log raftmeta internal/storage/state internal/storage/tier internal/storage/batches wire/record"},
 	"internal/survey": {4, "hosting partition raftmeta internal/fanout internal/lag"},
 	"groups":          {4, "raftmeta"},
 	"txn":             {4, "hosting cluster partition partition/log raftmeta wire/record"},
@@ -71,7 +72,7 @@ var components = map[string]component{
 	"index/chunk":     {4, "index/invert index/inverted index/schema internal/schemas/schemaid"},
 	"index/dsl":       {4, "index/internal"},
 	"index/exec":      {4, "index/dsl index/inverted index/schema index/internal"},
-	"index/follow": {4, `index/chunk index/schema internal/storage/batches internal/storage/tier partition partition/log wire/record
+	"index/follow": {4, `internal/storage/logread index/chunk index/schema internal/storage/batches internal/storage/tier partition partition/log wire/record
 		internal/schemas/schemaid internal/schemas/serde`},
 	"index": {4, "index/chunk index/dsl index/exec index/follow index/schema"},
 
@@ -83,10 +84,10 @@ var components = map[string]component{
 	"tenants":              {5, "httpapi hosting groups cluster raftmeta internal/fanout"},
 	"internal/schemas": {5, `raftmeta wire/record
 		internal/schemas/schemaid internal/schemas/serde internal/schemas/confluent`},
-	"internal/storage/backup": {5, `internal/storage/tier internal/storage/objstore internal/storage/batches
+	"internal/storage/backup": {5, `internal/storage/logread internal/storage/tier internal/storage/objstore internal/storage/batches
 		internal/storage/owner internal/storage/state admin hosting settings cluster partition partition/log raftmeta wire/record internal/fanout`},
-	"internal/mirror": {5, "admin hosting groups settings cluster partition partition/log raftmeta wire/record internal/fanout internal/storage/batches internal/storage/state"},
-	"internal/share":  {5, "hosting settings partition partition/log raftmeta wire/record internal/storage/batches internal/storage/epochs internal/storage/tier"},
+	"internal/mirror": {5, "internal/storage/logread admin hosting groups settings cluster partition partition/log raftmeta wire/record internal/fanout internal/storage/batches internal/storage/state"},
+	"internal/share":  {5, "internal/storage/logread hosting settings partition partition/log raftmeta wire/record internal/storage/batches internal/storage/epochs internal/storage/tier"},
 	"kafkaapi": {5, `internal/share internal/schemas internal/storage/batches internal/storage/tier admin authn auth rights quota hosting groups txn settings cluster
 		partition partition/core partition/log raftmeta wire wire/record internal/lag internal/fanout internal/survey`},
 	"searching": {5, `internal/storage/tier internal/schemas/serde auth rights hosting httpapi httpapi/search
