@@ -7,6 +7,7 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"maps"
 	"net/url"
 	"slices"
 	"strings"
@@ -68,12 +69,18 @@ func (c *topicEraseCmd) Run(a *app) error {
 			"log.cleaner.enable=true. In a topic that is not compacted, only retention and `chronik topic delete-records` remove records. "+
 			"For a mirror topic, erase the key at its source", c.Name)
 	}
-	if found.Partition == nil {
-		return fmt.Errorf("no record of topic %s has this key, so nothing was written", c.Name)
+	var partitions []int32
+	if found.Partition != nil {
+		partitions = append(partitions, *found.Partition)
 	}
-	partitions := []int32{*found.Partition}
 	for _, other := range found.AlsoIn {
 		partitions = append(partitions, other.Partition)
+	}
+	if err := c.checkIndexed(a, client, partitions); err != nil {
+		return err
+	}
+	if len(partitions) == 0 {
+		return fmt.Errorf("no record of topic %s has this key, so nothing was written", c.Name)
 	}
 	slices.Sort(partitions)
 	e := erasure{Topic: c.Name, Partitions: []int32{}}
@@ -96,6 +103,37 @@ func (c *topicEraseCmd) Run(a *app) error {
 		e.Backups = after(e.Nodes, delay)
 	}
 	return c.print(a, e)
+}
+
+// checkIndexed fails if the key may be in records that the index leaves out, as after search.start=latest. That does not matter
+// in the partitions where it was found, because their tombstones also remove older values.
+func (c *topicEraseCmd) checkIndexed(a *app, client *kgo.Client, found []int32) error {
+	ctx, cancel := context.WithTimeout(a.ctx, c.Timeout)
+	defer cancel()
+	var index struct {
+		Shards []struct {
+			Partition int32
+			From      int64
+		}
+	}
+	if err := c.get(ctx, c.Timeout, "/"+url.PathEscape(literalTopic(c.Name))+"/_chronik/status", &index); err != nil {
+		return err
+	}
+	starts, err := ofAll(kadm.NewClient(client).ListStartOffsets(ctx, c.Name))
+	if err != nil {
+		return topicError(c.Name, err)
+	}
+	whole := map[int32]bool{}
+	for _, s := range index.Shards {
+		whole[s.Partition] = whole[s.Partition] || s.From <= starts[c.Name][s.Partition].Offset
+	}
+	for _, p := range slices.Sorted(maps.Keys(whole)) {
+		if !whole[p] && !slices.Contains(found, p) {
+			return fmt.Errorf("the index leaves out the oldest records of partition %d, so nothing was written. To index them, "+
+				"set search.enable=false, and then search.enable=true with search.start=earliest. Repeat the command afterward", p)
+		}
+	}
+	return nil
 }
 
 // awaitStable waits until no open transaction hides a record that is in the topic now. A lookup would miss such a record,

@@ -160,3 +160,34 @@ func TestEraseNamesNoDateWhileBackupsDoNotExpire(t *testing.T) {
 		e.expectDate()
 	})
 }
+
+func TestEraseRefusesAnIndexWithoutOlderRecords(t *testing.T) {
+	dir, flags := node(t)
+	with := func(line string) []string { return append(strings.Fields(line), flags...) }
+	ok(t, "", with("topic create people -p 2 -c cleanup.policy=compact -c max.compaction.lag.ms=604800000")...)
+	ok(t, "k:old\n", with("produce people -p 0 --key-separator :")...)
+	ok(t, "", with("topic alter people -c search.enable=true -c search.start=latest")...)
+	testutil.Eventually(t, time.Minute, "erase does not refuse", func() bool {
+		ok(t, "k:new\n", with("produce people -p 1 --key-separator :")...) // until one comes after the index's start
+		r := command(t, "", with("topic erase people k")...)
+		if r.code == 0 {
+			t.Fatalf("erase succeeds: %+v", r)
+		}
+		return strings.Contains(r.stderr, "search.start=earliest")
+	})
+	ok(t, "", with("topic alter people -c search.start=earliest")...) // which indexes no older records
+	fails(t, 1, "leaves out the oldest records of partition 0", with("topic erase people k")...)
+	ok(t, "", with("topic alter people -c search.enable=false")...)
+	testutil.Eventually(t, time.Minute, "the index is not deleted", func() bool {
+		left, _ := filepath.Glob(filepath.Join(dir, "index", "*-0"))
+		return len(left) == 0
+	})
+	ok(t, "", with("topic alter people -c search.enable=true")...)
+	testutil.Eventually(t, time.Minute, "erase does not find both partitions", func() bool {
+		r := command(t, "", with("topic erase people k")...)
+		if r.code == 0 && !strings.Contains(r.stdout, "2 partitions") {
+			t.Fatalf("erase prints %+v", r)
+		}
+		return r.code == 0
+	})
+}
