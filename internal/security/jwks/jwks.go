@@ -15,6 +15,7 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -153,10 +154,10 @@ func (s *Source) Run(ctx context.Context) {
 		case err != nil && time.Since(warned) >= time.Minute:
 			warned = time.Now()
 			s.logger.Warn("failed to read the JWKS; tokens are accepted only with keys read in the last 24 hours",
-				"address", s.address, "err", err)
+				"address", s.shown(), "err", err)
 		case err == nil && !warned.IsZero():
 			warned = time.Time{}
-			s.logger.Info("the JWKS is readable again", "address", s.address)
+			s.logger.Info("the JWKS is readable again", "address", s.shown())
 		}
 		if deadline.Sleep(ctx, pause) != nil {
 			return
@@ -204,10 +205,16 @@ func (s *Source) load(ctx context.Context) (jose.JSONWebKeySet, error) {
 	}
 	set, skipped, err := parse(text)
 	if len(skipped) > 0 && !slices.Equal(skipped, s.skipped) {
-		s.logger.Warn("ignoring unusable keys in the JWKS", "address", s.address, "keys", skipped)
+		s.logger.Warn("ignoring unusable keys in the JWKS", "address", s.shown(), "keys", skipped)
 	}
 	s.skipped = skipped
 	return set, err
+}
+
+// shown is the address without its query, which may hold a token.
+func (s *Source) shown() string {
+	address, _, _ := strings.Cut(s.address, "?")
+	return address
 }
 
 func (s *Source) fetch(ctx context.Context) ([]byte, error) {
@@ -239,6 +246,9 @@ func (s *Source) get(ctx context.Context) (io.ReadCloser, error) {
 	}
 	r.Close = true // the next read is usually an hour away
 	resp, err := s.client.Do(r)
+	if failed, ok := errors.AsType[*url.Error](err); ok {
+		failed.URL = s.shown()
+	}
 	if _, unknown := errors.AsType[x509.UnknownAuthorityError](err); unknown {
 		return nil, fmt.Errorf("%w; set SSL_CERT_FILE to a PEM file with the provider's CA", err)
 	}
