@@ -183,7 +183,7 @@ func (b *Broker) openCluster(identity *identity, source restoreSource) (stop fun
 		Dial: b.options.dial, GossipTransport: b.options.gossip,
 		TLS: b.peerTLS.config, AllowPlaintext: b.peerTLS.plaintext.Load(),
 		Join: b.options.Join, BootstrapExpect: max(b.options.BootstrapExpect, 1), RestorePoint: source.point,
-		JoinOnly: source.err != nil, FoundAfter: b.foundAfter(),
+		JoinOnly:        source.err != nil,
 		BalanceInterval: fixed.LeaderRebalanceInterval, KeepLeaders: !fixed.LeaderRebalance, OperatorElects: b.operatorElects,
 		ComparisonTimeout: fixed.UncleanRecoveryTimeout,
 		Now:               b.now, Logger: b.logger, Registerer: b.options.Registry,
@@ -207,15 +207,6 @@ func (b *Broker) openCluster(identity *identity, source restoreSource) (stop fun
 		err := b.peerServer.Shutdown(bounded) // a no-op after a complete start, which has already shut it down
 		return errors.Join(err, b.cluster.Close(), <-served)
 	}, nil
-}
-
-// foundAfter covers two of the calls with which a cluster looks for a lost member. A node that has no id and that other
-// machines cannot reach is hardly such a member, and starts without the delay.
-func (b *Broker) foundAfter() time.Duration {
-	if b.options.NodeID == 0 && isLoopback(b.options.Peer) {
-		return 0
-	}
-	return 500 * time.Millisecond
 }
 
 func (b *Broker) gossipListen() string {

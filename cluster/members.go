@@ -257,7 +257,11 @@ func (n *Node) noLeader(meta *raftmeta.Node) error {
 	if err != nil {
 		return err
 	}
-	return fmt.Errorf("%w: the metadata log has no leader: most of its voters, nodes %v, must be up, on the directories that they had; if those are lost, see `chronik cluster recover`",
+	if len(members) == 0 {
+		return fmt.Errorf("%w: the metadata log has no leader, and node %d has an empty directory: check its --data-dir and its mount",
+			raftmeta.ErrNotLeader, n.self.node)
+	}
+	return fmt.Errorf("%w: the metadata log has no leader: most of its voters, nodes %v, must be up, on the directories that they had, so check their mounts; if those are lost, see `chronik cluster recover`",
 		raftmeta.ErrNotLeader, voterIDs(members))
 }
 

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/chronik-stream/chronik/internal/deadline"
 	"github.com/chronik-stream/chronik/internal/vfs"
@@ -27,6 +28,9 @@ import (
 
 // claimFile has three lines: the peer address that another cluster has called, that cluster's id, and its member's node id.
 const claimFile = "address-claimed"
+
+// claimWait is how long a new node listens before it founds a cluster alone. It exceeds the time between two calls.
+const claimWait = 300 * time.Millisecond
 
 // hasFixedPorts is false if the operating system chose the ports. Then another cluster knows them only by chance.
 func (n *Node) hasFixedPorts() bool {
@@ -75,7 +79,7 @@ func (n *Node) claimError(other, member string) error {
 // awaitClaim reports whether a cluster expects a member at this address, so that the node must not found its own.
 func (n *Node) awaitClaim(ctx context.Context) bool {
 	if n.hasFixedPorts() {
-		_ = deadline.Sleep(ctx, n.o.FoundAfter) // the caller notices if ctx has ended
+		_ = deadline.Sleep(ctx, claimWait) // the caller notices if ctx has ended
 	}
 	return n.isClaimed()
 }

@@ -67,9 +67,6 @@ type Options struct {
 	RestorePoint string
 	// JoinOnly keeps the node from proposing a new cluster.
 	JoinOnly bool
-	// FoundAfter is how long a new node without Join listens for a cluster that has a member at its address, before it founds
-	// its own. If such a cluster calls later, the node stops.
-	FoundAfter time.Duration
 
 	// IsolationGrace is how long a node without a Raft leader keeps serving. A longer time survives longer outages, but
 	// lets clients of a partitioned node read stale data for longer. Default 10 s.
