@@ -20,7 +20,7 @@ func (b *Broker) publishProtections(ctx context.Context) error {
 	values, inherited := b.start().Publication(b.settings.Broker().Safest)
 	for _, name := range inherited {
 		b.logger.Warn("a setting that protects data was omitted, so the node takes the cluster's value; "+
-			"add it, or give another value, or remove it from all nodes with --unset "+name, "name", name, "value", values[name])
+			"add it, or give another value, or remove it from all nodes with --unset "+name, "name", name)
 	}
 	for _, p := range b.ports[1:] {
 		s := &p.security
@@ -60,18 +60,28 @@ func (b *Broker) publishProtections(ctx context.Context) error {
 
 func publishedBy(node int32) string { return config.PublishedPrefix + strconv.Itoa(int(node)) }
 
-// checkStores keeps a new or replaced node out of a cluster whose nodes all have a store that it lacks. As the controller, it
-// would send the backups elsewhere. It cannot inherit the location, because it opens its stores before it finds the cluster.
-func (b *Broker) checkStores() error {
-	all := b.settings.Broker().Published
-	if !b.logs.Unused() || b.restored || len(b.founders) > 0 || len(all) == 0 {
+// checkOmitted looks for a setting that all nodes of the cluster have, that this new or replaced node lacks, and that it cannot
+// inherit, because it applies it before it finds the cluster. Without the cluster's store the node does not start: as the
+// controller, it would send the backups elsewhere. A restore only warns, because a rehearsal must not use the original's store.
+func (b *Broker) checkOmitted() error {
+	all := slices.Collect(maps.Values(b.settings.Broker().Published))
+	if !b.logs.Unused() || (len(b.founders) > 0 && !b.restored) || len(all) == 0 {
 		return nil
 	}
 	own := b.start().Settings
-	for _, flag := range []string{"object-store", "backup-store"} {
-		lacks := func(values map[string]string) bool { return values[flag] == "" }
-		if lacks(own) && !slices.ContainsFunc(slices.Collect(maps.Values(all)), lacks) {
-			return fmt.Errorf("all nodes of the cluster have --%s, and this one has none. What to do: start it with the same --%[1]s as the others", flag)
+	for _, p := range config.Protections {
+		lacks := func(values map[string]string) bool {
+			value, _ := p.In(values)
+			return !p.ExceedsDefault(value)
+		}
+		if p.Scope != config.Compared || !lacks(own) || slices.ContainsFunc(all, lacks) {
+			continue
+		}
+		if b.restored {
+			b.logger.Warn("the original cluster had a setting for TLS, authentication or storage that this node lacks; unless this is "+
+				"a rehearsal, restart the node with it. Without a store, backups stay on the node's own disk", "name", p.Name)
+		} else if strings.HasSuffix(p.Name, "-store") {
+			return fmt.Errorf("all nodes of the cluster have --%s, and this one has none. What to do: start it with the same --%[1]s as the others", p.Name)
 		}
 	}
 	return nil
@@ -105,6 +115,9 @@ func (b *Broker) start() config.Start {
 	listeners := map[string]string{}
 	for _, p := range b.ports[1:] {
 		listeners[p.name] = p.security.KafkaAuth
+		if p.security.ClientCert == config.Required || p.terms.Tenant != "" { // neither admits anonymous clients
+			listeners[p.name] = config.Required
+		}
 	}
 	joins := slices.ContainsFunc(o.Join, func(address string) bool { return address != b.cluster.GossipAddress() })
 	return config.Start{Settings: given, Listeners: listeners, Kept: o.Kept, Joins: joins, Restored: b.restored}

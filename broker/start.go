@@ -290,7 +290,7 @@ func (b *Broker) joinCluster(ctx context.Context, identity *identity, loaded fun
 		return err
 	}
 	b.settings.Reload()
-	if err := b.checkStores(); err != nil {
+	if err := b.checkOmitted(); err != nil {
 		return err
 	}
 	b.host.Begin(b.searching)

@@ -38,6 +38,7 @@ var protectiveValues = map[string][2]string{
 	"http.ingest.enable":                 {"false", "true"},
 	"log.retention.ms":                   {"-1", "1000"},
 	"log.retention.bytes":                {"", "1000"},
+	"log.message.timestamp.type":         {"LogAppendTime", "CreateTime"},
 	"log.cleanup.policy":                 {"compact", "delete"},
 	"log.cleaner.enable":                 {"false", "true"},
 	"log.cleaner.delete.retention.ms":    {"864000000", "1"},

@@ -75,6 +75,7 @@ var Protections = []Protection{
 
 	{"log.retention.ms", weekInMs, Shared, longer},
 	protective("log.retention.bytes", Shared, longer),
+	protective("log.message.timestamp.type", Shared, rising("CreateTime", "LogAppendTime")), // retention goes by it
 	protective("log.cleanup.policy", Shared, common(SplitList, ",")),
 	protective("log.cleaner.enable", Shared, rising("true", "false")),
 	protective("log.cleaner.delete.retention.ms", Shared, longer),
