@@ -17,35 +17,51 @@ import (
 // publishProtections tells the other nodes which startup settings protect this node's data, so that all use the safest; see
 // config.Protection. It comes after the registration, because only the values of registered brokers count.
 func (b *Broker) publishProtections(ctx context.Context) error {
-	values, inherited := b.start().Publication(b.settings.Broker().Safest)
-	for _, name := range inherited {
-		b.logger.Warn("a setting that protects data was omitted, so the node takes the cluster's value; "+
-			"add it, or give another value, or remove it from all nodes with --unset "+name, "name", name)
-	}
-	for _, p := range b.ports[1:] {
-		s := &p.security
-		values[config.ListenerRules(p.name)] = fmt.Sprintf("tls=%s client-cert=%s tenant=%s mechanisms=%v",
-			s.tlsMode(), cmp.Or(s.ClientCert, "default"), p.terms.Tenant, slices.Sorted(slices.Values(p.terms.Mechanisms)))
-	}
-	if len(slices.Collect(b.meta.Image().Brokers())) > 1 {
-		values[config.EpochKey] = strconv.FormatInt(b.brokerEpoch.Load(), 10)
-	}
-	b.warnOfUnknownPast()
-	all := config.Published{}
-	maps.Copy(all, b.settings.Broker().Published)
-	all[b.nodeID] = values
 	img := b.meta.Image()
-	if !b.restored { // then the others are those of the backup
-		for _, difference := range all.Differences(img.Config(raftmeta.BrokerResource, "")) {
-			b.logger.Warn(difference)
-		}
-	}
+	values, inherited := b.publication(img)
+	b.warnOfUnknownPast()
+	b.warnOfOthers(img, values, inherited)
 	own := publishedBy(b.nodeID)
 	if !maps.Equal(values, img.Config(raftmeta.BrokerResource, own)) {
 		if err := b.replaceConfig(ctx, own, values); err != nil {
 			return err
 		}
 	}
+	return b.forgetRemoved(ctx, img)
+}
+
+func (b *Broker) publication(img *raftmeta.Image) (values map[string]string, inherited []string) {
+	values, inherited = b.start().Publication(b.settings.Broker().Safest)
+	for _, p := range b.ports[1:] {
+		s := &p.security
+		values[config.ListenerRules(p.name)] = fmt.Sprintf("tls=%s client-cert=%s tenant=%s mechanisms=%v",
+			s.tlsMode(), cmp.Or(s.ClientCert, "default"), p.terms.Tenant, slices.Sorted(slices.Values(p.terms.Mechanisms)))
+	}
+	if len(slices.Collect(img.Brokers())) > 1 {
+		values[config.EpochKey] = strconv.FormatInt(b.brokerEpoch.Load(), 10)
+	}
+	return values, inherited
+}
+
+// warnOfOthers logs what status will show, because a difference can take away the permission to run status.
+func (b *Broker) warnOfOthers(img *raftmeta.Image, values map[string]string, inherited []string) {
+	for _, name := range inherited {
+		b.logger.Warn("a setting that protects data was omitted, so the node takes the cluster's value; "+
+			"add it, or give another value, or remove it from all nodes with --unset "+name, "name", name)
+	}
+	if b.restored { // the others are those of the backup; see checkOmitted
+		return
+	}
+	all := config.Published{}
+	maps.Copy(all, b.settings.Broker().Published)
+	all[b.nodeID] = values
+	for _, difference := range all.Differences(img.Config(raftmeta.BrokerResource, "")) {
+		b.logger.Warn(difference)
+	}
+}
+
+// forgetRemoved deletes what brokers have published that are no longer in the cluster.
+func (b *Broker) forgetRemoved(ctx context.Context, img *raftmeta.Image) error {
 	for _, name := range img.ConfigNames("", raftmeta.BrokerResource) {
 		text, published := strings.CutPrefix(name, config.PublishedPrefix)
 		id, _ := strconv.ParseInt(text, 10, 32)

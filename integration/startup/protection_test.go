@@ -82,6 +82,7 @@ func TestProtectionOutlivesItsNode(t *testing.T) {
 	first.stop()
 	added.stop()
 	restored := newNode(t, 9, often).start(strings.Replace(store, "object-store", "restore", 1))
+	restored.awaitLog("this node lacks; unless this is a rehearsal")
 	restored.expectProtected()
 	restored.stop().start().expectProtected()
 }
@@ -108,4 +109,19 @@ func TestRollingRestartLowersAProtection(t *testing.T) {
 			t.Error("no node requires authentication, and one asks for it")
 		}
 	}
+}
+
+func TestRestoreSaysWhatItLeavesBehind(t *testing.T) {
+	t.Parallel()
+	store := t.TempDir()
+	original := newNode(t, 7, "--object-store", store).start()
+	original.produceOld()
+	original.admin("", "cluster", "config", "set", "--broker", "7", "log.retention.ms="+yearInMs)
+	point := strings.Fields(original.admin("", "backup", "now"))[1]
+	original.stop()
+
+	restored := newNode(t, 1, "--object-store", store, "--restore", store, "--restore-point", point).start()
+	restored.awaitLog("broker=7 configs=log.retention.ms")
+	restored.admin("", "backup", "now")
+	restored.loseDisk().start().awaitLog("has a newer backup")
 }
