@@ -103,7 +103,7 @@ func (p *Peers) hello(conn net.Conn) (kind byte, err error) {
 	if h.from == p.self {
 		p.ownCalls.Add(1)
 	}
-	if claimed := p.claimed.Load(); claimed != nil && h.kind == kindRaft && (code == helloOtherCluster || code == helloNotFormed) {
+	if claimed := p.claimed.Load(); claimed != nil && (code == helloOtherCluster || code == helloNotFormed) {
 		(*claimed)(h)
 	}
 	answer := append([]byte{code}, own[:]...)

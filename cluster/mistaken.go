@@ -38,14 +38,20 @@ func (n *Node) hasFixedPorts() bool {
 	return port != 0
 }
 
-// claimed is called with the hello of a Raft server that looks for a member of its cluster here, and was rejected.
+// claimed is called with a hello that this node rejected because the caller belongs to a cluster that this node is not in.
+//
+// Only Raft's hello names the member that the caller expects, so only that one stops a node. If the lost member was the Raft
+// leader, the others send only heartbeats and fetches until they have elected another. Those suffice to keep a node from
+// founding a cluster alone. One of several initial voters ignores them: they may come from a voter that has finished first.
 func (n *Node) claimed(h hello) {
 	if !n.hasFixedPorts() {
 		return
 	}
 	meta := n.metadata()
-	if meta == nil {
+	if meta == nil && (h.kind == kindRaft || n.o.BootstrapExpect == 1) {
 		n.claim.Store(&h)
+	}
+	if meta == nil || h.kind != kindRaft {
 		return
 	}
 	if members, err := meta.Members(); err != nil || len(members) != 1 || members[0].ID != meta.ServerID() {
@@ -91,7 +97,7 @@ func (n *Node) isClaimed() bool {
 		n.log.Error("a cluster has a member at this node's address, so the node founds no new cluster, and waits to be found. "+
 			"If that member's directory still exists, check --data-dir and the mount. If it is lost, start this node with that "+
 			"member's --node-id, and with --join and the gossip address of another member. "+
-			"To found a new cluster, give the node other ports, or stop the other cluster and restart this node", "cluster", h.clusterID, "member", h.to.node)
+			"To found a new cluster, give the node other ports, or stop the other cluster and restart this node", "cluster", h.clusterID, "caller", h.from.node)
 	}
 	return h != nil
 }

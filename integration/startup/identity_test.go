@@ -38,8 +38,10 @@ func TestFirstNodeOnAnEmptyDisk(t *testing.T) {
 	first.await("nodes 1, 2, 3", "status", "--check")
 	first.fill()
 
-	// The cluster is up, so the node founds none and is found.
-	first.loseDisk().start()
+	// The cluster is up and has a controller that calls, so the node founds none and is found.
+	first.loseDisk()
+	others[0].await("fenced", "status")
+	first.start()
 	first.awaitLog("founds no new cluster")
 	expectServing(nodes...)
 
