@@ -65,13 +65,18 @@ func (n *Node) claimed(h hello) {
 // checkClaim fails if an earlier run at this address has stopped because of another cluster.
 func (n *Node) checkClaim() error {
 	text, err := vfs.ReadFile(n.o.FS, filepath.Join(n.o.DataDir, claimFile), 2*maxAddress)
-	if errors.Is(err, fs.ErrNotExist) {
+	lines := strings.Fields(string(text))
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
 		return nil
-	}
-	if lines := strings.Fields(string(text)); err == nil && len(lines) == 3 && lines[0] == n.peers.Address() {
+	case err != nil:
+		return err
+	case len(lines) != 3:
+		return fmt.Errorf("%s is corrupt: %w", claimFile, n.claimError("(unknown)", "ID"))
+	case lines[0] == n.peers.Address():
 		return n.claimError(lines[1], lines[2])
 	}
-	return err
+	return nil
 }
 
 func (n *Node) claimError(other, member string) error {

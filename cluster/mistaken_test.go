@@ -1,6 +1,28 @@
 package cluster
 
-import "testing"
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/chronik-stream/chronik/internal/vfs"
+)
+
+func TestCorruptClaimStopsTheNode(t *testing.T) {
+	t.Parallel()
+	for _, text := range []string{"", "127.0.0.1:9093\n", "\x00\x00\x00\x00"} {
+		n := Node{peers: &Peers{}}
+		n.o.FS = vfs.OS{}
+		n.o.DataDir = t.TempDir()
+		if err := os.WriteFile(filepath.Join(n.o.DataDir, claimFile), []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		if err := n.checkClaim(); err == nil || !strings.Contains(err.Error(), "is corrupt") {
+			t.Errorf("%q: got %v, want an error that says that the file is corrupt", text, err)
+		}
+	}
+}
 
 func TestWhichCallsKeepANewNodeFromFounding(t *testing.T) {
 	t.Parallel()
