@@ -148,7 +148,7 @@ func (r *resolution) keptNames() (names []string) {
 func readRemembered(dataDir string) (values map[string]string, err error) {
 	path := filepath.Join(dataDir, rememberedFile)
 	data, err := os.ReadFile(path)
-	if _, unusable := os.ReadDir(dataDir); errors.Is(err, fs.ErrNotExist) || unusable != nil { // the node reports the latter
+	if _, unusable := os.ReadDir(dataDir); errors.Is(err, fs.ErrNotExist) || (err != nil && unusable != nil) { // the node reports the latter
 		return nil, nil
 	}
 	summed := false
