@@ -225,6 +225,8 @@ type Broker struct {
 	brokerEpoch atomic.Int64      // from this run's registration; 0 until then
 	founders    []raftmeta.Server // the initial voters, if this node forms the cluster in this run
 	restored    bool              // from a backup, in this run
+	lastRun     time.Time         // when the previous run last wrote metadata; zero if there was none
+	mayLackAuth bool              // see checkUnrecorded
 	endWaiting  func()            // set by startServices
 }
 

@@ -19,7 +19,6 @@ import (
 func (b *Broker) publishProtections(ctx context.Context) error {
 	img := b.meta.Image()
 	values, inherited := b.publication(img)
-	b.warnOfUnknownPast()
 	b.warnOfOthers(img, values, inherited)
 	own := publishedBy(b.nodeID)
 	if !maps.Equal(values, img.Config(raftmeta.BrokerResource, own)) {
@@ -136,7 +135,7 @@ func (b *Broker) start() config.Start {
 		}
 	}
 	joins := slices.ContainsFunc(o.Join, func(address string) bool { return address != b.cluster.GossipAddress() })
-	return config.Start{Settings: given, Listeners: listeners, Kept: o.Kept, Joins: joins, Restored: b.restored}
+	return config.Start{Settings: given, Listeners: listeners, Kept: o.Kept, Joins: joins, Restored: b.restored, MayLackAuth: b.mayLackAuth}
 }
 
 // authSetting names the protection that says whether the port requires authentication.
@@ -145,24 +144,6 @@ func (p *clientPort) authSetting() string {
 		return config.KafkaAuth
 	}
 	return config.ListenerAuth(p.name)
-}
-
-// warnOfUnknownPast is for a node whose cluster or backup comes from a release that published nothing. The node cannot tell
-// whether a protection that it was started without had been set.
-func (b *Broker) warnOfUnknownPast() {
-	if len(b.settings.Broker().Published) > 0 || (len(b.founders) > 0 && !b.restored) {
-		return
-	}
-	given := b.start().Settings
-	omitted := slices.DeleteFunc([]string{config.KafkaAuth, config.Security, "log.retention.ms"}, func(name string) bool {
-		p, _ := config.ProtectionOf(name)
-		_, isGiven := p.In(given)
-		return isGiven
-	})
-	if len(omitted) > 0 {
-		b.logger.Warn("an earlier release did not record the settings of this cluster, and this node uses the defaults of some "+
-			"that protect data; if the cluster had other values, stop the node now and add them", "names", strings.Join(omitted, ", "))
-	}
 }
 
 // startupWarnings is for status.

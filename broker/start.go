@@ -84,6 +84,7 @@ func (b *Broker) run(ctx context.Context, ready func(*Broker)) (err error) {
 		return err
 	}
 
+	b.noteLastRun()
 	stopPeers, err := b.openCluster(&identity, source)
 	if err != nil {
 		return err
@@ -294,6 +295,9 @@ func (b *Broker) joinCluster(ctx context.Context, identity *identity, loaded fun
 		return err
 	}
 	b.host.Begin(b.searching)
+	if err := b.checkUnrecorded(); err != nil {
+		return err
+	}
 	if err := b.register(ctx, identity); err != nil {
 		return err
 	}

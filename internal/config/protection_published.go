@@ -15,8 +15,9 @@ const PublishedPrefix = "startup."
 
 // Besides protections, a node publishes these keys for status.
 const (
-	keptKey   = "kept"    // the settings that it was started without, and keeps
-	noJoinKey = "no-join" // it has no address of another node
+	keptKey        = "kept"          // the settings that it was started without, and keeps
+	noJoinKey      = "no-join"       // it has no address of another node
+	mayLackAuthKey = "may-lack-auth" // see Start.MayLackAuth
 	// EpochKey is the broker epoch of the run that published the values. It is missing in a cluster of one.
 	EpochKey = "epoch"
 )
@@ -67,6 +68,8 @@ type Start struct {
 	Kept      []string          // the names of settings that come from the node's last start
 	Joins     bool
 	Restored  bool // in this run
+	// MayLackAuth says that the cluster has users, that KafkaAuth was omitted, and that the earlier release did not record it.
+	MayLackAuth bool
 }
 
 // Publication returns what a node publishes, and the names of the protections that it inherits. It inherits one that it was
@@ -111,6 +114,9 @@ func (s Start) Publication(safest map[string]string) (values map[string]string, 
 	if !s.Joins {
 		values[noJoinKey] = "true"
 	}
+	if s.MayLackAuth {
+		values[mayLackAuthKey] = "true"
+	}
 	return values, inherited
 }
 
@@ -125,6 +131,10 @@ func (all Published) Warnings(brokers int, dynamic map[string]string) (list []st
 		if all[node][noJoinKey] != "" && brokers > 1 {
 			list = append(list, fmt.Sprintf("node %d has no --join, so it could not find the cluster after losing its disk. "+
 				"Add --join with the gossip addresses of the other nodes before its next start", node))
+		}
+		if all[node][mayLackAuthKey] != "" && all.Safest()[KafkaAuth] != Required {
+			list = append(list, fmt.Sprintf("the cluster has users, but node %d admits anonymous clients, and the earlier release did not "+
+				"record whether it should. Restart the node with --kafka-auth required, or confirm with --kafka-auth optional", node))
 		}
 	}
 	return append(list, all.Differences(dynamic)...)
