@@ -235,8 +235,11 @@ func TestFurthestLog(t *testing.T) {
 		{[]logEnd{{1, 5, 9}, {2, 5, 8}}, 1},
 		{[]logEnd{{1, 5, 9}, {2, 5, 9}, {3, 5, 9}}, 3},
 		{[]logEnd{{1, -1, 0}, {2, 0, 0}}, 2},
+		{[]logEnd{{1, -1, -1}}, raftmeta.NoLeader},
+		{[]logEnd{{1, -1, -1}, {2, -1, 0}}, raftmeta.NoLeader},
+		{[]logEnd{{1, -1, -1}, {2, 0, 7}}, 2},
 	} {
-		if got, ok := furthest(replicas, c.ends); got != c.want || ok != (c.ends != nil) {
+		if got, ok := furthest(replicas, c.ends); got != c.want || ok != (c.want != raftmeta.NoLeader) {
 			t.Errorf("%v: %d %v, want %d", c.ends, got, ok, c.want)
 		}
 	}

@@ -71,7 +71,8 @@ func (t *term) recoverRound(ctx context.Context, im *raftmeta.Image, waited map[
 				TopicID: p.key.topic, Partition: p.key.partition, PartitionEpoch: p.epoch, Leader: leader,
 			}, nil)
 		} else if !waited[p.key] {
-			t.c.n.log.Warn("a partition has no leader and waits for all replicas that may hold its newest records",
+			t.c.n.log.Warn("a partition has no leader and waits for all replicas that may hold its newest records; if they have lost "+
+				"their disks, `chronik cluster elect TOPIC --unclean` continues without those records",
 				"topic", p.name, "partition", p.key.partition, "replicas", p.suspected)
 		}
 		waiting[p.key] = true
@@ -116,6 +117,9 @@ type logEnd struct {
 
 // furthest chooses the replica with the furthest log end, and fails if any end is unknown. The order of preference
 // breaks ties.
+//
+// It also fails if no replica has records and one is on an empty directory. Its volume may only be late, and a partition that
+// began again at offset 0 would acknowledge records that the volume then hides.
 func furthest(replicas []int32, ends []logEnd) (broker int32, ok bool) {
 	if len(ends) == 0 {
 		return raftmeta.NoLeader, false
@@ -124,6 +128,9 @@ func furthest(replicas []int32, ends []logEnd) (broker int32, ok bool) {
 		return cmp.Or(cmp.Compare(a.epoch, b.epoch), cmp.Compare(a.offset, b.offset),
 			cmp.Compare(slices.Index(replicas, b.broker), slices.Index(replicas, a.broker)))
 	})
+	if best.offset <= 0 && slices.ContainsFunc(ends, func(e logEnd) bool { return e.offset < 0 }) {
+		return raftmeta.NoLeader, false
+	}
 	return best.broker, true
 }
 

@@ -26,7 +26,8 @@ const (
 	MethodHealth                  // how far a server's log goes
 	// MethodLogEnd requests the end of a replica's log, to choose a leader among replicas that may all have lost
 	// records (replication.md 11.4). The broker serves it. Request: topic ID [16], partition int32. Response: epoch of
-	// the last batch int32, or -1 for none, and log end offset int64. Integers are big-endian.
+	// the last batch int32, or -1 for none, and log end offset int64, or -1 if the node has started on an empty directory.
+	// Integers are big-endian.
 	MethodLogEnd
 	MethodEnrol   // asks the coordinator of a transaction to enrol partitions; see package txn
 	MethodMarkers // asks the leader of partitions for the markers that end one

@@ -29,8 +29,14 @@ func (h *Host) LogEnd(_ context.Context, body []byte) ([]byte, error) {
 	if err := l.Failed(); err != nil {
 		return nil, err
 	}
+	h.reconciler.mu.Lock() // for Partition.lack
+	defer h.reconciler.mu.Unlock()
+	end := l.EndOffset()
+	if p.mayBeElsewhere() {
+		end = -1
+	}
 	answer := binary.BigEndian.AppendUint32(nil, uint32(l.LatestEpoch()))
-	return binary.BigEndian.AppendUint64(answer, uint64(l.EndOffset())), nil
+	return binary.BigEndian.AppendUint64(answer, uint64(end)), nil
 }
 
 // comparedEpochs is how far back a comparison can follow the history of a log.
