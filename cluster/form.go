@@ -165,6 +165,11 @@ func (n *Node) formStep(ctx context.Context, w *formWait) (f Formation, done boo
 		if err != nil {
 			return f, false, err
 		}
+		if n.isUninvited(ctx) {
+			w.report(fmt.Sprintf("cluster %s has found this node by a missing member's address, but --join does not lead to it. To join it, "+
+				"add the gossip address of a member to --join. To form a new cluster, use other ports or another --gossip-key", id))
+			return f, false, nil
+		}
 		free, err := n.bootstrapVotes.refuseFromNow(ctx)
 		if free {
 			n.log.Info("joining the cluster that gossip knows", "cluster", id)

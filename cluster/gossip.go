@@ -34,6 +34,7 @@ type gossip struct {
 	shunned  map[identity]bool // rejected nodes that were already logged
 	news     chan struct{}     // closed when members change
 	departed bool
+	sawEntry bool // another node has entered a cluster since this node first heard of it
 }
 
 // maxLost limits the sizes of lost, stale and shunned. Only a flood of foreign nodes could reach it.
@@ -275,6 +276,9 @@ func (g *gossip) heard(node *memberlist.Node, what string) {
 		if other.node == m.node && other.directory != m.directory {
 			g.shunLocked(m, "a node is back on another directory, or two run under one id")
 		}
+	}
+	if before, known := g.runs[node.Name]; known && before.standing != standingFormed && m.standing == standingFormed {
+		g.sawEntry = true
 	}
 	g.runs[node.Name] = m
 	delete(g.lost, m.node) // it may have returned at another address

@@ -5,12 +5,14 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"net"
 	"path/filepath"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/deadline"
+	"github.com/chronik-stream/chronik/internal/storage/trailer"
 	"github.com/chronik-stream/chronik/internal/vfs"
 	"github.com/chronik-stream/chronik/raftmeta"
 )
@@ -20,13 +22,14 @@ import (
 //
 // A node without Join cannot tell a new installation from a member that has lost its disk. But the member's cluster keeps
 // calling its address with Raft's hello, five times a second. If such a call comes first, the node founds no cluster, alone or
-// with others, and waits until gossip finds it. If the call comes later, the node is a second cluster at the address where the
+// with others, and waits until gossip finds it; see isUninvited. If the call comes later, the node is a second cluster at the address where the
 // first one's clients connect. It stops, and leaves claimFile, so that it acknowledges no more records when a service manager
 // restarts it.
 //
 // Only a cluster of one node yields in this way. A larger one was meant, and the caller may be the last of an old cluster.
 
-// claimFile has three lines: the peer address that another cluster has called, that cluster's id, and its member's node id.
+// claimFile has three lines: the peer address that another cluster has called, that cluster's id, and its member's node id. A
+// checksum follows them.
 const claimFile = "address-claimed"
 
 // claimWait is how long a new node listens before it founds a cluster alone. It exceeds the time between two calls.
@@ -48,8 +51,10 @@ func (n *Node) claimed(h hello) {
 		return
 	}
 	meta := n.metadata()
-	if meta == nil && (h.kind == kindRaft || n.o.BootstrapExpect == 1) {
+	if meta == nil && h.kind == kindRaft {
 		n.claim.Store(&h)
+	} else if meta == nil && n.o.BootstrapExpect == 1 {
+		n.claim.CompareAndSwap(nil, &h)
 	}
 	if meta == nil || h.kind != kindRaft {
 		return
@@ -58,20 +63,23 @@ func (n *Node) claimed(h hello) {
 		return
 	}
 	text := fmt.Sprintf("%s\n%s\n%d\n", n.peers.Address(), h.clusterID, h.to.node)
-	err := vfs.WriteFileAtomic(n.o.FS, filepath.Join(n.o.DataDir, claimFile), []byte(text))
+	err := vfs.WriteFileAtomic(n.o.FS, filepath.Join(n.o.DataDir, claimFile), trailer.Comment.Append([]byte(text)))
 	n.o.Fatal(errors.Join(n.claimError(h.clusterID.String(), fmt.Sprint(h.to.node)), err))
 }
 
 // checkClaim fails if an earlier run at this address has stopped because of another cluster.
 func (n *Node) checkClaim() error {
 	text, err := vfs.ReadFile(n.o.FS, filepath.Join(n.o.DataDir, claimFile), 2*maxAddress)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	text, summed, err := trailer.Comment.Verify(text)
 	lines := strings.Fields(string(text))
 	switch {
-	case errors.Is(err, fs.ErrNotExist):
-		return nil
-	case err != nil:
-		return err
-	case len(lines) != 3:
+	case err != nil || !summed || len(lines) != 3:
 		return fmt.Errorf("%s is corrupt: %w", claimFile, n.claimError("(unknown)", "ID"))
 	case lines[0] == n.peers.Address():
 		return n.claimError(lines[1], lines[2])
@@ -105,6 +113,44 @@ func (n *Node) isClaimed() bool {
 			"To found a new cluster, give the node other ports, or stop the other cluster and restart this node", "cluster", h.clusterID, "caller", h.from.node)
 	}
 	return h != nil
+}
+
+// isUninvited reports whether a new node knows a cluster only because that cluster has looked for a missing member at an address
+// which this node, or another new one, has now. Such nodes were meant to form a cluster of their own, unless they have the
+// member's id.
+func (n *Node) isUninvited(ctx context.Context) bool {
+	h := n.claim.Load()
+	isMember := h != nil && h.kind == kindRaft && h.to.node == n.self.node
+	if isMember || (h == nil && len(n.o.Join) == 0) { // the latter: a member has this node's address in its Join
+		return false
+	}
+	unformed := n.gossip.unformed()
+	for _, address := range n.o.Join {
+		host, port, _ := net.SplitHostPort(address)
+		bounded, cancel := context.WithTimeout(ctx, bootstrapVoteTimeout)
+		ips, err := net.DefaultResolver.LookupHost(bounded, host)
+		cancel()
+		if err != nil || slices.ContainsFunc(ips, func(ip string) bool { return !unformed[net.JoinHostPort(ip, port)] }) {
+			return false // it may lead to the cluster
+		}
+	}
+	return true
+}
+
+// unformed returns the gossip addresses of the nodes that belong to no cluster yet, including this one. It returns none if this
+// node has seen another enter a cluster, because then the two were started together.
+func (g *gossip) unformed() map[string]bool {
+	nodes := g.list.Members()
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if g.sawEntry {
+		return nil
+	}
+	addresses := map[string]bool{}
+	for _, node := range nodes {
+		addresses[node.Address()] = g.runs[node.Name].standing != standingFormed
+	}
+	return addresses
 }
 
 // callVoters says Raft's hello to the voters while this node has neither a vote nor a leader. Raft itself is silent then, as in

@@ -11,7 +11,7 @@ import (
 
 func TestCorruptClaimStopsTheNode(t *testing.T) {
 	t.Parallel()
-	for _, text := range []string{"", "127.0.0.1:9093\n", "\x00\x00\x00\x00"} {
+	for _, text := range []string{"", "127.0.0.1:9093\n", "\x00\x00\x00\x00", "127.0.0.1:9094\nid\n1\n# crc32c 00000000\n"} {
 		n := Node{peers: &Peers{}}
 		n.o.FS = vfs.OS{}
 		n.o.DataDir = t.TempDir()

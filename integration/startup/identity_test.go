@@ -4,6 +4,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -76,6 +77,64 @@ func TestOnlyVoterOnAnEmptyDisk(t *testing.T) {
 	nodes[0].loseDisk().start()
 	must(t, nodes[1].Signal(syscall.SIGCONT))
 	nodes[0].awaitFailure("separate cluster")
+}
+
+func TestNewClusterAtAMissingMembersAddress(t *testing.T) {
+	t.Parallel()
+	nodes := newCluster(t)
+	must(t, nodes[2].Kill())
+
+	alone := newNode(t, 7)
+	alone.machine = nodes[2].machine
+	alone.launch().awaitLog("--join does not lead to it")
+	must(t, alone.Kill())
+
+	pair := []*node{newNode(t, 8), newNode(t, 9)}
+	pair[0].machine = nodes[2].machine
+	for _, n := range pair {
+		n.launch("--bootstrap-expect=3", "--join="+pair[0].gossip+","+pair[1].gossip)
+	}
+	for _, n := range pair {
+		n.awaitLog("--join does not lead to it")
+	}
+	if out := nodes[0].admin("", "cluster", "brokers"); strings.Count(out, "\n") != 1+3 {
+		t.Errorf("the old cluster has gained a node:\n%s", out)
+	}
+
+	must(t, pair[0].Kill())
+	pair[0].start("--join", nodes[0].gossip)
+}
+
+// TestOnlyReplicaOnAnEmptyDirectory starts a node before its volume is mounted, and then after it has lost the volume.
+func TestOnlyReplicaOnAnEmptyDirectory(t *testing.T) {
+	t.Parallel()
+	nodes := newCluster(t)
+	nodes[0].fill()
+	nodes[0].admin("", "topic", "create", "single", "-r", "1", "-p", "3")
+	nodes[0].admin("0\n1\n2\n", "produce", "single", "--partition", "0")
+	i := slices.IndexFunc(nodes, func(n *node) bool {
+		found, _ := filepath.Glob(filepath.Join(n.dir, "log", "single-0*"))
+		return len(found) > 0
+	})
+	owner, other := nodes[i], nodes[(i+1)%3]
+	volume := owner.dir
+
+	owner.loseDisk().start()
+	for range 2 { // the second start is on a directory that has been used
+		owner.await("before", "consume", "orders")
+		if out, err := other.try("hidden\n", "produce", "single", "--partition", "0", "--timeout", "5s"); err == nil {
+			t.Fatalf("the partition began again: %s", out)
+		}
+		owner.stop().start()
+	}
+
+	owner.stop().dir = volume
+	owner.start()
+	other.await("0\n1\n2\n", "consume", "single", "--partition", "0")
+
+	owner.loseDisk().start()
+	other.await("elected", "cluster", "elect", "single:0", "--unclean", "--yes")
+	other.await("", "produce", "single", "--partition", "0")
 }
 
 func TestSwappedAddresses(t *testing.T) {
