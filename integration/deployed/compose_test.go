@@ -67,21 +67,28 @@ func TestComposeWithoutProxy(t *testing.T) {
 // composed builds the Dockerfile, runs the compose file in an engine with these flags, and then the test.
 func composed(t *testing.T, engineFlags []string, test func()) {
 	need(t, "apt-get install docker.io docker-compose", "dockerd", "docker", "docker-compose")
-	inLab(t, func(dir string) {
-		binary, err := fleet.Build(t.Context(), checkout, dir)
-		must(t, err)
-		sh(t, `mkdir -p "$2"/image/bin/data; cp "$1" "$2"/image/bin/chronik; cp "$3" "$2"/image`, binary, dir, inCheckout(t, "Dockerfile"))
-	}, func(dir string) {
+	inLab(t, func(dir string) { prepareDockerfile(t, dir) }, func(dir string) {
 		defer showLogs(t, dir)
-		startEngine(t, dir, append(engineFlags, "--bridge=none"))
-		t.Setenv("PATH", filepath.Join(dir, "image", "bin")+":"+os.Getenv("PATH"))
-		t.Setenv("COMPOSE_FILE", inCheckout(t, "deploy/compose/docker-compose.yml"))
-		t.Setenv("CHRONIK_BOOTSTRAP_SERVER", strings.Join(published, ","))
-		sh(t, `docker build -t chronik:dev "$1"/image; docker-compose up -d`, dir)
+		prepareCompose(t, dir, engineFlags)
+		sh(t, `docker-compose up -d`)
 		defer sh(t, `docker-compose logs >"$1"/nodes.log`, dir)
 		awaitHealthy(t)
 		test()
 	})
+}
+
+func prepareDockerfile(t *testing.T, dir string) {
+	binary, err := fleet.Build(t.Context(), checkout, dir)
+	must(t, err)
+	sh(t, `mkdir -p "$2"/image/bin/data; cp "$1" "$2"/image/bin/chronik; cp "$3" "$2"/image`, binary, dir, inCheckout(t, "Dockerfile"))
+}
+
+func prepareCompose(t *testing.T, dir string, engineFlags []string) {
+	startEngine(t, dir, append(engineFlags, "--bridge=none"))
+	t.Setenv("PATH", filepath.Join(dir, "image", "bin")+":"+os.Getenv("PATH"))
+	t.Setenv("COMPOSE_FILE", inCheckout(t, "deploy/compose/docker-compose.yml"))
+	t.Setenv("CHRONIK_BOOTSTRAP_SERVER", strings.Join(published, ","))
+	sh(t, `docker build -t chronik:dev "$1"/image`, dir)
 }
 
 func awaitHealthy(t *testing.T) {

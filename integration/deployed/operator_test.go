@@ -26,7 +26,7 @@ type origin struct{ commit, level string }
 
 var (
 	previous = origin{"87bed4a2", "5 False"} // 0.4
-	older    = origin{"a2363dc", "3 True"}   // 0.2
+	older    = origin{"eacab0f", "4 True"}   // 0.3
 )
 
 func scenario(t *testing.T, hosts int, run func(*operated, *testing.T)) {
@@ -45,8 +45,9 @@ func TestKubeOperatorVolumeGrowth(t *testing.T) { scenario(t, 3, (*operated).gro
 
 func TestKubeOperatorUpgrade(t *testing.T) {
 	withOperator(t, 3, func(o *operated) {
-		o.install(t, `{image: "chronik:`+previous.commit+`"}`)
+		o.install(t, `{image: "chronik:`+previous.commit+`", config: {log.retention.hours: 8760}}`)
 		o.upgrade(t, previous)
+		keepsAYear(t, "chronik")
 	}, previous.prepare)
 }
 
@@ -69,11 +70,16 @@ func TestKubeOperatorKilled(t *testing.T) {
 	}, older.prepare)
 }
 
-// prepare builds the release from the repository's history, and adds its image.
+// prepare adds the release's image to the lab's registry.
 func (r origin) prepare(t *testing.T, dir string) {
+	r.build(t, dir)
+	sh(t, `cd "$1"/previous; TEST_LAB=$1 ../bin/push-image chronik:$2 chronik`, dir, r.commit)
+}
+
+// build checks the release out into the folder previous, and builds chronik there.
+func (r origin) build(t *testing.T, dir string) {
 	sh(t, `mkdir "$2"/previous; git -C "$1" archive $3 | tar -x -C "$2"/previous; cd "$2"/previous
-		CGO_ENABLED=0 go build -trimpath -buildvcs=false -ldflags "-s -w -X main.version=$3" ./cmd/chronik
-		TEST_LAB=$2 ../bin/push-image chronik:$3 chronik`, checkout, dir, r.commit)
+		CGO_ENABLED=0 go build -trimpath -buildvcs=false -ldflags "-s -w -X main.version=$3" ./cmd/chronik`, checkout, dir, r.commit)
 }
 
 func podIDs(t *testing.T) []string {

@@ -110,18 +110,25 @@ func TestDistDeb(t *testing.T) {
 	})
 }
 
+// bootCluster starts three nodes with the sample's lines for a cluster. It runs script on each before the first start, which must
+// not wait for the others.
+func bootCluster(t *testing.T, dir, script string) (machines []machine, brokers []string) {
+	key := sh(t, `head -c 32 /dev/urandom | base64`)
+	for h := range host(3) {
+		m := boot(t, dir, h)
+		m.sh(fmt.Sprintf(`dpkg -i /new.deb
+			sed -i -E 's/^#(\w)/\1/; s|KEY|%s|; /advertise/s/n1/n%d/; s/n(.).example.org/10.77.1.\1/g' /etc/chronik/chronik.yaml
+			%s
+			systemctl start chronik`, key, h+1, script))
+		machines = append(machines, m)
+		brokers = append(brokers, h.ip()+":9092")
+	}
+	return machines, brokers
+}
+
 func TestDistRollsUnderSystemd(t *testing.T) {
 	inLab(t, func(dir string) { prepareMachines(t, dir, 3) }, func(dir string) {
-		var machines []machine
-		var brokers []string
-		key := sh(t, `head -c 32 /dev/urandom | base64`)
-		for h := range host(3) { // with the sample's lines for a cluster; the first start must not wait for the others
-			m := boot(t, dir, h)
-			m.sh(fmt.Sprintf(`dpkg -i /new.deb
-				sed -i -E 's/^#(\w)/\1/; s|KEY|%s|; /advertise/s/n1/n%d/; s/n(.).example.org/10.77.1.\1/g' /etc/chronik/chronik.yaml
-				systemctl start chronik`, key, h+1))
-			machines, brokers = append(machines, m), append(brokers, h.ip()+":9092")
-		}
+		machines, brokers := bootCluster(t, dir, "")
 		each := func(script string) {
 			t.Helper()
 			for _, m := range machines {
