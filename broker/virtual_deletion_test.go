@@ -24,9 +24,6 @@ import (
 // TestVirtualDeletionRemovesTheBytes holds three nodes with search and scheduled backups to docs/operate/deleting.md. Each topic is
 // one hard case, and has its name in a value and in a key that must vanish.
 func TestVirtualDeletionRemovesTheBytes(t *testing.T) {
-	if os.Getenv("CHRONIK_DELETION") == "" {
-		t.Skip("takes minutes: make deletion-test")
-	}
 	const lag, interval, retention = 30 * time.Second, 2 * time.Minute, 4 * time.Minute
 	millis := func(d time.Duration) string { return fmt.Sprint(d.Milliseconds()) }
 	inBubble(t, func(t *testing.T) {

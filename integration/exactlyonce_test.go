@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/chronik-stream/chronik/integration/fleet"
+	"github.com/chronik-stream/chronik/internal/testkit/testutil"
 )
 
 // TestExactlyOnceStreams has Kafka Streams count the words of the license. Every count of every word must be there once:
@@ -119,9 +120,7 @@ type pipeline struct {
 }
 
 func startPipeline(t *testing.T) *pipeline {
-	if !exactlyOnceInFull() {
-		t.Skip("takes a minute: make exactly-once")
-	}
+	testutil.SkipUnlessFull(t, "exactly-once")
 	f, file := startCluster(t, "default.replication.factor=3", "min.insync.replicas=2"), filepath.Join(repoRoot, "LICENSE")
 	text, err := os.ReadFile(file)
 	must(t, err)

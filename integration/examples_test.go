@@ -11,6 +11,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/chronik-stream/chronik/internal/testkit/testutil"
 )
 
 // TestExamples follows the README and then types the README of each example, all against one node. It does that again in the
@@ -87,8 +89,8 @@ func (c checkout) prepareExample(t *testing.T, page, scratch string) example {
 	if strings.Count(commands, "\n") > 10 {
 		t.Errorf("more than ten commands:\n%s", commands)
 	}
-	if strings.Contains(commands, "mvn ") && os.Getenv("CHRONIK_ALL_EXAMPLES") == "" {
-		t.Skip("takes minutes: make examples")
+	if strings.Contains(commands, "mvn ") {
+		testutil.SkipUnlessFull(t, "examples")
 	}
 	if !strings.HasPrefix(commands, "go test") { // it needs the surrounding module, and leaves no files
 		must(t, os.CopyFS(scratch, os.DirFS(dir)))

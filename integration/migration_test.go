@@ -7,6 +7,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/chronik-stream/chronik/internal/testkit/testutil"
 )
 
 // The addresses on the migration page.
@@ -54,9 +56,7 @@ func TestMigrationPage(t *testing.T) {
 
 // TestMigrationWithMirrorMaker runs the page's last block: MirrorMaker 2 copies a topic and a group's offsets.
 func TestMigrationWithMirrorMaker(t *testing.T) {
-	if os.Getenv("CHRONIK_MIRROR") == "" {
-		t.Skip("run `make mirror-test`")
-	}
+	testutil.SkipUnlessFull(t, "mirror-test")
 	m := startMigration(t)
 	const script = "#!/bin/sh\nexec java -Xmx512m -XX:TieredStopAtLevel=1 -Dorg.slf4j.simpleLogger.defaultLogLevel=warn" +
 		` -cp '.cache/integration/mirrormaker/*' org.apache.kafka.connect.mirror.MirrorMaker "$@"`

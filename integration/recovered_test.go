@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/chronik-stream/chronik/integration/fleet"
+	"github.com/chronik-stream/chronik/internal/testkit/testutil"
 )
 
 // highEpoch is below every epoch after a restore or a recovery, and above any that an ordinary cluster reaches.
@@ -32,7 +33,7 @@ var (
 )
 
 // TestClientsAfterADisaster runs Java, librdkafka and franz-go on clusters whose epochs and producer ids have jumped, in
-// groups and with transactional ids that existed before. CHRONIK_ALL_CLIENTS adds the other clients of the matrix.
+// groups and with transactional ids that existed before. CHRONIK_FULL adds the other clients of the matrix.
 func TestClientsAfterADisaster(t *testing.T) {
 	if isReference() {
 		t.Skip("backups and recovery are chronik's")
@@ -66,7 +67,7 @@ func TestClientsAfterADisaster(t *testing.T) {
 
 func isRecoveredClient(t *testing.T, name string) bool {
 	names := []string{"franz-go", "confluent-kafka", "Java " + kafkaVersion(t), "Kafka's Java clients"}
-	return os.Getenv("CHRONIK_ALL_CLIENTS") != "" || slices.ContainsFunc(names, func(prefix string) bool { return strings.HasPrefix(name, prefix) })
+	return testutil.Full() || slices.ContainsFunc(names, func(prefix string) bool { return strings.HasPrefix(name, prefix) })
 }
 
 // newRecoveryFleet starts nothing. Its groups never expire, however old a fixture is.

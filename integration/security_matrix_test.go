@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/chronik-stream/chronik/integration/fleet"
+	"github.com/chronik-stream/chronik/internal/testkit/testutil"
 )
 
 // securedRows are the clients that this file tests: only franz-go by default, and all clients with `make
@@ -17,7 +18,7 @@ func securedRows(t *testing.T) []clientRow {
 	if isReference() {
 		t.Skip("the reference neither observes nor has tenants")
 	}
-	if os.Getenv("CHRONIK_ALL_CLIENTS") == "" {
+	if !testutil.Full() {
 		return rows(t)[:1]
 	}
 	return rows(t)

@@ -1,15 +1,15 @@
 #!/usr/bin/env bash
 # Installs what the slow suites need into .cache/integration of this repository. Each part leaves a stamp named after the
 # hash of what pins it, so a second run costs milliseconds and a changed pin installs again.
-# Usage: setup.sh [clients|search|console|monitoring|scripts]...   The default is all of them.
-# The areas old-kafka and mirrormaker are only installed on request.
+# Usage: setup.sh [clients|schemas|search|console|monitoring|scripts]...   The default is all of them.
+# The areas old-kafka, mirrormaker and postgresql are only installed on request.
 set -euo pipefail
 
 here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 cache=$(dirname "$here")/.cache/integration
 mkdir -p "$cache"
 
-areas=" ${*:-clients search console monitoring scripts} "
+areas=" ${*:-clients schemas search console monitoring scripts} "
 wants() { [[ $areas =~ \ ($1)\  ]]; }
 
 log=$cache/setup.log
@@ -44,18 +44,20 @@ part() {
 # apt's packages live outside the cache, so they are looked for and never stamped.
 apt_packages() {
   local missing=()
-  if wants clients; then
+  if wants 'clients|schemas'; then
     command -v kcat >/dev/null || missing+=(kcat)
     command -v jq >/dev/null || missing+=(jq)
     command -v java >/dev/null && command -v javac >/dev/null || missing+=(default-jdk-headless)
-    [[ -z ${CHRONIK_ALL_EXAMPLES:-} ]] || compgen -G '/usr/lib/postgresql/*/bin/postgres' >/dev/null || missing+=(postgresql)
     command -v mvn >/dev/null || missing+=(maven)
     compgen -G '/usr/lib/*/rsyslog/omkafka.so' >/dev/null || missing+=(rsyslog rsyslog-kafka)
+  fi
+  if wants postgresql; then
+    compgen -G '/usr/lib/postgresql/*/bin/postgres' >/dev/null || missing+=(postgresql)
   fi
   if wants console; then
     command -v "${CHRONIK_CHROMIUM:-chromium}" >/dev/null || missing+=(chromium)
   fi
-  if wants 'clients|console|scripts'; then
+  if wants 'clients|schemas|console|scripts'; then
     command -v node >/dev/null || missing+=(nodejs)
     command -v npm >/dev/null || missing+=(npm)
     command -v python3 >/dev/null || missing+=(python3)
@@ -171,6 +173,9 @@ if wants clients; then
   part jars "$here/clients/java/pom.xml" -- jars
   part other-jars "$here/clients/java/pom.xml" -- other_jars
   part classes "$here/clients/java/pom.xml" "$here"/clients/java/src/*.java -- classes
+fi
+if wants schemas; then
+  "$here/schemas/setup.sh"
 fi
 if wants old-kafka; then
   part kafka-2.8 "$here/clients/java/pom.xml" -- kafka_2_8

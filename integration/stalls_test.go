@@ -3,7 +3,6 @@ package integration
 import (
 	"context"
 	"fmt"
-	"os"
 	"strings"
 	"sync"
 	"testing"
@@ -48,9 +47,7 @@ func (g *gaps) take(prefix string) (longest time.Duration, names int) {
 // TestTimingsOfStalls partitions each node from the others in turn, so each client loses its leader, its coordinator
 // and the controller. It measures the time between two records of a partition, and between two committed offsets.
 func TestTimingsOfStalls(t *testing.T) {
-	if os.Getenv("CHRONIK_TIMINGS") == "" {
-		t.Skip("a benchmark: make bench-stalls")
-	}
+	testutil.SkipUnlessFull(t, "bench-stalls")
 	for _, c := range []struct {
 		name, protocol string
 		member         groupMember

@@ -2,12 +2,13 @@ package integration
 
 import (
 	"fmt"
-	"os"
 	"regexp"
 	"strings"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/chronik-stream/chronik/internal/testkit/testutil"
 )
 
 // transactingClient is a stock client that supports transactions.
@@ -34,12 +35,9 @@ func transactingClients(t *testing.T) []transactingClient {
 	}
 }
 
-// exactlyOnceInFull reports whether `make exactly-once` is running, which allows more cases than `make test-clients`.
-func exactlyOnceInFull() bool { return os.Getenv("CHRONIK_EXACTLY_ONCE") != "" }
-
 func TestTransactionsOnOneNode(t *testing.T) {
 	b := startBroker(t)
-	eachTransactingClient(t, exactlyOnceInFull(), func(t *testing.T, i int, c transactingClient) { playTransactions(t, i, c, b.kafka) })
+	eachTransactingClient(t, testutil.Full(), func(t *testing.T, i int, c transactingClient) { playTransactions(t, i, c, b.kafka) })
 }
 
 // TestTransactionsOnThreeNodes uses replication factor 3 and ACLs. Each client bootstraps from one node.
@@ -58,7 +56,7 @@ func TestTransactionsInTwoTenants(t *testing.T) {
 		t.Skip("tenants are chronik's")
 	}
 	_, addrs := startTenants(t, "acme", "beta")
-	eachTransactingClient(t, exactlyOnceInFull(), func(t *testing.T, i int, c transactingClient) { playTransactions(t, i, c, addrs...) })
+	eachTransactingClient(t, testutil.Full(), func(t *testing.T, i int, c transactingClient) { playTransactions(t, i, c, addrs...) })
 }
 
 // eachTransactingClient runs a subtest for all clients, or for those in Go.

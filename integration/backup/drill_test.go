@@ -42,7 +42,7 @@ func TestDisasterRecovery(t *testing.T) {
 
 // TestDisasterRecoveryWithTiering has most of the searchable and the transactional records only in the store.
 func TestDisasterRecoveryWithTiering(t *testing.T) {
-	skipUnless(t, os.Getenv("CHRONIK_S3") != "", "bucket-test")
+	testutil.SkipUnlessFull(t, "bucket-test")
 	eachStore(t, func(t *testing.T, store string) { recoverFromDisaster(t, store, tiering+"-c segment.ms=500") })
 }
 

@@ -14,7 +14,9 @@ import (
 // this release adds.
 func TestStoreOfThePreviousRelease(t *testing.T) {
 	previous, current := os.Getenv("CHRONIK_PREVIOUS"), binary
-	skipUnless(t, previous != "", "store-upgrade-test")
+	if previous == "" {
+		t.Skip("run `make store-upgrade-test`")
+	}
 	defer func() { binary = current }()
 	store, dir := t.TempDir(), filepath.Join(t.TempDir(), "data")
 	open := func(release string) *site {

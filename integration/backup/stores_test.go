@@ -30,9 +30,7 @@ func eachStore(t *testing.T, test func(t *testing.T, location string)) {
 	t.Run("directory", func(t *testing.T) { test(t, filepath.Join(t.TempDir(), "store")) })
 	for name, start := range map[string]func(*testing.T) string{"seaweedfs": startSeaweedFS, "rclone": startRclone} {
 		t.Run(name, func(t *testing.T) {
-			if os.Getenv("CHRONIK_S3") == "" {
-				t.Skip("installs S3 servers: make bucket-test")
-			}
+			testutil.SkipUnlessFull(t, "bucket-test")
 			t.Setenv("AWS_ACCESS_KEY_ID", accessKey)
 			t.Setenv("AWS_SECRET_ACCESS_KEY", secretKey)
 			address := start(t)

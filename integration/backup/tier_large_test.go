@@ -2,7 +2,6 @@ package backup
 
 import (
 	"fmt"
-	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -16,7 +15,7 @@ import (
 
 // TestTieredBeyondTheDisk produces, reads and searches a topic that is ten times the size of the node's file system.
 func TestTieredBeyondTheDisk(t *testing.T) {
-	skipUnless(t, os.Getenv("CHRONIK_S3") != "", "bucket-test")
+	testutil.SkipUnlessFull(t, "bucket-test")
 	const disk = 32 << 20
 	store, small := filepath.Join(t.TempDir(), "store"), filepath.Join(t.TempDir(), "small")
 	testutil.Must(t, fleet.MountSmall(small, disk))

@@ -9,7 +9,6 @@ import (
 	"net/http"
 	"path/filepath"
 	"strings"
-	"testing"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -170,11 +169,5 @@ func (s *site) fails(line, want string) {
 	s.t.Helper()
 	if out, err := s.try(line); err == nil || !strings.Contains(out, want) {
 		s.t.Errorf("%s: %v: %s, want an error with %q", line, err, out, want)
-	}
-}
-
-func skipUnless(t *testing.T, set bool, target string) {
-	if !set {
-		t.Skip("takes long: make " + target)
 	}
 }

@@ -237,7 +237,7 @@ func TestTieredStoreIsUnmounted(t *testing.T) {
 
 // TestTieredCluster follows the manual on three nodes, adds a replica, and restores a backup beside the cluster.
 func TestTieredCluster(t *testing.T) {
-	skipUnless(t, os.Getenv("CHRONIK_S3") != "", "bucket-test")
+	testutil.SkipUnlessFull(t, "bucket-test")
 	eachStore(t, func(t *testing.T, store string) {
 		s := newSite(t, store, 3, quickly(store, "--set", "remote.cache.bytes=2097152")...)
 		s.run("chronik serve ")

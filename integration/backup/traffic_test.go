@@ -7,7 +7,6 @@ import (
 	"net/http/httptest"
 	"net/http/httputil"
 	"net/url"
-	"os"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -47,7 +46,7 @@ func (s *site) fillTiered(topic string, partitions, each, recordBytes int) {
 // TestReplayDownloadsOnce has a cache for a small part of the partitions, and fetches that take a part of a download.
 func TestReplayDownloadsOnce(t *testing.T) {
 	partitions, cache := 100, 2<<20
-	if os.Getenv("CHRONIK_TIER_BENCH") != "" {
+	if testutil.Full() {
 		partitions, cache = 2000, 32<<20
 	}
 	const each, recordBytes = 8, 30_000
@@ -67,7 +66,7 @@ func TestReplayDownloadsOnce(t *testing.T) {
 
 // TestRestoreMovesTieredBytesOnce counts the requests of three nodes for objects with records.
 func TestRestoreMovesTieredBytesOnce(t *testing.T) {
-	skipUnless(t, os.Getenv("CHRONIK_S3") != "", "bucket-test")
+	testutil.SkipUnlessFull(t, "bucket-test")
 	t.Setenv("AWS_ACCESS_KEY_ID", accessKey)
 	t.Setenv("AWS_SECRET_ACCESS_KEY", secretKey)
 	address := startRclone(t)

@@ -111,7 +111,7 @@ func TestChaos(t *testing.T) {
 }
 
 // tiered is set by make chaos. It adds about half a minute.
-var tiered = os.Getenv("CHRONIK_CHAOS_TIERED") != ""
+var tiered = testutil.Full()
 
 func breakCluster(t *testing.T, seed uint64, n int, kinds []FaultKind) {
 	report, err := Run(t.Context(), Config{Binary: brokerBinary(t), Dir: keptDir(t), Seed: seed, Cycles: n, Kinds: kinds,

@@ -24,6 +24,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
 	"github.com/chronik-stream/chronik/integration/fleet"
+	"github.com/chronik-stream/chronik/internal/testkit/testutil"
 )
 
 const password = "correct horse" // as in helpers.js
@@ -170,9 +171,7 @@ func TestPictures(t *testing.T) {
 
 // startTimed returns a cluster for a measurement, and a client of it.
 func startTimed(t *testing.T) (*cluster, *kgo.Client) {
-	if os.Getenv("CHRONIK_TIMINGS") == "" {
-		t.Skip("make bench-console runs it")
-	}
+	testutil.SkipUnlessFull(t, "bench-console")
 	c := start(t)
 	client, err := kgo.NewClient(kgo.SeedBrokers(c.Bootstrap()...))
 	must(t, err)

@@ -195,7 +195,7 @@ func TestAgainstOpenSearch(t *testing.T) {
 // Unlike TestAgainstOpenSearch, this has the documents and the searches that OpenSearch would reject.
 func TestLayoutsAgree(t *testing.T) {
 	sets, each := 1, 100
-	if differential() {
+	if testutil.Full() {
 		sets, each = (*dataSets+9)/10, *searches
 	}
 	node := startChronik(t)

@@ -18,6 +18,7 @@ import (
 
 	"github.com/chronik-stream/chronik/integration/fleet"
 	"github.com/chronik-stream/chronik/integration/opensearch"
+	"github.com/chronik-stream/chronik/internal/testkit/testutil"
 )
 
 var root = filepath.Join("..", "..")
@@ -152,14 +153,9 @@ func (c chronik) load(t *testing.T, seed uint64, l layout, documents []string) i
 	return topic
 }
 
-// differential reports whether this is make differential.
-func differential() bool { return os.Getenv("CHRONIK_DIFFERENTIAL") != "" }
-
 // startOpenSearch returns the URL of a new server, or $CHRONIK_OPENSEARCH_URL.
 func startOpenSearch(t *testing.T) string {
-	if !differential() {
-		t.Skip("needs OpenSearch: run make differential")
-	}
+	testutil.SkipUnlessFull(t, "differential")
 	if url := os.Getenv("CHRONIK_OPENSEARCH_URL"); url != "" {
 		return url
 	}

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/chronik-stream/chronik/deploy/observe"
+	"github.com/chronik-stream/chronik/internal/testkit/testutil"
 )
 
 // drill is a fault that makes an alert fire.
@@ -20,9 +21,7 @@ type drill struct {
 }
 
 func TestDrills(t *testing.T) {
-	if os.Getenv("CHRONIK_DRILLS") == "" {
-		t.Skip("needs root and some minutes: make drills")
-	}
+	testutil.SkipUnlessFull(t, "drills")
 	buggy := buildWithBug(t) // build now, or the compiler would starve other drills
 	for name, d := range drills {
 		t.Run(name, func(t *testing.T) {

@@ -16,6 +16,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/sr"
+
+	"github.com/chronik-stream/chronik/internal/testkit/testutil"
 )
 
 // checkWithKcat compares what librdkafka reads of the test's topic. It must also notice the end of each partition.
@@ -130,7 +132,7 @@ func TestCompactedTopic(t *testing.T) {
 		l.add("-c", "search.enable=true")
 		l.checkWithKcat()
 		l.awaitHits("kind:key", 28)
-		if full { // the Java consumer must also pass the gaps
+		if testutil.Full() { // the Java consumer must also pass the gaps
 			var read journal
 			defer groupMember(java("GroupMember"), "range")(l, l.chronik.cluster, &read)()
 			want := positions(l.read(l.kafka.cluster, l.name, uncommitted))

@@ -16,7 +16,6 @@ import (
 // TestKilledLeaders kills the leader of partition 0 in Kafka, in Chronik, and in both at once, under interleaved
 // transactions. Each time, the mirror must continue before the process is back.
 func TestKilledLeaders(t *testing.T) {
-	onlyInFullRun(t)
 	l := newLab(t, newest)
 	l.create(l.name, copies)
 	l.add()
@@ -63,7 +62,6 @@ func TestKilledLeaders(t *testing.T) {
 
 // TestKilledDuringPromotion kills the node that runs a promotion, and repeats the command.
 func TestKilledDuringPromotion(t *testing.T) {
-	onlyInFullRun(t)
 	const topics, groups = 8, 16
 	promoted := func(l *lab) int {
 		log, _ := os.ReadFile(l.chronik.Node(1).Process().Log())

@@ -20,6 +20,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/chronik-stream/chronik/integration/fleet"
+	"github.com/chronik-stream/chronik/internal/testkit/testutil"
 )
 
 const (
@@ -55,7 +56,7 @@ func startKafka(version string, start func(*kafka, context.Context) error) (*kaf
 	ctx, cancel := context.WithTimeout(context.Background(), 2*timeout)
 	defer cancel()
 	k, count := &kafka{version: version}, 1
-	if full && version == newest {
+	if testutil.Full() && version == newest {
 		count = 2
 	}
 	var addresses []string

@@ -12,14 +12,13 @@ import (
 
 	"github.com/chronik-stream/chronik/integration/fleet"
 	"github.com/chronik-stream/chronik/internal/testkit/testca"
+	"github.com/chronik-stream/chronik/internal/testkit/testutil"
 )
 
 // timeout bounds each wait. It allows for a JVM that starts on a busy machine.
 const timeout = 2 * time.Minute
 
 var (
-	full = os.Getenv("CHRONIK_MIRROR") != ""
-
 	repoRoot, cacheDir string
 	workDir            string // has the data and logs of all servers, and the source files
 
@@ -71,9 +70,7 @@ func atExit(stop func() error) {
 
 func onlyInFullRun(t *testing.T) {
 	t.Helper()
-	if !full {
-		t.Skip("run `make mirror-test`")
-	}
+	testutil.SkipUnlessFull(t, "mirror-test")
 }
 
 // target is the cluster with the mirror topics.

@@ -229,9 +229,7 @@ func TestClientsSurviveAKilledNode(t *testing.T) {
 
 // TestKafkaTools runs each command of kafka-share-groups.sh, and the performance tool.
 func TestKafkaTools(t *testing.T) {
-	if os.Getenv("CHRONIK_QUEUES") == "" {
-		t.Skip("run `make queue-test`")
-	}
+	testutil.SkipUnlessFull(t, "queue-test")
 	s := startSecured(t)
 	s.configure("work-tools")
 	expect := func(user, class, args, pattern string) {

@@ -19,6 +19,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sr"
 
 	"github.com/chronik-stream/chronik/integration/fleet"
+	"github.com/chronik-stream/chronik/internal/testkit/testutil"
 )
 
 // acknowledged is the history of registrations that have returned.
@@ -142,6 +143,7 @@ func (c *cluster) fault(kill, controller bool) {
 
 // TestTimings measures registration and lookups. The clients share the machine with the three nodes.
 func TestTimings(t *testing.T) {
+	testutil.SkipUnlessFull(t, "schema-test")
 	c := start(t, true)
 	client, fields := c.registry(2), `{"name":"a","type":"string"}`
 	must(t, client.SetCompatibility(c.ctx, sr.SetCompatibility{Level: sr.CompatFullTransitive})[0].Err)

@@ -17,6 +17,7 @@ import (
 	"google.golang.org/protobuf/types/dynamicpb"
 
 	"github.com/chronik-stream/chronik/integration/fleet"
+	"github.com/chronik-stream/chronik/internal/testkit/testutil"
 )
 
 const (
@@ -82,6 +83,7 @@ func sales(t *testing.T, count int) map[string][][]byte {
 // TestTimingsOfIndexing compares the CPU time that a new node takes to store and index the same records as plain JSON,
 // as Avro and as Protobuf. The formats take turns, and the median of each counts.
 func TestTimingsOfIndexing(t *testing.T) {
+	testutil.SkipUnlessFull(t, "schema-test")
 	const count, rounds, bar = 100_000, 7, 1.15
 	binary := build(t)
 	payloads, seconds := sales(t, count), map[string][]float64{}

@@ -45,9 +45,6 @@ func start(t *testing.T, direct bool) *cluster {
 }
 
 func build(t *testing.T) string {
-	if os.Getenv("CHRONIK_SCHEMAS") == "" {
-		t.Skip("installs Confluent's serializers and takes minutes: make schema-test")
-	}
 	binary, err := fleet.Build(t.Context(), "../..", t.TempDir())
 	must(t, err)
 	return binary

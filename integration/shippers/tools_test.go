@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/chronik-stream/chronik/integration/fleet"
+	"github.com/chronik-stream/chronik/internal/testkit/testutil"
 )
 
 // lines is how many lines each tool ships. It exceeds the request or page size of every tool.
@@ -26,9 +27,7 @@ type rig struct {
 }
 
 func needTools(t *testing.T) {
-	if os.Getenv("CHRONIK_SHIPPERS") == "" {
-		t.Skip("make shippers installs the tools and runs this")
-	}
+	testutil.SkipUnlessFull(t, "shippers")
 }
 
 func newRig(t *testing.T) rig {

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"math"
 	"math/rand/v2"
-	"os"
 	"strings"
 	"testing"
 
@@ -23,9 +22,6 @@ func checkVerdicts(
 	t *testing.T, schemaType string, generate func(*variation, int) string,
 	prepare func(texts [2]string, reader, writer *Schema) readFunc,
 ) {
-	if os.Getenv("CHRONIK_SCHEMAS") == "" {
-		t.Skip("takes seconds: make schema-test")
-	}
 	const seeds, records = 10_000, 20
 	var compatible, incompatible, unreadable int
 	for seed := range seeds {

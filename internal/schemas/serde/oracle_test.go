@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"math"
 	"math/rand/v2"
-	"os"
 	"os/exec"
 	"reflect"
 	"strings"
@@ -145,10 +144,8 @@ func (v *variation) avro(depth int) string {
 
 // TestAvroAgreesWithJava compares texts and verdicts with those of org.apache.avro.
 func TestAvroAgreesWithJava(t *testing.T) {
-	jars := os.Getenv("CHRONIK_AVRO_JARS")
-	if jars == "" {
-		t.Skip("needs Avro's Java library: make schema-test")
-	}
+	testutil.SkipUnlessFull(t, "schema-test")
+	const jars = "../../../.cache/schemas/jars"
 	var input strings.Builder
 	var want []string
 	for seed := range 20_000 {
@@ -220,7 +217,7 @@ func TestCompatibleJSONSchemasAcceptTheData(t *testing.T) {
 		}
 	}
 	seeds, compatible := 300, 0
-	if os.Getenv("CHRONIK_SCHEMAS") != "" {
+	if testutil.Full() {
 		seeds = 20_000
 	}
 	for seed := range seeds {

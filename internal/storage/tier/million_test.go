@@ -5,7 +5,6 @@ import (
 	"iter"
 	"log/slog"
 	"math/rand/v2"
-	"os"
 	"runtime"
 	"testing"
 	"time"
@@ -30,9 +29,7 @@ func (s listsOnly) List(context.Context, string) iter.Seq2[objstore.Object, erro
 // TestMillionObjects measures the live heap for one partition of 128 TiB: after lookups all over it, and with all that a
 // sweep holds at once.
 func TestMillionObjects(t *testing.T) {
-	if os.Getenv("CHRONIK_TIER_BENCH") == "" {
-		t.Skip("takes long: make bench-tier")
-	}
+	testutil.SkipUnlessFull(t, "bench-tier")
 	const objects, each, bar = 1_000_000, 1000, 256 << 20
 	n, err := New(Options{CacheDir: t.TempDir(), MemoryBytes: 8 << 30, Now: time.Now, Logger: slog.New(slog.DiscardHandler)})
 	testutil.Must(t, err)
