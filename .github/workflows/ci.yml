@@ -1,4 +1,5 @@
-# Tests every change. A tag such as v1.2.3 also publishes a release: see docs/internals/testing-deployments.md.
+# Tests every change, with one job for each area. Every night, and for a tag such as v1.2.3, it runs the targets of `make test-release`
+# too. If all of them pass for a tag, it publishes a release: see docs/internals/testing-deployments.md.
 name: CI
 
 on:
@@ -6,6 +7,9 @@ on:
     branches: [main]
     tags: ["v[0-9]+.[0-9]+.[0-9]+*"]
   pull_request:
+  schedule:
+    - cron: "17 2 * * *"
+  workflow_dispatch:
 
 permissions:
   contents: read
@@ -15,18 +19,55 @@ defaults:
     shell: bash # with pipefail
 
 jobs:
-  test:
+  plan:
     runs-on: ubuntu-24.04
-    timeout-minutes: 45
+    timeout-minutes: 5
+    outputs:
+      targets: ${{ steps.plan.outputs.targets }}
+      seed: ${{ steps.plan.outputs.seed }}
     steps:
       - uses: actions/checkout@v5
         with:
-          fetch-depth: 0
+          persist-credentials: false
+      - id: plan
+        env:
+          ALL: ${{ (github.ref_type == 'tag' || github.event_name == 'schedule' || github.event_name == 'workflow_dispatch') && '1' || '' }}
+        run: | # a change is tested with seed 1, so that only the change can turn its run red
+          echo "targets=$(make -s list-jobs | jq -Rc 'split(" ")')" | tee -a "$GITHUB_OUTPUT"
+          echo "seed=$((ALL ? GITHUB_RUN_ID : 1))" | tee -a "$GITHUB_OUTPUT"
+
+  test:
+    needs: plan
+    name: ${{ matrix.target }}
+    runs-on: ubuntu-24.04
+    timeout-minutes: 350
+    strategy:
+      fail-fast: false
+      matrix:
+        target: ${{ fromJSON(needs.plan.outputs.targets) }}
+    env:
+      TARGET: ${{ matrix.target }}
+      CHRONIK_SEED: ${{ needs.plan.outputs.seed }}
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          fetch-depth: 0 # apidiff and the upgrade tests check out earlier releases
           persist-credentials: false
       - uses: actions/setup-go@v6
         with:
           go-version: "1.26"
-      - run: make test
+      - uses: mamba-org/setup-micromamba@v2
+        if: contains(fromJSON('["differential", "bucket-test", "kube-test"]'), matrix.target)
+      - name: Install what the deployment tests need
+        if: contains(fromJSON('["compose-test", "testcontainers", "dist-test", "kube-test"]'), matrix.target)
+        run: |
+          sudo apt-get update -q
+          sudo apt-get install -y -q docker-compose containernetworking-plugins debootstrap debian-archive-keyring \
+            systemd-container rpm umoci mandoc qemu-user-static
+      - name: Run the target as root, which makes namespaces and installs clients
+        run: |
+          sudo git config --system --add safe.directory "$PWD"
+          sudo --preserve-env env PATH="$PATH" make "$TARGET"
 
   release:
     if: github.ref_type == 'tag'
