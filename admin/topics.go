@@ -245,7 +245,7 @@ func (b *Batch) place(t NewTopic) ([][]int32, error) {
 		partitions = int(defaults.NumPartitions)
 	}
 	if factor == Default {
-		factor = int(defaults.DefaultReplicationFactor)
+		factor = b.s.o.Settings.DefaultReplicationFactor()
 	}
 	switch {
 	case partitions <= 0:

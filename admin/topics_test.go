@@ -156,3 +156,22 @@ func TestEnsureTopic(t *testing.T) {
 		t.Errorf("a topic that cannot be charged: %v", err)
 	}
 }
+
+// The default that a cluster of three chose for itself must not keep a smaller cluster from creating topics.
+func TestDefaultFactorFollowsAClusterThatHasShrunk(t *testing.T) {
+	w := newWorld(t, raftmeta.AvailabilityLevel)
+	set := func(resource, key, value string, want int) {
+		t.Helper()
+		op := raftmeta.ConfigOp{Kind: raftmeta.ConfigSet, Key: key, Value: value}
+		w.elsewhere(&raftmeta.SetConfig{Type: raftmeta.BrokerResource, Name: resource, Change: raftmeta.ConfigChange{Ops: []raftmeta.ConfigOp{op}}})
+		w.seen = w.committed
+		w.o.Settings.Reload()
+		if got := w.o.Settings.DefaultReplicationFactor(); got != want {
+			t.Errorf("with %s=%s in %q the default is %d, want %d", key, value, resource, got, want)
+		}
+	}
+	set("bootstrap", "default.replication.factor", "4", 3)
+	set("bootstrap.pending", "founders", "4", 4)
+	w = newWorld(t, raftmeta.AvailabilityLevel)
+	set("", "default.replication.factor", "5", 5)
+}

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/chronik-stream/chronik/cluster"
+	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/raftmeta"
 	"github.com/chronik-stream/chronik/settings"
 )
@@ -27,8 +28,8 @@ func (b *Broker) nameCluster(ctx context.Context, identity *identity) error {
 // registered. The nodes may stop between any two, so the metadata lists the founders until all is done, and each node that
 // starts meanwhile continues.
 const (
-	pendingBootstrap = "bootstrap.pending" // a broker resource, which earlier releases store and ignore
-	foundersKey      = "founders"          // their Raft server IDs
+	pendingBootstrap = config.PendingBootstrap
+	foundersKey      = "founders" // their Raft server IDs
 )
 
 const minInsyncReplicas = "min.insync.replicas"

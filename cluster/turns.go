@@ -33,7 +33,7 @@ func Needed(im *raftmeta.Image, votes Votes) map[int32]string {
 	for t := range im.AllTopics() {
 		for i := range t.Partitions {
 			p := &t.Partitions[i]
-			others := min(im.MinInSync(t, len(p.Replicas)), len(p.Replicas)-len(p.Adding)-1)
+			others := min(im.MinInSyncOf(t, p), len(p.Replicas)-len(p.Adding)-1)
 			if len(p.ISR) > others {
 				continue
 			}

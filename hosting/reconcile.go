@@ -43,6 +43,7 @@ type reconciler struct {
 
 	mu    sync.Mutex // held while the node is being reconciled with the metadata
 	trust bool       // each replica's applied state is still valid; guarded by mu
+	level uint16     // the feature level at the last full pass, on which min.insync.replicas depends; guarded by mu
 
 	retrying sync.Map // IDs of the topics with a pending retry, at most one each
 }
@@ -109,7 +110,7 @@ func (r *reconciler) apply(changes raftmeta.Changes, img *raftmeta.Image) {
 	affects := func(key raftmeta.ConfigKey) bool {
 		return key.Type != raftmeta.BackupResource || key.Name == state.Doubt
 	}
-	if changes.All || slices.ContainsFunc(changes.Configs, affects) || (changes.Brokers && r.lostPublisher(img)) {
+	if changes.All || img.FeatureLevel() != r.level || slices.ContainsFunc(changes.Configs, affects) || (changes.Brokers && r.lostPublisher(img)) {
 		r.everything(img) // a broker default may be part of any topic's config
 		return
 	}
@@ -141,6 +142,7 @@ func (r *reconciler) lostPublisher(img *raftmeta.Image) bool {
 // reconciles every topic.
 func (r *reconciler) everything(img *raftmeta.Image) {
 	r.settings.Reload()
+	r.level = img.FeatureLevel()
 	r.trust = false
 	defer func() { r.trust = true }()
 	var deleted []uuid.ID
@@ -205,7 +207,7 @@ type applied struct {
 func (r *reconciler) wanted(img *raftmeta.Image, t *raftmeta.Topic, number int32) applied {
 	p := &t.Partitions[number]
 	return applied{
-		core.PartitionEpoch(p.PartitionEpoch), img.MinInSync(t, len(p.Replicas)), core.BrokerEpoch(r.epoch()),
+		core.PartitionEpoch(p.PartitionEpoch), img.MinInSyncOf(t, p), core.BrokerEpoch(r.epoch()),
 		storeStateOf(img, Key{t.ID, number}), config.IsMirror(t.Config),
 	}
 }
@@ -391,7 +393,7 @@ func (r *reconciler) sweep(img *raftmeta.Image) {
 func viewOf(img *raftmeta.Image, t *raftmeta.Topic, p *raftmeta.Partition) core.View {
 	return core.View{
 		Replicas: p.Replicas, ISR: p.ISR, LeaderEpoch: core.LeaderEpoch(p.LeaderEpoch), PartitionEpoch: core.PartitionEpoch(p.PartitionEpoch),
-		MinISR: img.MinInSync(t, len(p.Replicas)), Recovering: p.Recovering,
+		MinISR: img.MinInSyncOf(t, p), Recovering: p.Recovering,
 	}
 }
 

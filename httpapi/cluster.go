@@ -71,6 +71,10 @@ type Broker struct {
 	Replicas     int    `json:"replicas"`
 	Coordinators int    `json:"coordinators"` // group coordinator shards
 	Needed       string `json:"needed"`       // why it must not stop now; empty if it may
+	// Outage is what fails while the broker is down, even if all others are up and in sync. It is empty if nothing does.
+	Outage string `json:"outage,omitempty"`
+	// Immovable counts the replicas that a drain leaves on the broker, because every broker that is not draining has one.
+	Immovable int `json:"immovable"`
 
 	Listeners Addresses `json:"listeners,omitempty"` // absent in the responses of older releases
 }

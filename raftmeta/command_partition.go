@@ -59,7 +59,7 @@ func (x *AlterPartition) apply(e *edit) (Result, error) {
 	for i, m := range x.ISR {
 		isr[i] = m.ID
 	}
-	next.setISR(isr, nil, e.minInSync(t, len(p.Replicas)))
+	next.setISR(isr, nil, e.minInSyncOf(t, p))
 	next.Recovering = x.Recovering
 	if !e.isActive(x.Leader) {
 		e.leaveISR(t, &next, x.Leader) // it is shutting down, and another replica can now lead
@@ -237,7 +237,7 @@ func (x *ReportDamage) apply(e *edit) (Result, error) {
 	} else {
 		next.LeaderEpoch++
 	}
-	next.setISR(others, []int32{x.Broker}, e.minInSync(t, len(p.Replicas)))
+	next.setISR(others, []int32{x.Broker}, e.minInSyncOf(t, p))
 	return e.changePartition(t, x.Partition, next), nil
 }
 

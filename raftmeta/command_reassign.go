@@ -46,16 +46,17 @@ func (x *Reassign) apply(e *edit) (Result, error) {
 	original := minus(p.Replicas, p.Adding)
 	replicas := slices.Concat(x.Replicas, minus(original, x.Replicas))
 	unwanted := minus(p.Adding, x.Replicas)
-	if err := e.checkDrop(t, p, unwanted, len(replicas)); err != nil {
+	after := Partition{Replicas: replicas, Adding: minus(x.Replicas, original)}
+	if err := checkDrop(p, unwanted, e.minInSyncOf(t, &after)); err != nil {
 		return partitionResult(p), err
 	}
 	e.drop(t, &next, unwanted)
 	next.Adding, next.Removing = nil, nil
 	if !cancel {
 		next.Replicas = replicas
-		next.Adding = minus(x.Replicas, original)
+		next.Adding = after.Adding
 		next.Removing = minus(original, x.Replicas)
-		next.setISR(next.ISR, nil, e.minInSync(t, len(next.Replicas)))
+		next.setISR(next.ISR, nil, e.minInSyncOf(t, &next))
 	}
 	return e.changePartition(t, x.Partition, next), nil
 }
@@ -83,6 +84,8 @@ func (e *edit) completeReassignment(t *Topic, p *Partition) {
 		return
 	case len(common(target, p.ISR)) < e.minInSync(t, len(target)):
 		return
+	case e.base.featureLevel >= AvailabilityLevel && len(common(target, p.ISR)) < min(len(minus(p.ISR, p.Adding)), len(target)):
+		return // it would drop a replica that is in sync, and keep one that is not (I58)
 	}
 	e.drop(t, p, p.Removing)
 	p.Adding, p.Removing = nil, nil
@@ -91,11 +94,10 @@ func (e *edit) completeReassignment(t *Topic, p *Partition) {
 	}
 }
 
-// checkDrop rejects dropping replicas that hold records, if too few of the remaining ones are in sync for the new
-// replication factor.
-func (e *edit) checkDrop(t *Topic, p *Partition, gone []int32, replicas int) error {
+// checkDrop rejects dropping replicas that hold records, if too few of the remaining ones are in sync.
+func checkDrop(p *Partition, gone []int32, minISR int) error {
 	needed := slices.Concat(p.ISR, p.ELR, p.LastKnownELR)
-	if len(common(gone, needed)) > 0 && len(minus(p.ISR, gone)) < e.minInSync(t, replicas) {
+	if len(common(gone, needed)) > 0 && len(minus(p.ISR, gone)) < minISR {
 		return ErrTooFewInSync
 	}
 	return nil
@@ -104,7 +106,7 @@ func (e *edit) checkDrop(t *Topic, p *Partition, gone []int32, replicas int) err
 func (e *edit) drop(t *Topic, p *Partition, gone []int32) {
 	p.Replicas = minus(p.Replicas, gone)
 	p.ELR, p.LastKnownELR = minus(p.ELR, gone), minus(p.LastKnownELR, gone)
-	p.setISR(minus(p.ISR, gone), nil, e.minInSync(t, len(p.Replicas)))
+	p.setISR(minus(p.ISR, gone), nil, e.minInSyncOf(t, p))
 	if slices.Contains(gone, p.Leader) {
 		p.Leader = NoLeader
 	}

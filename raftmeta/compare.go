@@ -98,7 +98,7 @@ func (im *Image) ChooseLeader(t *Topic, number int32, logs []LogExtent, timedOut
 			others = append(others, &logs[at])
 		}
 	}
-	enough := len(eligible) >= max(2, im.MinInSync(t, len(p.Replicas)))
+	enough := len(eligible) >= max(2, im.MinInSyncOf(t, p))
 	complete := enough || responded == len(p.Replicas) || mutant.On(mutant.ComparisonSkipsAbsent)
 	if len(eligible) == 0 || !complete && !timedOut {
 		return LeaderChoice{}, false
@@ -163,7 +163,7 @@ func (x *ElectCompared) apply(e *edit) (Result, error) {
 			return
 		}
 		p.Leader = choice.Leader
-		p.setISR([]int32{p.Leader}, nil, e.minInSync(t, len(p.Replicas)))
+		p.setISR([]int32{p.Leader}, nil, e.minInSyncOf(t, p))
 		if choice.Unclean {
 			p.UncleanEpoch = p.LeaderEpoch + 1
 			p.Unverified = p.ELR // they may be ahead of this leader, or behind it

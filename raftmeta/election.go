@@ -34,6 +34,20 @@ func (e *edit) minInSync(t *Topic, replicas int) int {
 	return minInSync(t.Config, e.config(ConfigKey{Type: BrokerResource, Name: ""}), replicas)
 }
 
+func (e *edit) minInSyncOf(t *Topic, p *Partition) int {
+	return e.minInSync(t, p.factorAt(e.base.featureLevel))
+}
+
+// factorAt returns the replication factor that bounds min.insync.replicas. Replicas that a reassignment is adding do not
+// count, so the bound stays what it was until the reassignment completes. Kafka counts them, and so rejects acks=all for a
+// partition that had one replica until the second has copied all of it. Releases before AvailabilityLevel do the same.
+func (p *Partition) factorAt(level uint16) int {
+	if level < AvailabilityLevel || len(p.Adding) == 0 || mutant.On(mutant.NewReplicasRaiseMin) {
+		return len(p.Replicas)
+	}
+	return len(minus(p.Replicas, p.Adding))
+}
+
 // unclean reports whether a topic allows unclean leader elections (replication.md 11.3).
 func (e *edit) unclean(t *Topic) bool {
 	text, ok := t.Config[uncleanKey]
@@ -142,7 +156,7 @@ func (e *edit) fence(id int32, suspect suspicion) {
 			if !mutant.On(mutant.FenceKeepsISR) {
 				isr = minus(isr, []int32{id})
 			}
-			p.setISR(isr, suspects, e.minInSync(t, len(p.Replicas)))
+			p.setISR(isr, suspects, e.minInSyncOf(t, p))
 			if suspect.crashed && len(p.Replicas) > 1 {
 				p.Unverified = append(slices.Clip(p.Unverified), id)
 			}
@@ -167,7 +181,7 @@ func (e *edit) leaveISR(t *Topic, p *Partition, id int32) {
 	if p.Leader == id {
 		p.Leader = NoLeader
 	}
-	p.setISR(minus(p.ISR, []int32{id}), nil, e.minInSync(t, len(p.Replicas)))
+	p.setISR(minus(p.ISR, []int32{id}), nil, e.minInSyncOf(t, p))
 }
 
 // electWaiting gives a leader to the partitions, and an owner to the shards, that have waited for a
@@ -193,7 +207,7 @@ func (e *edit) elect(t *Topic, p *Partition) {
 	p.Leader = e.firstActive(p.Replicas, candidates)
 	switch {
 	case p.Leader != NoLeader && len(p.ISR) == 0:
-		p.setISR([]int32{p.Leader}, nil, e.minInSync(t, len(p.Replicas)))
+		p.setISR([]int32{p.Leader}, nil, e.minInSyncOf(t, p))
 	case p.Leader == NoLeader && e.unclean(t) && e.firstActive(p.ELR, p.Unverified) == NoLeader:
 		if id := e.firstActive(p.Replicas, p.Replicas); id != NoLeader {
 			p.electUncleanly(id)
@@ -260,7 +274,7 @@ func (p *Partition) setISR(isr, suspects []int32, minISR int) {
 // leaderless partition may get a leader.
 func (e *edit) reconfigure(t *Topic) []Partition {
 	return e.eachPartition(t, func(_ int, p *Partition) {
-		if len(p.ISR) >= e.minInSync(t, len(p.Replicas)) {
+		if len(p.ISR) >= e.minInSyncOf(t, p) {
 			p.ELR, p.LastKnownELR = nil, nil
 		}
 	})

@@ -246,6 +246,11 @@ func (im *Image) MinInSync(t *Topic, replicas int) int {
 	return minInSync(t.Config, im.Config(BrokerResource, ""), replicas)
 }
 
+// MinInSyncOf is the MinInSync that applies to a partition now, also during a reassignment.
+func (im *Image) MinInSyncOf(t *Topic, p *Partition) int {
+	return im.MinInSync(t, p.factorAt(im.featureLevel))
+}
+
 // cloneStrings copies a map; an empty one becomes nil, as it is decoded.
 func cloneStrings(m map[string]string) map[string]string {
 	if len(m) == 0 {

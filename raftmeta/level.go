@@ -31,8 +31,11 @@ const (
 	// IntegrityLevel makes the deletion of offsets, a group or a topic also drop the offsets that open transactions have
 	// staged for it. It also brought RestoreTopic, share groups and Schema.Imported.
 	IntegrityLevel = 5
+	// AvailabilityLevel keeps a reassignment from raising a partition's effective min.insync.replicas before it completes,
+	// and from completing with fewer replicas in sync than before. A broker with a full disk also hands over its partitions.
+	AvailabilityLevel = 6
 	// newestLevel is the last that this release knows.
-	newestLevel = IntegrityLevel
+	newestLevel = AvailabilityLevel
 )
 
 // SupportedLevels are the feature levels of this release.
@@ -95,7 +98,11 @@ func (x *RaiseFeatureLevel) apply(e *edit) (Result, error) {
 		}
 	}
 	if x.Level > e.base.featureLevel {
+		lowersMin := e.base.featureLevel < AvailabilityLevel && x.Level >= AvailabilityLevel
 		e.base.featureLevel = x.Level
+		if lowersMin { // of reassignments in progress; see factorAt
+			e.eachTopic(e.reconfigure)
+		}
 		e.dirty.brokers = true // as with InitCluster
 	}
 	return Result{}, nil

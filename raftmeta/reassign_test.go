@@ -107,3 +107,34 @@ func TestReassignmentIsReplacedByALargerOne(t *testing.T) {
 	rather 1 5 !too few replicas would be in sync leader=1@0 isr=[3 4 1 2] elr=[] lke=[] pe=2 replicas=[3 4 5 1 2]+[3 4 5]-[1 2]
 	cancel                 leader=1@1 isr=[1 2] elr=[] lke=[] pe=3`)
 }
+
+// Replicas that are being added do not count for min.insync.replicas from AvailabilityLevel on (I58). Below it, the result
+// must stay that of the older releases, which apply the same log.
+func TestNewReplicasDoNotRaiseMin(t *testing.T) {
+	s := newScript(t, []int32{1}, map[string]string{minInSyncKey: "2"})
+	for id := range int32(5) {
+		s.try(s.fence(id + 1))
+		registration := s.register(id+1, 1, false).(*RegisterBroker)
+		registration.Levels = SupportedLevels
+		s.try(registration)
+		s.try(s.activate(id + 1))
+	}
+	s.try(&InitCluster{ClusterID: testID(9)})
+	expect := func(step string, cmd Command, minISR, eligible int) {
+		t.Helper()
+		if err := s.try(cmd); err != nil {
+			t.Fatalf("%s: %v", step, err)
+		}
+		topic, _ := s.im.TopicByID(testID(1))
+		if p := &topic.Partitions[0]; s.im.MinInSyncOf(topic, p) != minISR || len(p.ELR) != eligible {
+			t.Errorf("%s: min is %d for %+v, want %d and %d eligible", step, s.im.MinInSyncOf(topic, p), p, minISR, eligible)
+		}
+	}
+	expect("to 1 2 3", reassign(1, 2, 3), 2, 0)
+	expect("2 joins", s.alter(1, 2), 2, 0)
+	expect("2 lags", s.alter(1), 2, 1)
+	expect("upgrade", &RaiseFeatureLevel{Level: AvailabilityLevel}, 1, 0)
+	expect("2 is back", s.alter(1, 2), 1, 0)
+	expect("to 1 3 4", reassign(1, 3, 4), 1, 0)
+	expect("all join", s.alter(1, 3, 4), 2, 0)
+}

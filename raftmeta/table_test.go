@@ -515,7 +515,7 @@ func checkPartition(t *rapid.T, im *Image, topic *Topic, p *Partition) {
 	if p.Leader != NoLeader && !slices.Contains(p.ISR, p.Leader) {
 		t.Fatalf("leader is not in sync: %+v", p)
 	}
-	if len(p.ISR) >= im.MinInSync(topic, len(p.Replicas)) && len(p.ELR)+len(p.LastKnownELR) > 0 {
+	if len(p.ISR) >= im.MinInSyncOf(topic, p) && len(p.ELR)+len(p.LastKnownELR) > 0 {
 		t.Fatalf("enough in sync, and yet others are eligible: %+v", p)
 	}
 	if p.Recovering && len(p.ISR) > 1 {
@@ -525,7 +525,11 @@ func checkPartition(t *rapid.T, im *Image, topic *Topic, p *Partition) {
 		t.Fatalf("reassignment of strangers, or to and fro: %+v", p)
 	}
 	target := minus(p.Replicas, p.Removing)
-	if p.Reassigning() && len(minus(p.Adding, p.ISR)) == 0 && len(common(target, p.ISR)) >= im.MinInSync(topic, len(target)) {
+	needed := im.MinInSync(topic, len(target))
+	if im.FeatureLevel() >= AvailabilityLevel {
+		needed = max(needed, min(len(minus(p.ISR, p.Adding)), len(target))) // I58
+	}
+	if p.Reassigning() && len(minus(p.Adding, p.ISR)) == 0 && len(common(target, p.ISR)) >= needed {
 		t.Fatalf("reassignment could complete: %+v", p) // I28
 	}
 	if p.Leader == NoLeader {
@@ -639,7 +643,7 @@ func checkElection(t *rapid.T, im *Image, topic *Topic, p, q *Partition, cmd Com
 // checkDropped checks that a replica that may be needed is removed only when enough others are in sync (I28).
 func checkDropped(t *rapid.T, im *Image, topic *Topic, p, q *Partition, cmd Command) {
 	needed := slices.Concat(p.ISR, p.ELR, p.LastKnownELR)
-	if len(common(needed, minus(p.Replicas, q.Replicas))) > 0 && len(q.ISR) < im.MinInSync(topic, len(q.Replicas)) {
+	if len(common(needed, minus(p.Replicas, q.Replicas))) > 0 && len(q.ISR) < im.MinInSyncOf(topic, q) {
 		t.Fatalf("replicas were dropped below min: %+v, then %+v", *p, *q)
 	}
 	if _, ok := cmd.(*Reassign); !ok && len(q.Adding) == 0 && len(minus(p.Adding, q.ISR)) > 0 {

@@ -4,6 +4,7 @@ package settings
 
 import (
 	"maps"
+	"slices"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -86,6 +87,23 @@ func (s *Settings) published() config.Published {
 
 // Broker returns the effective broker config.
 func (s *Settings) Broker() *config.BrokerConfig { return &s.now.Load().broker }
+
+// DefaultReplicationFactor returns default.replication.factor. If the cluster chose that value itself when it was created,
+// and has fewer brokers now, it returns their number. Brokers that are down count, and so do founders that have not
+// registered yet.
+func (s *Settings) DefaultReplicationFactor() int {
+	const key = "default.replication.factor"
+	factor := int(s.Broker().DefaultReplicationFactor)
+	image := s.image.Load()
+	if image == nil {
+		return factor
+	}
+	img, layers := (*image)(), s.Layers()
+	if s.static[key]+layers.DynamicDefault[key]+layers.Dynamic[key] != "" || len(img.Config(raftmeta.BrokerResource, config.PendingBootstrap)) > 0 {
+		return factor
+	}
+	return min(factor, max(len(slices.Collect(img.Brokers())), 1))
+}
 
 // Resolved returns the effective broker config by name. The pointer changes exactly when Reload is called.
 func (s *Settings) Resolved() *config.Resolved { return s.now.Load().resolved }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"strconv"
 	"strings"
 	"time"
@@ -42,14 +43,16 @@ type waitFlags struct {
 const pollPause = 300 * time.Millisecond
 
 // until polls look until it is done, and prints its progress when that changes. The time limit does not interrupt a
-// poll, so the last one still reports what is left.
+// poll, so the last one still reports what is left. Once a poll has succeeded, until also waits for a node that restarts.
 func (f *waitFlags) until(a *app, look func(context.Context) (left string, done bool, err error)) error {
 	ctx, cancel := context.WithTimeout(a.ctx, f.WaitTimeout)
 	defer cancel()
 	said := ""
 	for {
 		left, done, err := look(a.ctx)
-		if err != nil || done {
+		if said != "" && isUnreachable(err) && a.ctx.Err() == nil {
+			left = "the node does not respond; trying again"
+		} else if err != nil || done {
 			return err
 		}
 		if left != said {
@@ -60,6 +63,11 @@ func (f *waitFlags) until(a *app, look func(context.Context) (left string, done 
 			return fmt.Errorf("not finished yet; it continues in the background: %s", left)
 		}
 	}
+}
+
+// isUnreachable reports whether a request failed because a node is down, starting or stopping.
+func isUnreachable(err error) bool {
+	return errors.As(err, new(net.Error)) || hungUp(err) || errors.As(err, new(unavailableError)) || kerr.IsRetriable(err)
 }
 
 // onCluster calls do with a client that can address single brokers.

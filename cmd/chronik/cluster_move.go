@@ -9,7 +9,6 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -25,6 +24,8 @@ type clusterDrainCmd struct {
 	waitFlags
 	ID   int32 `arg:"" help:"Id of the broker."`
 	Undo bool  `help:"Stop draining. Replicas that have moved stay where they are." env:"-"`
+
+	seen bool // the node has reported the broker as draining
 }
 
 func (c *clusterDrainCmd) Run(a *app) error {
@@ -32,16 +33,29 @@ func (c *clusterDrainCmd) Run(a *app) error {
 		if err := c.set(ctx, client); err != nil {
 			return err
 		}
+		staying := 0
 		if c.Wait && !c.Undo {
-			if err := c.until(a, func(ctx context.Context) (string, bool, error) { return c.look(ctx, a, client) }); err != nil {
+			err := c.until(a, func(ctx context.Context) (left string, done bool, err error) {
+				left, staying, done, err = c.look(ctx, client)
+				return left, done, err
+			})
+			if err != nil {
 				return err
 			}
+		}
+		if staying > 0 {
+			fmt.Fprintf(a.stderr, "%d replicas stay: no other broker can take them. Add a broker, or lower the replication factor with `chronik topic alter`.\n", staying)
+		}
+		if c.Undo {
+			a.note("note", "reassignments that have started go on; `chronik cluster reassign --cancel` cancels them")
 		}
 		switch {
 		case a.json:
 			return a.printJSON(map[string]any{"broker": c.ID, "draining": !c.Undo})
 		case c.Undo:
 			fmt.Fprintf(a.stdout, "Broker %d takes part again.\n", c.ID)
+		case staying > 0:
+			fmt.Fprintf(a.stdout, "Broker %d leads nothing, but still has %s.\n", c.ID, counted(staying, "replica"))
 		case c.Wait:
 			fmt.Fprintf(a.stdout, "Broker %d is drained.\n", c.ID)
 		default:
@@ -72,54 +86,48 @@ func (c *clusterDrainCmd) set(ctx context.Context, client *kgo.Client) error {
 
 // look reports what is still on the broker. Draining is done when the only replicas left cannot move, because every
 // other broker already has a replica of that partition.
-func (c *clusterDrainCmd) look(ctx context.Context, a *app, client *kgo.Client) (left string, done bool, err error) {
+func (c *clusterDrainCmd) look(ctx context.Context, client *kgo.Client) (left string, staying int, done bool, err error) {
 	state, err := c.cluster(ctx, c.Timeout)
 	if err != nil {
-		return "", false, err
+		return "", 0, false, err
 	}
 	b, ok := state.broker(c.ID)
-	if !ok {
-		return "", false, fmt.Errorf("broker %d is not registered any more", c.ID)
+	switch {
+	case !ok:
+		return "", 0, false, fmt.Errorf("broker %d is not registered any more", c.ID)
+	case !b.Draining && c.seen:
+		return "", 0, false, fmt.Errorf("the drain of broker %d was undone", c.ID)
 	}
-	left = fmt.Sprintf("broker %d: %d leaders, %d coordinators, %d replicas left", c.ID, b.Leaders, b.Coordinators, b.Replicas)
-	if b.Leaders+b.Coordinators > 0 {
-		return left, false, nil
-	}
-	if b.Replicas == 0 {
-		return left, true, nil
-	}
-	var others []int32
-	for _, o := range state.Brokers {
-		if o.State == "active" && !o.Draining {
-			others = append(others, o.ID)
+	c.seen = b.Draining
+	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
+	defer cancel()
+	if b.Immovable != nil {
+		staying = *b.Immovable
+	} else {
+		staying, err = c.immovable(ctx, client, state.Brokers)
+		if err != nil {
+			return "", 0, false, err
 		}
 	}
-	moving, err := kadm.NewClient(client).ListPartitionReassignments(ctx, nil)
+	moves, err := listMoves(ctx, client, nil) // after the count, which includes the partitions whose move has just begun
 	if err != nil {
-		return left, false, err
+		return "", 0, false, err
 	}
-	for _, p := range moving.Sorted() {
-		if slices.Contains(p.RemovingReplicas, c.ID) {
-			return left, false, nil
-		}
-	}
-	stuck, err := c.stuck(ctx, client, others)
-	if err != nil || stuck < b.Replicas {
-		return left, false, err
-	}
-	fmt.Fprintf(a.stderr, "%d replicas stay: no other broker can take them. Add a broker, or lower the replication factor with `chronik topic alter`.\n", stuck)
-	return left, true, nil
+	moves = slices.DeleteFunc(moves, func(m partitionMove) bool { return !slices.Contains(m.Removing, c.ID) })
+	left = fmt.Sprintf("broker %d: %d leaders, %d coordinators, %d replicas left%s",
+		c.ID, b.Leaders, b.Coordinators, b.Replicas, copyProgress(ctx, client, moves))
+	return left, staying, b.Draining && b.Leaders+b.Coordinators+len(moves) == 0 && b.Replicas <= staying, nil
 }
 
-// stuck counts the broker's replicas that no other broker can take.
-func (c *clusterDrainCmd) stuck(ctx context.Context, client *kgo.Client, others []int32) (n int, err error) {
+// immovable counts the broker's replicas that no other broker can take, for a node that does not report them.
+func (c *clusterDrainCmd) immovable(ctx context.Context, client *kgo.Client, brokers []brokerState) (n int, err error) {
 	meta, err := metadata(ctx, client, true)
 	if err != nil {
 		return 0, err
 	}
 	for _, t := range meta.Topics {
 		for _, p := range t.Partitions {
-			free := slices.ContainsFunc(others, func(id int32) bool { return !slices.Contains(p.Replicas, id) })
+			free := slices.ContainsFunc(brokers, func(b brokerState) bool { return !b.Draining && !slices.Contains(p.Replicas, b.ID) })
 			if slices.Contains(p.Replicas, c.ID) && !free {
 				n++
 			}

@@ -6,8 +6,11 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 type clusterReassignCmd struct {
@@ -42,11 +45,12 @@ func (c *clusterReassignCmd) Run(a *app) error {
 	if err := c.check(); err != nil {
 		return err
 	}
-	return c.admin(a, func(ctx context.Context, adm *kadm.Client) error {
+	return c.inTime(a, func(ctx context.Context, client *kgo.Client) error {
+		adm := kadm.NewClient(client)
 		if c.List {
-			return c.list(ctx, a, adm)
+			return c.list(ctx, a, client)
 		}
-		req, err := c.request(ctx, adm)
+		req, err := c.request(ctx, client)
 		if err != nil {
 			return err
 		}
@@ -56,23 +60,42 @@ func (c *clusterReassignCmd) Run(a *app) error {
 		if err := c.overall(ctx, a, adm, send); err != nil || !c.Wait {
 			return err
 		}
-		set, asked := kadm.TopicsSet{}, 0
-		for topic, partitions := range req {
-			for number := range partitions {
-				set.Add(topic, number)
-				asked++
-			}
-		}
-		return c.until(a, func(ctx context.Context) (string, bool, error) {
-			moving, err := adm.ListPartitionReassignments(ctx, set)
-			n := len(moving.Sorted())
-			return fmt.Sprintf("%d of %d partitions are still being reassigned", n, asked), n == 0, err
-		})
+		return c.until(a, func(ctx context.Context) (string, bool, error) { return c.look(ctx, client, req) })
 	})
 }
 
+// look reports how far the requested reassignments are. It fails if one has ended without the requested replicas.
+func (c *clusterReassignCmd) look(ctx context.Context, client *kgo.Client, req kadm.AlterPartitionAssignmentsReq) (string, bool, error) {
+	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
+	defer cancel()
+	set, asked := kadm.TopicsSet{}, 0
+	for topic, partitions := range req {
+		for number := range partitions {
+			set.Add(topic, number)
+			asked++
+		}
+	}
+	moves, err := listMoves(ctx, client, set)
+	if err != nil || len(moves) > 0 {
+		return fmt.Sprintf("%d of %d partitions are still being reassigned%s", len(moves), asked, copyProgress(ctx, client, moves)), false, err
+	}
+	resp, _, err := c.ask(ctx, client, kmsg.NewPtrMetadataRequest()) // other brokers may not know the result yet
+	if err != nil {
+		return "", false, err
+	}
+	for _, t := range resp.(*kmsg.MetadataResponse).Topics {
+		for _, p := range t.Partitions {
+			if wanted := req[said(t.Topic)][p.Partition]; wanted != nil && !slices.Equal(wanted, p.Replicas) {
+				return "", false, fmt.Errorf("the reassignment of %s:%d was cancelled or replaced: its replicas are %s", said(t.Topic), p.Partition, ids(p.Replicas))
+			}
+		}
+	}
+	return "", true, nil
+}
+
 // request returns the requested replicas of each partition. An empty list cancels a reassignment.
-func (c *clusterReassignCmd) request(ctx context.Context, adm *kadm.Client) (kadm.AlterPartitionAssignmentsReq, error) {
+func (c *clusterReassignCmd) request(ctx context.Context, client *kgo.Client) (kadm.AlterPartitionAssignmentsReq, error) {
+	adm := kadm.NewClient(client)
 	req := kadm.AlterPartitionAssignmentsReq{}
 	switch {
 	case c.File != "":
@@ -89,12 +112,12 @@ func (c *clusterReassignCmd) request(ctx context.Context, adm *kadm.Client) (kad
 			}
 			req.Assign(p.Topic, p.Partition, p.Replicas)
 		}
-	case c.Cancel && c.Partition == "":
-		moving, err := adm.ListPartitionReassignments(ctx, nil)
+	case c.Cancel && !strings.Contains(c.Partition, ":"): // not all partitions of a topic need to be moving
+		moves, err := c.inProgress(ctx, client)
 		if err != nil {
 			return nil, err
 		}
-		for _, p := range moving.Sorted() {
+		for _, p := range moves {
 			req.Assign(p.Topic, p.Partition, nil)
 		}
 	default:
@@ -147,38 +170,32 @@ func (c *clusterReassignCmd) send(ctx context.Context, a *app, adm *kadm.Client,
 	return errors.Join(append(failed, err)...)
 }
 
-func (c *clusterReassignCmd) list(ctx context.Context, a *app, adm *kadm.Client) error {
-	type line struct {
-		Topic     string  `json:"topic"`
-		Partition int32   `json:"partition"`
-		Replicas  []int32 `json:"replicas"`
-		Adding    []int32 `json:"adding"`
-		Removing  []int32 `json:"removing"`
-	}
-	var set kadm.TopicsSet
-	if c.Partition != "" {
-		named, err := namedPartitions(ctx, adm, []string{c.Partition})
-		if err != nil {
-			return err
-		}
-		set = named
-	}
-	moving, err := adm.ListPartitionReassignments(ctx, set)
+func (c *clusterReassignCmd) list(ctx context.Context, a *app, client *kgo.Client) error {
+	moves, err := c.inProgress(ctx, client)
 	if err != nil {
 		return err
 	}
-	lines := []line{}
-	for _, p := range moving.Sorted() {
-		lines = append(lines, line{p.Topic, p.Partition, p.Replicas, p.AddingReplicas, p.RemovingReplicas})
-	}
+	measureMoves(ctx, client, moves)
 	if a.json {
-		return a.printJSON(lines)
+		return a.printJSON(moves)
 	}
-	t := newTable("TOPIC", "PARTITION", "REPLICAS", "ADDING", "REMOVING")
-	for _, l := range lines {
-		t.add(l.Topic, l.Partition, ids(l.Replicas), ids(l.Adding), ids(l.Removing))
+	t := newTable("TOPIC", "PARTITION", "REPLICAS", "ADDING", "REMOVING", "COPIED")
+	for _, m := range moves {
+		t.add(m.Topic, m.Partition, ids(m.Replicas), ids(m.Adding), ids(m.Removing), m.percent())
 	}
 	return a.printTable(t)
+}
+
+// inProgress lists the reassignments of the named topic or partition, or all.
+func (c *clusterReassignCmd) inProgress(ctx context.Context, client *kgo.Client) ([]partitionMove, error) {
+	if c.Partition == "" {
+		return listMoves(ctx, client, nil)
+	}
+	set, err := namedPartitions(ctx, kadm.NewClient(client), []string{c.Partition})
+	if err != nil {
+		return nil, err
+	}
+	return listMoves(ctx, client, set)
 }
 
 // sortPartitions orders a list by topic and partition.

@@ -47,11 +47,31 @@ func (c *clusterRebalanceCmd) Run(a *app) error {
 		err = c.onCluster(a, func(ctx context.Context, client *kgo.Client) error {
 			return c.throttled(ctx, kadm.NewClient(client), rate, func() error { return c.move(a, client, plan.Moves) })
 		})
+		if err == nil {
+			err = c.checkDone(a.ctx, plan)
+		}
 		if err != nil {
 			return err
 		}
 	}
 	return c.print(a, plan)
+}
+
+// checkDone fails if a new plan has a move of the finished one again, because that move was cancelled.
+func (c *clusterRebalanceCmd) checkDone(ctx context.Context, finished placement.Plan) error {
+	var next placement.Plan
+	if err := c.get(ctx, c.Timeout, "/v1/cluster/rebalance", &next); err != nil {
+		return err
+	}
+	for _, m := range next.Moves {
+		unmoved := func(old placement.Move) bool {
+			return old.Topic == m.Topic && old.Partition == m.Partition && slices.Equal(old.From, m.From)
+		}
+		if slices.ContainsFunc(finished.Moves, unmoved) {
+			return fmt.Errorf("the reassignment of %s:%d was cancelled. Run `chronik cluster rebalance` again for the rest", m.Topic, m.Partition)
+		}
+	}
+	return nil
 }
 
 func (c *clusterRebalanceCmd) plan(ctx context.Context) (plan placement.Plan, _ error) {
@@ -121,7 +141,10 @@ func (c *clusterRebalanceCmd) move(a *app, client *kgo.Client, moves []placement
 			}
 			copying += min(1, copies(waiting[0]))
 		}
-		return fmt.Sprintf("%d of %d partitions reassigned", done, len(moves)), false, nil
+		ctx, cancel := context.WithTimeout(ctx, c.Timeout)
+		defer cancel()
+		running, err := listMoves(ctx, client, nil)
+		return fmt.Sprintf("%d of %d partitions reassigned%s", done, len(moves), copyProgress(ctx, client, running)), false, err
 	})
 	if err != nil {
 		return fmt.Errorf("%w\nOnly the reassignments that have started go on. Run `chronik cluster rebalance` again for the rest", err)

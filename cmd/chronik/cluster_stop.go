@@ -10,7 +10,8 @@ type clusterMayStopCmd struct {
 	clientFlags
 	httpOnly
 	waitFlags
-	ID int32 `arg:"" help:"Id of the broker."`
+	ID           int32 `arg:"" help:"Id of the broker."`
+	AcceptOutage bool  `help:"Accept an outage that waiting cannot prevent, such as that of a topic with one replica." env:"-"`
 }
 
 func (c *clusterMayStopCmd) Run(a *app) error {
@@ -46,6 +47,8 @@ func (c *clusterMayStopCmd) needed(ctx context.Context) (string, error) {
 		return "", fmt.Errorf("there is no broker %d: `chronik cluster brokers` lists them", c.ID)
 	case b.Needed == nil:
 		return "", fmt.Errorf("%s runs an older release, which lacks this check: use another node, or use `chronik status --check`", c.HTTP)
+	case b.Outage != "" && !c.AcceptOutage && b.State == "active":
+		return "", fmt.Errorf("broker %d cannot stop without an outage: %s\nAdd replicas or nodes, or pass --accept-outage", c.ID, b.Outage)
 	default:
 		return *b.Needed, nil
 	}

@@ -46,13 +46,13 @@ func TestTheToolOperatesACluster(t *testing.T) {
 	refused("no other voter", "cluster", "transfer-leadership")
 	refused("not registered", "cluster", "transfer-leadership", "--to", "9")
 
-	if got := ok(t, "", with("cluster", "features")...); !regexp.MustCompile(`(?s)Feature level:\s+5\n.*\n1\s+1 to 5\n$`).MatchString(got) {
+	if got := ok(t, "", with("cluster", "features")...); !regexp.MustCompile(`(?s)Feature level:\s+6\n.*\n1\s+1 to 6\n$`).MatchString(got) {
 		t.Errorf("features: %q", got)
 	}
-	if got := ok(t, "", with("cluster", "upgrade")...); !strings.Contains(got, "at feature level 5 already") {
+	if got := ok(t, "", with("cluster", "upgrade")...); !strings.Contains(got, "at feature level 6 already") {
 		t.Errorf("upgrade to where it is: %q", got)
 	}
-	refused("brokers [1] run a release", "cluster", "upgrade", "--level", "6")
+	refused("brokers [1] run a release", "cluster", "upgrade", "--level", "7")
 
 	refused("cluster drain 1 --wait", "cluster", "remove", "1")
 	refused("not registered", "cluster", "remove", "9")

@@ -111,10 +111,17 @@ func (f *httpFlags) read(ctx context.Context, wait time.Duration, path string) (
 	if resp.StatusCode != http.StatusOK {
 		var said struct{ Error string }
 		_ = json.Unmarshal(body, &said) // the body may not come from a node
-		return nil, fmt.Errorf("%s%s: %s: %s", f.HTTP, path, resp.Status, said.Error)
+		err := fmt.Errorf("%s%s: %s: %s", f.HTTP, path, resp.Status, said.Error)
+		if resp.StatusCode == http.StatusServiceUnavailable {
+			return nil, unavailableError{err}
+		}
+		return nil, err
 	}
 	return body, nil
 }
+
+// unavailableError is the response of a node that is starting or stopping.
+type unavailableError struct{ error }
 
 // clusterState is what the command line needs of GET /v1/cluster.
 type clusterState struct {
@@ -158,6 +165,8 @@ type brokerState struct {
 	Replicas     int     `json:"replicas"`
 	Coordinators int     `json:"coordinators"`
 	Needed       *string `json:"needed,omitempty"` // nil from a node of an older release
+	Outage       string  `json:"outage,omitempty"`
+	Immovable    *int    `json:"immovable,omitempty"` // nil from a node of release 0.4 or earlier
 }
 
 func (f *httpFlags) cluster(ctx context.Context, wait time.Duration) (state clusterState, err error) {

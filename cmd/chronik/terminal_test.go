@@ -50,13 +50,14 @@ func TestIrreversibleFlagsAskOnATerminal(t *testing.T) {
 	ok(t, "", with("user", "create", "u")...)
 	for _, args := range [][]string{
 		{"topic", "alter", "t", "--partitions", "40"}, {"topic", "alter", "t", "--replication-factor", "1"},
+		{"topic", "alter", "t", "-c", "retention.ms=7"}, {"topic", "alter", "t", "--delete", "retention.bytes"},
 		{"user", "password", "u", "--revoke"}, {"security", "observe"},
 	} {
 		if code, shown := onTerminal(t, "n\n", with(args...)...); code != 1 || !strings.Contains(shown, "not confirmed") {
 			t.Errorf("%q: exit code %d: %s", args, code, shown)
 		}
 	}
-	if code, shown := onTerminal(t, "", with("topic", "alter", "t", "--set", "retention.ms=1000")...); code != 0 {
+	if code, shown := onTerminal(t, "", with("topic", "alter", "t", "--set", "segment.ms=1000000")...); code != 0 {
 		t.Errorf("a config change: exit code %d: %s", code, shown)
 	}
 }

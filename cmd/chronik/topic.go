@@ -350,10 +350,25 @@ func (c *topicAlterCmd) question() string {
 	if c.ReplicationFactor != 0 {
 		changes = append(changes, counted(c.ReplicationFactor, "replica"))
 	}
+	for _, key := range slices.Sorted(maps.Keys(c.Config)) {
+		if mayDeleteRecords(key) {
+			changes = append(changes, key+"="+c.Config[key]+" (may delete records)")
+		}
+	}
+	for _, key := range c.Delete {
+		if mayDeleteRecords(key) {
+			changes = append(changes, "the default "+key+" (may delete records)")
+		}
+	}
 	if len(changes) == 0 {
 		return ""
 	}
 	return "Change topic " + c.Name + " to " + strings.Join(changes, " and ")
+}
+
+// mayDeleteRecords reports whether a topic config decides which records are kept.
+func mayDeleteRecords(key string) bool {
+	return slices.Contains([]string{"retention.ms", "retention.bytes", "cleanup.policy"}, key)
 }
 
 func (c *topicAlterCmd) Run(a *app) error {

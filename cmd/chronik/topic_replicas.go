@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
@@ -22,8 +23,17 @@ func (f *clientFlags) setReplicationFactor(ctx context.Context, a *app, adm *kad
 	if factor < 1 || factor > len(meta.Brokers) {
 		return fmt.Errorf("replication factor %d: it must be from 1 to %d, the number of brokers that are up", factor, len(meta.Brokers))
 	}
+	moving, err := adm.ListPartitionReassignments(ctx, meta.Topics.TopicsSet())
+	if err != nil {
+		return err
+	}
+	partitions := meta.Topics[name].Partitions.Sorted()
+	for i, p := range partitions { // a reassignment in progress counts as complete
+		removing := moving[name][p.Partition].RemovingReplicas
+		partitions[i].Replicas = slices.DeleteFunc(slices.Clone(p.Replicas), func(id int32) bool { return slices.Contains(removing, id) })
+	}
 	req := kadm.AlterPartitionAssignmentsReq{}
-	for number, replicas := range planReplicas(meta.Topics[name].Partitions.Sorted(), meta.Brokers, factor) {
+	for number, replicas := range planReplicas(partitions, meta.Brokers, factor) {
 		req.Assign(name, number, replicas)
 	}
 	if len(req) == 0 || validateOnly {

@@ -3,7 +3,9 @@ package status
 import (
 	"cmp"
 	"encoding/json"
+	"fmt"
 	"net"
+	"path"
 	"slices"
 	"strconv"
 	"sync"
@@ -37,6 +39,12 @@ func (s *Node) Cluster() httpapi.Cluster {
 			ID: broker.ID, State: stateNames[broker.State], Host: broker.KafkaHost, Port: broker.KafkaPort,
 			PeerAddress: broker.PeerAddress, Rack: broker.Rack, Epoch: broker.Epoch, Draining: broker.Draining, Needed: cmp.Or(stale, needed[broker.ID]),
 			Listeners: addresses(broker.Endpoints),
+		}
+		if !broker.Draining {
+			v.takers = append(v.takers, broker.ID)
+		}
+		if len(votes.Up)+len(votes.Away) < 3 && len(votes.Up)+len(votes.Away)+len(votes.Waiting) > 1 && slices.Contains(votes.Up, broker.ID) {
+			v.brokers[broker.ID].Outage = "the metadata log has fewer than three voters, so the cluster would have no controller"
 		}
 	}
 	for t := range img.AllTopics() {
@@ -95,6 +103,7 @@ var stateNames = map[raftmeta.BrokerState]string{
 type clusterView struct {
 	img     *raftmeta.Image
 	brokers map[int32]*httpapi.Broker
+	takers  []int32 // the brokers that are not draining
 	out     httpapi.Cluster
 }
 
@@ -106,12 +115,21 @@ func (v *clusterView) add(t *raftmeta.Topic, number int32) {
 	if b := v.brokers[p.Leader]; b != nil {
 		b.Leaders++
 	}
+	minISR := v.img.MinInSyncOf(t, p)
+	movable := p.Reassigning() || slices.ContainsFunc(v.takers, func(id int32) bool { return !slices.Contains(p.Replicas, id) })
 	for _, id := range p.Replicas {
-		if b := v.brokers[id]; b != nil {
-			b.Replicas++
+		b := v.brokers[id]
+		if b == nil {
+			continue
+		}
+		b.Replicas++
+		if !movable {
+			b.Immovable++
+		}
+		if b.Outage == "" && len(v.brokers) > 1 && !slices.Contains(p.Adding, id) {
+			b.Outage = outageOf(t, number, minISR)
 		}
 	}
-	minISR := v.img.MinInSync(t, len(p.Replicas))
 	list := func(wanted bool, count *int, to *[]httpapi.ClusterPartition) {
 		if !wanted {
 			return
@@ -131,6 +149,18 @@ func (v *clusterView) add(t *raftmeta.Topic, number int32) {
 	list(is.offline, &counts.Offline, &v.out.Offline)
 	list(is.underMinISR, &counts.UnderMinISR, &v.out.UnderMinISR)
 	list(p.Reassigning(), &counts.Reassignments, &v.out.Reassignments)
+}
+
+// outageOf says what a partition cannot do without one of its replicas, or "" if it can spare one.
+func outageOf(t *raftmeta.Topic, number int32, minISR int) string {
+	p := &t.Partitions[number]
+	switch factor := len(p.Replicas) - len(p.Adding); {
+	case factor == 1:
+		return fmt.Sprintf("%s:%d has no other replica, so it would be offline", path.Join(t.Tenant, t.Name), number)
+	case factor <= minISR:
+		return fmt.Sprintf("%s:%d has %d replicas and min.insync.replicas is %d, so it would reject acks=all", path.Join(t.Tenant, t.Name), number, factor, minISR)
+	}
+	return ""
 }
 
 // condition lists the ways in which a partition can be unhealthy.

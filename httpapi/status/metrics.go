@@ -39,7 +39,7 @@ func (m partitionMetrics) Collect(out chan<- prometheus.Metric) {
 	for t := range img.AllTopics() {
 		for i := range t.Partitions {
 			p := &t.Partitions[i]
-			is := conditionOf(p, img.MinInSync(t, len(p.Replicas)))
+			is := conditionOf(p, img.MinInSyncOf(t, p))
 			count(&leading, p.Leader == m.nodeID)
 			count(&underReplicated, is.underReplicated)
 			count(&underMinISR, is.underMinISR)

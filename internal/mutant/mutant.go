@@ -43,6 +43,7 @@ const (
 	AlterAdmitsFenced        Bug = "alter-admits-fenced"         // 9.3: members need not be active in their epoch
 	FenceKeepsISR            Bug = "fence-keeps-isr"             // I14
 	ReassignDropsEarly       Bug = "reassign-drops-early"        // 13.1, I28: complete before the new replicas are in sync
+	NewReplicasRaiseMin      Bug = "new-replicas-raise-min"      // 13.1, I58: replicas that are being added count for min
 	ShardEpochNotChecked     Bug = "shard-epoch-unchecked"       // 18.1, I43: a former coordinator's commands take effect
 	CrashIsVerified          Bug = "crash-is-verified"           // 11.6, I50: an eligible leader is elected after a crash without a comparison
 	ComparisonSkipsAbsent    Bug = "comparison-skips-absent"     // 11.6, I50: the controller does not wait for a second log
@@ -60,6 +61,6 @@ var All = []Bug{
 	JoinOldBrokerEpoch, AdoptOwnProposal, RefusalForgets, IdleNotRefreshed, NoTruncation, TruncateToHW, StaleEpochFetch,
 	NoDivergenceCheck, DivergenceMovesState, HWBeforeTruncation, StaleAnswerAppended, FollowerHWPastEnd, EarlierLeaderCompares,
 	ElectOutsideISR, ElectKeepsEpoch, ELRKeepsSuspect, LostPartCounts, ELRForgotten, AlterIgnoresEpoch, AlterAdmitsFenced, FenceKeepsISR,
-	ReassignDropsEarly, ShardEpochNotChecked, CrashIsVerified, ComparisonSkipsAbsent, LongestLogWins,
+	ReassignDropsEarly, NewReplicasRaiseMin, ShardEpochNotChecked, CrashIsVerified, ComparisonSkipsAbsent, LongestLogWins,
 	PurgeIgnored, PurgeNotInherited, RollbackKeepsEpochs, RollbackKeepsProducerIDs,
 }

@@ -217,7 +217,7 @@ func (b *broker) reconcile(pt *part) {
 func viewOf(im *raftmeta.Image, t *raftmeta.Topic, p *raftmeta.Partition) core.View {
 	return core.View{
 		Replicas: p.Replicas, ISR: p.ISR, LeaderEpoch: core.LeaderEpoch(p.LeaderEpoch), PartitionEpoch: core.PartitionEpoch(p.PartitionEpoch),
-		MinISR: im.MinInSync(t, len(p.Replicas)), Recovering: p.Recovering,
+		MinISR: im.MinInSyncOf(t, p), Recovering: p.Recovering,
 	}
 }
 

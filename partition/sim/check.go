@@ -59,7 +59,7 @@ func (w *world) refresh(im *raftmeta.Image) {
 		if p == nil {
 			continue
 		}
-		pt.min, w.minInSync = im.MinInSync(t, len(p.Replicas)), im.MinInSync(t, len(w.brokers))
+		pt.min, w.minInSync = im.MinInSyncOf(t, p), im.MinInSync(t, len(w.brokers))
 		pt.leastMin = min(pt.leastMin, pt.min)
 		for _, id := range p.ISR {
 			pt.lossy[id] = pt.lossy[id] && !w.brokers[id-1].current // it has caught up since

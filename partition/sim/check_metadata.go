@@ -26,7 +26,10 @@ func (w *world) checkCommit(before, after *raftmeta.Image, cmd raftmeta.Command,
 		w.checkEpochs(pt, old, next)
 		w.checkPlaces(pt, next, after)
 		w.checkElection(pt, old, next, cmd)
-		w.checkMove(pt, old, next, after.MinInSync(t, len(next.Replicas)))
+		w.checkMove(pt, old, next, cmd, after.MinInSyncOf(t, next))
+		if _, reassigns := cmd.(*raftmeta.Reassign); reassigns {
+			w.checkWritable(pt, old, next, before.MinInSyncOf(t, old), after.MinInSyncOf(t, next))
+		}
 	}
 	if err == nil {
 		switch c := cmd.(type) {
@@ -93,8 +96,16 @@ func (w *world) checkElection(pt *part, old, next *raftmeta.Partition, cmd raftm
 		"I17", "b%d is elected for p%d out of isr %v and elr %v", next.Leader, pt.index, old.ISR, old.ELR)
 }
 
+// checkWritable (I58): starting, replacing or cancelling a reassignment does not stop writes with acks=all.
+func (w *world) checkWritable(pt *part, old, next *raftmeta.Partition, oldMin, nextMin int) {
+	if old.Leader != raftmeta.NoLeader && len(old.ISR) >= oldMin {
+		w.must(next.Leader != raftmeta.NoLeader && len(next.ISR) >= nextMin,
+			"I58", "p%d had isr %v and min %d, and a reassignment leaves isr %v and min %d", pt.index, old.ISR, oldMin, next.ISR, nextMin)
+	}
+}
+
 // checkMove (I28): a needed replica is removed only when its replacements are in sync, and at least min of them remain.
-func (w *world) checkMove(pt *part, old, next *raftmeta.Partition, least int) {
+func (w *world) checkMove(pt *part, old, next *raftmeta.Partition, cmd raftmeta.Command, least int) {
 	var gone []int32
 	for _, id := range old.Replicas {
 		if !slices.Contains(next.Replicas, id) {
@@ -106,6 +117,10 @@ func (w *world) checkMove(pt *part, old, next *raftmeta.Partition, least int) {
 	}
 	w.stats.Moves++
 	w.must(next.LeaderEpoch > old.LeaderEpoch, "I22", "p%d drops %v within epoch %d", pt.index, gone, next.LeaderEpoch)
+	inSync := slices.DeleteFunc(slices.Clone(old.ISR), func(id int32) bool { return slices.Contains(old.Adding, id) })
+	if _, reassigns := cmd.(*raftmeta.Reassign); reassigns && !next.Reassigning() {
+		w.must(len(next.ISR) >= min(len(inSync), len(next.Replicas)), "I58", "p%d drops %v, and its isr shrinks from %v to %v", pt.index, gone, old.ISR, next.ISR)
+	}
 	for _, id := range gone {
 		if slices.Contains(old.Adding, id) && !slices.Contains(old.ISR, id) && !slices.Contains(old.ELR, id) {
 			continue // it never had everything

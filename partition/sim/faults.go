@@ -104,7 +104,8 @@ func (w *world) reassign() {
 	pt := w.parts[w.rnd.IntN(len(w.parts))]
 	var target []int32
 	if !w.chance(0.2) {
-		for _, at := range w.rnd.Perm(w.plan.brokers)[:2+w.rnd.IntN(2)] {
+		least := min(w.plan.rf, 2)
+		for _, at := range w.rnd.Perm(w.plan.brokers)[:least+w.rnd.IntN(4-least)] {
 			target = append(target, int32(at+1))
 		}
 		if !w.mayAskFor([]*part{pt}, min(w.minInSync, len(target))) {

@@ -114,6 +114,9 @@ func (w *world) drawPlan() plan {
 	case 2:
 		p.minISR = 3
 	}
+	if w.seed%13 == 0 { // reassignments then add replicas, which raises the effective min
+		p.rf = 1
+	}
 	return p
 }
 
