@@ -51,6 +51,7 @@ func (b *Broker) dirOptions() log.DirOptions {
 		Segments:           b.budget.NewPool("segments", b.maxSegments()),
 		CleanerDedupeBytes: min(maxDedupeBytes, b.budget.Process.MemoryBytes/dedupePart),
 		PromisedBytes:      b.budget.PromisedDisk,
+		Ballast:            b.budget.Ballast,
 		ClockAhead:         b.clockLead,
 		IndexBytes:         b.budget.IndexBytes,
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/chronik-stream/chronik/cluster"
 	"github.com/chronik-stream/chronik/hosting"
+	"github.com/chronik-stream/chronik/internal/limits/budget"
 	"github.com/chronik-stream/chronik/internal/security/audit"
 	"github.com/chronik-stream/chronik/internal/uuid"
 	"github.com/chronik-stream/chronik/internal/vfs"
@@ -42,6 +43,7 @@ func (b *Broker) run(ctx context.Context, ready func(*Broker)) (err error) {
 			return err
 		}
 		b.options.FS = b.pinned
+		b.budget.Ballast = budget.OpenBallast(b.pinned, filepath.Join(b.options.DataDir, "ballast"))
 		defer func() { err = errors.Join(cmp.Or(b.pinned.Check(), err), b.pinned.Close()) }() // other errors only follow from that
 	}
 	ctx, b.abort = context.WithCancel(ctx)

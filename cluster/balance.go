@@ -55,7 +55,7 @@ func (t *term) wish(moves []move) (all bool) {
 // takesOn reports whether a broker is eligible for new leaderships.
 func takesOn(im *raftmeta.Image, id int32) bool {
 	b, ok := im.Broker(id)
-	return ok && b.State == raftmeta.Active && !b.Draining
+	return ok && b.State == raftmeta.Active && !b.Draining && !placement.HasFullDisk(im, id)
 }
 
 // preferredLeaders lists the partitions whose first replica could lead and does not.

@@ -10,7 +10,7 @@
 //
 // # Goroutines
 //
-// Run starts one each for the reconciler, ISR changes, corruption reports and the contact with the
+// Run starts one each for the reconciler, ISR changes, corruption reports, a full disk and the contact with the
 // controller, and one per fetch stream. All end with its context.
 //
 // # Locks
@@ -124,6 +124,7 @@ func (h *Host) Run(ctx context.Context) error {
 	work.Go(func() error { return h.isr.run(ctx) })
 	work.Go(func() error { return h.reconciler.run(ctx) })
 	work.Go(func() error { return h.reconciler.watchDamage(ctx) })
+	work.Go(func() error { return h.reconciler.watchSpace(ctx) })
 	work.Go(func() error { return h.watchTouch(ctx) })
 	err := work.Wait()
 	h.fetchers.wait()

@@ -87,7 +87,7 @@ func (k *isrKeeper) propose(ctx context.Context, list []*Partition) {
 			if !ok {
 				return 0, false
 			}
-			return core.BrokerEpoch(known.Epoch), known.State == raftmeta.Active && k.mayJoin(img, h, known)
+			return core.BrokerEpoch(known.Epoch), known.State == raftmeta.Active && k.mayJoin(img, h, known) && !staysOutOfISR(img, h.Key, id)
 		}
 		change, due := h.Replica.ProposeISR(k.now(), k.settings.Broker().ReplicaLagTimeMax, broker)
 		if !due {

@@ -1,6 +1,7 @@
 package partition
 
 import (
+	"errors"
 	"fmt"
 
 	"github.com/chronik-stream/chronik/internal/storage/batches"
@@ -68,7 +69,9 @@ func (r *Replica) Replicate(a Answer) error {
 			return err
 		}
 	}
-	if err := r.appendReplicated(a.Batches); err != nil {
+	if err := r.appendReplicated(a.Batches); errors.Is(err, log.ErrDiskFull) {
+		return errors.Join(err, r.followStart(a.Start)) // the deletion may make room
+	} else if err != nil {
 		return err
 	}
 	r.followHW(a.HighWatermark, a.OpenBeforeStart)

@@ -85,6 +85,7 @@ func Open(o Options) (*Node, error) {
 	disk := newDiskSpace(o.diskUsage, n.Image, o.Budget)
 	if disk != nil {
 		inner = newTrimmedStore(inner, o.Dir, disk.backlogLimit, o.Logger)
+		inner = ballastStore{inner, o.Budget.Ballast}
 	}
 	if o.wrapStore != nil {
 		inner = o.wrapStore(inner)

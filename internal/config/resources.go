@@ -5,4 +5,6 @@ package config
 const (
 	// PendingBootstrap lists the founders of a new cluster until all of them have registered.
 	PendingBootstrap = "bootstrap.pending"
+	// FullDisks has a key for the id of each broker that rejects producers for lack of space.
+	FullDisks = "disks.full"
 )

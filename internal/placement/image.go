@@ -3,7 +3,9 @@ package placement
 import (
 	"path"
 	"slices"
+	"strconv"
 
+	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
@@ -20,10 +22,26 @@ func ForImage(im *raftmeta.Image) *Placer {
 func brokersOf(im *raftmeta.Image) (brokers []Broker) {
 	for b := range im.Brokers() {
 		brokers = append(brokers, Broker{
-			ID: b.ID, Rack: b.Rack, Fenced: b.State == raftmeta.Fenced, Draining: b.Draining, Stopping: b.State == raftmeta.ShuttingDown,
+			ID: b.ID, Rack: b.Rack, Fenced: b.State == raftmeta.Fenced, Stopping: b.State == raftmeta.ShuttingDown,
+			Draining: b.Draining || HasFullDisk(im, b.ID),
 		})
 	}
 	return brokers
+}
+
+// HasFullDisk reports whether a broker has announced that its disk is full.
+func HasFullDisk(im *raftmeta.Image, broker int32) bool {
+	full := im.Config(raftmeta.BrokerResource, config.FullDisks)
+	return len(full) > 0 && full[strconv.Itoa(int(broker))] != ""
+}
+
+// AnnounceDisk returns the command that sets the result of HasFullDisk.
+func AnnounceDisk(broker int32, full bool) raftmeta.Command {
+	op := raftmeta.ConfigOp{Kind: raftmeta.ConfigDelete, Key: strconv.Itoa(int(broker))}
+	if full {
+		op.Kind, op.Value = raftmeta.ConfigSet, "true"
+	}
+	return &raftmeta.SetConfig{Type: raftmeta.BrokerResource, Name: config.FullDisks, Change: raftmeta.ConfigChange{Ops: []raftmeta.ConfigOp{op}}}
 }
 
 // Plan is the response to GET /v1/cluster/rebalance.

@@ -49,6 +49,8 @@ type DirOptions struct {
 	SoftFreeBytes int64
 	// PromisedBytes returns the free space that counts as used, because another writer depends on it. Nil: none.
 	PromisedBytes func() int64
+	// Ballast is given up for deletions on a disk without free space, and refilled afterward. Nil: none.
+	Ballast *budget.Ballast
 	// IndexBytes returns the size of a tenant's search indexes on the same disk. Nil: none.
 	IndexBytes func(tenant string) int64
 	// ProducerMemory bounds the state of idempotent producers in all logs. Nil sets no limit.
@@ -258,6 +260,7 @@ func (d *Dir) Close() error {
 	d.mu.Unlock()
 	var err error
 	if d.Failed() == nil {
+		d.options.Ballast.ReleaseForMetadata(0) // the checkpoints
 		err = d.journal.retire()
 	}
 	var work errgroup.Group

@@ -157,6 +157,9 @@ func (d *Dir) writeCheckpoints(names ...string) error {
 		if !c.added.exists && maps.Equal(offsets, c.written) {
 			continue
 		}
+		if name == logStartFile {
+			d.options.Ballast.ReleaseForDeletion(0)
+		}
 		err := writeCheckpoint(d.fs, c.path, offsets)
 		if err == nil {
 			err = d.removeNew(c)

@@ -205,7 +205,7 @@ func (d *Dir) unlinkDue() {
 	now := d.now()
 	d.mu.Lock()
 	var due []string
-	rest, urgent := d.unlinks[:0], d.full.Load() || d.space.heavy.Load() != nil || len(d.unlinks) > maxUnlinks
+	rest, urgent := d.unlinks[:0], d.isNearlyFull() || d.space.heavy.Load() != nil || len(d.unlinks) > maxUnlinks
 	for _, u := range d.unlinks {
 		if u.due.After(now) && !urgent {
 			rest = append(rest, u)

@@ -55,6 +55,9 @@ func (d *Dir) runMaintenance(ctx context.Context) {
 	defer checkpoint.Stop()
 	retention := time.NewTicker(d.options.RetentionCheckInterval)
 	defer retention.Stop()
+	reclaim := time.NewTicker(reclaimInterval)
+	defer reclaim.Stop()
+	_ = d.options.Ballast.Refill() // the first tick reports an error
 	for {
 		var err error
 		select {
@@ -67,11 +70,13 @@ func (d *Dir) runMaintenance(ctx context.Context) {
 			d.commits.retryBlocked()
 			d.writeback.expire()
 			d.forgetExpectedFiles()
-			err = errors.Join(d.trimDamaged(), d.checkSpace())
+			err = errors.Join(d.trimDamaged(), d.options.Ballast.Refill(), d.checkSpace())
 		case <-checkpoint.C:
 			err = errors.Join(d.advanceLagging(ctx), d.writeChanged())
 		case <-retention.C:
 			err = errors.Join(d.retain(), d.expireAside())
+		case <-reclaim.C:
+			err = d.reclaim(ctx)
 		}
 		if err != nil && d.Failed() == nil {
 			d.logger.Warn("maintenance of the data directory failed and will be tried again", "path", d.path, "err", err)

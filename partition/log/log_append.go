@@ -351,7 +351,8 @@ func (l *Log) commitLaterLocked() {
 // rollIfDueLocked begins a new segment if the batches do not belong into the active one.
 func (l *Log) rollIfDueLocked(set *appendSet, o AppendOptions) error {
 	s := l.activeLocked()
-	base, due := s.base, s.rollDue(l.config(), len(set.bytes), set.next-1, set.maxTS, l.dir.now())
+	base := s.base
+	due := s.rollDue(l.config(), len(set.bytes), set.next-1, set.maxTS, l.dir.now()) || l.dir.isLargeForDisk(s.size.Load())
 	if due {
 		base = l.end.Load()
 	}

@@ -24,7 +24,7 @@ func (d *Dir) retentionClock() time.Time {
 }
 
 // retain applies retention to all logs. It raises their start offsets, checkpoints them together, and only then deletes
-// files. So a crash can only leave extra files.
+// files. So a crash can only leave extra files. It deletes whole segments; see reclaim for a disk that is nearly full.
 func (d *Dir) retain() error {
 	if err := d.Failed(); err != nil || d.untold() {
 		return err
@@ -174,6 +174,7 @@ func (l *Log) rollExpired(s *segment, end int64) (int64, error) {
 	if l.activeLocked() != s || l.end.Load() != end {
 		return s.base, nil
 	}
+	l.dir.options.Ballast.ReleaseForDeletion(0)
 	if rolled, err := l.rollIfInodesAllowLocked(expiryHeadroom, func() error { return l.rollLocked(end) }); !rolled {
 		return s.base, err
 	}

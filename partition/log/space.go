@@ -34,11 +34,22 @@ type space struct {
 	shared  atomic.Int64                    // the free space that is kept for the smaller tenants
 	heavy   atomic.Pointer[map[string]bool] // the tenants that may not use the shared space; nil while enough is free
 
+	stuck atomic.Pointer[string] // see Dir.Full
+
 	files            tenantFiles
 	expectedFiles    atomic.Int64 // see space_inodes.go
 	nextPostponedLog atomic.Int64 // the Dir.elapsed from which a postponed roll is logged again
 
 	preallocating sync.Mutex // held during I/O
+}
+
+// Full reports whether producers are rejected for lack of space. stuck says why retention cannot free the space of records
+// that are due for deletion, and is empty if there are none.
+func (d *Dir) Full() (full bool, stuck string) {
+	if why := d.space.stuck.Load(); why != nil {
+		stuck = *why
+	}
+	return d.full.Load(), stuck
 }
 
 // checkSpace reads the free space. It rejects producers while that is below the reserve, and accepts them again when

@@ -40,6 +40,8 @@ type Node struct {
 	Memory *Pool
 	// Turns schedules CPU-heavy requests.
 	Turns *Turns
+	// Ballast is set before the logs are opened. It may be nil.
+	Ballast *Ballast
 
 	options    Options
 	rejections *prometheus.CounterVec

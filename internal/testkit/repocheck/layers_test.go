@@ -61,7 +61,7 @@ var components = map[string]component{
 	"internal/storage/owner": {3, "raftmeta internal/storage/objstore internal/storage/state"},
 	"internal/storage/tier":  {3, "internal/storage/logread internal/storage/owner internal/storage/state partition partition/log raftmeta wire/record internal/storage/batches internal/storage/epochs internal/storage/objstore"},
 
-	"hosting":         {4, "internal/storage/logread settings cluster partition partition/core partition/log raftmeta internal/storage/state internal/storage/tier internal/storage/batches wire/record"},
+	"hosting":         {4, "internal/placement internal/storage/logread settings cluster partition partition/core partition/log raftmeta internal/storage/state internal/storage/tier internal/storage/batches wire/record"},
 	"internal/survey": {4, "hosting partition raftmeta internal/fanout internal/lag"},
 	"groups":          {4, "raftmeta"},
 	"txn":             {4, "hosting cluster partition partition/log raftmeta wire/record"},

@@ -1,0 +1,199 @@
+package log
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/chronik-stream/chronik/internal/vfs"
+	"github.com/chronik-stream/chronik/wire/record"
+)
+
+// Retention deletes whole segments, so with the default segment.bytes of 1 GiB a disk can fill up without one that it may
+// delete. Two rules give such a disk a way out:
+//
+//   - A segment is closed when it is half as large as the free space, so segments get smaller as the disk fills up.
+//   - While free space is below twice the reserve, retention runs every few seconds, and works by batch. It closes a log's
+//     first segment if necessary, and replaces it by a copy without the deleted batches, as compaction does.
+//
+// The copy needs room for the batches that stay. The first rule keeps that small, unless another program has filled the
+// disk. Rejected: punching a hole into the file, which needs no room, but every reader of a segment begins at byte 0.
+
+const (
+	reclaimInterval = 2 * time.Second
+	// minEarlyRollBytes is the size below which a segment is not closed for lack of space.
+	minEarlyRollBytes = 1 << 20
+	// A segment is copied only if at least 1/trimPart of it is deleted, which bounds how often a byte is copied.
+	trimPart = 8
+)
+
+// isLargeForDisk reports whether an active segment of this size should be closed early.
+func (d *Dir) isLargeForDisk(size int64) bool {
+	reserve := d.space.reserve.Load()
+	return reserve > 0 && size > max(d.space.free.Load()/2, reserve/2, minEarlyRollBytes)
+}
+
+func (d *Dir) isNearlyFull() bool {
+	reserve := d.space.reserve.Load()
+	return d.full.Load() || reserve > 0 && d.space.free.Load() < 2*reserve
+}
+
+// reclaim frees what retention and DeleteBefore allow, if the disk is nearly full.
+func (d *Dir) reclaim(ctx context.Context) error {
+	stuck := ""
+	defer func() {
+		if old := d.space.stuck.Swap(&stuck); stuck != "" && (old == nil || *old == "") {
+			d.logger.Warn("retention cannot free space", "path", d.path, "reason", stuck)
+		}
+	}()
+	if !d.isNearlyFull() || d.untold() {
+		return nil
+	}
+	errs := []error{d.retain()}
+	d.unlinkDue()
+	for _, l := range d.openLogs() {
+		if cfg := l.config(); !cfg.Delete || cfg.Tiered || l.Failed() != nil || ctx.Err() != nil {
+			continue
+		}
+		switch err := l.trimFirstSegment(ctx); {
+		case errors.Is(err, ErrDiskFull):
+			stuck = fmt.Sprintf("%s: %v", l.id, err)
+		case err != nil && !errors.Is(err, ErrClosed) && !errors.Is(err, errHeld) && ctx.Err() == nil:
+			errs = append(errs, fmt.Errorf("retention of %s: %w", l.id, err))
+		}
+	}
+	return errors.Join(append(errs, d.options.Ballast.Refill(), d.checkSpace())...)
+}
+
+// trim is the part of a segment that stays.
+type trim struct {
+	segment *segment
+	offset  int64 // of its first batch
+	bytes   int64
+}
+
+// trimFirstSegment removes the deleted and expired batches from the first segment.
+func (l *Log) trimFirstSegment(ctx context.Context) error {
+	d := l.dir
+	select {
+	case <-d.cleaner.turn:
+		defer func() { d.cleaner.turn <- struct{}{} }()
+	default:
+		return nil // a compaction may be reading the segment
+	}
+	t, err := l.beginTrim(d.retentionClock())
+	if err != nil || t.segment == nil {
+		return err
+	}
+	if err := l.advanceRecoveryPoint(false); err != nil {
+		return err
+	}
+	sealed, err := l.sealedSegments()
+	if err != nil || len(sealed) == 0 || sealed[0].segment != t.segment {
+		return err
+	}
+	err = l.keepFrom(ctx, sealed[0], t.offset)
+	if vfs.NoSpace(err) {
+		return fmt.Errorf("%w: %w", ErrDiskFull, err)
+	}
+	return err
+}
+
+// beginTrim durably raises the log's start to the first batch that stays, and closes its segment. The result is zero if a
+// copy is not worthwhile.
+func (l *Log) beginTrim(now time.Time) (trim, error) {
+	l.structure.Lock()
+	defer l.structure.Unlock()
+	l.mu.Lock()
+	closed := l.closed
+	l.mu.Unlock()
+	if closed || len(l.holds) > 0 {
+		return trim{}, nil
+	}
+	s := l.list()[0]
+	size := s.size.Load()
+	if size == 0 || len(s.damages()) > 0 {
+		return trim{}, nil
+	}
+	first, ok, err := l.firstRetained(s, size, now)
+	if err != nil || !ok || first.pos == 0 || first.pos < size/trimPart {
+		return trim{}, l.judgeRead(s, err)
+	}
+	t := trim{segment: s, offset: first.offset, bytes: size - first.pos}
+	l.raiseStart(t.offset)
+	if err := l.dir.writeCheckpoints(logStartFile); err != nil {
+		return trim{}, err
+	}
+	defer l.notify()
+	needed := t.bytes + t.bytes/16 + snapshotBytes // with the indexes
+	if usage, err := l.dir.unpromised(); err != nil || usage.Free < needed && !l.dir.options.Ballast.ReleaseForDeletion(needed) {
+		return trim{}, errors.Join(err, fmt.Errorf("%w: keeping the rest of its oldest segment needs %d free bytes for a copy; delete more of it, or free that space first",
+			ErrDiskFull, needed))
+	}
+	if len(l.list()) == 1 {
+		_, err = l.rollExpired(s, l.end.Load())
+	}
+	return t, err
+}
+
+// boundary is the start of a batch.
+type boundary struct{ offset, pos int64 }
+
+// firstRetained finds the first batch of s that neither DeleteBefore nor retention has deleted. ok is false if there is
+// none, so that the whole segment can be deleted. The caller holds structure.
+func (l *Log) firstRetained(s *segment, size int64, now time.Time) (first boundary, ok bool, err error) {
+	f, err := s.file.acquire()
+	if err != nil {
+		return first, false, err
+	}
+	defer s.file.release()
+	w := s.walk(f, size)
+	defer w.done()
+	cfg, excess := l.config(), int64(0)
+	if cfg.RetentionBytes >= 0 {
+		excess = l.Size() - cfg.RetentionBytes
+	}
+	b, ok, err := s.seek(w, l.start.Load())
+	for ; ok && err == nil; b, err = w.step(b.next()) {
+		ts := b.header.MaxTimestamp()
+		expired := cfg.Retention >= 0 && ts != record.NoTimestamp && now.Sub(time.UnixMilli(ts)) > cfg.Retention
+		first = boundary{b.header.BaseOffset(), b.pos}
+		if !expired && b.next() > excess || b.header.NextOffset() > l.hw.Load() {
+			return first, first.offset <= l.hw.Load(), nil
+		}
+		if err := w.verify(b); err != nil || b.next() >= size { // a corrupt timestamp must not delete a batch
+			return first, false, err
+		}
+	}
+	return first, false, err
+}
+
+// keepFrom replaces a sealed segment by its batches from offset on. The caller has the cleaner's turn.
+func (l *Log) keepFrom(ctx context.Context, s sealedSegment, offset int64) error {
+	d := l.dir
+	out, err := newCleanedSegment(d.fs, l.path, s.base, compactionConfigOf(l.config()), nil)
+	if err != nil {
+		return err
+	}
+	run := &compaction{fs: d.fs, dir: l.path, budget: d.cleaner.budget, checkEpoch: l.checkPlaceIn, report: l.reportIn}
+	err = run.scan(ctx, s, func(b record.Batch) error {
+		if b.NextOffset() <= offset {
+			return nil
+		}
+		at := len(out.buf)
+		out.buf = append(out.buf, b...)
+		return out.add(ctx, at, run.budget)
+	})
+	if err == nil {
+		err = out.finish(ctx, run.budget)
+	}
+	if err == nil {
+		err = l.replaceSegments([]sealedSegment{s}, offset, 0)
+	}
+	if err != nil {
+		return errors.Join(err, out.abandon())
+	}
+	d.logger.Info("removed deleted records from a segment, because the disk is nearly full", "log", l.id.String(), "bytes", s.size-out.size)
+	return nil
+}

@@ -1,0 +1,148 @@
+package log
+
+import (
+	"bytes"
+	"math/rand/v2"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/chronik-stream/chronik/internal/limits/budget"
+	"github.com/chronik-stream/chronik/internal/vfs"
+	"github.com/chronik-stream/chronik/wire/record"
+)
+
+// smallDisk has a log with the default segment size, in which record i is 100 kB of the byte i, and is 1000-i hours old.
+type smallDisk struct {
+	t   *testing.T
+	mem *vfs.Mem
+	dir *Dir
+	log *Log
+}
+
+const smallDiskBytes = 64 << 20
+
+var keepAll = Config{Delete: true, Retention: -1, RetentionBytes: -1}
+
+func openSmallDisk(t *testing.T, m *vfs.Mem) *smallDisk {
+	m.SetCapacity(smallDiskBytes)
+	must(t, m.MkdirAll("/data"))
+	must(t, m.SyncDir("/"))
+	ballast := budget.OpenBallast(m, "/data/ballast")
+	dir, err := OpenDir(DirOptions{Path: "/data/log", FS: m, Now: func() time.Time { return testNow }, Ballast: ballast})
+	must(t, err)
+	must(t, ballast.Refill())
+	l, err := dir.Open(compactIdent("t"), keepAll)
+	must(t, err)
+	must(t, l.Failed())
+	return &smallDisk{t, m, dir, l}
+}
+
+// write appends up to n records, until the disk is full.
+func (s *smallDisk) write(n int64) {
+	for i := range n {
+		builder := record.NewBuilder(record.Spec{})
+		age := time.Duration(1000-i) * time.Hour
+		must(s.t, builder.Add(&record.Record{Timestamp: testNow.Add(-age).UnixMilli(), Value: bytes.Repeat([]byte{byte(i)}, 100_000)}))
+		b, err := builder.Build(nil)
+		must(s.t, err)
+		if _, err := s.log.Append(b, AppendOptions{LeaderEpoch: 1}); err != nil {
+			break
+		}
+	}
+	must(s.t, s.log.Sync())
+	s.log.SetHighWatermark(s.log.EndOffset())
+}
+
+// takeLastByte is another program.
+func (s *smallDisk) takeLastByte() {
+	usage, err := s.dir.Usage()
+	must(s.t, err)
+	s.mem.SetCapacity(usage.Total - usage.Free)
+	must(s.t, s.dir.checkSpace())
+}
+
+// check reads all records, which must begin at start or earlier.
+func (s *smallDisk) check(start, end int64) {
+	s.t.Helper()
+	if s.log.StartOffset() > start || s.log.EndOffset() != end {
+		s.t.Fatalf("the log has [%d, %d), want at least [%d, %d)", s.log.StartOffset(), s.log.EndOffset(), start, end)
+	}
+	for at := s.log.StartOffset(); at < end; at++ {
+		v, err := s.log.Read(at, end, 1, true)
+		must(s.t, err)
+		data, err := v.Bytes(nil)
+		v.Release()
+		if err != nil || record.Batch(data).BaseOffset() != at || data[len(data)/2] != byte(at) {
+			s.t.Fatalf("record %d is wrong: %v", at, err)
+		}
+	}
+	must(s.t, s.dir.Scrub(s.t.Context()))
+	must(s.t, s.log.Damaged())
+}
+
+func TestFullDiskIsFreedWithDefaultSegments(t *testing.T) {
+	for name, free := range map[string]func(l *Log, start int64){
+		"retention.bytes": func(l *Log, start int64) {
+			l.SetConfig(Config{Delete: true, Retention: -1, RetentionBytes: (l.EndOffset() - start) * 100_000})
+		},
+		"retention.ms": func(l *Log, start int64) {
+			l.SetConfig(Config{Delete: true, Retention: time.Duration(1000-start) * time.Hour, RetentionBytes: -1})
+		},
+		"DeleteBefore": func(l *Log, start int64) { must(t, l.DeleteBefore(start)) },
+	} {
+		for filler, c := range map[string]struct{ written, kept int64 }{"producer": {1000, 100}, "other program": {100, 5}} {
+			t.Run(name+"/"+filler, func(t *testing.T) {
+				s := openSmallDisk(t, vfs.NewMem())
+				s.write(c.written)
+				if filler == "other program" {
+					s.takeLastByte()
+				}
+				end := s.log.EndOffset()
+				if full, _ := s.dir.Full(); !full {
+					t.Fatal("the disk is not full")
+				}
+				free(s.log, end-c.kept)
+				must(t, s.dir.reclaim(t.Context()))
+				if full, stuck := s.dir.Full(); full || stuck != "" || s.log.Size() > 2*c.kept*100_000 {
+					t.Errorf("full: %v %s, and the log has %d bytes", full, stuck, s.log.Size())
+				}
+				s.check(end-c.kept, end)
+				must(t, s.dir.Close())
+				openSmallDisk(t, s.mem).check(end-c.kept, end)
+			})
+		}
+	}
+}
+
+func TestRetentionSaysWhyItFreesNothing(t *testing.T) {
+	s := openSmallDisk(t, vfs.NewMem())
+	s.write(100)
+	s.takeLastByte()
+	must(t, s.log.DeleteBefore(50))
+	must(t, s.dir.reclaim(t.Context()))
+	if _, stuck := s.dir.Full(); !strings.Contains(stuck, "free bytes for a copy") {
+		t.Errorf("the reason is %q", stuck)
+	}
+	s.check(50, 100)
+}
+
+func TestCrashWhileASegmentIsTrimmed(t *testing.T) {
+	s := openSmallDisk(t, vfs.NewMem())
+	s.write(6)
+	s.takeLastByte()
+	s.log.SetConfig(Config{Delete: true, Retention: -1, RetentionBytes: 200_000})
+	var crashes []*vfs.Mem
+	rng := rand.New(rand.NewPCG(1, 2))
+	s.mem.OnOp(func(vfs.Op) error {
+		crashes = append(crashes, s.mem.Crash(rng))
+		return nil
+	})
+	must(t, s.dir.reclaim(t.Context()))
+	if s.log.Size() > 250_000 {
+		t.Fatalf("the log has %d bytes", s.log.Size())
+	}
+	for _, m := range crashes {
+		openSmallDisk(t, m).check(4, 6)
+	}
+}

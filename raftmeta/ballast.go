@@ -1,0 +1,40 @@
+package raftmeta
+
+import (
+	"github.com/hashicorp/raft"
+
+	"github.com/chronik-stream/chronik/internal/limits/budget"
+)
+
+// ballastStore makes room before each write if another program has filled the disk, because a failed write ends the
+// process.
+type ballastStore struct {
+	store
+	ballast *budget.Ballast
+}
+
+func (s ballastStore) StoreLog(log *raft.Log) error { return s.StoreLogs([]*raft.Log{log}) }
+
+func (s ballastStore) StoreLogs(logs []*raft.Log) error {
+	size := 0
+	for _, entry := range logs {
+		size += len(entry.Data) + entryOverhead
+	}
+	s.ballast.ReleaseForMetadata(int64(size))
+	return s.store.StoreLogs(logs)
+}
+
+func (s ballastStore) DeleteRange(min, max uint64) error {
+	s.ballast.ReleaseForMetadata(0)
+	return s.store.DeleteRange(min, max)
+}
+
+func (s ballastStore) Set(key, value []byte) error {
+	s.ballast.ReleaseForMetadata(0)
+	return s.store.Set(key, value)
+}
+
+func (s ballastStore) SetUint64(key []byte, value uint64) error {
+	s.ballast.ReleaseForMetadata(0)
+	return s.store.SetUint64(key, value)
+}
