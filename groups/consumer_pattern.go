@@ -1,23 +1,15 @@
 package groups
 
 import (
-	"regexp"
-	"regexp/syntax"
 	"slices"
-	"strings"
 	"time"
 
+	"github.com/chronik-stream/chronik/internal/re2"
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
-const (
-	// patternRefresh is how often an expression is reevaluated even if no topic changed, because permissions may have.
-	patternRefresh = time.Minute
-	// maxPatternSize bounds the instructions of a compiled expression, and with them the time of a match.
-	maxPatternSize = 1 << 15
-	// maxUnicodeClasses bounds classes such as \pL, three bytes of which are parsed into several KiB.
-	maxUnicodeClasses = 64
-)
+// patternRefresh is how often an expression is reevaluated even if no topic changed, because permissions may have.
+const patternRefresh = time.Minute
 
 // pattern is a regular expression that members subscribe to.
 type pattern struct {
@@ -40,7 +32,7 @@ type match struct {
 
 // matchTopics finds the topics whose whole name matches. That can be slow, so the caller holds no lock.
 func matchTopics(regex string, in raftmeta.Catalog, sees func(topic string) bool) (*match, error) {
-	re, err := compilePattern(regex)
+	re, err := re2.Whole(regex)
 	if err != nil {
 		return nil, refuse(errInvalidRegularExpression, "the subscription is not a valid regular expression (RE2): %s", logText(err.Error()))
 	}
@@ -51,32 +43,6 @@ func matchTopics(regex string, in raftmeta.Catalog, sees func(topic string) bool
 		}
 	}
 	return found, nil
-}
-
-func compilePattern(regex string) (*regexp.Regexp, error) {
-	if strings.Count(strings.ToLower(regex), `\p`) > maxUnicodeClasses {
-		return nil, &syntax.Error{Code: syntax.ErrLarge, Expr: regex}
-	}
-	parsed, err := syntax.Parse(regex, syntax.Perl)
-	if err != nil {
-		return nil, err
-	}
-	if patternSize(parsed) > maxPatternSize {
-		return nil, &syntax.Error{Code: syntax.ErrLarge, Expr: regex}
-	}
-	return regexp.Compile(`\A(?:` + parsed.String() + `)\z`)
-}
-
-// patternSize estimates the size of an expression's program without compiling it.
-func patternSize(re *syntax.Regexp) int {
-	size := 1
-	if re.Op == syntax.OpLiteral {
-		size = len(re.Rune)
-	}
-	for _, sub := range re.Sub {
-		size += patternSize(sub)
-	}
-	return size * max(re.Min, re.Max, 1)
 }
 
 // patternDue returns the expression that must be matched for a heartbeat, or "". named is the expression in the

@@ -1,13 +1,13 @@
 package kafkaapi
 
 import (
-	"regexp"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-stream/chronik/auth"
+	"github.com/chronik-stream/chronik/internal/re2"
 	"github.com/chronik-stream/chronik/raftmeta"
 	"github.com/chronik-stream/chronik/txn"
 	"github.com/chronik-stream/chronik/wire"
@@ -59,10 +59,9 @@ func idMatcher(pattern string) (func(string) bool, error) {
 	if len(pattern) > maxIDPattern {
 		return nil, kerr.InvalidRegularExpression
 	}
-	re, err := regexp.Compile(pattern)
+	re, err := re2.Whole(pattern)
 	if err != nil {
 		return nil, kerr.InvalidRegularExpression
 	}
-	re.Longest()
-	return func(id string) bool { return len(re.FindString(id)) == len(id) }, nil
+	return re.MatchString, nil
 }

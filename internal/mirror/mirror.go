@@ -36,6 +36,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/limits/budget"
 	"github.com/chronik-stream/chronik/internal/limits/rate"
+	"github.com/chronik-stream/chronik/internal/re2"
 	"github.com/chronik-stream/chronik/raftmeta"
 	"github.com/chronik-stream/chronik/settings"
 )
@@ -187,10 +188,11 @@ type Selection struct {
 }
 
 func (s Selection) pattern() (*regexp.Regexp, error) {
-	if _, err := regexp.Compile(s.Topics); err != nil {
+	pattern, err := re2.Whole(s.Topics)
+	if err != nil {
 		return nil, reject("the topic pattern is a regular expression, such as 'orders.*': %v", err)
 	}
-	return regexp.Compile("^(?:" + s.Topics + ")$")
+	return pattern, nil
 }
 
 // find returns the selected topics by name. An empty Source or Topics selects all.

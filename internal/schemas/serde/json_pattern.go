@@ -7,6 +7,8 @@ import (
 	"unicode/utf8"
 
 	"github.com/santhosh-tekuri/jsonschema/v6"
+
+	"github.com/chronik-stream/chronik/internal/re2"
 )
 
 const (
@@ -54,7 +56,7 @@ func (p *patterns) compile(text string) (jsonschema.Regexp, error) {
 	if err != nil {
 		return one, nil
 	}
-	one.instructions = instructionsOf(tree)
+	one.instructions = re2.Size(tree)
 	if one.split && one.instructions > maxSplitInstructions {
 		return one, nil
 	}
@@ -63,17 +65,6 @@ func (p *patterns) compile(text string) (jsonschema.Regexp, error) {
 		one.regexp, _ = regexp.Compile(expression) // it has just been parsed
 	}
 	return one, nil
-}
-
-func instructionsOf(tree *syntax.Regexp) int {
-	n := 1
-	if tree.Op == syntax.OpLiteral {
-		n = len(tree.Rune)
-	}
-	for _, sub := range tree.Sub {
-		n += instructionsOf(sub)
-	}
-	return n * max(1, tree.Min, tree.Max)
 }
 
 func (p *pattern) String() string { return p.text }

@@ -7,6 +7,8 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
+
+	"github.com/chronik-stream/chronik/internal/re2"
 )
 
 // Rules are tried in their order.
@@ -35,11 +37,7 @@ func Parse(text string) (rules Rules, err error) {
 		}
 		var r rule
 		if found[1] != "DEFAULT" {
-			_, err = regexp.Compile(found[2])
-			if err != nil { // check it alone first, because a)|(b would escape the parentheses below
-				return nil, err
-			}
-			r.subject, err = regexp.Compile(`^(?:` + found[2] + `)$`)
+			r.subject, err = re2.Whole(found[2])
 			if err != nil {
 				return nil, err
 			}
