@@ -202,8 +202,8 @@ func (a *API) comesToLead(w write, err error) bool {
 }
 
 func (a *API) writableReplica(w write) (*hosting.Partition, error) {
-	if config.IsMirror(w.topic.Config) { // the replica checks too, but only after the partition has joined a transaction
-		return nil, config.ErrMirrorTopic
+	if err := checkWritable(w.topic); err != nil { // the replica checks too, but only after the partition has joined a transaction
+		return nil, err
 	}
 	h, err := a.lookup(w.topic, w.number)
 	if a.comesToLead(w, err) {

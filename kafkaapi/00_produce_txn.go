@@ -5,7 +5,6 @@ import (
 
 	"github.com/chronik-stream/chronik/auth"
 	"github.com/chronik-stream/chronik/hosting"
-	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/partition"
 	"github.com/chronik-stream/chronik/raftmeta"
 	"github.com/chronik-stream/chronik/txn"
@@ -59,7 +58,7 @@ func (op *produceOp) join(w txn.Writer, p raftmeta.TopicPartition, who caller) e
 		for range t.parts {
 			number := op.parts[next].number
 			next++
-			if err != nil || !topic.Has(number) || config.IsMirror(topic.Config) {
+			if err != nil || !topic.Has(number) || checkWritable(topic) != nil {
 				continue
 			}
 			if other := (raftmeta.TopicPartition{TopicID: topic.ID, Partition: number}); !op.txn.joined[other] {

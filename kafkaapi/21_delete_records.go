@@ -11,7 +11,6 @@ import (
 
 	"github.com/chronik-stream/chronik/auth"
 	"github.com/chronik-stream/chronik/hosting"
-	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/partition"
 	"github.com/chronik-stream/chronik/partition/log"
 	"github.com/chronik-stream/chronik/raftmeta"
@@ -116,8 +115,8 @@ func (a *API) deleteBefore(
 	if err != nil {
 		return nil, -1, err
 	}
-	if config.IsMirror(topic.Config) {
-		return nil, -1, config.ErrMirrorTopic
+	if err := checkWritable(topic); err != nil {
+		return nil, -1, err
 	}
 	if !h.Config().CleanupDelete {
 		return nil, -1, refuse(kerr.PolicyViolation, "cleanup.policy does not contain delete")

@@ -8,7 +8,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-stream/chronik/auth"
-	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/raftmeta"
 	"github.com/chronik-stream/chronik/txn"
 	"github.com/chronik-stream/chronik/wire"
@@ -96,8 +95,8 @@ func (a *API) partitionsToEnrol(r *wire.Request, who caller, asked *kmsg.AddPart
 		if r.Version < firstBatchedEnrolment && !who.May(auth.Write, auth.Topic, t.Topic) {
 			err = errTopicForbidden
 		}
-		if err == nil && config.IsMirror(topic.Config) {
-			err = config.ErrMirrorTopic
+		if err == nil {
+			err = checkWritable(topic)
 		}
 		for _, number := range t.Partitions {
 			if err != nil || !topic.Has(number) {

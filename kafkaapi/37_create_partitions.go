@@ -5,7 +5,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-stream/chronik/auth"
-	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/wire"
 )
 
@@ -25,8 +24,8 @@ func (a *API) createPartitions(r *wire.Request) {
 		} else {
 			err = who.onTopic(auth.Alter, rt.Topic)
 		}
-		if t, ok := a.meta.Image().Topic(who.tenant, rt.Topic); err == nil && ok && config.IsMirror(t.Config) {
-			err = config.ErrMirrorTopic
+		if t, ok := a.meta.Image().Topic(who.tenant, rt.Topic); err == nil && ok {
+			err = checkWritable(t)
 		}
 		if err == nil {
 			err = batch.AddPartitions(ctx, rt.Topic, int(rt.Count), newReplicas(rt.Assignment))

@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/chronik-stream/chronik/hosting"
+	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/uuid"
 	"github.com/chronik-stream/chronik/partition"
 	"github.com/chronik-stream/chronik/raftmeta"
@@ -33,6 +34,14 @@ func (a *API) find(img *raftmeta.Image, tenant string, ref topicRef) (*raftmeta.
 		return t, nil
 	}
 	return nil, errUnknownTopic
+}
+
+// checkWritable decides whether clients may change the records or partitions of a topic. Call it after authorization.
+func checkWritable(t *raftmeta.Topic) error {
+	if config.IsMirror(t.Config) {
+		return config.ErrMirrorTopic
+	}
+	return nil
 }
 
 // retryPlan is admin.Service.Retry for the changes that a handler plans itself.

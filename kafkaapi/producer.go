@@ -16,7 +16,6 @@ import (
 	"github.com/chronik-stream/chronik/admin"
 	"github.com/chronik-stream/chronik/auth"
 	"github.com/chronik-stream/chronik/hosting"
-	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/deadline"
 	"github.com/chronik-stream/chronik/internal/security/audit"
 	"github.com/chronik-stream/chronik/quota"
@@ -169,8 +168,8 @@ func (p *Producer) Produce(
 	ctx context.Context, t *raftmeta.Topic, partition int32, batches [][]byte,
 ) (bases []int64, errs []error) {
 	bases, errs = make([]int64, len(batches)), make([]error, len(batches))
-	if config.IsMirror(t.Config) {
-		readOnly := fmt.Errorf("%w%.0w", config.ErrMirrorTopic, kerr.PolicyViolation) // wraps both, with the text of the first
+	if err := checkWritable(t); err != nil {
+		readOnly := fmt.Errorf("%w%.0w", err, kerr.PolicyViolation) // wraps both, with the text of the first
 		return bases, slices.Repeat([]error{readOnly}, len(batches))
 	}
 	pending, giveUp := make([]int, len(batches)), time.Now().Add(leaderWait)
