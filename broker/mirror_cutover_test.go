@@ -214,51 +214,25 @@ func TestPromotionMovesShareGroups(t *testing.T) {
 	s.worker("a", "t").expect(1, "1-1/1", "b")
 }
 
-func TestMirrorNoticesPurgesUnderNewerConfigs(t *testing.T) {
+// The mirror is connected, but the rate limit holds it back while the source purges a tombstone.
+func TestMirrorNoticesPurgesWhileItIsBehind(t *testing.T) {
 	t.Parallel()
-	s := newMirrorSite(t, 1, func(o *Options) { o.Config["mirror.sync.interval.ms"] = "3600000" })
-	s.source.createTopic("t", 1)
-	s.source.write("t", "secret")
-	s.add(`"topics":"t","configs":{}`)
-	s.awaitCopy("t")
-	s.propose(&raftmeta.SetConfig{Type: raftmeta.BrokerResource, Change: raftmeta.ConfigChange{
-		Ops: []raftmeta.ConfigOp{{Key: "mirror.max.bytes.per.second", Value: "1"}},
-	}})
-	s.b.host.CatchUp()
-	s.source.write("t", "holds the mirror back")
-	s.awaitCopy("t")
-	s.source.alterTopic("t", "cleanup.policy", "compact")
-	s.source.alterTopic("t", "delete.retention.ms", "1")
-	s.source.write("t", "b", "c")
-	l := s.source.replicaOf("t").Log()
-	testutil.Must(t, l.Roll())
-	until(t, "the source is not compacted", func() bool {
-		_, err := l.Compact(t.Context())
-		return err == nil && len(committedRecords(s.source.replicaOf("t"))) == 1
-	})
-	s.propose(&raftmeta.SetConfig{Type: raftmeta.BrokerResource, Change: raftmeta.ConfigChange{Replace: true}})
-	until(t, "the topic is not stale", func() bool { return s.status("t").Stale })
-}
-
-func TestMirrorNoticesPurgesUnderOlderConfigs(t *testing.T) {
-	t.Parallel()
-	s := newMirrorSite(t, 1)
-	s.source.createTopic("t", 1)
-	s.source.alterTopic("t", "cleanup.policy", "compact")
-	s.source.alterTopic("t", "delete.retention.ms", "1")
-	s.add(`"topics":"t","configs":{}`)
-	s.awaitCopy("t")
-	s.propose(&raftmeta.SetConfig{Type: raftmeta.BrokerResource, Change: raftmeta.ConfigChange{
-		Ops: []raftmeta.ConfigOp{{Key: "mirror.max.bytes.per.second", Value: "1"}},
-	}})
-	s.b.host.CatchUp()
-	s.source.write("t", "holds the mirror back")
-	until(t, "the mirror is not behind", func() bool { return time.Since(time.UnixMilli(s.status("t").Partitions[0].CaughtUpMS)) > 4*time.Second })
-	if s.status("t").Stale {
-		t.Fatal("the topic is stale before its configs have changed")
+	for _, policy := range []string{"compact", "delete"} {
+		s := newMirrorSite(t, 1)
+		s.source.createTopic("t", 1, "cleanup.policy", policy, "delete.retention.ms", "1")
+		s.source.writeKeyed("t", "a=secret")
+		s.add(`"topics":"t"`)
+		s.awaitCopy("t")
+		s.limitRate("1")
+		until(t, "the mirror is not behind", func() bool {
+			return time.Since(time.UnixMilli(s.status("t").Partitions[0].CaughtUpMS)) > 2*time.Second
+		})
+		s.source.writeKeyed("t", "a\nb=1")
+		s.source.purge("t", 1)
+		s.source.alterTopic("t", "delete.retention.ms", "1")
+		s.limitRate("1000000")
+		s.expectStale("t", true)
 	}
-	s.source.alterTopic("t", "cleanup.policy", "delete")
-	until(t, "the topic is not stale", func() bool { return s.status("t").Stale })
 }
 
 func TestMirrorStopsAtAGapThatIsTooSmallForItsAbortMarkers(t *testing.T) {
@@ -437,7 +411,7 @@ func TestDamagedMirrorIsNotPromoted(t *testing.T) {
 	s.command("/promote", `"topics":"t"`, http.StatusConflict, "is damaged here")
 }
 
-func TestStaleMirrorAbortsATransactionThatLostItsRecords(t *testing.T) {
+func TestMirrorAbortsATransactionThatLostItsRecords(t *testing.T) {
 	t.Parallel()
 	s := newMirrorSite(t, 1)
 	s.source.createTopic("t", 1, "cleanup.policy", "compact", "delete.retention.ms", "1")
@@ -459,7 +433,78 @@ func TestStaleMirrorAbortsATransactionThatLostItsRecords(t *testing.T) {
 	p.want(nil, p.write(12, "t", "next"))
 	p.want(nil, p.end(5, true))
 	s.expectCommitted("t", "3:c", "4:next")
-	if !s.status("t").Stale {
-		t.Error("the topic is not stale")
+	s.expectStale("t", false)
+}
+
+func TestDryRunMakesTheChecksThatNeedNoStoppedClients(t *testing.T) {
+	t.Parallel()
+	s := newMirrorSite(t, 1)
+	s.source.createTopic("t", 1, "compression.type", "zstd")
+	p := s.source.transactor("p", time.Minute)
+	p.want(nil, p.write(12, "t", "open"))
+	s.add(`"topics":"t"`)
+	s.awaitCopy("t")
+	const dryRun = `"topics":"t.*","dry_run":true`
+	s.command("/promote", dryRun, http.StatusOK, `for the cut-over: t:0 has an open transaction`)
+	s.command("/promote", dryRun, http.StatusOK, `{"config":"compression.type","source":"zstd","here":"producer","topics":["t"]}`)
+	s.command("/promote", dryRun+`,"force":true`, http.StatusOK, `"topics":["t"]`)
+	s.source.createTopic("two", 1)
+	s.command("/promote", dryRun, http.StatusConflict, "two matches at the source, but is not mirrored")
+	s.awaitState("t", mirror.Copying)
+}
+
+func TestAcceptingADoubtLeavesTheOtherChecks(t *testing.T) {
+	t.Parallel()
+	s := newMirrorSite(t, 1)
+	s.source.createTopic("t", 1)
+	p := s.source.transactor("p", time.Minute)
+	p.want(nil, p.write(12, "t", "open"))
+	s.add(`"topics":"t"`)
+	s.awaitCopy("t")
+	s.setState("t", config.MirrorStale, "a key is missing")
+	s.setState("t", config.MirrorDamaged, "0")
+	s.command("/promote", `"topics":"t","accept":["lasting"]`, http.StatusConflict, "only these can be accepted")
+	s.command("/promote", `"topics":"t","accept":["stale"]`, http.StatusConflict, "is damaged here")
+	s.command("/promote", `"topics":"t","accept":["damaged"]`, http.StatusConflict, "is stale")
+	s.command("/promote", `"topics":"t","accept":["stale","damaged"]`, http.StatusConflict, "has an open transaction")
+	p.want(nil, p.end(5, true))
+	p.await("CompleteCommit")
+	s.awaitCopy("t")
+	s.command("/promote", `"topics":"t","accept":["stale","damaged"]`, http.StatusOK, "ignored: t is stale")
+}
+
+func TestPromotionOfAStoppedMirrorExpiresNothing(t *testing.T) {
+	t.Parallel()
+	s := newMirrorSite(t, 1)
+	for _, topic := range []string{"following", "deleted", "unreachable"} {
+		s.source.createTopic(topic, 1, "retention.ms", "60000", "retention.bytes", "1000")
 	}
+	s.add(`"topics":".*"`)
+	promote := func(topic, says, want string) {
+		t.Helper()
+		s.command("/promote", `"topics":"`+topic+`","force":true`, http.StatusOK, says)
+		if here, _ := s.b.meta.Image().Topic("", topic); here.Config["retention.ms"]+" "+here.Config["retention.bytes"] != want {
+			t.Errorf("%s has the configs %v", topic, here.Config)
+		}
+	}
+	s.awaitCopy("following")
+	promote("following", `"warnings":[]`, "60000 1000")
+	s.source.propose(&raftmeta.DeleteTopic{ID: s.source.topicID("deleted")})
+	promote("deleted", "topic alter deleted -c retention.ms=60000 -c retention.bytes=1000", "-1 -1")
+	s.writeFile("old.yaml", "")
+	promote("unreachable", "so it gets no retention", "-1 -1")
+}
+
+func TestAddingOverAnotherTopicFails(t *testing.T) {
+	t.Parallel()
+	s := newMirrorSite(t, 1)
+	s.source.createTopic("local", 1)
+	s.source.createTopic("t", 1)
+	s.createTopic("local", 1)
+	s.command("", `"topics":"local"`, http.StatusOK, `"failed"`)
+	s.add(`"topics":"t"`)
+	s.command("", `"topics":"t"`, http.StatusOK, `"skipped"`)
+	s.command("", `"topics":"t","keep":true`, http.StatusOK, `"failed"`)
+	s.command("/promote", `"topics":"t","force":true`, http.StatusOK, `["t"]`)
+	s.command("", `"topics":"t"`, http.StatusOK, `"skipped"`)
 }

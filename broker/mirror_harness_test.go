@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"bytes"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -17,9 +18,11 @@ import (
 
 	"github.com/chronik-stream/chronik/hosting"
 	"github.com/chronik-stream/chronik/internal/mirror"
+	"github.com/chronik-stream/chronik/internal/testkit/testutil"
 	"github.com/chronik-stream/chronik/internal/vfs"
 	"github.com/chronik-stream/chronik/partition"
 	"github.com/chronik-stream/chronik/partition/log"
+	"github.com/chronik-stream/chronik/raftmeta"
 	"github.com/chronik-stream/chronik/wire/record"
 )
 
@@ -60,6 +63,17 @@ func (s *mirrorSite) point(address string, lines ...string) {
 	s.writeFile("old.yaml", "bootstrap-server: "+address+"\n"+strings.Join(lines, "\n"))
 }
 
+func (s *mirrorSite) limitRate(bytesPerSecond string) {
+	s.propose(&raftmeta.SetConfig{Type: raftmeta.BrokerResource, Change: raftmeta.ConfigChange{
+		Ops: []raftmeta.ConfigOp{{Key: "mirror.max.bytes.per.second", Value: bytesPerSecond}},
+	}})
+	s.b.host.CatchUp()
+}
+
+func (s *mirrorSite) setState(topic, key, value string) {
+	s.propose(&raftmeta.SetTopicConfig{ID: s.topicID(topic), Change: raftmeta.ConfigChange{Ops: []raftmeta.ConfigOp{{Key: key, Value: value}}}})
+}
+
 // outage runs change while the mirror of a topic has no connection to its source.
 func (s *mirrorSite) outage(topic string, change func()) {
 	s.t.Helper()
@@ -73,7 +87,9 @@ func (s *mirrorSite) outage(topic string, change func()) {
 func (s *mirrorSite) command(path, fields string, status int, part string) {
 	s.t.Helper()
 	w := s.askWeb(http.MethodPost, "/v1/mirrors"+path, `{"source":"old",`+fields+`}`)
-	if w.Code != status || !strings.Contains(w.Body.String(), part) {
+	var compact bytes.Buffer
+	testutil.Must(s.t, json.Compact(&compact, w.Body.Bytes()))
+	if w.Code != status || !strings.Contains(w.Body.String()+compact.String(), part) {
 		s.t.Fatalf("%s %s: %d %s, want %d with %s", path, fields, w.Code, w.Body, status, part)
 	}
 }

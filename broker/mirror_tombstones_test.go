@@ -2,6 +2,7 @@ package broker
 
 import (
 	"fmt"
+	"net/http"
 	"slices"
 	"strings"
 	"testing"
@@ -65,8 +66,7 @@ func withoutFillers(records []string) []string {
 }
 
 func (s *mirrorSite) isUnchecked(topic string) bool {
-	here, _ := s.b.meta.Image().Topic("", topic)
-	return here.Config[config.MirrorUnchecked] != ""
+	return s.status(topic).Unchecked > 0
 }
 
 func (s *mirrorSite) expectStale(topic string, want bool) {
@@ -185,5 +185,55 @@ func TestMirrorFindsMissedMarkersAfterAnOutage(t *testing.T) {
 		if got := withoutFillers(committedRecords(s.replicaOf(topic))); !slices.Equal(got, []string{want}) {
 			t.Errorf("%s has %v", topic, got)
 		}
+	}
+}
+
+// Release 0.4 marked a topic as stale if it had been behind for longer than delete.retention.ms.
+func TestCheckClearsAPresumedStaleness(t *testing.T) {
+	t.Parallel()
+	s := newMirrorSite(t, 1)
+	for _, topic := range []string{"exact", "purged"} {
+		s.source.createTopic(topic, 2, "cleanup.policy", "compact", "delete.retention.ms", "1")
+		s.source.writeKeyed(topic, "a=1\nb=1")
+		s.add(`"topics":"` + topic + `"`)
+		s.awaitCopy(topic)
+	}
+	s.outage("exact", func() {
+		s.source.writeKeyed("exact", "a=2\na=3")
+		s.source.purge("exact", 2)
+		s.source.writeKeyed("purged", "a")
+		s.source.purge("purged", 1)
+		for _, topic := range []string{"exact", "purged"} {
+			s.setState(topic, config.MirrorStale, "it was behind for longer than delete.retention.ms")
+		}
+	})
+	s.expectStale("exact", false)
+	s.expectStale("purged", true)
+	s.command("/promote", `"topics":"exact"`, http.StatusOK, `["exact"]`)
+}
+
+// The source overwrites and compacts keys all the time, also those that the check has passed.
+func TestCheckOfABusyTopicEndsBesideTheCopying(t *testing.T) {
+	t.Parallel()
+	s := newMirrorSite(t, 1)
+	s.source.createTopic("t", 1, "cleanup.policy", "compact")
+	for i := range 100 {
+		s.source.writeKeyed("t", fmt.Sprintf("k%d=%s\nhot=0", i, strings.Repeat("v", 10_000)))
+	}
+	s.source.purge("t", 101)
+	s.limitRate("400000")
+	s.add(`"topics":"t"`)
+	s.awaitCopy("t")
+	source, rounds := s.source.replicaOf("t").Log(), 0
+	until(t, "the check does not end", func() bool {
+		rounds++
+		s.source.writeKeyed("t", fmt.Sprintf("hot=1\nhot=2\nk%d=new", rounds*7%100))
+		testutil.Must(t, source.Roll())
+		_, _ = source.Compact(t.Context()) // it may have nothing to do yet
+		s.awaitCopy("t")
+		return !s.isUnchecked("t")
+	})
+	if rounds < 3 || s.status("t").Stale {
+		t.Errorf("the mirror caught up %d times during the check, and has the status %+v", rounds, s.status("t"))
 	}
 }

@@ -112,9 +112,12 @@ func (c *mirrorStatusCmd) Run(a *app) error {
 	if c.Partitions {
 		out = newTable("TOPIC", "PARTITION", "LEADER", "STATE", "END", "SOURCE END", "LAG")
 	}
-	var problems []string
+	var problems, checks []string
 	for _, t := range status.Topics {
 		problems = append(problems, mirrorProblems(t)...)
+		if t.Unchecked > 0 {
+			checks = append(checks, fmt.Sprintf("%s: %s still to be checked for missed tombstones", t.Name, counted(t.Unchecked, "partition")))
+		}
 		if !c.Partitions {
 			out.add(t.Name, t.Source, len(t.Partitions), t.State, ifKnown(t.Lag))
 			continue
@@ -124,8 +127,8 @@ func (c *mirrorStatusCmd) Run(a *app) error {
 		}
 	}
 	err := a.printEither(status, out)
-	if len(problems) > 0 && !a.json {
-		fmt.Fprintf(a.stdout, "\n%s\n", escape(strings.Join(problems, "\n"), "\n"))
+	if lines := slices.Concat(problems, checks); len(lines) > 0 && !a.json {
+		fmt.Fprintf(a.stdout, "\n%s\n", escape(strings.Join(lines, "\n"), "\n"))
 	}
 	if len(problems) > 0 && c.Check {
 		return fmt.Errorf("the mirror topics have %s", counted(len(problems), "problem"))
@@ -142,7 +145,7 @@ func mirrorProblems(t mirror.Topic) (lines []string) {
 		if p.Damage != "" {
 			lines = append(lines, fmt.Sprintf("%s, partition %d: damaged here: %s", t.Name, p.Partition, p.Damage))
 		}
-		if !p.State.Stopped() {
+		if !p.State.Stopped() && p.Detail == "" {
 			continue
 		}
 		reason := fmt.Sprintf("%s: %s", p.State, p.Detail)
@@ -207,9 +210,15 @@ type mirrorPromoteCmd struct {
 	Force bool `help:"Skip the checks, but copy group offsets if possible. Records that have not been copied are lost, and open transactions are aborted." env:"-"`
 
 	VisibleGroupsOnly bool `help:"Go on although the source's user may not see all groups. The others are neither checked nor copied." env:"-"`
+
+	DryRun bool     `help:"Change nothing. Make every check that does not need stopped clients, and list the configs that will differ from the source's." env:"-"`
+	Accept []string `help:"Go on although topics are stale, damaged or diverged, and make all other checks." enum:"stale,damaged,diverged" placeholder:"PROBLEM" env:"-"`
 }
 
 func (c *mirrorPromoteCmd) question() string {
+	if c.DryRun {
+		return ""
+	}
 	if c.Force {
 		return fmt.Sprintf("Permanently stop mirroring '%s' from %s, and lose what has not been copied", c.Topics, c.Source)
 	}
@@ -217,16 +226,16 @@ func (c *mirrorPromoteCmd) question() string {
 }
 
 func (c *mirrorPromoteCmd) Run(a *app) (err error) {
-	if !c.Force {
+	if !c.Force && !c.DryRun {
 		a.note("checking", "the source must have no writes for mirror.promote.quiet.ms, 10 s by default")
 	}
 	var result mirror.PromoteResult
 	req := mirror.PromoteRequest{
 		Selection: mirror.Selection{Tenant: c.tenant, Source: c.Source, Topics: c.Topics},
-		Force:     c.Force, VisibleGroupsOnly: c.VisibleGroupsOnly,
+		Force:     c.Force, VisibleGroupsOnly: c.VisibleGroupsOnly, DryRun: c.DryRun, Accept: c.Accept,
 	}
 	err = c.post(a, "/promote", req, &result)
-	if errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) || errors.Is(err, context.DeadlineExceeded) {
+	if lost := errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) || errors.Is(err, context.DeadlineExceeded); lost && !c.DryRun {
 		return fmt.Errorf("%w\nSome topics may have been promoted. Repeat the command, which also checks them for late records", err)
 	} else if err != nil {
 		return err
@@ -234,10 +243,7 @@ func (c *mirrorPromoteCmd) Run(a *app) (err error) {
 	if a.json {
 		err = a.printJSON(result)
 	} else {
-		fmt.Fprintf(a.stdout, "Promoted %s.\n", named("topic", result.Topics))
-		if len(result.Groups) > 0 {
-			_, err = fmt.Fprintf(a.stdout, "Copied the offsets of %s.\n", escape(named("group", result.Groups), ""))
-		}
+		err = c.print(a, result)
 	}
 	a.warnAll(result.Warnings)
 	if late := slices.Concat(result.LateWrites, result.LateCommits); len(late) > 0 {
@@ -245,4 +251,28 @@ func (c *mirrorPromoteCmd) Run(a *app) (err error) {
 			escape(strings.Join(late, "\n  "), "\n"))
 	}
 	return err
+}
+
+func (c *mirrorPromoteCmd) print(a *app, result mirror.PromoteResult) error {
+	if c.DryRun {
+		fmt.Fprintf(a.stdout, "Would promote %s. Nothing was changed.\n", named("topic", result.Topics))
+	} else {
+		fmt.Fprintf(a.stdout, "Promoted %s.\n", named("topic", result.Topics))
+	}
+	if len(result.Groups) > 0 {
+		fmt.Fprintf(a.stdout, "Copied the offsets of %s.\n", escape(named("group", result.Groups), ""))
+	}
+	if !c.DryRun || len(result.Differences) == 0 {
+		return nil
+	}
+	fmt.Fprint(a.stdout, "\nThese settings will differ from the source's:\n")
+	out := newTable("CONFIG", "SOURCE", "HERE", "TOPICS")
+	for _, d := range result.Differences {
+		topics := strings.Join(d.Topics, ", ")
+		if len(d.Topics) > 3 {
+			topics = counted(len(d.Topics), "topic")
+		}
+		out.add(d.Config, d.Source, d.Here, topics)
+	}
+	return a.printTable(out)
 }

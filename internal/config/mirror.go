@@ -36,7 +36,7 @@ var Mirror = newSchema("mirror", []*Key{
 	nullable(MirrorStarts, TypeList, "Log start offsets at the source when the topic was added, as PARTITION:OFFSET.", readOnly),
 	nullable(MirrorSkipped, TypeList, "What the source deleted before it was copied, as PARTITION:COUNT:END_OFFSET:TIME_MS.", readOnly),
 	nullable(MirrorKeep, TypeBoolean, "Whether the topic keeps records that the source has deleted.", readOnly),
-	nullable(MirrorCaughtUp, TypeLong, "A time at which all partitions had caught up, in ms since the epoch.", readOnly),
+	nullable(MirrorCaughtUp, TypeLong, "When the topic was added, or a later time at which all partitions had caught up, in ms since the epoch.", readOnly),
 	nullable(MirrorStale, TypeString, "Why the source may have removed tombstones before they were copied.", readOnly),
 	nullable(MirrorDiverged, TypeList, "Partitions that have stopped because their log differs from the source's.", readOnly),
 	nullable(MirrorDamaged, TypeList, "Partitions that have lost copied records, which no replica could repair.", readOnly),
@@ -64,6 +64,9 @@ var (
 	}
 )
 
+// Followed returns the configs that a mirror topic without mirror.keep takes from its source.
+func Followed() []string { return slices.Concat(mirroredAlways, mirroredRetention) }
+
 // FollowsSource reports whether a mirror topic with these overrides takes a config from its source.
 func FollowsSource(overrides map[string]string, name string) bool {
 	return slices.Contains(mirroredAlways, name) || slices.Contains(mirroredRetention, name) && overrides[MirrorKeep] != "true"
@@ -87,7 +90,7 @@ func MirrorValues(overrides map[string]string) []Value {
 func mirrorBrokerKeys() []*Key {
 	return []*Key{
 		key("mirror.max.bytes.per.second", TypeLong, maxLong,
-			"Most bytes per second that a node copies from the sources of mirror topics.", atLeast(1), since(5)),
+			"Most bytes per second that a node exchanges with the sources of mirror topics.", atLeast(1), since(5)),
 		key("mirror.sync.interval.ms", TypeLong, "10000",
 			"How often mirror topics take the partition count and the configs of their source, in ms.", between(100, 3_600_000), since(5)),
 		key("mirror.promote.quiet.ms", TypeLong, "10000",

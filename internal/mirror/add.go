@@ -6,7 +6,6 @@ import (
 	"errors"
 	"maps"
 	"slices"
-	"strconv"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -40,17 +39,13 @@ type Addition struct {
 	Reason     string `json:"reason,omitempty"`
 }
 
-// Add resolves the pattern once. It skips existing topics, so it can be repeated.
+// Add resolves the pattern once. It skips the topics that are mirrored already, so it can be repeated.
 func (n *Node) Add(ctx context.Context, req AddRequest) (AddResult, error) {
 	result := AddResult{Warnings: []string{}}
 	if err := n.begin(ctx, req.Selection); err != nil {
 		return result, err
 	}
-	state := map[string]string{config.MirrorSource: req.Source, config.MirrorCaughtUp: strconv.FormatInt(n.o.Now().UnixMilli(), 10)}
-	if req.Keep {
-		state[config.MirrorKeep] = "true"
-	}
-	if err := checkLocalConfigs(req.Configs, state); err != nil {
+	if err := checkLocalConfigs(req.Configs, req.Keep); err != nil {
 		return result, err
 	}
 	r, err := n.open(req.Source)
@@ -62,18 +57,13 @@ func (n *Node) Add(ctx context.Context, req AddRequest) (AddResult, error) {
 	if err != nil {
 		return result, err
 	}
-	state[config.MirrorClusterID] = found.clusterID
-	configs := readConfigs(ctx, r, names)
+	configs := readConfigs(ctx, r, names, followedConfigs)
 	starts := r.starts(ctx, names)
 	for _, name := range names {
 		a := Addition{Name: name, Partitions: len(found.topics[name].Partitions), Result: "added"}
 		if t, exists := n.o.Meta.Image().Topic(req.Tenant, name); exists {
-			a.Result, a.Reason = "skipped", "already mirrored; its configs and --keep are unchanged"
-			if conflict := conflictWith(t, found, req.Keep); conflict != "" {
-				a.Reason = conflict
-				result.Warnings = append(result.Warnings, name+" was skipped: "+conflict)
-			}
-		} else if err := n.create(ctx, req, found.topics[name], configs[name], starts, state); err != nil {
+			a.Result, a.Reason = outcomeFor(t, found, req.Keep)
+		} else if err := n.create(ctx, req, found.clusterID, found.topics[name], configs[name], starts); err != nil {
 			a.Result, a.Reason = "failed", err.Error()
 		}
 		result.Topics = append(result.Topics, a)
@@ -104,11 +94,11 @@ func (n *Node) begin(ctx context.Context, s Selection) error {
 	return err
 }
 
-func checkLocalConfigs(configs, state map[string]string) error {
+func checkLocalConfigs(configs map[string]string, keep bool) error {
 	for _, name := range slices.Sorted(maps.Keys(configs)) {
 		switch {
-		case !config.FollowsSource(state, name):
-		case !config.FollowsSource(map[string]string{config.MirrorKeep: "true"}, name):
+		case !follows(name, keep):
+		case !follows(name, true):
 			return reject("config %s follows the source; to set it here, add --keep", name)
 		default:
 			return reject("config %s follows the source, and cannot be set here", name)
@@ -142,26 +132,29 @@ func (r remote) matching(ctx context.Context, s Selection) (found catalog, names
 	return found, names, nil
 }
 
-// conflictWith says how an existing topic differs from the mirror topic that a request asks for, or returns "".
-func conflictWith(t *raftmeta.Topic, found catalog, keep bool) string {
-	if !config.IsMirror(t.Config) && config.IsCopied(t.Config) {
-		return "it has been promoted or restored here, and no longer follows a source"
-	} else if !config.IsMirror(t.Config) {
-		return "a topic of this name exists here, and is not a mirror"
+// outcomeFor returns the result and the reason for a topic that exists. It has failed unless it is what the request asks for, or was
+// until its promotion.
+func outcomeFor(t *raftmeta.Topic, found catalog, keep bool) (result, reason string) {
+	s := storedIn(t)
+	_, err := found.origin(t)
+	switch {
+	case s.source == "" && s.clusterID == found.clusterID:
+		return "skipped", "it has been promoted here, and no longer follows its source"
+	case s.source == "":
+		return "failed", "a topic of this name exists here, and is not a mirror; delete it, or use a narrower pattern. " +
+			"If a client has created it, stop that client first"
+	case err != nil:
+		return "failed", "a mirror of a topic with another cluster id or topic id has this name; check the source's address, or delete that mirror"
+	case keep && !s.keep:
+		return "failed", "it is already mirrored without --keep, so it deletes what the source deletes; delete it here, and add it again"
 	}
-	if _, err := found.origin(t); err != nil {
-		return "a mirror of a topic with another cluster id or topic id has this name; check the source's address, or delete that mirror"
-	}
-	if keep && !keeps(t) {
-		return "it is already mirrored without --keep, so it deletes what the source deletes; delete it here, and add it again"
-	}
-	return ""
+	return "skipped", "already mirrored; its configs and --keep are unchanged"
 }
 
 // create validates and places a topic in a dry run, and then creates it together with its state.
 func (n *Node) create(
-	ctx context.Context, req AddRequest, origin *kmsg.MetadataResponseTopic, source sourceConfigs,
-	starts kadm.ListedOffsets, state map[string]string,
+	ctx context.Context, req AddRequest, clusterID string, origin *kmsg.MetadataResponseTopic, source sourceConfigs,
+	starts kadm.ListedOffsets,
 ) error {
 	if err := cmp.Or(kerr.ErrorForCode(origin.ErrorCode), source.err); err != nil {
 		return err
@@ -170,7 +163,7 @@ func (n *Node) create(
 	if id.IsZero() {
 		return errors.New("the source has no topic ids, which need Kafka 2.8 or later and the same inter.broker.protocol.version")
 	}
-	firstStarts, err := encodeOffsets(starts, text(origin.Topic), len(origin.Partitions))
+	firstStarts, err := offsetsOf(starts, text(origin.Topic), len(origin.Partitions))
 	if err != nil {
 		return err
 	}
@@ -194,12 +187,9 @@ func (n *Node) create(
 	if err != nil {
 		return err
 	}
-	cmd := &raftmeta.CreateTopic{ID: t.ID, Tenant: req.Tenant, Name: t.Name, Config: t.Config}
-	maps.Copy(cmd.Config, state)
-	cmd.Config[config.MirrorTopicID] = id.String()
-	if firstStarts != "" {
-		cmd.Config[config.MirrorStarts] = firstStarts
-	}
+	state := stored{source: req.Source, clusterID: clusterID, topicID: id, keep: req.Keep, starts: firstStarts}
+	change := raftmeta.ConfigChange{Ops: state.create(n.o.Now())}
+	cmd := &raftmeta.CreateTopic{ID: t.ID, Tenant: req.Tenant, Name: t.Name, Config: change.Applied(t.Config)}
 	for _, p := range t.Partitions {
 		cmd.Assignments = append(cmd.Assignments, p.Replicas)
 	}

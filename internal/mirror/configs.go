@@ -7,7 +7,6 @@ import (
 	"maps"
 	"math"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -22,12 +21,19 @@ import (
 type sourceConfigs struct {
 	values  map[string]string
 	initial map[string]string // taken only when the topic is added
+	all     map[string]string // every config that was read
 	err     error
 }
 
-// readConfigs requests the effective configs of topics. Their overrides alone would turn a source's default of "keep
+// The configs to ask a source for. All of them would be ten times the traffic.
+var (
+	compactionConfigs = []string{"cleanup.policy", "delete.retention.ms", "min.compaction.lag.ms", "max.compaction.lag.ms"}
+	followedConfigs   = append(config.Followed(), "message.timestamp.difference.max.ms", "segment.ms", "segment.bytes")
+)
+
+// readConfigs requests some effective configs of topics, or with nil all. Their overrides alone would turn a source's default of "keep
 // forever" into the default of this cluster.
-func readConfigs(ctx context.Context, r kmsg.Requestor, names []string) map[string]sourceConfigs {
+func readConfigs(ctx context.Context, r kmsg.Requestor, names, keys []string) map[string]sourceConfigs {
 	all := map[string]sourceConfigs{}
 	if len(names) == 0 {
 		return all
@@ -36,7 +42,7 @@ func readConfigs(ctx context.Context, r kmsg.Requestor, names []string) map[stri
 	defer cancel()
 	req := kmsg.NewPtrDescribeConfigsRequest()
 	for _, name := range names {
-		req.Resources = append(req.Resources, kmsg.DescribeConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: name})
+		req.Resources = append(req.Resources, kmsg.DescribeConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: name, ConfigNames: keys})
 	}
 	resp, err := req.RequestWith(ctx, r)
 	for _, name := range names {
@@ -55,7 +61,8 @@ func configsOf(resource *kmsg.DescribeConfigsResponseResource) sourceConfigs {
 	if errors.Is(err, kerr.TopicAuthorizationFailed) {
 		err = stop(Permission, errors.New("the source's user needs the permission DescribeConfigs on the topic"))
 	}
-	all, taken := map[string]string{}, sourceConfigs{map[string]string{}, map[string]string{}, err}
+	all := map[string]string{}
+	taken := sourceConfigs{map[string]string{}, map[string]string{}, all, err}
 	for _, c := range resource.Configs {
 		if c.Value != nil {
 			all[c.Name] = *c.Value
@@ -69,7 +76,7 @@ func configsOf(resource *kmsg.DescribeConfigsResponseResource) sourceConfigs {
 	}
 	for name, value := range all {
 		switch {
-		case config.FollowsSource(nil, name):
+		case follows(name, false):
 			taken.values[name] = value
 		case (name == "segment.ms" || name == "segment.bytes") && strings.Contains(all["cleanup.policy"], "compact"):
 			taken.initial[name] = value // only closed segments are compacted
@@ -89,21 +96,10 @@ func (n *Node) sync(ctx context.Context, r remote, found catalog, topics []*raft
 		_, err := found.origin(t)
 		return err != nil || t.Partitions[0].Leader != n.o.NodeID
 	})
-	if len(topics) == 0 {
-		return
-	}
-	configs := readConfigs(ctx, r, namesOf(topics))
-	found, err := r.describe(ctx, namesOf(topics)) // afterward, to know that the configs are not those of a new topic
-	if err != nil {
-		return
-	}
+	configs := readConfigs(ctx, r, namesOf(topics), followedConfigs)
 	for _, t := range topics {
-		origin, err := found.origin(t)
-		if err != nil {
-			continue
-		}
 		problem := ""
-		if err := errors.Join(n.addPartitions(ctx, t, len(origin.Partitions)), n.takeConfigs(ctx, t, configs[t.Name])); err != nil {
+		if err := errors.Join(n.addPartitions(ctx, t, len(found.topics[t.Name].Partitions)), n.takeConfigs(ctx, r, t, configs[t.Name])); err != nil {
 			problem = fmt.Sprintf("%.400s", err)
 		}
 		p := n.progressOf(leadershipOf(t, 0))
@@ -112,7 +108,6 @@ func (n *Node) sync(ctx context.Context, r remote, found catalog, topics []*raft
 		}
 		p.update(func(r *report) { r.syncError = problem })
 	}
-	n.noteCaughtUp(ctx, topics)
 }
 
 func (n *Node) addPartitions(ctx context.Context, t *raftmeta.Topic, total int) error {
@@ -128,7 +123,7 @@ func (n *Node) addPartitions(ctx context.Context, t *raftmeta.Topic, total int) 
 }
 
 // takeConfigs writes the configs that differ from the source's, unless the result would be invalid here.
-func (n *Node) takeConfigs(ctx context.Context, t *raftmeta.Topic, source sourceConfigs) error {
+func (n *Node) takeConfigs(ctx context.Context, r remote, t *raftmeta.Topic, source sourceConfigs) error {
 	if source.err != nil {
 		return source.err
 	}
@@ -146,43 +141,12 @@ func (n *Node) takeConfigs(ctx context.Context, t *raftmeta.Topic, source source
 	if err := errors.Join(config.Topic.ValidateAll(next), config.CheckTier(old, next, n.o.Settings.Layers())); err != nil {
 		return fmt.Errorf("the source's configs are invalid here: %w", err)
 	}
-	if n.hidesPurge(ctx, t, next) {
-		change.Ops = append(change.Ops, raftmeta.ConfigOp{Key: config.MirrorStale, Value: behindTooLong})
+	found, err := r.describe(ctx, []string{t.Name}) // to know that the configs are not those of a new topic
+	if err == nil {
+		_, err = found.origin(t)
 	}
-	return n.changeConfig(ctx, t, change.Ops...)
-}
-
-// hidesPurge reports whether a topic is so far behind that the source may have removed tombstones, and the next configs
-// would keep mayBeStale from noticing that.
-func (n *Node) hidesPurge(ctx context.Context, t *raftmeta.Topic, next map[string]string) bool {
-	changed := *t
-	changed.Config = next
-	was, is := n.o.Settings.Topic(t), n.o.Settings.Topic(&changed)
-	if !was.CleanupCompact || is.CleanupCompact && is.DeleteRetention <= was.DeleteRetention {
-		return false
+	if err != nil {
+		return err
 	}
-	return slices.ContainsFunc(n.Describe(ctx, []*raftmeta.Topic{t})[0].Partitions, func(p Partition) bool {
-		return n.o.Now().Sub(time.UnixMilli(max(p.CaughtUpMS, notedCaughtUp(t)))) > max(was.DeleteRetention, lagKnownFor)
-	})
-}
-
-// noteCaughtUp renews mirror.caught.up.ms of compacted topics, with which a new leader decides whether its copy may be
-// stale. It does so after a quarter of delete.retention.ms, and at most once a minute.
-func (n *Node) noteCaughtUp(ctx context.Context, topics []*raftmeta.Topic) {
-	due := slices.DeleteFunc(topics, func(t *raftmeta.Topic) bool {
-		cfg := n.o.Settings.Topic(t)
-		return !cfg.CleanupCompact || n.o.Now().Sub(time.UnixMilli(notedCaughtUp(t))) < max(cfg.DeleteRetention/4, time.Minute)
-	})
-	for i, status := range n.Describe(ctx, due) {
-		oldest := n.o.Now().UnixMilli()
-		for _, p := range status.Partitions {
-			oldest = min(oldest, p.CaughtUpMS)
-		}
-		if oldest-notedCaughtUp(due[i]) < time.Minute.Milliseconds() {
-			continue
-		}
-		if err := n.changeConfig(ctx, due[i], raftmeta.ConfigOp{Key: config.MirrorCaughtUp, Value: strconv.FormatInt(oldest, 10)}); err != nil {
-			n.o.Logger.Debug("failed to note that a mirror topic has caught up; will retry", "topic", status.Name, "err", err)
-		}
-	}
+	return n.apply(ctx, t, change.Ops)
 }

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strconv"
 	"sync/atomic"
 	"time"
 
@@ -42,8 +41,16 @@ type copier struct {
 	retryAt  time.Time
 	pause    time.Duration
 
-	hadRoom    bool      // no earlier partition of the current response has records, so no size limit has kept a batch out
+	current    time.Time // when it last had caught up; zero after an error
+	hadRoom    bool      // the current response is far below its size limit
 	emptySince time.Time // see checkWithheld
+
+	// unchanged is the partition's part of the last response that had one, without records. A session omits it until it changes.
+	unchanged *kmsg.FetchResponseTopicPartition
+
+	// take sets these for each response.
+	here   *raftmeta.Topic
+	stored stored
 
 	// prepare sets these for each fetch.
 	host    *hosting.Partition
@@ -66,9 +73,6 @@ func (c *copier) prepare() (err error) {
 	if c.last != nil && !c.probing {
 		c.from = c.last.LastOffset()
 	}
-	if c.isChecking() {
-		c.from = max(c.stream.check.next, c.host.Replica.Log().StartOffset(), c.skipTo)
-	}
 	return err
 }
 
@@ -78,6 +82,7 @@ func (c *copier) fail(ctx context.Context, err error) {
 		return
 	}
 	c.verified, c.last, c.probing, c.skipTo = false, nil, false, 0
+	c.current = time.Time{}
 	c.endCheck()
 	c.pause = longer(c.pause)
 	c.retryAt = c.stream.node.o.Now().Add(c.pause)
@@ -99,9 +104,13 @@ func (c *copier) take(ctx context.Context, p *kmsg.FetchResponseTopicPartition, 
 	if !ok || !config.IsMirror(t.Config) {
 		return stop(Paused, partition.ErrNotLeader) // the link is about to drop the partition
 	}
+	if t != c.here {
+		c.here = t
+		c.stored = storedIn(t)
+	}
 	// A divergence is final, also before the link has dropped the partition: the source may have deleted its evidence.
 	last := c.snapshot()
-	if isListed(t, config.MirrorDiverged, c.led.Number) {
+	if c.stored.diverged[c.led.Number] {
 		return stop(Diverged, errors.New(last.detail))
 	}
 	err := confirm(t)
@@ -118,8 +127,7 @@ func (c *copier) take(ctx context.Context, p *kmsg.FetchResponseTopicPartition, 
 		err = c.copy(ctx, t, p, sent)
 	}
 	if stateOf(err) == Diverged { // durably, because the source may delete the batch that shows it
-		mark := raftmeta.ConfigOp{Kind: raftmeta.ConfigAppend, Key: config.MirrorDiverged, Value: fmt.Sprint(c.led.Number)}
-		return errors.Join(err, c.stream.node.changeConfig(ctx, t, mark))
+		return errors.Join(err, c.stream.node.apply(ctx, t, markDiverged(c.led.Number)))
 	}
 	return err
 }
@@ -173,11 +181,8 @@ func (c *copier) copy(ctx context.Context, t *raftmeta.Topic, p *kmsg.FetchRespo
 		return appendError
 	}
 	// A partition that is paused for lack of space still deletes, which may end the pause.
-	if err := cmp.Or(appendError, c.followStart(ctx, t, got.start)); err != nil {
+	if err := cmp.Or(appendError, c.followStart(ctx, got.start)); err != nil {
 		return stop(Paused, err)
-	}
-	if c.isChecking() {
-		return c.continueCheck(ctx, t, got)
 	}
 	if c.pause > 0 && got.next <= c.offsets.End && got.end > c.offsets.End {
 		return nil // only an append shows that the cause of the last error has gone
@@ -191,9 +196,14 @@ func (c *copier) copy(ctx context.Context, t *raftmeta.Topic, p *kmsg.FetchRespo
 			r.caughtUp = sent
 		}
 	})
-	if caughtUp && isListed(t, config.MirrorUnchecked, c.led.Number) {
-		return c.beginCheck(ctx, t)
+	if !caughtUp {
+		return nil
 	}
+	c.current = sent
+	if c.stored.unchecked[c.led.Number] {
+		return c.advanceCheck(ctx, t, got.start)
+	}
+	c.endCheck() // the last leader may have completed it
 	return nil
 }
 
@@ -240,19 +250,17 @@ func (c *copier) append(ctx context.Context, t *raftmeta.Topic, got fetched) err
 	if err != nil || got.next <= end {
 		return err
 	}
-	lost, err := c.lostTransactions(ctx, t, got)
+	lost, err := c.lostTransactions(ctx, got)
 	if err != nil {
 		return err
 	}
 	deleted := min(got.start, got.firstOffset()) // the source has nothing before it
 	switch {
 	case end <= c.floor: // there is no record yet that a tombstone could delete
-	case c.mayBeStale(ctx, t, got):
-		err = c.markStale(ctx, t, behindTooLong)
-	case keeps(t) && c.host.Config().CleanupCompact && max(deleted, c.skipTo) > end:
+	case c.stored.keep && c.host.Config().CleanupCompact && max(deleted, c.skipTo) > end:
 		err = c.markStale(ctx, t, "the source deleted records before they were copied, which may have been tombstones")
-	case (end > got.start || keeps(t)) && !got.isDense(max(end, deleted)):
-		err = c.requestCheck(ctx, t)
+	case (end > got.start || c.stored.keep) && !got.isDense(max(end, deleted)):
+		err = c.noteGap(ctx, t)
 	}
 	if err == nil {
 		got, err = got.without(c.skipTo, c.stream.unpacking)
@@ -302,29 +310,6 @@ func (a *appendAck) Acked(log.Appended, error) {
 	a.c.stream.acked.send()
 }
 
-const behindTooLong = "it was behind for longer than delete.retention.ms"
-
-// mayBeStale reports whether a response is likely to lack a tombstone. That takes both a missing offset, and a lag long enough
-// for the source's compaction to have removed one.
-func (c *copier) mayBeStale(ctx context.Context, t *raftmeta.Topic, got fetched) bool {
-	if got.isDense(c.offsets.End) {
-		return false
-	}
-	behind := c.stream.node.o.Now().Sub(time.UnixMilli(max(notedCaughtUp(t), c.snapshot().caughtUp.UnixMilli())))
-	mayHavePurged := func(cfg *config.TopicConfig) bool { return cfg.CleanupCompact && behind > cfg.DeleteRetention }
-	source, _ := c.stream.sourceConfig(ctx, t) // the status shows a lasting error
-	return mayHavePurged(c.host.Config()) || mayHavePurged(source)
-}
-
-func (c *copier) markStale(ctx context.Context, t *raftmeta.Topic, reason string) error {
-	if t.Config[config.MirrorStale] != "" {
-		return nil
-	}
-	c.stream.node.o.Logger.Warn("a mirror topic is stale, and may keep records that its source has deleted",
-		"log", c.host.Replica.Log().Ident().String(), "reason", reason)
-	return c.stream.node.changeConfig(ctx, t, raftmeta.ConfigOp{Key: config.MirrorStale, Value: fmt.Sprintf("%.400s", reason)})
-}
-
 // followCompaction takes the source's configs before records are appended, if it now compacts less than this cluster. The
 // next sync could come after compaction here has removed records that the source keeps.
 func (c *copier) followCompaction(ctx context.Context, t *raftmeta.Topic) error {
@@ -336,32 +321,17 @@ func (c *copier) followCompaction(ctx context.Context, t *raftmeta.Topic) error 
 	if err != nil || source.CleanupCompact && source.MinCompactionLag <= here.MinCompactionLag && source.DeleteRetention <= here.DeleteRetention {
 		return err
 	}
-	found, err := c.stream.remote.describe(ctx, []string{t.Name}) // to know that the configs are not those of a new topic
-	if err == nil {
-		_, err = found.origin(t)
-	}
-	if err != nil {
-		return err
-	}
-	if err := c.stream.node.takeConfigs(ctx, t, c.stream.configs[t.Name]); err != nil {
+	if err := c.stream.node.takeConfigs(ctx, c.stream.remote, t, c.stream.configs[t.Name]); err != nil {
 		return stop(Paused, err)
 	}
 	c.stream.node.o.Host.CatchUp()
 	return nil
 }
 
-func notedCaughtUp(t *raftmeta.Topic) int64 {
-	ms, _ := strconv.ParseInt(t.Config[config.MirrorCaughtUp], 10, 64) // 0 is the safe assumption
-	return ms
-}
-
-// keeps reports whether a topic retains records that its source has deleted.
-func keeps(t *raftmeta.Topic) bool { return t.Config[config.MirrorKeep] == "true" }
-
 // followStart deletes what the source has deleted. With mirror.keep, that is only what it had deleted before the copy
 // began.
-func (c *copier) followStart(ctx context.Context, t *raftmeta.Topic, start int64) error {
-	if keeps(t) {
+func (c *copier) followStart(ctx context.Context, start int64) error {
+	if c.stored.keep {
 		start = c.floor
 	}
 	start = min(start, c.offsets.HighWatermark)

@@ -2,17 +2,15 @@ package mirror
 
 import (
 	"context"
-	"fmt"
 
 	"github.com/chronik-stream/chronik/hosting"
-	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/storage/state"
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
 // damageOf describes the copied records that a leader knows it cannot read, or returns "". Those at the end of the log do
 // not count, because they are copied again. lasting means that no replica can repair the damage.
-func (n *Node) damageOf(t *raftmeta.Topic, h *hosting.Partition, lost []hosting.Loss) (damage string, lasting bool) {
+func (n *Node) damageOf(t *raftmeta.Topic, s stored, h *hosting.Partition, lost []hosting.Loss) (damage string, lasting bool) {
 	for _, l := range lost {
 		if l.Hole && l.TopicID == t.ID.String() && l.Partition == h.Key.Number {
 			return l.Missing, true
@@ -21,7 +19,7 @@ func (n *Node) damageOf(t *raftmeta.Topic, h *hosting.Partition, lost []hosting.
 	switch {
 	case h.Replica.Log().Damaged() != nil:
 		return "a segment is corrupt", len(t.Partitions[h.Key.Number].Replicas) == 1
-	case isListed(t, config.MirrorDamaged, h.Key.Number):
+	case s.damaged[h.Key.Number]:
 		return "records were found missing or corrupt earlier", true
 	case state.EncodedLoss(n.o.Meta.Image(), t.ID, h.Key.Number) != "":
 		return "objects are missing from tiered storage", false
@@ -34,15 +32,16 @@ func (n *Node) damageOf(t *raftmeta.Topic, h *hosting.Partition, lost []hosting.
 func (n *Node) noteDamage(ctx context.Context, topics []*raftmeta.Topic) {
 	lost := n.o.Host.Lost()
 	for _, t := range topics {
+		s := storedIn(t)
 		for _, number := range n.ledPartitions(t) {
 			h := n.o.Host.Get(leadershipOf(t, number).Key)
-			if h == nil || isListed(t, config.MirrorDamaged, int32(number)) {
+			if h == nil || s.damaged[int32(number)] {
 				continue
 			}
-			if _, lasting := n.damageOf(t, h, lost); !lasting {
+			if _, lasting := n.damageOf(t, s, h, lost); !lasting {
 				continue
 			}
-			if err := n.changeConfig(ctx, t, raftmeta.ConfigOp{Kind: raftmeta.ConfigAppend, Key: config.MirrorDamaged, Value: fmt.Sprint(number)}); err != nil {
+			if err := n.apply(ctx, t, markDamaged(int32(number))); err != nil {
 				n.o.Logger.Debug("failed to note that a mirror topic is damaged; will retry", "topic", t.Name, "err", err)
 				return
 			}

@@ -12,7 +12,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/deadline"
 	"github.com/chronik-stream/chronik/raftmeta"
 )
@@ -71,8 +70,8 @@ func (n *Node) MoveGroup(ctx context.Context, req MoveRequest) (MoveResult, erro
 			return result, err
 		}
 	}
-	if err := r.checkStable(ctx, req.Group, topics); err != nil {
-		return result, reject("cannot read the offsets of group %s at the source, where a transaction may still be committing them: %v", req.Group, err)
+	if r.unstable(ctx, []string{req.Group}, topics) != nil {
+		return result, reject("cannot read the offsets of group %s at the source, where a transaction may still be committing them", req.Group)
 	}
 	topics = slices.DeleteFunc(topics, func(t *raftmeta.Topic) bool { return committed[t.Name] == nil })
 	mirrored := namesOf(topics)
@@ -108,8 +107,7 @@ func (n *Node) MoveGroup(ctx context.Context, req MoveRequest) (MoveResult, erro
 		err = reject("group %s has members in this cluster: stop them first", req.Group)
 	}
 	for i := 0; err == nil && i < len(topics); i++ {
-		hashes := moveHash(req.Group, nil) + "," + moveHash(req.Group, committed[topics[i].Name])
-		err = n.changeConfig(ctx, topics[i], raftmeta.ConfigOp{Kind: raftmeta.ConfigAppend, Key: config.MirrorMoved, Value: hashes})
+		err = n.apply(ctx, topics[i], markMoved(moveHash(req.Group, nil), moveHash(req.Group, committed[topics[i].Name])))
 	}
 	return result, err
 }
@@ -128,7 +126,7 @@ func (n *Node) checkMovable(ctx context.Context, r remote, group string, topics 
 	return nil
 }
 
-// moveHash stands for a group and its offsets in config.MirrorMoved, because an id can be long and have commas.
+// moveHash stands for a group and its offsets in stored.moved, because an id can be long and have commas.
 func moveHash(group string, offsets map[int32]kadm.Offset) string {
 	text := fmt.Appendf(nil, "%q", group)
 	for _, number := range slices.Sorted(maps.Keys(offsets)) {
@@ -139,19 +137,17 @@ func moveHash(group string, offsets map[int32]kadm.Offset) string {
 
 // wasMoved reports whether MoveGroup has copied these offsets of a group, or with nil, any.
 func wasMoved(t *raftmeta.Topic, group string, offsets map[int32]kadm.Offset) bool {
-	return slices.Contains(config.SplitList(t.Config[config.MirrorMoved]), moveHash(group, offsets))
+	return slices.Contains(storedIn(t).moved, moveHash(group, offsets))
 }
 
 // checkNoTrial rejects a group that has not moved yet, but has an offset here in a partition where it has none at the
 // source. No copy would replace that offset, so the group would skip the records before it.
 func checkNoTrial(img *raftmeta.Image, t *raftmeta.Topic, group string, committed groupOffsets) error {
-	if wasMoved(t, group, nil) {
-		return nil
-	}
 	for number := range int32(len(t.Partitions)) {
 		_, here := img.Offset(t.Tenant, group, t.ID, number)
 		if _, there := committed[t.Name][number]; here && !there {
-			if committed[t.Name] == nil && wasMovedInAny(img, t.Tenant, group, committed) { // MoveGroup checks t, but does not mark it
+			// MoveGroup checks a topic in which the group has no offsets at the source, but does not mark it.
+			if wasMoved(t, group, nil) || (committed[t.Name] == nil && wasMovedInAny(img, t.Tenant, group, committed)) {
 				return nil
 			}
 			return reject("group %s has an offset in %s:%d here, and none at the source; if the group has moved, delete it at the source, "+

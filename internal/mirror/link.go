@@ -1,6 +1,7 @@
 package mirror
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -12,7 +13,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/deadline"
 	"github.com/chronik-stream/chronik/internal/uuid"
 	"github.com/chronik-stream/chronik/raftmeta"
@@ -46,6 +46,7 @@ type link struct {
 	remote      remote // without a client while it is not connected
 	digest      string // see source
 	routes      map[leadership]route
+	sessions    map[int32]*session // by broker. A new stream closes the old one's, which would otherwise hold a slot at the source
 	stopStreams func()
 	synced      time.Time
 }
@@ -80,6 +81,7 @@ func (s signal) wait(ctx context.Context, timeout time.Duration) {
 
 func newLink(n *Node, key linkKey, topics []*raftmeta.Topic, cancel context.CancelFunc) *link {
 	l := &link{linkKey: key, node: n, cancel: cancel, done: make(chan struct{}), wake: make(signal, 1), stopStreams: func() {}}
+	l.sessions = map[int32]*session{}
 	l.topics.Store(&topics)
 	return l
 }
@@ -124,7 +126,7 @@ func (l *link) refresh(ctx context.Context, topics []*raftmeta.Topic) (complete 
 	}
 	if l.remote.Client == nil || s.digest != l.digest {
 		l.disconnect()
-		l.remote, err = s.connect(ctx, l.node.o.Connections, l.tenant)
+		l.remote, err = s.connect(ctx, l.node, l.tenant)
 		if err != nil {
 			return false, err
 		}
@@ -182,16 +184,16 @@ func (l *link) plan(topics []*raftmeta.Topic, found catalog) (routes map[leaders
 		for i, p := range origin.Partitions {
 			leaders[int(p.Partition)] = &origin.Partitions[i]
 		}
-		diverged, starts := itemsOf(t.Config[config.MirrorDiverged]), itemsOf(t.Config[config.MirrorStarts])
+		s := storedIn(t)
 		offline := unrouted{topic: t, err: errors.New("the partition has no leader at the source")}
 		for _, number := range l.node.ledPartitions(t) {
 			l.node.progressOf(leadershipOf(t, number)).update(func(r *report) { r.sourcePartitions = len(origin.Partitions) })
 			switch p := leaders[number]; {
-			case diverged[int32(number)] != "":
+			case s.diverged[int32(number)]:
 			case p == nil || p.Leader < 0:
 				offline.numbers = append(offline.numbers, number)
 			default:
-				routes[leadershipOf(t, number)] = route{t.Name, origin.TopicID, p.Leader, p.LeaderEpoch, offsetIn(starts[int32(number)])}
+				routes[leadershipOf(t, number)] = route{t.Name, origin.TopicID, p.Leader, p.LeaderEpoch, s.starts[int32(number)]}
 			}
 		}
 		if offline.numbers != nil {
@@ -206,6 +208,7 @@ func (l *link) restart(ctx context.Context, routes map[leadership]route) {
 	streams := map[int32]*stream{}
 	for led, r := range routes {
 		if streams[r.broker] == nil {
+			l.sessions[r.broker] = &session{id: cmp.Or(l.sessions[r.broker], &session{}).id}
 			streams[r.broker] = newStream(l, r.broker)
 		}
 		streams[r.broker].add(led, r)
@@ -232,9 +235,9 @@ func (l *link) disconnect() {
 
 // fail stops some partitions of a topic, and logs that once.
 func (l *link) fail(t *raftmeta.Topic, numbers []int, err error) {
-	changed, diverged := 0, itemsOf(t.Config[config.MirrorDiverged])
+	changed, diverged := 0, storedIn(t).diverged
 	for _, number := range numbers {
-		if diverged[int32(number)] == "" && l.node.progressOf(leadershipOf(t, number)).fail(err) {
+		if !diverged[int32(number)] && l.node.progressOf(leadershipOf(t, number)).fail(err) {
 			changed++
 		}
 	}

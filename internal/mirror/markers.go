@@ -8,7 +8,6 @@ import (
 	"slices"
 
 	"github.com/chronik-stream/chronik/partition/log"
-	"github.com/chronik-stream/chronik/raftmeta"
 	"github.com/chronik-stream/chronik/wire/record"
 )
 
@@ -21,7 +20,7 @@ import (
 //     retains, so the partition stops then.
 
 // lostTransactions returns the open transactions to abort in the gaps of a response, in the order for that.
-func (c *copier) lostTransactions(ctx context.Context, t *raftmeta.Topic, got fetched) (lost []log.ProducerInfo, err error) {
+func (c *copier) lostTransactions(ctx context.Context, got fetched) (lost []log.ProducerInfo, err error) {
 	end := c.offsets.End
 	if got.isDense(end) {
 		return nil, nil
@@ -37,7 +36,7 @@ func (c *copier) lostTransactions(ctx context.Context, t *raftmeta.Topic, got fe
 	}
 	switch {
 	case err != nil:
-	case compacted && keeps(t) && got.abortsDeleted(open, lost):
+	case compacted && c.stored.keep && got.abortsDeleted(open, lost):
 		err = stop(Diverged, errors.New("the source has deleted the records of a transaction that is open here, and may have removed its marker"))
 	case !got.arrange(lost, end):
 		err = stop(Diverged, fmt.Errorf("the offsets that the source has removed after %d may have ended any of %d open transactions, "+
@@ -59,7 +58,7 @@ func (f fetched) abortsDeleted(open, lost []log.ProducerInfo) bool {
 func (c *copier) withoutRecordsAtSource(ctx context.Context, open []log.ProducerInfo, start int64) ([]log.ProducerInfo, error) {
 	for from := start; len(open) > 0 && from < c.offsets.End; {
 		from = max(from, open[0].TxnStartOffset)
-		got, err := c.stream.reread(ctx, c, from)
+		got, err := c.stream.reread(ctx, c, from, minFetchBytes)
 		if err != nil {
 			return nil, err
 		}

@@ -58,11 +58,12 @@ func (m *metrics) Collect(out chan<- prometheus.Metric) {
 			continue
 		}
 		part.summarize()
+		s := storedIn(t)
 		values := map[*prometheus.Desc]float64{behindGauge: m.node.o.Now().Sub(current).Seconds(), stoppedGauge: 0, inconsistentGauge: 0}
 		if part.Lag >= 0 {
 			values[lagGauge] = float64(part.Lag)
 		}
-		if part.SyncError != "" || t.Config[config.MirrorStale] != "" {
+		if part.SyncError != "" || s.stale != "" {
 			values[inconsistentGauge] = 1
 		}
 		for _, p := range part.Partitions {
@@ -74,7 +75,7 @@ func (m *metrics) Collect(out chan<- prometheus.Metric) {
 			}
 		}
 		for d, value := range values {
-			out <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, value, t.Tenant, t.Name, t.Config[config.MirrorSource])
+			out <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, value, t.Tenant, t.Name, s.source)
 		}
 	}
 }

@@ -8,7 +8,7 @@
 //     source's before anything is appended.
 //   - The log has no gaps: empty batches take the offsets that the source lacks. So replication, recovery, tiered
 //     storage and backups treat it like any other log.
-//   - All other durable state is in the topic's configs (config.Mirror). Addresses and credentials are only in files.
+//   - All other durable state is in the topic's configs; see stored. Addresses and credentials are only in files.
 //
 // # Goroutines
 //
@@ -149,7 +149,7 @@ func (n *Node) track(img *raftmeta.Image) map[linkKey][]*raftmeta.Topic {
 			}
 		}
 		if len(tracked) > before {
-			key := linkKey{t.Config[config.MirrorSource], t.Tenant}
+			key := linkKey{storedIn(t).source, t.Tenant}
 			led[key] = append(led[key], t)
 		}
 	}
@@ -197,11 +197,11 @@ func (s Selection) pattern() (*regexp.Regexp, error) {
 
 // find returns the selected topics by name. An empty Source or Topics selects all.
 func (s Selection) find(img *raftmeta.Image) ([]*raftmeta.Topic, error) {
-	return s.findBy(config.MirrorSource, img)
+	return s.findBy(func(in stored) string { return in.source }, img)
 }
 
-// findBy is like find, for the topics that name their source in a config.
-func (s Selection) findBy(key string, img *raftmeta.Image) (topics []*raftmeta.Topic, _ error) {
+// findBy is like find, with a function that returns the source of a topic.
+func (s Selection) findBy(sourceOf func(stored) string, img *raftmeta.Image) (topics []*raftmeta.Topic, _ error) {
 	pattern, err := s.pattern()
 	if err != nil {
 		return nil, err
@@ -210,7 +210,10 @@ func (s Selection) findBy(key string, img *raftmeta.Image) (topics []*raftmeta.T
 		return nil, reject("tenant %s does not exist", s.Tenant)
 	}
 	for t := range img.Topics(s.Tenant) {
-		from := t.Config[key]
+		if !config.IsCopied(t.Config) {
+			continue
+		}
+		from := sourceOf(storedIn(t))
 		if from != "" && (s.Source == "" || s.Source == from) && (s.Topics == "" || pattern.MatchString(t.Name)) {
 			topics = append(topics, t)
 		}
@@ -229,11 +232,10 @@ func reject(format string, args ...any) error { return Rejection(fmt.Sprintf(for
 // proposalWait is the timeout of a metadata proposal.
 const proposalWait = 10 * time.Second
 
-// changeConfig changes the overrides of a mirror topic, unless it has been promoted meanwhile.
-func (n *Node) changeConfig(ctx context.Context, t *raftmeta.Topic, ops ...raftmeta.ConfigOp) error {
+// apply changes the configs of a mirror topic, unless it has been promoted meanwhile.
+func (n *Node) apply(ctx context.Context, t *raftmeta.Topic, ops transition) error {
 	ctx, cancel := context.WithTimeout(ctx, proposalWait)
 	defer cancel()
-	stillMirror := raftmeta.ConfigOp{Kind: raftmeta.ConfigExpect, Key: config.MirrorSource, Value: t.Config[config.MirrorSource]}
-	_, err := n.o.Meta.Propose(ctx, &raftmeta.SetTopicConfig{ID: t.ID, Change: raftmeta.ConfigChange{Ops: append(ops, stillMirror)}})
+	_, err := n.o.Meta.Propose(ctx, &raftmeta.SetTopicConfig{ID: t.ID, Change: storedIn(t).guarded(ops)})
 	return err
 }

@@ -3,6 +3,7 @@ package mirror
 import (
 	"context"
 	"errors"
+	"fmt"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -20,6 +21,19 @@ const (
 func offsetOf(listed kadm.ListedOffsets, topic string, number int32) (int64, bool) {
 	o, ok := listed.Lookup(topic, number)
 	return o.Offset, ok && o.Err == nil && o.Offset >= 0
+}
+
+// offsetsOf returns the offsets of a topic's partitions, and fails if one is unknown.
+func offsetsOf(listed kadm.ListedOffsets, topic string, partitions int) (map[int32]int64, error) {
+	offsets := map[int32]int64{}
+	for number := range int32(partitions) {
+		offset, known := offsetOf(listed, topic, number)
+		if !known {
+			return nil, fmt.Errorf("the source does not list the offsets of partition %d, which may have no leader", number)
+		}
+		offsets[number] = offset
+	}
+	return offsets, nil
 }
 
 // starts returns the source's log start offsets. Those that it does not list are unknown to offsetOf.

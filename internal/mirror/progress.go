@@ -66,13 +66,14 @@ type progress struct {
 
 // report is the part of a progress that the status shows.
 type report struct {
-	state     State
-	detail    string
-	sourceEnd int64     // the source's high watermark in the last response
-	heard     time.Time // when that was requested
-	caughtUp  time.Time // when the log last had all that the source had; zero if it has not in this leader epoch
-	since     time.Time // when this leader epoch began
-	syncError string    // of partition 0: why the topic's configs or partition count do not follow the source
+	state      State
+	detail     string
+	sourceEnd  int64     // the source's high watermark in the last response
+	heard      time.Time // when that was requested
+	caughtUp   time.Time // when the log last had all that the source had; zero if it has not in this leader epoch
+	since      time.Time // when this leader epoch began
+	syncError  string    // of partition 0: why the topic's configs or partition count do not follow the source
+	checkError error     // why the source has not sent the last piece of a check
 
 	sourcePartitions int // of the topic
 

@@ -5,35 +5,11 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/raftmeta"
 )
-
-// removeState deletes all configs of config.Mirror but the source's cluster id. That tells a later promotion that the
-// topic was copied, and does not just have the same name.
-func removeState() (ops []raftmeta.ConfigOp) {
-	for _, key := range config.Mirror.Keys() {
-		if key.Name != config.MirrorClusterID {
-			ops = append(ops, raftmeta.ConfigOp{Kind: raftmeta.ConfigDelete, Key: key.Name})
-		}
-	}
-	return ops
-}
-
-// pendingCheck sets what a repeated command needs to look for late writes, if this one fails after it has promoted t.
-func (p *promotion) pendingCheck(t *raftmeta.Topic) []raftmeta.ConfigOp {
-	ends, _ := encodeOffsets(p.ends, t.Name, len(t.Partitions)) // check has found them all
-	return []raftmeta.ConfigOp{
-		{Key: config.MirrorPromotedFrom, Value: t.Config[config.MirrorSource]},
-		{Key: config.MirrorPromotedEnds, Value: ends},
-		{Key: config.MirrorTopicID, Value: t.Config[config.MirrorTopicID]},
-		{Key: config.MirrorMoved, Value: strings.Join(slices.Sorted(maps.Values(p.groups.hashes(t.Name))), ",")},
-	}
-}
 
 // hashes returns a moveHash for each group that has offsets in a topic.
 func (all *sourceGroups) hashes(topic string) map[string]string {
@@ -57,10 +33,10 @@ func (all *sourceGroups) hashes(topic string) map[string]string {
 
 // finish looks for what has reached the source since the checks, also in the topics that an earlier command promoted.
 // A finding leaves the check pending, because the response may get lost.
-func (p *promotion) finish(ctx context.Context, earlier []*raftmeta.Topic, force bool) {
+func (p *promotion) finish(ctx context.Context, earlier []*raftmeta.Topic) {
 	p.Topics = append(namesOf(earlier), p.Topics...)
 	pending := earlier
-	if force {
+	if p.req.Force {
 		for _, t := range earlier {
 			p.Warnings = append(p.Warnings, t.Name+" was promoted earlier, and is no longer checked for late writes at the source")
 		}
@@ -74,7 +50,7 @@ func (p *promotion) finish(ctx context.Context, earlier []*raftmeta.Topic, force
 		return
 	}
 	for _, t := range p.node.current(pending) {
-		if err := p.node.changeConfig(ctx, t, removeState()...); err != nil {
+		if err := p.node.apply(ctx, t, markCopied()); err != nil {
 			p.Warnings = append(p.Warnings, fmt.Sprintf("the next promotion that matches %s will check it again: %v", t.Name, err))
 		}
 	}
@@ -87,8 +63,8 @@ func (p *promotion) recallEnds(earlier []*raftmeta.Topic) {
 	}
 	for _, t := range earlier {
 		p.ends[t.Name] = map[int32]kadm.ListedOffset{}
-		for number, item := range itemsOf(t.Config[config.MirrorPromotedEnds]) {
-			p.ends[t.Name][number] = kadm.ListedOffset{Offset: offsetIn(item)}
+		for number, end := range storedIn(t).promotedEnds {
+			p.ends[t.Name][number] = kadm.ListedOffset{Offset: end}
 		}
 	}
 }
@@ -113,11 +89,11 @@ func (p *promotion) lateCommits(ctx context.Context, topics []*raftmeta.Topic) (
 	switch {
 	case err != nil:
 		return []string{fmt.Sprintf("the source's groups are unknown, so they may have read on; repeat the command: %v", err)}
-	case after.hidden != "" && !p.visibleGroupsOnly:
+	case after.hidden != "" && !p.req.VisibleGroupsOnly:
 		list = append(list, after.hidden)
 	}
-	for _, t := range p.node.current(topics) { // pendingCheck has stored the offsets that the checks saw
-		checked, hashes := config.SplitList(t.Config[config.MirrorMoved]), after.hashes(t.Name)
+	for _, t := range p.node.current(topics) { // the promotion has stored the offsets that the checks saw
+		checked, hashes := storedIn(t).moved, after.hashes(t.Name)
 		for _, group := range slices.Sorted(maps.Keys(hashes)) {
 			if !slices.Contains(checked, hashes[group]) {
 				list = append(list, fmt.Sprintf("group %s has committed offsets in %s at the source that were not copied", group, t.Name))

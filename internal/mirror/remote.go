@@ -16,9 +16,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/sasl"
 
-	"github.com/chronik-stream/chronik/internal/config"
-	"github.com/chronik-stream/chronik/internal/limits/budget"
-	"github.com/chronik-stream/chronik/internal/uuid"
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
@@ -29,10 +26,10 @@ type remote struct {
 }
 
 // connect returns a client that has authenticated. The client stops working when life ends.
-func (s *source) connect(life context.Context, connections *budget.Pool, tenant string) (_ remote, failure error) {
+func (s *source) connect(life context.Context, n *Node, tenant string) (_ remote, failure error) {
 	for _, mechanism := range s.mechanisms {
 		starved := new(atomic.Bool)
-		client, err := s.try(life, mechanism, s.dialer(connections, tenant, starved))
+		client, err := s.try(life, mechanism, s.dialer(n, tenant, starved))
 		if err == nil {
 			return remote{client, starved}, nil
 		}
@@ -51,15 +48,15 @@ func (s *source) connect(life context.Context, connections *budget.Pool, tenant 
 
 var errStarved = errors.New("no connection is left in the budget mirror_connections; raise this node's limit on open files")
 
-// dialer counts each connection, so that sources cannot take all descriptors.
-func (s *source) dialer(connections *budget.Pool, tenant string, starved *atomic.Bool) kgo.Opt {
+// dialer counts each connection, so that sources cannot take all descriptors, and all its traffic against the rate limit.
+func (s *source) dialer(n *Node, tenant string, starved *atomic.Bool) kgo.Opt {
 	plain := &net.Dialer{Timeout: requestWait / 2}
 	dial := plain.DialContext
 	if s.tls != nil {
 		dial = (&tls.Dialer{NetDialer: plain, Config: s.tls}).DialContext
 	}
 	return kgo.Dialer(func(ctx context.Context, network, address string) (net.Conn, error) {
-		held, err := connections.Reserve(tenant, 1)
+		held, err := n.o.Connections.Reserve(tenant, 1)
 		if err != nil {
 			starved.Store(true)
 			return nil, stop(Paused, fmt.Errorf("%w: %w", errStarved, err))
@@ -69,13 +66,22 @@ func (s *source) dialer(connections *budget.Pool, tenant string, starved *atomic
 			held.Release()
 			return nil, err
 		}
-		return countedConn{conn, sync.OnceFunc(held.Release)}, nil
+		return countedConn{conn, n, sync.OnceFunc(held.Release)}, nil
 	})
 }
 
 type countedConn struct {
 	net.Conn
+	node    *Node
 	release func()
+}
+
+func (c countedConn) Read(p []byte) (int, error)  { return c.count(c.Conn.Read(p)) }
+func (c countedConn) Write(p []byte) (int, error) { return c.count(c.Conn.Write(p)) }
+
+func (c countedConn) count(bytes int, err error) (int, error) {
+	c.node.rate.Take(int64(bytes), c.node.maxRate(), c.node.o.Now())
+	return bytes, err
 }
 
 func (c countedConn) Close() error {
@@ -125,7 +131,7 @@ func (n *Node) open(name string) (remote, error) {
 	if err != nil {
 		return remote{}, reject("%v", err)
 	}
-	r, err := s.connect(n.life, n.o.Connections, commands)
+	r, err := s.connect(n.life, n, commands)
 	if err != nil {
 		return r, reject("cannot connect to source %s: %v", name, err)
 	}
@@ -163,17 +169,19 @@ func (r remote) describe(ctx context.Context, names []string) (catalog, error) {
 // origin returns the topic that t was copied from, or why the source does not show it.
 func (c catalog) origin(t *raftmeta.Topic) (*kmsg.MetadataResponseTopic, error) {
 	found := cmp.Or(c.topics[t.Name], &kmsg.MetadataResponseTopic{ErrorCode: kerr.UnknownTopicOrPartition.Code})
-	switch err := kerr.ErrorForCode(found.ErrorCode); {
-	case c.clusterID != t.Config[config.MirrorClusterID]:
+	switch s, err := storedIn(t), kerr.ErrorForCode(found.ErrorCode); {
+	case s.err != nil:
+		return nil, stop(Paused, s.err)
+	case c.clusterID != s.clusterID:
 		return nil, stop(SourceGone, fmt.Errorf("the source's address leads to cluster %s, but the topic was copied from cluster %s",
-			c.clusterID, t.Config[config.MirrorClusterID]))
+			c.clusterID, s.clusterID))
 	case errors.Is(err, kerr.UnknownTopicOrPartition):
 		return nil, stop(SourceGone, errors.New("the topic was deleted at the source"))
 	case errors.Is(err, kerr.TopicAuthorizationFailed):
 		return nil, stop(Permission, errors.New("the source's user needs the permission Describe on the topic"))
 	case err != nil:
 		return nil, err
-	case uuid.ID(found.TopicID).String() != t.Config[config.MirrorTopicID]:
+	case found.TopicID != s.topicID:
 		return nil, stop(SourceGone, errors.New("the topic was deleted at the source and created again"))
 	}
 	return found, nil

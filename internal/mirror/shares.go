@@ -95,20 +95,20 @@ func (p *promotion) shareObstacles(group string) []string {
 
 // copyShares restarts each share group of the source at its start offsets there. It replaces any progress here, which
 // can only be that of a trial, because no command moves a share group earlier.
-func (p *promotion) copyShares(ctx context.Context, tenant string, force bool) error {
+func (p *promotion) copyShares(ctx context.Context) error {
 	for _, group := range slices.Sorted(maps.Keys(p.groups.shares)) {
 		positions, _ := p.sharePositions(p.node.o.Meta.Image(), group) // obstacles reports the rest
 		if len(positions) == 0 {
 			continue
 		}
 		proposing, cancel := context.WithTimeout(ctx, proposalWait)
-		_, err := p.node.o.Meta.Propose(proposing, &raftmeta.ResetShares{Tenant: tenant, Group: group, Step: raftmeta.ShareReset, Positions: positions})
+		_, err := p.node.o.Meta.Propose(proposing, &raftmeta.ResetShares{Tenant: p.req.Tenant, Group: group, Step: raftmeta.ShareReset, Positions: positions})
 		cancel()
 		switch {
 		case err == nil:
 			p.Groups = append(p.Groups, group)
 			p.warnOfRepeats(group, positions)
-		case force:
+		case p.req.Force:
 			p.Warnings = append(p.Warnings, fmt.Sprintf("the start offsets of share group %s were not copied: %v", group, err))
 		default:
 			return reject("no topic was promoted, because the start offsets of share group %s could not be copied: %v. "+

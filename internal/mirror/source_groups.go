@@ -9,13 +9,12 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"unicode/utf16"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/chronik-stream/chronik/internal/config"
-	"github.com/chronik-stream/chronik/internal/uuid"
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
@@ -70,47 +69,67 @@ func (r remote) checkCoordinators(ctx context.Context) (hidden string, _ error) 
 	return "", nil
 }
 
-// checkStable fails if an open transaction may still change a group's offsets in the topics. It names their partitions,
-// because Kafka otherwise omits one whose first offset is pending.
-func (r remote) checkStable(ctx context.Context, group string, topics []*raftmeta.Topic) error {
+// maxOffsetsAsked limits the groups times partitions of one request, whose response has an entry for each.
+const maxOffsetsAsked = 100_000
+
+// unstable returns those of the groups whose offsets in the topics an open transaction may still change. The request names the
+// partitions, because Kafka otherwise omits one whose first offset is pending. A group counts too if the source does not tell.
+func (r remote) unstable(ctx context.Context, groups []string, topics []*raftmeta.Topic) (unstable []string) {
 	ctx, cancel := context.WithTimeout(ctx, requestWait)
 	defer cancel()
-	asked := kmsg.NewOffsetFetchRequestGroup()
-	asked.Group = group
+	asked, partitions := kmsg.NewOffsetFetchRequestGroup(), 1
 	for _, t := range topics {
-		all := kmsg.OffsetFetchRequestGroupTopic{Topic: t.Name}
-		all.TopicID, _ = uuid.Parse(t.Config[config.MirrorTopicID]) // `mirror add` has written it
+		all := kmsg.OffsetFetchRequestGroupTopic{Topic: t.Name, TopicID: storedIn(t).topicID}
 		for number := range int32(len(t.Partitions)) {
 			all.Partitions = append(all.Partitions, number)
 		}
 		asked.Topics = append(asked.Topics, all)
+		partitions += len(t.Partitions)
 	}
-	req := kmsg.OffsetFetchRequest{Groups: []kmsg.OffsetFetchRequestGroup{asked}, RequireStable: true}
-	resp, err := req.RequestWith(ctx, r)
-	if err != nil {
-		return err
-	}
-	for _, g := range resp.Groups {
-		err = errors.Join(err, kerr.ErrorForCode(g.ErrorCode))
-		for _, t := range g.Topics {
-			if slices.ContainsFunc(t.Partitions, func(p kmsg.OffsetFetchResponseGroupTopicPartition) bool {
-				return p.ErrorCode == kerr.UnstableOffsetCommit.Code
-			}) {
-				return kerr.UnstableOffsetCommit
+	for some := range slices.Chunk(r.mayBeInTransactions(ctx, groups), max(maxOffsetsAsked/partitions, 1)) {
+		req := kmsg.OffsetFetchRequest{RequireStable: true}
+		for _, asked.Group = range some {
+			req.Groups = append(req.Groups, asked)
+		}
+		resp, err := req.RequestWith(ctx, r)
+		if err != nil {
+			unstable = append(unstable, some...)
+			continue
+		}
+		for _, g := range resp.Groups {
+			if g.ErrorCode != 0 || slices.ContainsFunc(g.Topics, isPending) {
+				unstable = append(unstable, g.Group)
 			}
 		}
 	}
-	return err
+	return unstable
 }
 
-// unstable returns the groups whose offsets in the topics an open transaction may still change.
-func (r remote) unstable(ctx context.Context, all sourceGroups, topics []*raftmeta.Topic) (groups []string) {
-	for _, name := range slices.Sorted(maps.Keys(all.offsets)) {
-		if r.checkStable(ctx, name, topics) != nil {
-			groups = append(groups, name)
-		}
+func isPending(t kmsg.OffsetFetchResponseGroupTopic) bool {
+	return slices.ContainsFunc(t.Partitions, func(p kmsg.OffsetFetchResponseGroupTopicPartition) bool {
+		return p.ErrorCode == kerr.UnstableOffsetCommit.Code
+	})
+}
+
+// mayBeInTransactions drops the groups whose partition of offsetsTopic is known to have no open transaction. That is nearly
+// all of them, so the requests of unstable do not grow with the groups.
+func (r remote) mayBeInTransactions(ctx context.Context, groups []string) []string {
+	adm := kadm.NewClient(r.Client)
+	ends, err := adm.ListEndOffsets(ctx, offsetsTopic)
+	stable, _ := adm.ListCommittedOffsets(ctx, offsetsTopic) // those that are missing are unknown to offsetOf
+	if err != nil || len(ends[offsetsTopic]) == 0 {
+		return groups
 	}
-	return groups
+	return slices.DeleteFunc(slices.Clone(groups), func(group string) bool {
+		var hash int32 // Java's String.hashCode
+		for _, unit := range utf16.Encode([]rune(group)) {
+			hash = 31*hash + int32(unit)
+		}
+		number := max(hash, -hash, 0) % int32(len(ends[offsetsTopic]))
+		end, knowsEnd := offsetOf(ends, offsetsTopic, number)
+		lastStable, knowsStable := offsetOf(stable, offsetsTopic, number)
+		return knowsEnd && knowsStable && lastStable >= end
+	})
 }
 
 func (r remote) groups(ctx context.Context) (sourceGroups, error) {

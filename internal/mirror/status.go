@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/uuid"
 	"github.com/chronik-stream/chronik/raftmeta"
 )
@@ -26,6 +25,8 @@ type Topic struct {
 	// Stale means that the source may have removed tombstones or markers before they were copied.
 	Stale       bool   `json:"stale"`
 	StaleReason string `json:"stale_reason,omitempty"`
+	// Unchecked counts the partitions that are still to be checked for missed tombstones.
+	Unchecked int `json:"unchecked"`
 	// SourcePartitions is the partition count at the source, or 0 if it is unknown.
 	SourcePartitions int `json:"source_partitions"`
 	// SyncError says why the configs or the partition count do not follow the source.
@@ -72,9 +73,9 @@ func (n *Node) Describe(ctx context.Context, topics []*raftmeta.Topic) []Topic {
 	positions := map[uuid.ID]int{}
 	for i, t := range topics {
 		positions[t.ID] = i
-		stale := t.Config[config.MirrorStale]
-		list[i] = Topic{Name: t.Name, Source: t.Config[config.MirrorSource], Keep: keeps(t), Stale: stale != "", StaleReason: stale}
-		list[i].Partitions = n.unknownPartitions(t)
+		s := storedIn(t)
+		list[i] = Topic{Name: t.Name, Source: s.source, Keep: s.keep, Stale: s.stale != "", StaleReason: s.stale, Unchecked: len(s.unchecked)}
+		list[i].Partitions = n.unknownPartitions(t, s)
 		for _, p := range t.Partitions {
 			asks[p.Leader] = cmp.Or(asks[p.Leader], &peerRequest{})
 			if ask := asks[p.Leader]; len(ask.Describe) == 0 || ask.Describe[len(ask.Describe)-1] != t.ID {
@@ -119,20 +120,17 @@ func (t *Topic) summarize() {
 }
 
 // unknownPartitions returns what the metadata alone shows.
-func (n *Node) unknownPartitions(t *raftmeta.Topic) []Partition {
+func (n *Node) unknownPartitions(t *raftmeta.Topic, s stored) []Partition {
 	list := make([]Partition, len(t.Partitions))
-	diverged, skipped := itemsOf(t.Config[config.MirrorDiverged]), itemsOf(t.Config[config.MirrorSkipped])
 	for number := range int32(len(list)) {
 		p := Partition{
 			Partition: number, Leader: t.Partitions[number].Leader, LogStartOffset: -1, HighWatermark: -1, SourceHighWatermark: -1, Lag: -1,
 			State: Unknown, Detail: "the partition has no leader in this cluster that responds; see `chronik status`",
 		}
-		if skipped[number] != "" {
-			p.SkippedOffsets = n.skippedOffsets(t, skipOf(skipped[number]))
-		}
-		if diverged[number] != "" {
+		p.SkippedOffsets = n.skippedOffsets(t, s.skipped[number])
+		if s.diverged[number] {
 			p.State, p.Detail = Diverged, "the source has lost or replaced records that were copied from it, or the marker of their transaction; "+
-				"promote the topic with --force, or delete it here, with its group offsets and kept records, and add it again"
+				"promote the topic with --accept diverged, or delete it here, with its group offsets and kept records, and add it again"
 		}
 		list[number] = p
 	}
@@ -142,7 +140,8 @@ func (n *Node) unknownPartitions(t *raftmeta.Topic) []Partition {
 // describeLed returns the partitions of a topic that this node leads, and the earliest time up to which all were current.
 func (n *Node) describeLed(t *raftmeta.Topic) (part Topic, current time.Time) {
 	current = n.o.Now()
-	unknown, lost := n.unknownPartitions(t), n.o.Host.Lost()
+	s := storedIn(t)
+	unknown, lost := n.unknownPartitions(t, s), n.o.Host.Lost()
 	for _, number := range n.ledPartitions(t) {
 		led, p := leadershipOf(t, number), unknown[number]
 		r := n.progressOf(led).snapshot()
@@ -153,11 +152,14 @@ func (n *Node) describeLed(t *raftmeta.Topic) (part Topic, current time.Time) {
 			if offsets, err := h.Replica.LeaderOffsets(led.epoch); err == nil {
 				p.LogStartOffset, p.HighWatermark = offsets.Start, offsets.HighWatermark
 				p.OpenTransactions = len(h.Replica.Log().OpenTransactions())
-				p.Damage, _ = n.damageOf(t, h, lost)
+				p.Damage, _ = n.damageOf(t, s, h, lost)
 			}
 		}
 		if p.State != Diverged && p.HighWatermark >= 0 {
 			p.State, p.Detail = r.state, r.detail
+		}
+		if p.State == Copying && r.checkError != nil && s.unchecked[p.Partition] {
+			p.Detail = fmt.Sprintf("the check for missed tombstones does not advance: %.400s", r.checkError)
 		}
 		if p.State == Copying && n.o.Now().Sub(r.heard) < lagKnownFor {
 			p.SourceHighWatermark, p.Lag = r.sourceEnd, max(r.sourceEnd-p.HighWatermark, 0)

@@ -24,7 +24,8 @@ const (
 	// little memory.
 	minFetchBytes = 128 << 10
 	maxFetchBytes = 4 << 20
-	// fetchWait is the length of a long poll, and busyWait replaces it while a partition waits for its followers.
+	// fetchWait is the length of a long poll, and busyWait replaces it while a partition waits for its followers, or a
+	// check for its next piece.
 	fetchWait = 500 * time.Millisecond
 	busyWait  = 10 * time.Millisecond
 	// remoteWait replaces them when the source has records and sent none. Some versions of Kafka cancel a read from tiered
@@ -32,20 +33,22 @@ const (
 	remoteWait = 2 * time.Second
 	// configsWait follows a small response for which the source also had to describe configs, and so limits those requests.
 	configsWait = 50 * time.Millisecond
+	// sessionlessWait follows a small response for each of its partitions, if the source has granted no session.
+	sessionlessWait = 200 * time.Microsecond
 	// emptyWait is how long the source may withhold records that it has. Kafka measures a quota over 11 seconds.
 	emptyWait = 30 * time.Second
 	// firstFetchWithIDs is the first version of Fetch that names topics by id.
 	firstFetchWithIDs = 13
 )
 
-// stream fetches the partitions that one broker of the source leads. It uses no fetch session, so it holds no state at
-// the source.
+// stream fetches the partitions that one broker of the source leads.
 type stream struct {
 	link    *link
 	node    *Node
 	remote  remote
 	broker  kmsg.Requestor
-	copiers []*copier // one that has received records moves to the end, so that none starves
+	session *session
+	copiers []*copier // one that has received records moves to the end, so that none starves without a session
 	acked   signal
 	size    int64 // of the next fetch
 	stalled bool  // see remoteWait
@@ -60,7 +63,7 @@ type stream struct {
 func newStream(l *link, broker int32) *stream {
 	return &stream{
 		link: l, node: l.node, remote: l.remote, broker: l.remote.Broker(int(broker)), acked: make(signal, 1), served: l.node.o.Now(),
-		unpacking: l.node.o.Memory.Meter(l.tenant),
+		unpacking: l.node.o.Memory.Meter(l.tenant), session: l.sessions[broker],
 	}
 }
 
@@ -69,7 +72,7 @@ func (s *stream) add(led leadership, r route) {
 }
 
 func (s *stream) run(ctx context.Context) {
-	defer s.check.memory.Release()
+	defer func() { s.check.memory.Release() }()
 	slices.SortFunc(s.copiers, func(a, b *copier) int {
 		return cmp.Or(cmp.Compare(a.topic, b.topic), cmp.Compare(a.led.Number, b.led.Number))
 	})
@@ -94,7 +97,10 @@ func (s *stream) run(ctx context.Context) {
 		switch {
 		case s.size == 0 && largestBatch(ready) > maxFetchBytes:
 			s.acked.wait(ctx, firstRetry)
-		case s.size < minFetchBytes && len(s.configs) > 0:
+		case s.size >= minFetchBytes || s.check.isReading(s.node.o.Now()):
+		case s.session.id == 0 && time.Duration(len(ready))*sessionlessWait > configsWait:
+			_ = deadline.Sleep(ctx, min(time.Duration(len(ready))*sessionlessWait, fetchWait)) // the loop checks ctx
+		case len(s.configs) > 0:
 			_ = deadline.Sleep(ctx, configsWait) // the loop checks ctx
 		}
 	}
@@ -113,6 +119,9 @@ func (n *Node) maxRate() int64 { return n.o.Settings.Resolved().Long("mirror.max
 // gather returns the partitions that can be fetched now, and how soon another one may be.
 func (s *stream) gather(ctx context.Context) (ready []*copier, wait time.Duration) {
 	wait, now := fetchWait, s.node.o.Now()
+	if s.check.isReading(now) {
+		wait = busyWait
+	}
 	for _, c := range s.copiers {
 		switch {
 		case now.Before(c.retryAt):
@@ -146,33 +155,39 @@ func (s *stream) fetch(ctx context.Context, ready []*copier, wait time.Duration)
 	defer held.Release()
 	defer s.unpacking.Release()
 	sent := s.node.o.Now()
-	answer, err := s.broker.Request(ctx, fetchRequest(ready, int32(size), s.pollTime(wait, largest)))
+	req := s.session.request(ready, size, s.pollTime(wait, largest))
+	resp, err := req.RequestWith(ctx, s.broker)
 	if err != nil {
 		return err
 	}
-	resp := answer.(*kmsg.FetchResponse)
-	if err := kerr.ErrorForCode(resp.ErrorCode); err != nil {
+	if resp.ErrorCode != 0 && req.SessionEpoch > 0 { // the source has dropped the session, and the next request is a full one
+		return nil
+	}
+	if err := cmp.Or(kerr.ErrorForCode(resp.ErrorCode), s.checkThrottle(resp, sent)); err != nil {
 		return err
 	}
-	if err := s.checkThrottle(resp, sent); err != nil {
-		return err
-	}
+	s.session.continueAfter(req, resp)
 	results, bytes := resultsOf(resp)
 	held.Set(max(bytes, held.Size())) // the first batch comes whole, whatever its size
 	s.size, s.stalled = 2*bytes, false
-	s.node.rate.Take(bytes, s.node.maxRate(), s.node.o.Now())
-	s.configs = readConfigs(ctx, s.broker, compactedTopics(ready, results))
-	confirm, err := s.confirmation(ctx, resp.Version, ready)
+	s.configs = readConfigs(ctx, s.broker, results.topics(ready, hasCompactedRecords), compactionConfigs)
+	confirm, err := s.confirmation(ctx, resp.Version, results.topics(ready, func(*copier, []byte) bool { return true }))
 	if err != nil {
 		return err
 	}
 	served := map[*copier]bool{}
 	for _, c := range ready {
 		p := results.of(c)
-		if p == nil {
-			continue // a throttled response is empty
+		if p != nil {
+			c.unchanged = new(*p)
+			c.unchanged.RecordBatches = nil
+		} else if req.SessionEpoch > 0 && !isThrottled(resp) {
+			p = c.unchanged
 		}
-		c.hadRoom = len(served) == 0
+		if p == nil {
+			continue
+		}
+		c.hadRoom = bytes < (size+1)/2
 		if err := c.take(ctx, p, sent, confirm); err != nil {
 			c.fail(ctx, err)
 		}
@@ -182,6 +197,12 @@ func (s *stream) fetch(ctx context.Context, ready []*copier, wait time.Duration)
 		}
 	}
 	s.rotate(served)
+	if c := s.check.of; s.check.isReading(s.node.o.Now()) {
+		// Under a rate limit, a piece delays the next fetch by at most an eighth of a second.
+		if err := c.readForCheck(ctx, min(max(size, largest), checkBytes, s.node.maxRate()/8)); err != nil {
+			c.fail(ctx, err)
+		}
+	}
 	return nil
 }
 
@@ -193,9 +214,14 @@ func (s *stream) limited(size int64) int64 {
 var errThrottled = errors.New("the source's quota lets no records through, as when one batch exceeds it; " +
 	"raise consumer_byte_rate there for the mirror's user or the client id chronik-mirror")
 
-// checkThrottle notices when Kafka keeps replacing a response that exceeds a quota by an empty one.
+// isThrottled reports whether Kafka has replaced a response that exceeds a quota by an empty one.
+func isThrottled(resp *kmsg.FetchResponse) bool {
+	return len(resp.Topics) == 0 && resp.ThrottleMillis > 0
+}
+
+// checkThrottle notices when that keeps happening.
 func (s *stream) checkThrottle(resp *kmsg.FetchResponse, sent time.Time) error {
-	if len(resp.Topics) > 0 || resp.ThrottleMillis <= 0 {
+	if !isThrottled(resp) {
 		s.served = sent
 	}
 	if sent.Sub(s.served) > emptyWait {
@@ -229,26 +255,6 @@ func (s *stream) rotate(served map[*copier]bool) {
 	}
 }
 
-// fetchRequest reads uncommitted records, with their markers. This cluster's last stable offset isolates its consumers.
-func fetchRequest(ready []*copier, size int32, wait time.Duration) *kmsg.FetchRequest {
-	req := kmsg.NewPtrFetchRequest()
-	req.ReplicaID, req.SessionEpoch = -1, -1
-	req.MaxWaitMillis, req.MinBytes, req.MaxBytes = int32(max(wait.Milliseconds(), 1)), 1, size
-	for _, c := range ready {
-		if n := len(req.Topics); n == 0 || req.Topics[n-1].Topic != c.topic {
-			req.Topics = append(req.Topics, kmsg.FetchRequestTopic{Topic: c.topic, TopicID: c.topicID})
-		}
-		p := kmsg.NewFetchRequestTopicPartition()
-		p.Partition, p.CurrentLeaderEpoch, p.FetchOffset, p.PartitionMaxBytes = c.led.Number, c.epoch, c.from, size
-		if c.pause > 0 { // the last attempt has failed, and this one may too
-			p.PartitionMaxBytes = min(size, minFetchBytes)
-		}
-		t := &req.Topics[len(req.Topics)-1]
-		t.Partitions = append(t.Partitions, p)
-	}
-	return req
-}
-
 // resultKey has the topic's name or its id, depending on the version of the response.
 type resultKey struct {
 	name   string
@@ -262,10 +268,14 @@ func (r fetchResults) of(c *copier) *kmsg.FetchResponseTopicPartition {
 	return cmp.Or(r[resultKey{id: c.topicID, number: c.led.Number}], r[resultKey{name: c.topic, number: c.led.Number}])
 }
 
-// compactedTopics returns those that have received records.
-func compactedTopics(ready []*copier, results fetchResults) (names []string) {
+func hasCompactedRecords(c *copier, batches []byte) bool {
+	return len(batches) > 0 && c.host.Config().CleanupCompact
+}
+
+// topics returns those with a partition that has a result and passes the test.
+func (r fetchResults) topics(ready []*copier, test func(*copier, []byte) bool) (names []string) {
 	for _, c := range ready {
-		if p := results.of(c); p != nil && len(p.RecordBatches) > 0 && c.host.Config().CleanupCompact {
+		if p := r.of(c); p != nil && test(c, p.RecordBatches) {
 			names = append(names, c.topic)
 		}
 	}
@@ -287,18 +297,16 @@ func resultsOf(resp *kmsg.FetchResponse) (results fetchResults, bytes int64) {
 
 // confirmation returns a check that a response came from the topic that a mirror topic was copied from. An old version
 // of Fetch has only names, so that takes a Metadata request after the response.
-func (s *stream) confirmation(ctx context.Context, version int16, ready []*copier) (func(*raftmeta.Topic) error, error) {
-	if version >= firstFetchWithIDs {
-		return func(*raftmeta.Topic) error { return nil }, nil
+func (s *stream) confirmation(ctx context.Context, version int16, names []string) (func(*raftmeta.Topic) error, error) {
+	var found catalog
+	var err error
+	if version < firstFetchWithIDs && len(names) > 0 {
+		found, err = s.remote.describe(ctx, names)
 	}
-	names := make([]string, len(ready))
-	for i, c := range ready {
-		names[i] = c.topic
-	}
-	slices.Sort(names)
-	found, err := s.remote.describe(ctx, slices.Compact(names))
-	return func(t *raftmeta.Topic) error {
-		_, err := found.origin(t)
+	return func(t *raftmeta.Topic) (err error) {
+		if _, named := slices.BinarySearch(names, t.Name); named && version < firstFetchWithIDs {
+			_, err = found.origin(t)
+		}
 		return err
 	}, err
 }
@@ -307,7 +315,7 @@ func (s *stream) confirmation(ctx context.Context, version int16, ready []*copie
 // tell is taken from this cluster.
 func (s *stream) sourceConfig(ctx context.Context, t *raftmeta.Topic) (*config.TopicConfig, error) {
 	if _, read := s.configs[t.Name]; !read {
-		maps.Copy(s.configs, readConfigs(ctx, s.broker, []string{t.Name}))
+		maps.Copy(s.configs, readConfigs(ctx, s.broker, []string{t.Name}, compactionConfigs))
 	}
 	current := *t
 	current.Config = maps.Clone(t.Config)
@@ -317,19 +325,18 @@ func (s *stream) sourceConfig(ctx context.Context, t *raftmeta.Topic) (*config.T
 
 // reread fetches a part of the source that has been copied already, while a response is applied. The result takes the memory
 // that fetch has reserved for a copy of that response, so the caller drops it before it appends.
-func (s *stream) reread(ctx context.Context, c *copier, from int64) (fetched, error) {
+func (s *stream) reread(ctx context.Context, c *copier, from, size int64) (fetched, error) {
 	if err := s.node.rate.Wait(ctx, 0, s.node.maxRate); err != nil {
 		return fetched{}, err
 	}
 	s.buf = nil
-	req := fetchRequest([]*copier{c}, int32(s.limited(minFetchBytes)), remoteWait)
+	req := fetchRequest([]*copier{c}, s.limited(size), remoteWait)
 	req.Topics[0].Partitions[0].FetchOffset = from
 	resp, err := req.RequestWith(ctx, s.broker)
 	if err != nil {
 		return fetched{}, err
 	}
-	results, bytes := resultsOf(resp)
-	s.node.rate.Take(bytes, s.node.maxRate(), s.node.o.Now())
+	results, _ := resultsOf(resp)
 	p := results.of(c)
 	if p == nil || p.ErrorCode != 0 {
 		return fetched{}, fmt.Errorf("the source does not serve offset %d again", from)

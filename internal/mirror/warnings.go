@@ -76,6 +76,8 @@ func (t *Topic) problem(now time.Time, countsSkips bool) string {
 		return "is damaged, so it lacks records that it had copied"
 	case t.Stale:
 		return "is stale, so it may have records that its source has deleted"
+	case t.Unchecked > 0:
+		return "is being checked for missed tombstones, so it may have records that its source has deleted"
 	}
 	return ""
 }

@@ -1,0 +1,253 @@
+package mirror
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/chronik-stream/chronik/internal/deadline"
+	"github.com/chronik-stream/chronik/raftmeta"
+)
+
+// An obstacle speaks against a promotion.
+type obstacle struct {
+	kind obstacleKind
+	text string
+}
+
+// obstacleKind says what removes an obstacle. The doubts are kinds too, which the operator can accept one by one.
+type obstacleKind string
+
+const (
+	lasting  obstacleKind = "lasting"  // the operator has to act
+	passing  obstacleKind = "passing"  // it can go away by itself
+	clients  obstacleKind = "clients"  // the operator has to stop clients, which a dry run does not expect yet
+	draining obstacleKind = "draining" // it goes away by itself once they have stopped
+)
+
+// The doubts that PromoteRequest.Accept can name.
+var doubts = []obstacleKind{"stale", "damaged", "diverged"}
+
+type obstacles []obstacle
+
+func (o *obstacles) add(kind obstacleKind, format string, args ...any) {
+	*o = append(*o, obstacle{kind, fmt.Sprintf(format, args...)})
+}
+
+// split returns the texts of those that stop the command, and of those that it only warns of.
+func (o obstacles) split(req PromoteRequest) (stop, warn []string) {
+	for _, one := range o {
+		switch {
+		case req.Force || slices.Contains(req.Accept, string(one.kind)):
+			warn = append(warn, "ignored: "+one.text)
+		case req.DryRun && (one.kind == clients || one.kind == draining):
+			warn = append(warn, "for the cut-over: "+one.text)
+		default:
+			stop = append(stop, one.text)
+		}
+	}
+	return shorten(stop), shorten(warn)
+}
+
+func shorten(list []string) []string {
+	const maxListed = 30
+	if len(list) <= maxListed {
+		return list
+	}
+	return append(list[:maxListed], fmt.Sprintf("and %d more", len(list)-maxListed))
+}
+
+// check rejects a cut-over that could lose or repeat records. It waits for mirror.promote.quiet.ms, unless waiting cannot help.
+func (p *promotion) check(ctx context.Context) error {
+	_, names, err := p.remote.matching(ctx, p.req.Selection)
+	if _, none := errors.AsType[Rejection](err); err != nil && !none && !p.req.Force {
+		return err
+	}
+	found := append(p.obstacles(), p.unmirrored(names)...)
+	isFinal := func(o obstacle) bool {
+		return o.kind != passing && o.kind != draining && !slices.Contains(p.req.Accept, string(o.kind))
+	}
+	if !p.req.Force && !p.req.DryRun && !slices.ContainsFunc(found, isFinal) {
+		before := *p
+		if err := deadline.Sleep(ctx, p.node.quietTime()); err != nil {
+			return err
+		}
+		if err := p.inspect(ctx); err != nil {
+			return err
+		}
+		found = append(p.activitySince(&before), p.obstacles()...)
+	}
+	stop, warn := found.split(p.req)
+	p.Warnings = append(p.Warnings, warn...)
+	if len(stop) > 0 {
+		return reject("the cut-over is not safe, so nothing was promoted:\n  %s", strings.Join(stop, "\n  "))
+	}
+	return nil
+}
+
+// unmirrored lists the selected topics of the source that have no copy here.
+func (p *promotion) unmirrored(names []string) (list obstacles) {
+	for _, name := range names {
+		switch t, exists := p.node.o.Meta.Image().Topic(p.req.Tenant, name); {
+		case !exists:
+			list.add(lasting, "%s matches at the source, but is not mirrored; add it, or use a narrower pattern", name)
+		case storedIn(t).source != p.req.Source && storedIn(t).clusterID != p.found.clusterID:
+			list.add(lasting, "%s matches at the source, but the topic of that name here is not a copy of it; "+
+				"delete it here and add it, or use a narrower pattern", name)
+		}
+	}
+	return list
+}
+
+// activitySince lists the clients that have written to the source since an earlier inspection.
+func (p *promotion) activitySince(before *promotion) (list obstacles) {
+	for _, t := range p.topics {
+		for _, moved := range movedEnds(t, before.ends, p.ends) {
+			list.add(clients, "%s; stop its producers", moved)
+		}
+	}
+	for _, group := range slices.Sorted(maps.Keys(p.groups.offsets)) { // a consumer that assigns its partitions is not a member
+		changed := func(t *raftmeta.Topic) bool {
+			return !maps.Equal(before.groups.offsets[group][t.Name], p.groups.offsets[group][t.Name])
+		}
+		if slices.ContainsFunc(p.topics, changed) {
+			list.add(clients, "group %s still commits offsets at the source; stop its consumers", group)
+		}
+	}
+	return list
+}
+
+// obstacles lists those that the last inspection shows. The ones that need the operator come first.
+func (p *promotion) obstacles() (list obstacles) {
+	for i, t := range p.topics {
+		origin, err := p.found.origin(t)
+		switch err := errors.Join(err, p.configs[t.Name].err); {
+		case err != nil:
+			list.add(lasting, "%s: %v", t.Name, strings.Split(err.Error(), "\n")[0])
+			continue
+		case len(origin.Partitions) != len(t.Partitions):
+			list.add(lasting, "%s has %d partitions at the source, and %d here; retry when `chronik mirror status` shows the new ones",
+				t.Name, len(origin.Partitions), len(t.Partitions))
+		}
+		if p.status[i].Stale {
+			list.add("stale", "%s is stale: it may keep records that the source has deleted; delete it here and add it again, or add --accept stale", t.Name)
+		}
+		p.addPartitions(&list, storedIn(t), p.status[i])
+	}
+	if p.groups.hidden != "" && !p.req.VisibleGroupsOnly {
+		list.add(lasting, "%s; grant Describe on the cluster, on all groups and on the topic %s, "+
+			"or add --visible-groups-only if the user may describe every group that reads these topics", p.groups.hidden, offsetsTopic)
+	}
+	texts := p.unusableOffsets()
+	for _, group := range slices.Sorted(maps.Keys(p.groups.shares)) {
+		texts = append(texts, p.shareObstacles(group)...)
+	}
+	for _, text := range texts {
+		list.add(lasting, "%s", text)
+	}
+	for _, group := range p.unstable {
+		list.add(draining, "group %s is still committing offsets at the source, perhaps in an open transaction", group)
+	}
+	names := namesOf(p.topics)
+	for _, group := range slices.Sorted(maps.Keys(p.groups.reading)) {
+		if i := slices.IndexFunc(p.groups.reading[group], func(name string) bool { return slices.Contains(names, name) }); i >= 0 {
+			list.add(clients, "group %s has members at the source that read %s; stop them", group, p.groups.reading[group][i])
+		}
+	}
+	waits := func(o obstacle) int { return slices.Index([]obstacleKind{passing, draining}, o.kind) }
+	slices.SortStableFunc(list, func(a, b obstacle) int { return cmp.Compare(waits(a), waits(b)) })
+	return list
+}
+
+func (p *promotion) addPartitions(list *obstacles, s stored, t Topic) {
+	for _, part := range t.Partitions {
+		name := fmt.Sprintf("%s:%d", t.Name, part.Partition)
+		if part.Damage != "" {
+			list.add("damaged", "%s is damaged here: %s; unless a replica repairs it, delete the topic and add it again, or add --accept damaged", name, part.Damage)
+		}
+		start, knowsStart := offsetOf(p.starts, t.Name, part.Partition)
+		switch end, known := offsetOf(p.ends, t.Name, part.Partition); {
+		case part.State == Diverged:
+			list.add("diverged", "%s is in state %s: %s", name, part.State, part.Detail)
+		case part.State != Copying:
+			list.add(passing, "%s", strings.TrimSuffix(fmt.Sprintf("%s is in state %s: %s", name, part.State, part.Detail), ": "))
+		case s.unchecked[part.Partition]:
+			list.add(passing, "%s has not been checked for missed tombstones yet", name)
+		case !known || !knowsStart:
+			list.add(passing, "%s: the source does not list its offsets", name)
+		case part.LogStartOffset > start && !t.Keep:
+			list.add(passing, "%s begins at offset %d here, and at %d at the source; delete the topic here and add it again", name, part.LogStartOffset, start)
+		case part.Lag == 0 && part.HighWatermark < end:
+			list.add(draining, "%s ends at offset %d here, and at %d at the source, whose last records are new or not replicated yet", name, part.HighWatermark, end)
+		case part.HighWatermark != end:
+			list.add(draining, "%s ends at offset %d here, and at %d at the source", name, part.HighWatermark, end)
+		case part.OpenTransactions > 0:
+			list.add(draining, "%s has an open transaction", name)
+		}
+	}
+}
+
+// unusableOffsets describes the groups that would not continue here where they stopped at the source.
+func (p *promotion) unusableOffsets() (list []string) {
+	img := p.node.o.Meta.Image()
+	for _, group := range slices.Sorted(maps.Keys(p.groups.offsets)) {
+		for i, t := range p.topics {
+			for _, o := range offsetsIn(t, p.groups.offsets[group]) {
+				_, moved := img.Offset(t.Tenant, group, t.ID, o.Partition)
+				if err := checkRetained(group, p.status[i], o.Partition, o.Offset, p.starts); err != nil && !moved {
+					list = append(list, err.Error())
+				}
+			}
+			here, exists := img.Group(t.Tenant, group)
+			trial := checkNoTrial(img, t, group, p.groups.offsets[group])
+			switch missing, lower, higher := p.compareOffsets(t, group, p.groups.offsets[group]); {
+			case trial != nil:
+				list = append(list, trial.Error())
+			case higher && !wasMoved(t, group, p.groups.offsets[group][t.Name]): // as after a trial
+				list = append(list, fmt.Sprintf("group %s has higher offsets in %s here, and its last ones at the source were not moved; "+
+					"copy them with `chronik mirror move-group --overwrite`, or delete the group in one cluster", group, t.Name))
+			case lower:
+				list = append(list, fmt.Sprintf("group %s has lower offsets in %s here than at the source; "+
+					"copy them again with `chronik mirror move-group --overwrite`, or delete the group in one cluster", group, t.Name))
+			case missing && here.IsShare():
+				list = append(list, fmt.Sprintf("group %s is a share group here, but not at the source; delete it in one cluster", group))
+			case missing && exists && here.HasMembers():
+				list = append(list, fmt.Sprintf("group %s has members here, so its offsets in %s cannot be copied; "+
+					"stop them, or delete these offsets at the source", group, t.Name))
+			}
+		}
+	}
+	return list
+}
+
+// compareOffsets reports whether any of a group's offsets at the source is missing here, lower here, or higher here.
+func (p *promotion) compareOffsets(t *raftmeta.Topic, group string, committed groupOffsets) (missing, lower, higher bool) {
+	img := p.node.o.Meta.Image()
+	for _, o := range offsetsIn(t, committed) {
+		here, moved := img.Offset(t.Tenant, group, t.ID, o.Partition)
+		end, _ := offsetOf(p.ends, t.Name, o.Partition)
+		missing, lower = missing || !moved, lower || moved && here.Offset < min(o.Offset, end)
+		higher = higher || moved && here.Offset > o.Offset
+	}
+	return missing, lower, higher
+}
+
+// movedEnds describes the partitions of a topic whose end at the source has changed.
+func movedEnds(t *raftmeta.Topic, before, after kadm.ListedOffsets) (list []string) {
+	for number := range int32(max(len(t.Partitions), len(after[t.Name]))) {
+		was, _ := offsetOf(before, t.Name, number)
+		switch is, known := offsetOf(after, t.Name, number); {
+		case !known:
+			list = append(list, fmt.Sprintf("%s:%d: the source does not list its end offset, so it may have new records", t.Name, number))
+		case is != was:
+			list = append(list, fmt.Sprintf("%s:%d has new records at the source, from offset %d to %d", t.Name, number, was, is-1))
+		}
+	}
+	return list
+}
