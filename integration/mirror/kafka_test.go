@@ -1,13 +1,9 @@
 package mirror
 
 import (
-	"bytes"
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
-	"io"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -16,7 +12,6 @@ import (
 	"sync"
 
 	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kmsg"
 	"golang.org/x/sync/errgroup"
 
 	"github.com/chronik-stream/chronik/integration/fleet"
@@ -30,9 +25,9 @@ const (
 
 var (
 	kafkas = map[string]func() (*kafka, error){
-		newest: sync.OnceValues(func() (*kafka, error) { return startKafka(newest, (*kafka).startKRaft) }),
-		"3.9":  sync.OnceValues(func() (*kafka, error) { return startKafka("3.9", (*kafka).startKRaft) }),
-		"2.8":  sync.OnceValues(func() (*kafka, error) { return startKafka("2.8", (*kafka).startWithZooKeeper) }),
+		newest: sync.OnceValues(func() (*kafka, error) { return startKafka("kafka", newest, (*kafka).startKRaft) }),
+		"3.9":  sync.OnceValues(func() (*kafka, error) { return startKafka("kafka", "3.9", (*kafka).startKRaft) }),
+		"2.8":  sync.OnceValues(func() (*kafka, error) { return startKafka("kafka", "2.8", (*kafka).startWithZooKeeper) }),
 	}
 	jvmFlags = []string{"-Xmx384m", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn"}
 )
@@ -48,11 +43,12 @@ type kafka struct {
 type broker struct {
 	fleet.Spec
 	secure, proxied string
+	proxy           proxy
 	process         *fleet.Process
 	lives           int
 }
 
-func startKafka(version string, start func(*kafka, context.Context) error) (*kafka, error) {
+func startKafka(name, version string, start func(*kafka, context.Context) error) (*kafka, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), 2*timeout)
 	defer cancel()
 	k, count := &kafka{version: version}, 1
@@ -61,7 +57,7 @@ func startKafka(version string, start func(*kafka, context.Context) error) (*kaf
 	}
 	var addresses []string
 	for id := 1; id <= count; id++ {
-		b, err := newBroker(filepath.Join(workDir, fmt.Sprintf("kafka-%s-%d", version, id)), count)
+		b, err := newBroker(filepath.Join(workDir, fmt.Sprintf("%s-%s-%d", name, version, id)), count)
 		if err != nil {
 			return nil, err
 		}
@@ -109,7 +105,7 @@ func newBroker(dir string, replicas int) (*broker, error) {
 		"log.cleaner.backoff.ms=300", "log.cleaner.dedupe.buffer.size=4194304", "log.index.size.max.bytes=65536",
 		"log.retention.ms=-1", "message.max.bytes=3000000", // TestConfigsAndPartitionsFollow expects these
 	}
-	return b, errors.Join(keyError, certificateError, startProxy(b.proxied, behindProxy))
+	return b, errors.Join(keyError, certificateError, b.proxy.start(b.proxied, behindProxy))
 }
 
 // startKRaft gives two brokers a separate controller, so that either can be killed.
@@ -191,61 +187,4 @@ func (k *kafka) grant(ctx context.Context, acls ...*kadm.ACLBuilder) (failure er
 		}
 	}
 	return failure
-}
-
-// watch calls before for each request of a kind that contains some bytes. The proxy holds the request meanwhile.
-type watch struct {
-	key      kmsg.Key
-	contains []byte
-	before   func()
-}
-
-var watches sync.Map // its keys are *watch
-
-// startProxy forwards connections until the last test has ended.
-func startProxy(address, upstream string) error {
-	listener, err := net.Listen("tcp", address)
-	if err != nil {
-		return err
-	}
-	atExit(listener.Close)
-	go func() {
-		for {
-			client, err := listener.Accept()
-			if err != nil {
-				return
-			}
-			go forward(client, upstream)
-		}
-	}()
-	return nil
-}
-
-// forward returns when either side has closed its connection.
-func forward(client net.Conn, upstream string) {
-	defer client.Close()
-	server, err := net.Dial("tcp", upstream)
-	if err != nil {
-		return
-	}
-	defer server.Close()
-	go func() {
-		_, _ = io.Copy(client, server)
-		client.Close()
-	}()
-	for size := make([]byte, 4); err == nil; {
-		if _, err := io.ReadFull(client, size); err != nil {
-			return
-		}
-		request := make([]byte, binary.BigEndian.Uint32(size))
-		if _, err := io.ReadFull(client, request); err != nil {
-			return
-		}
-		for key := range watches.Range {
-			if w := key.(*watch); kmsg.Key(binary.BigEndian.Uint16(request)) == w.key && bytes.Contains(request, w.contains) {
-				w.before()
-			}
-		}
-		_, err = server.Write(slices.Concat(size, request))
-	}
 }
