@@ -391,6 +391,7 @@ func (b *Broker) initServices(background, requests context.Context) (err error) 
 	})
 	b.status = status.New(status.Options{
 		NodeID: b.nodeID, Meta: b.meta, Cluster: b.cluster, Host: b.host, Groups: b.groups, Txns: b.txns, Index: b.searching.IndexOf,
+		Logs: b.logs, Gatherer: b.options.Registry,
 		StartupWarnings: b.startupWarnings, StoreHealth: b.backups.Health, MaxGroups: func() int { return b.settings.Broker().MetricsMaxGroups }, Now: b.now, Registerer: b.options.Registry,
 	})
 	b.status.SetBounds(survey.Node{
@@ -428,7 +429,7 @@ func (b *Broker) startServices(background context.Context) (*errgroup.Group, err
 	work := new(errgroup.Group)
 	for _, run := range []func(context.Context) error{
 		b.cluster.Run, b.logs.Run, b.deadlines.Run, b.host.Run, b.owners.Run, b.txns.Run, b.searching.Run, b.api.Run, b.tenants.Run, b.quotas.Run, b.watchDisk, b.runTLS, b.audit.Run,
-		b.authn.Run, b.tier.Run, b.tierStore.Run,
+		b.authn.Run, b.tier.Run, b.tierStore.Run, b.status.Run,
 	} {
 		work.Go(func() error { return run(background) })
 	}

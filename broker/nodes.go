@@ -25,6 +25,7 @@ func (b *Broker) answerNodes() {
 	b.cluster.Register(cluster.MethodEnrol, onceOpen(func() cluster.Handler { return b.txns.ServeEnrol }))
 	b.cluster.Register(cluster.MethodMarkers, onceOpen(func() cluster.Handler { return b.txns.ServeMarkers }))
 	b.cluster.Register(cluster.MethodIncomplete, onceOpen(func() cluster.Handler { return b.status.PeerIncomplete }))
+	b.cluster.Register(cluster.MethodReport, onceOpen(func() cluster.Handler { return b.status.PeerReport }))
 	b.cluster.Register(cluster.MethodHolds, onceOpen(func() cluster.Handler { return b.status.PeerHolds }))
 	b.cluster.Register(cluster.MethodUsage, onceOpen(func() cluster.Handler { return b.tenants.ServeUsage }))
 	b.cluster.Register(cluster.MethodWants, onceOpen(func() cluster.Handler { return b.quotas.Wants }))

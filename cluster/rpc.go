@@ -49,6 +49,7 @@ const (
 	MethodTier       Method = 72 // whether a node sees the same object store; see package tier
 	MethodBatches    Method = 73 // committed batches, to repair a corrupt segment; see package hosting
 	MethodMirror     Method = 74 // the state of mirrored partitions, or a group's offsets to commit; see package mirror
+	MethodReport     Method = 75 // what a node finds wrong with itself; see package status
 )
 
 func (m Method) String() string {

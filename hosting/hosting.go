@@ -160,6 +160,9 @@ func (h *Host) All() []*Partition { return h.replicas.all() }
 // Complete reports whether every replica that this node should hold could be opened.
 func (h *Host) Complete() bool { return len(h.replicas.unserved()) == 0 }
 
+// Damaged lists the replicas that are corrupt or cannot be opened.
+func (h *Host) Damaged() []Key { return h.replicas.damaged() }
+
 // Lost lists the partitions of this node whose records no replica has any more.
 func (h *Host) Lost() []Loss { return h.losses.served() }
 

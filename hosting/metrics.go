@@ -18,7 +18,7 @@ func (h *Host) register(registerer prometheus.Registerer) {
 	factory.NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "chronik_broker_damaged_partitions",
 		Help: "Replicas on this node that are corrupt or cannot be opened. Above 0 for minutes: no other replica can replace them.",
-	}, func() float64 { return float64(h.replicas.damaged()) })
+	}, func() float64 { return float64(len(h.Damaged())) })
 	follows := func(of func(streams, partitions int) int) func() float64 {
 		return func() float64 { return float64(of(h.fetchers.count())) }
 	}

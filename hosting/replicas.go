@@ -1,6 +1,8 @@
 package hosting
 
 import (
+	"maps"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -130,17 +132,17 @@ func (s *replicaSet) unserved() []Key {
 	return list
 }
 
-// damaged counts the partitions that are not served, or served without some of their batches.
-func (s *replicaSet) damaged() int {
+// damaged lists the partitions that are not served, or served without some of their batches.
+func (s *replicaSet) damaged() []Key {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	n := len(s.failed)
+	list := slices.Collect(maps.Keys(s.failed))
 	for key, h := range s.byKey {
 		if s.failed[key] == nil && h.Replica.Log().Damaged() != nil {
-			n++
+			list = append(list, key)
 		}
 	}
-	return n
+	return list
 }
 
 // all returns the current replicas, in no particular order.

@@ -35,6 +35,20 @@ type Cluster struct {
 
 	// Settings that nodes were started without, or in which they differ.
 	StartupWarnings []string `json:"startup_warnings,omitempty"`
+
+	// Problems is the verdict on all of the above, and on the state of each node. It is nil from release 0.4 and earlier.
+	Problems []Problem `json:"problems"`
+}
+
+// Problem is something that needs an operator's attention. Its lists have at most MaxListed entries, and name a tenant's
+// topic or group as in acme/orders.
+type Problem struct {
+	Severity string   `json:"severity"` // error, which makes the cluster unhealthy, or warning
+	Summary  string   `json:"summary"`
+	Runbook  string   `json:"runbook,omitempty"` // a page in docs/runbooks; without one, the summary says what to do
+	Nodes    []int32  `json:"nodes,omitempty"`
+	Topics   []string `json:"topics,omitempty"`
+	Groups   []string `json:"groups,omitempty"`
 }
 
 // ClusterCounts are the full lengths of a Cluster's lists.

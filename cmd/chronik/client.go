@@ -57,7 +57,7 @@ func (f *clientFlags) connect(a *app, opts ...kgo.Opt) (*kgo.Client, error) {
 	}
 	opts = append([]kgo.Opt{
 		kgo.SeedBrokers(seeds...), kgo.ClientID("chronik-cli"),
-		kgo.RetryTimeout(f.Timeout), kgo.DialTimeout(min(f.Timeout, 5*time.Second)),
+		kgo.WithHooks(&a.cause), kgo.RetryTimeout(f.Timeout), kgo.DialTimeout(min(f.Timeout, 5*time.Second)),
 		kgo.AlwaysRetryEOF(), // a proxy such as Docker's accepts and closes connections for a stopped node; reach detects failed logins
 	}, opts...)
 	for i, way := range ways {

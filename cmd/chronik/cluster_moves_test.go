@@ -50,7 +50,9 @@ func TestCommandsSeeMovesInProgress(t *testing.T) {
 
 	waiting := make(chan result)
 	go func() { waiting <- try("", "cluster", "reassign", "t:0", "--replicas", "2", "--wait") }()
-	testutil.Eventually(t, 20*time.Second, "a move to cancel", func() bool { return strings.Contains(try("", "cluster", "reassign", "--cancel").stdout, "cancelled: 1") })
+	testutil.Eventually(t, 20*time.Second, "a move to cancel", func() bool {
+		return strings.Contains(try("", "cluster", "reassign", "--cancel").stdout, "cancelled: 1")
+	})
 	if r := <-waiting; r.code != 1 || !strings.Contains(r.stderr, "t:0 was cancelled") {
 		t.Errorf("waiting for a move that was cancelled: %+v", r)
 	}

@@ -127,6 +127,9 @@ func (c *consumeCmd) Run(a *app) error {
 		return err
 	}
 	a.note("--from", from.note)
+	for _, warning := range slices.Sorted(slices.Values(rest.missed)) {
+		a.note("warning", warning)
+	}
 	if a.given["from"] && len(rest.stood) > 0 {
 		a.note("warning", fmt.Sprintf("--from does not apply where group %s has an offset; `chronik group reset` moves it", c.Group))
 	}
@@ -176,12 +179,17 @@ func (c *consumeCmd) Run(a *app) error {
 // quiet is how long a bounded read waits without records before it checks whether any are left.
 const quiet = time.Second
 
+// gapCheck is the least time between two checks of why offsets were skipped.
+const gapCheck = 10 * time.Second
+
 func (c *consumeCmd) consume(
 	ctx context.Context, a *app, client *kgo.Client, out *bufio.Writer, rest *unread, mine *share,
 ) error {
 	printed := 0
 	last := map[int32]*kgo.Record{}   // the last printed and uncommitted record of each partition
 	heard, asked := time.Now(), false // asked: the leaders have answered in this silence
+	next, gaps, checked := map[int32]int64{}, map[int32]stretch{}, time.Time{}
+	defer c.warnOfDeleted(a, gaps)
 	for c.Follow || len(rest.left) > 0 {
 		fetches := c.poll(ctx, client)
 		if a.ctx.Err() != nil && c.Follow {
@@ -192,6 +200,8 @@ func (c *consumeCmd) consume(
 		switch err := fetches.Err(); {
 		case errors.Is(err, kerr.InconsistentGroupProtocol):
 			return fmt.Errorf("group %s is a share group, or its members use another protocol; read without --group: %w", c.Group, err)
+		case c.rejoinsAfter(err):
+			a.note("warning", fmt.Sprintf("joining group %s again: %v", c.Group, err))
 		case err != nil && !errors.Is(err, context.DeadlineExceeded):
 			return topicError(c.Topic, err)
 		}
@@ -200,6 +210,10 @@ func (c *consumeCmd) consume(
 			if !c.Follow && !rest.take(r) {
 				continue
 			}
+			if from, ok := next[r.Partition]; ok && r.Offset > from && gaps[r.Partition].end == 0 {
+				gaps[r.Partition] = stretch{from, r.Offset}
+			}
+			next[r.Partition] = r.Offset + 1
 			last[r.Partition], took = r, true
 			if r.Attrs.IsControl() {
 				continue
@@ -212,8 +226,14 @@ func (c *consumeCmd) consume(
 				return c.commit(a.ctx, client, out, last)
 			}
 		}
-		if err := c.commit(a.ctx, client, out, last); err != nil {
+		if err := c.commit(a.ctx, client, out, last); c.rejoinsAfter(err) {
+			a.note("warning", fmt.Sprintf("group %s may get the last records again, because their offsets were not committed: %v", c.Group, err))
+		} else if err != nil {
 			return err
+		}
+		if len(gaps) > 0 && time.Since(checked) > gapCheck {
+			c.warnOfDeleted(a, gaps)
+			checked = time.Now()
 		}
 		switch silence := time.Since(heard); {
 		case took || c.Follow:
@@ -227,6 +247,36 @@ func (c *consumeCmd) consume(
 		}
 	}
 	return nil
+}
+
+// rejoinsAfter reports whether --follow goes on after an error of its group. franz-go then joins the group again by itself.
+func (c *consumeCmd) rejoinsAfter(err error) bool {
+	lost := []error{kerr.UnknownMemberID, kerr.IllegalGeneration, kerr.RebalanceInProgress, kerr.FencedMemberEpoch, kerr.StaleMemberEpoch}
+	ofGroup := errors.As(err, new(*kgo.ErrGroupSession)) || errors.As(err, new(commitError))
+	return c.Follow && ofGroup && (isUnreachable(err) || slices.ContainsFunc(lost, func(e error) bool { return errors.Is(err, e) }))
+}
+
+// commitError tells a failed commit from a failed write of the output.
+type commitError struct{ error }
+
+func (e commitError) Unwrap() error { return e.error }
+
+// warnOfDeleted warns of the gaps in the offsets that retention has caused, and forgets all. Compaction and aborted
+// transactions leave gaps too, but not below the start of a partition.
+func (c *consumeCmd) warnOfDeleted(a *app, gaps map[int32]stretch) {
+	if len(gaps) == 0 {
+		return
+	}
+	_ = c.admin(a, func(ctx context.Context, adm *kadm.Client) error { // without the starts, there is nothing to say
+		starts, err := adm.ListStartOffsets(ctx, c.Topic)
+		for p, gap := range gaps {
+			if end := min(offsetOf(starts, c.Topic, p), gap.end); end > gap.next {
+				a.note("warning", fmt.Sprintf("offsets %d to %d of %s:%d were deleted before this command read them", gap.next, end-1, c.Topic, p))
+			}
+		}
+		return err
+	})
+	clear(gaps)
 }
 
 func (c *consumeCmd) poll(ctx context.Context, client *kgo.Client) kgo.Fetches {
@@ -244,8 +294,10 @@ func (c *consumeCmd) giveUp(a *app, rest *unread, mine *share) error {
 	if len(rest.left) == 0 || mine.hasNoneOf(maps.Keys(rest.left)) {
 		return nil
 	}
-	return fmt.Errorf("topic %s was not read to its end: %w", c.Topic, cmp.Or(err, fmt.Errorf("no record arrived for %v. Try a longer --timeout", c.Timeout)))
+	return fmt.Errorf("topic %s was not read to its end: %w", c.Topic, cmp.Or(err, fmt.Errorf("%w for %v. Try a longer --timeout", errNoRecords, c.Timeout)))
 }
+
+var errNoRecords = errors.New("no record arrived")
 
 // dropEmpty uses its own client, because the consumer's long-polling fetches would delay its requests.
 func (c *consumeCmd) dropEmpty(a *app, rest *unread) error {
@@ -259,7 +311,10 @@ func (c *consumeCmd) commit(ctx context.Context, client *kgo.Client, out *bufio.
 	}
 	err := client.CommitRecords(ctx, slices.Collect(maps.Values(last))...)
 	clear(last)
-	return err
+	if err != nil {
+		return commitError{err}
+	}
+	return nil
 }
 
 func (c *consumeCmd) print(a *app, out *bufio.Writer, r *kgo.Record) error {

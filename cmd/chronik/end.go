@@ -101,7 +101,7 @@ func (a *app) runClient(parsed *kong.Context) error {
 	out := &checkedWriter{Writer: a.stdout}
 	a.stdout = out
 	if err := parsed.Run(a); err != nil {
-		return err
+		return a.cause.explain(err)
 	}
 	return out.failure()
 }

@@ -170,6 +170,7 @@ type groupPosition struct {
 	Offset    int64  `json:"offset"` // -1: none committed
 	End       int64  `json:"end_offset"`
 	Lag       int64  `json:"lag"`
+	Missed    int64  `json:"missed,omitempty"` // deleted before the group read them; not a part of the lag
 	Member    string `json:"member,omitempty"`
 	Host      string `json:"host,omitempty"`
 }
@@ -208,6 +209,10 @@ func (c *groupDescribeCmd) Run(a *app) error {
 				p.End = -1
 				a.note("warning", fmt.Sprintf("the end and the lag of %s:%d are unknown: %v", a.inline(l.Topic), l.Partition, l.Err))
 			}
+			p.Missed = lag.Missed(l.Commit.At, l.Start.Offset)
+			if p.Missed > 0 {
+				a.note("warning", missedText(c.Name, l.Topic, l.Partition, l.Commit.At, l.Start.Offset))
+			}
 			if l.Member != nil {
 				p.Member, p.Host = l.Member.MemberID, l.Member.ClientHost
 			}
@@ -219,6 +224,12 @@ func (c *groupDescribeCmd) Run(a *app) error {
 		}
 		return c.print(ctx, a, client, groupSummary{kind, group.State, group.Protocol, len(group.Members)}, positions, t)
 	})
+}
+
+// missedText describes the offsets [from, start), which a group has not read.
+func missedText(group, topic string, partition int32, from, start int64) string {
+	return fmt.Sprintf("%s of %s:%d (offsets %d to %d) were deleted before group %s read them",
+		counted(int(start-from), "record"), topic, partition, from, start-1, escape(group, ""))
 }
 
 type groupSummary struct {

@@ -84,7 +84,7 @@ func TestGroupCommandsCoverShareGroups(t *testing.T) {
 	}
 	worker.Close()
 	prints(`\njobs +0 +0 +4 +4 +4 +0\n`, "group describe q")
-	prints(`Warning: +dead letters that share groups have not written yet: 4`, "status")
+	prints(`Warning: +dead letters .*\nRunbook: .*ChronikDeadLettersOwed`, "status")
 	fails(t, 1, "dead letters that are not written yet", with("group reset q --all-topics --to 0")...)
 	fails(t, 1, "dead letters that are not written yet", with("group delete q")...)
 	fails(t, 1, "is a share group", with("consume jobs --group q --timeout 1s")...)

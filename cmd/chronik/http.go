@@ -7,9 +7,10 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"slices"
 	"strings"
 	"time"
+
+	"github.com/chronik-stream/chronik/httpapi"
 )
 
 // httpFlags are the clientFlags that concern the HTTP port.
@@ -123,35 +124,10 @@ func (f *httpFlags) read(ctx context.Context, wait time.Duration, path string) (
 // unavailableError is the response of a node that is starting or stopping.
 type unavailableError struct{ error }
 
-// clusterState is what the command line needs of GET /v1/cluster.
+// clusterState is the response to GET /v1/cluster.
 type clusterState struct {
-	ClusterID  string        `json:"cluster_id"`
-	Node       int32         `json:"node"` // the node that responded
-	Controller int32         `json:"controller"`
-	Votes      *voteState    `json:"votes"` // nil from a node of an older release
-	Brokers    []brokerState `json:"brokers"`
-	Topics     int           `json:"topics"`
-	Partitions int           `json:"partitions"`
-	Counts     struct {
-		UnderReplicated int `json:"under_replicated"`
-		Offline         int `json:"offline"`
-		UnderMinISR     int `json:"under_min_isr"`
-		Reassignments   int `json:"reassignments"`
-		Incomplete      int `json:"incomplete"`
-	} `json:"counts"`
-	Incomplete []struct {
-		Topic             string
-		Partition, Broker int32
-	} `json:"incomplete"`
-
-	SingleReplicaTopics int      `json:"single_replica_topics"`
-	StoreProblems       []string `json:"store_problems"`
-	StoreWarnings       []string `json:"store_warnings"`
-	StartupWarnings     []string `json:"startup_warnings"`
-	MirrorTopics        int      `json:"mirror_topics"`
-	DeadLettersOwed     int64    `json:"dead_letters_owed"`
-
-	mirrorWarnings []string
+	httpapi.Cluster
+	Brokers []brokerState `json:"brokers"`
 }
 
 type brokerState struct {
@@ -180,49 +156,6 @@ func (s *clusterState) broker(id int32) (b brokerState, ok bool) {
 		}
 	}
 	return b, false
-}
-
-// troubles lists why a cluster is unhealthy. It is empty for a healthy cluster.
-func (s *clusterState) troubles() []string {
-	var list []string
-	add := func(n int, text string) {
-		if n > 0 {
-			list = append(list, fmt.Sprintf(text, n))
-		}
-	}
-	if trouble := s.Votes.trouble(s.Controller >= 0); trouble != "" {
-		list = append(list, trouble)
-	}
-	inactive := 0
-	for _, b := range s.Brokers {
-		if b.State != "active" {
-			inactive++
-		}
-	}
-	add(inactive, "brokers not active: %d")
-	add(s.Counts.Offline, "partitions without a leader: %d")
-	add(s.Counts.UnderMinISR, "partitions with too few replicas in sync for acks=all: %d")
-	add(s.Counts.UnderReplicated, "partitions with replicas out of sync: %d")
-	add(s.Counts.Incomplete, "partitions that lack records which no replica has: %d, listed in missing-records.json in a data directory")
-	if len(s.Incomplete) > 0 {
-		p := s.Incomplete[0]
-		list = append(list, fmt.Sprintf("one is %s:%d on node %d, so check that node's --data-dir and its mount", escape(p.Topic, ""), p.Partition, p.Broker))
-	}
-	return append(list, s.StoreProblems...)
-}
-
-// warnings lists risks that do not make a cluster unhealthy.
-func (s *clusterState) warnings() []string {
-	list := append([]string{}, s.Votes.warnings(s.Brokers)...)
-	if s.SingleReplicaTopics > 0 && len(s.Brokers) > 1 {
-		list = append(list, fmt.Sprintf("topics with a single replica: %d. They lose their records if one disk fails; add replicas with `chronik topic alter --replication-factor`",
-			s.SingleReplicaTopics))
-	}
-	if s.DeadLettersOwed > 0 {
-		list = append(list, fmt.Sprintf("dead letters that share groups have not written yet: %d. If this lasts, see `chronik group describe` and the leaders' logs",
-			s.DeadLettersOwed))
-	}
-	return append(list, slices.Concat(s.StartupWarnings, s.StoreWarnings, s.mirrorWarnings)...)
 }
 
 func (s *clusterState) table() *table {

@@ -83,6 +83,8 @@ type app struct {
 	given     map[string]bool // the flags on the command line
 	terminal  io.Writer       // stdout without escaping if it is a terminal, else nil
 	attended  bool            // stderr is a terminal
+
+	cause lastCause
 }
 
 func main() {

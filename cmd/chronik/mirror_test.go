@@ -94,7 +94,7 @@ func TestMirrorCommands(t *testing.T) {
 	prints(`"warnings": \[\s*"mirror topic orders`, "search", "orders", "--count", "--json")
 	fails(t, 1, "orders is in state source-file", "get", "orders", "key")
 	fails(t, 1, "1 problem", "mirror", "status", "--check")
-	prints(`Warning: +mirror topics with a problem: 1, such as orders`, "status")
+	prints(`Warning: +mirror topics that have stopped.*: orders`, "status")
 	ok(t, "", "status", "--check")
 	describeSource("bootstrap-server: " + source[1])
 	awaitMirrorStatus(t, "copying")

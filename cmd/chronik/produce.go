@@ -73,7 +73,7 @@ func (c *produceCmd) Run(a *app) error {
 	}
 	var batchBytes atomic.Int32 // the client asks for it with the first record
 	batchBytes.Store(defaultBatchBytes)
-	client, err := c.connect(a, append(options, kgo.ProducerBatchMaxBytesFn(func(string) int32 { return batchBytes.Load() }))...)
+	client, err := c.connect(a, append(options, kgo.WithLogger(&a.cause), kgo.ProducerBatchMaxBytesFn(func(string) int32 { return batchBytes.Load() }))...)
 	if err != nil {
 		return err
 	}

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -8,13 +9,14 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/chronik-stream/chronik/internal/mirror"
+	"github.com/chronik-stream/chronik/httpapi"
+	"github.com/chronik-stream/chronik/internal/health"
 )
 
 type statusCmd struct {
 	clientFlags
 	bothPorts
-	Check bool `help:"Exit with 1 unless the cluster is healthy: a controller, all brokers active, all replicas in sync, a quorum that can lose one voter, and working backups and tiered storage." env:"-"`
+	Check bool `help:"Exit with 1 if the cluster has a problem, such as a node that is down, a replica out of sync, a full disk or corrupt records. Warnings do not count." env:"-"`
 }
 
 // Run checks both ports, because a node that reports its state but serves no Kafka clients is unhealthy.
@@ -27,44 +29,31 @@ func (c *statusCmd) Run(a *app) error {
 	if err != nil {
 		return err
 	}
-	client, err := c.connect(a)
-	if err != nil {
-		return err
+	problems := state.problems()
+	client, unreachable := c.connect(a)
+	if unreachable == nil {
+		client.Close()
+	} else { // the other problems may explain it
+		problems = slices.Insert(problems, 0, httpapi.Problem{Severity: health.Error, Summary: "this command cannot use the Kafka port"})
 	}
-	client.Close()
-	if state.MirrorTopics > 0 && !c.Check { // a health check must not wait for the leaders of mirror topics
-		state.mirrorWarnings = c.mirrorWarnings(a)
+	if err := c.print(a, &state, raft, problems); err != nil || unreachable != nil {
+		return cmp.Or(unreachable, err)
 	}
-	troubles := state.troubles()
-	if err := c.print(a, &state, raft, troubles); err != nil {
-		return err
-	}
-	if c.Check && len(troubles) > 0 {
-		return errors.New(strings.Join(troubles, "; "))
+	if troubles := summaries(problems, health.Error); c.Check && len(troubles) > 0 {
+		return errors.New(escape(strings.Join(troubles, "; "), ""))
 	}
 	return nil
 }
 
-// mirrorWarnings is empty if the request fails, as it does for all but super users.
-func (c *statusCmd) mirrorWarnings(a *app) []string {
-	var status mirror.Status
-	if err := c.get(a.ctx, c.Timeout, "/v1/mirrors", &status); err != nil {
-		return nil
-	}
-	troubled := slices.DeleteFunc(status.Topics, func(t mirror.Topic) bool { return len(mirrorProblems(t)) == 0 })
-	if len(troubled) == 0 {
-		return nil
-	}
-	return []string{fmt.Sprintf("mirror topics with a problem: %d, such as %s; see `chronik mirror status`", len(troubled), escape(troubled[0].Name, ""))}
-}
-
-func (c *statusCmd) print(a *app, s *clusterState, raft json.RawMessage, troubles []string) error {
+func (c *statusCmd) print(a *app, s *clusterState, raft json.RawMessage, problems []httpapi.Problem) error {
+	troubles := summaries(problems, health.Error)
 	if a.json {
 		return a.printJSON(map[string]any{
 			"cluster": s.ClusterID, "controller": s.Controller, "brokers": s.Brokers, "topics": s.Topics, "partitions": s.Partitions,
 			"offline_partitions": s.Counts.Offline, "under_replicated_partitions": s.Counts.UnderReplicated,
 			"under_min_isr_partitions": s.Counts.UnderMinISR, "reassignments": s.Counts.Reassignments,
-			"healthy": len(troubles) == 0, "troubles": append([]string{}, troubles...), "warnings": s.warnings(), "votes": s.Votes, "raft": raft,
+			"healthy": len(troubles) == 0, "troubles": troubles, "warnings": summaries(problems, health.Warning), "problems": problems,
+			"votes": s.Votes, "raft": raft,
 		})
 	}
 	var log struct {
@@ -82,50 +71,44 @@ func (c *statusCmd) print(a *app, s *clusterState, raft json.RawMessage, trouble
 	}
 	fmt.Fprintf(a.stdout, "Cluster:     %s\nController:  %s\nTopics:      %d\nPartitions:  %d, %d without a leader, %d under-replicated, %d under min.insync.replicas, %d moving\nMetadata:    %s in term %d, %d of %d applied\nVoters:      %s\n\n",
 		s.ClusterID, controller, s.Topics, s.Partitions, s.Counts.Offline, s.Counts.UnderReplicated, s.Counts.UnderMinISR, s.Counts.Reassignments,
-		log.State, log.Term, log.Applied, log.Commit, s.Votes)
-	for _, problem := range s.StoreProblems {
-		fmt.Fprintf(a.stdout, "Problem:     %s\n\n", escape(problem, ""))
-	}
-	for _, warning := range s.warnings() {
-		fmt.Fprintf(a.stdout, "Warning:     %s\n\n", warning)
+		log.State, log.Term, log.Applied, log.Commit, votersLine(s.Votes))
+	for _, p := range problems {
+		label := "Warning:"
+		if p.Severity == health.Error {
+			label = "Problem:"
+		}
+		fmt.Fprintf(a.stdout, "%s     %s\n", label, escape(p.Summary, ""))
+		if p.Runbook != "" {
+			fmt.Fprintf(a.stdout, "Runbook:     docs/runbooks/%s.md\n", p.Runbook)
+		}
+		fmt.Fprintln(a.stdout)
 	}
 	return a.printTable(s.table())
 }
 
-// voteState lists the voters of the metadata log.
-type voteState struct {
-	Up      []int32 `json:"up"`
-	Away    []int32 `json:"away"`
-	Waiting []int32 `json:"waiting"`
-	Wanted  int     `json:"wanted"`
-	Safe    bool    `json:"safe"`
-
-	CriticalRacks []string `json:"critical_racks,omitempty"`
+// problems returns the node's verdict. A node of release 0.4 has none, so the same rules are applied to what it does report.
+func (s *clusterState) problems() []httpapi.Problem {
+	if s.Problems != nil {
+		return s.Problems
+	}
+	cluster := s.Cluster
+	for _, b := range s.Brokers {
+		cluster.Brokers = append(cluster.Brokers, httpapi.Broker{ID: b.ID, State: b.State, Rack: b.Rack})
+	}
+	return health.Assess(&cluster, health.Nodes{Older: []int32{s.Node}})
 }
 
-// warnings do not fail a health check, so that they do not block a rolling restart, which may be the fix for them.
-func (v *voteState) warnings(brokers []brokerState) (list []string) {
-	if v == nil {
-		return nil
-	}
-	racks := map[string]bool{}
-	for _, b := range brokers {
-		racks[b.Rack] = true
-	}
-	remedy := "The controller moves the votes once all nodes are up and run this release"
-	if len(racks) < 3 {
-		remedy = "Add a node in a third rack"
-	}
-	for _, rack := range v.CriticalRacks {
-		list = append(list, fmt.Sprintf("rack %q has half of the voters or more, so its loss stops the cluster. %s", rack, remedy))
-	}
-	if voters := len(v.Up) + len(v.Away); voters > 0 && voters%2 == 0 {
-		list = append(list, fmt.Sprintf("%d voters survive no more failures than %d. The controller adds or removes a vote once all nodes are up", voters, voters-1))
+func summaries(problems []httpapi.Problem, severity string) []string {
+	list := []string{}
+	for _, p := range problems {
+		if p.Severity == severity {
+			list = append(list, p.Summary)
+		}
 	}
 	return list
 }
 
-func (v *voteState) String() string {
+func votersLine(v *httpapi.Votes) string {
 	if v == nil {
 		return "not known to this node"
 	}
@@ -138,28 +121,6 @@ func (v *voteState) String() string {
 	}
 	if len(v.Waiting) > 0 {
 		text += "; without a vote: " + nodeList(v.Waiting)
-	}
-	return text
-}
-
-// trouble says why the next loss of a node could leave the cluster without a controller, or why it has none. It is
-// empty if all is well.
-func (v *voteState) trouble(controller bool) string {
-	switch {
-	case !controller && v == nil:
-		return "there is no controller: too few nodes are up"
-	case !controller:
-		return fmt.Sprintf("there is no controller: most of the voters (nodes %s) must be up, each with the data directory that it had; if those are lost, see `chronik cluster recover --help`",
-			nodeList(append(append([]int32{}, v.Up...), v.Away...)))
-	case v == nil || v.Safe:
-		return ""
-	}
-	text := fmt.Sprintf("only %d of %d voters are up, stop no other node", len(v.Up), v.Wanted)
-	if len(v.Away) > 0 {
-		text += fmt.Sprintf(": the vote of node %s is not cast (down, removed, or back on another directory)", nodeList(v.Away))
-	}
-	if len(v.Waiting) > 0 {
-		text += fmt.Sprintf(": node %s gets its vote when it has caught up, within seconds", nodeList(v.Waiting))
 	}
 	return text
 }

@@ -11,6 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/chronik-stream/chronik/internal/lag"
 )
 
 // unread is the range that a bounded read of a topic still has to cover.
@@ -25,6 +27,7 @@ type unread struct {
 	left        map[int32]stretch             // by partition; none is empty
 	ends        map[int32]int64               // the end offsets when the read began
 	stood       map[int32]kadm.OffsetResponse // the group's committed offsets when the read began
+	missed      []string                      // a warning for each partition whose start has passed the group's offset
 }
 
 // stretch is the offset range [next, end).
@@ -67,6 +70,9 @@ func (u *unread) begin(ctx context.Context, adm *kadm.Client, only int32, from p
 		next := max(firsts[u.topic][p].Offset, from.offset)
 		if c, ok := u.stood[p]; ok && starts[u.topic][p].Offset <= c.At && c.At <= end.Offset {
 			next = c.At
+		}
+		if c, ok := u.stood[p]; ok && lag.Missed(c.At, starts[u.topic][p].Offset) > 0 {
+			u.missed = append(u.missed, missedText(u.group, u.topic, p, c.At, starts[u.topic][p].Offset))
 		}
 		u.left[p], u.ends[p] = stretch{end: end.Offset}, end.Offset
 		u.advance(p, next)

@@ -14,6 +14,7 @@ import (
 	"github.com/chronik-stream/chronik/hosting"
 	"github.com/chronik-stream/chronik/httpapi"
 	"github.com/chronik-stream/chronik/internal/config"
+	"github.com/chronik-stream/chronik/internal/health"
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
@@ -69,7 +70,9 @@ func (s *Node) Cluster() httpapi.Cluster {
 	for broker := range img.Brokers() {
 		v.out.Brokers = append(v.out.Brokers, *v.brokers[broker.ID])
 	}
-	var asking sync.WaitGroup // both wait for other nodes
+	var asking sync.WaitGroup // all wait for other nodes
+	var nodes health.Nodes
+	asking.Go(func() { nodes = s.allReports() })
 	if s.store != nil {
 		asking.Go(func() { v.out.StoreProblems, v.out.StoreWarnings = s.store() })
 	}
@@ -83,6 +86,7 @@ func (s *Node) Cluster() httpapi.Cluster {
 	if len(v.out.Lag) > httpapi.MaxListed {
 		v.out.Lag, v.out.Truncated = v.out.Lag[:httpapi.MaxListed], true
 	}
+	v.out.Problems = health.Assess(&v.out, nodes)
 	return v.out
 }
 

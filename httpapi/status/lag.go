@@ -37,6 +37,8 @@ var (
 		"Records behind a group's committed offsets in the partitions that this node leads: sum over the nodes. Without a topic: all beyond metrics.max.groups.", lagLabels, nil)
 	lagSeconds = prometheus.NewDesc("chronik_group_lag_seconds",
 		"Age of the oldest record behind a group's committed offsets in the partitions that this node leads: take the largest of the nodes. Rising: its consumers are too slow, or gone.", lagLabels, nil)
+	missedRecords = prometheus.NewDesc("chronik_group_missed_records",
+		"Records that were deleted before a group read them, in the partitions that this node leads, until the group commits past them. Absent while there are none.", lagLabels, nil)
 )
 
 type lagKey struct{ tenant, group, topic string }
@@ -45,6 +47,7 @@ type lagKey struct{ tenant, group, topic string }
 type topicLag struct {
 	lagKey
 	records int64
+	missed  int64
 	unknown bool // in some partition
 	unread  []stretch
 }
@@ -59,6 +62,7 @@ type stretch struct {
 func (lagMetrics) Describe(out chan<- *prometheus.Desc) {
 	out <- lagRecords
 	out <- lagSeconds
+	out <- missedRecords
 }
 
 // Collect implements prometheus.Collector.
@@ -75,6 +79,9 @@ func (m lagMetrics) Collect(out chan<- prometheus.Metric) {
 			continue
 		}
 		out <- prometheus.MustNewConstMetric(lagRecords, prometheus.GaugeValue, float64(l.records), l.tenant, l.group, l.topic)
+		if l.missed > 0 {
+			out <- prometheus.MustNewConstMetric(missedRecords, prometheus.GaugeValue, float64(l.missed), l.tenant, l.group, l.topic)
+		}
 		if age, known := m.age(l.unread, began); known {
 			out <- prometheus.MustNewConstMetric(lagSeconds, prometheus.GaugeValue, age.Seconds(), l.tenant, l.group, l.topic)
 		}
@@ -111,7 +118,7 @@ func (m lagMetrics) largestFirst(img *raftmeta.Image) []*topicLag {
 	}
 	maps.DeleteFunc(lags, func(_ lagKey, l *topicLag) bool { return l.unknown })
 	return slices.SortedFunc(maps.Values(lags), func(a, b *topicLag) int {
-		return cmp.Or(cmp.Compare(b.records, a.records), cmp.Compare(a.tenant, b.tenant), cmp.Compare(a.group, b.group), cmp.Compare(a.topic, b.topic))
+		return cmp.Or(cmp.Compare(b.records+b.missed, a.records+a.missed), cmp.Compare(a.tenant, b.tenant), cmp.Compare(a.group, b.group), cmp.Compare(a.topic, b.topic))
 	})
 }
 
@@ -124,6 +131,7 @@ func (l *topicLag) add(p *hosting.Partition, at lag.Position) {
 		return
 	}
 	l.records += records
+	l.missed += lag.Missed(at.Offset, has.Start)
 	if from < has.LastStable {
 		l.unread = append(l.unread, stretch{p, from, has.LastStable})
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/chronik-stream/chronik/httpapi"
 	"github.com/chronik-stream/chronik/internal/fanout"
 	"github.com/chronik-stream/chronik/internal/lag"
+	"github.com/chronik-stream/chronik/partition/log"
 	"github.com/chronik-stream/chronik/raftmeta"
 	"github.com/chronik-stream/chronik/txn"
 )
@@ -33,6 +34,10 @@ type Options struct {
 	Registerer  prometheus.Registerer
 
 	StartupWarnings func() []string // of the whole cluster; may be nil
+
+	// The node's own disk and metrics, in which it looks for problems. Run needs Logs.
+	Logs     *log.Dir
+	Gatherer prometheus.Gatherer
 }
 
 // Node reports the status of a node as one tenant sees it. It implements httpapi.Source.
@@ -49,6 +54,8 @@ type Node struct {
 	store   func() (problems, warnings []string)
 	startup func() []string
 
+	inspector *inspector
+
 	askBounds func(ctx context.Context, tenant string, topics []string) lag.Bounds // nil until SetBounds
 }
 
@@ -56,6 +63,7 @@ type Node struct {
 func New(o Options) *Node {
 	s := &Node{nodeID: o.NodeID, meta: o.Meta, cluster: o.Cluster, host: o.Host, groups: o.Groups, txns: o.Txns, now: o.Now, index: o.Index, store: o.StoreHealth}
 	s.startup = o.StartupWarnings
+	s.inspector = &inspector{logs: o.Logs, metrics: o.Gatherer}
 	o.Registerer.MustRegister(partitionMetrics{o.NodeID, o.Meta}, lagMetrics{s, o.MaxGroups})
 	return s
 }

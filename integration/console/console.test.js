@@ -636,7 +636,7 @@ browserTest("a partition without a leader is reported wherever records are missi
   await indexed("fragile", 2);
   process.kill(nodes[2].pid, "SIGKILL");
   await page.goto("cluster");
-  await see(page, "1 partition offline");
+  await see(page, "partitions without a leader: 1");
   await press(page, "Runbook");
   await see(page, "Resolution");
   for (const path of ["search?topic=fragile", "topics/fragile"]) {

@@ -20,6 +20,14 @@ const NotCommitted = -1
 // without a committed offset all do.
 func Records(committed, start, end int64) int64 { return max(end-max(committed, start), 0) }
 
+// Missed returns how many offsets were deleted from a partition that begins at start, before a group had read them.
+func Missed(committed, start int64) int64 {
+	if committed < 0 {
+		return 0
+	}
+	return max(start-committed, 0)
+}
+
 // Unknown is the lag of a share group in a partition for which no leader has applied share.auto.offset.reset yet. It
 // makes a total unknown too.
 const Unknown = -1

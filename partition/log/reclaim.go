@@ -58,7 +58,7 @@ func (d *Dir) reclaim(ctx context.Context) error {
 		}
 		switch err := l.trimFirstSegment(ctx); {
 		case errors.Is(err, ErrDiskFull):
-			stuck = fmt.Sprintf("%s: %v", l.id, err)
+			stuck = fmt.Sprintf("retention of %s: %v", l.id, err)
 		case err != nil && !errors.Is(err, ErrClosed) && !errors.Is(err, errHeld) && ctx.Err() == nil:
 			errs = append(errs, fmt.Errorf("retention of %s: %w", l.id, err))
 		}

@@ -92,10 +92,11 @@ var components = map[string]component{
 		partition partition/core partition/log raftmeta wire wire/record internal/lag internal/fanout internal/survey`},
 	"searching": {5, `internal/storage/tier internal/schemas/serde auth rights hosting httpapi httpapi/search
 		index index/dsl index/exec index/follow index/schema settings raftmeta internal/schemas/schemaid internal/savedsearch`},
-	"httpapi":        {5, ""},
-	"httpapi/status": {5, "httpapi hosting groups txn cluster raftmeta internal/lag internal/fanout"},
-	"httpapi/search": {5, "httpapi index index/chunk index/dsl index/exec index/follow index/schema internal/savedsearch"},
-	"httpapi/ingest": {5, "admin auth rights httpapi index/dsl index/schema settings raftmeta wire/record"},
+	"httpapi":         {5, ""},
+	"internal/health": {5, "httpapi"},
+	"httpapi/status":  {5, "internal/health partition/log httpapi hosting groups txn cluster raftmeta internal/lag internal/fanout"},
+	"httpapi/search":  {5, "httpapi index index/chunk index/dsl index/exec index/follow index/schema internal/savedsearch"},
+	"httpapi/ingest":  {5, "admin auth rights httpapi index/dsl index/schema settings raftmeta wire/record"},
 	"httpapi/registry": {5, `auth rights httpapi settings raftmeta
 		internal/schemas internal/schemas/schemaid internal/schemas/serde internal/schemas/confluent`},
 	"httpapi/console": {5, `internal/lag auth authn rights httpapi httpapi/search hosting cluster settings raftmeta wire/record docs
@@ -108,7 +109,7 @@ var components = map[string]component{
 		internal/mirror internal/schemas internal/schemas/schemaid internal/fanout internal/survey
 		internal/storage/tier internal/storage/backup internal/storage/objstore internal/storage/owner admin`},
 
-	"cmd": {top, `auth broker internal/lag internal/mirror internal/placement partition/log wire/record internal/storage/backup internal/storage/objstore
+	"cmd": {top, `httpapi internal/health auth broker internal/lag internal/mirror internal/placement partition/log wire/record internal/storage/backup internal/storage/objstore
 		internal/schemas/schemaid internal/schemas/serde internal/schemas/confluent`},
 	"internal/testkit":    {top, "internal/storage/objstore"},
 	"partition/sim":       {top, "partition/core raftmeta"},

@@ -119,6 +119,7 @@ export interface Cluster {
   store_problems?: string[];
   store_warnings?: string[];
   startup_warnings?: string[];
+  problems: Problem[];
 }
 
 export interface Raft {
@@ -283,6 +284,8 @@ export interface Broker {
   replicas: number;
   coordinators: number;
   needed: string;
+  outage?: string;
+  immovable: number;
   listeners?: Record<string, string>;
 }
 
@@ -322,6 +325,15 @@ export interface Incomplete {
   partition: number;
   broker: number;
   missing: string;
+}
+
+export interface Problem {
+  severity: string;
+  summary: string;
+  runbook?: string;
+  nodes?: number[];
+  topics?: string[];
+  groups?: string[];
 }
 
 export interface RaftServer {

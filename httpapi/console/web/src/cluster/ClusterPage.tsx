@@ -158,7 +158,7 @@ export function ClusterPage() {
           const cluster = withKnownStates(reported, state.error !== undefined);
           return (
             <>
-              <Problems cluster={cluster} transactions={transactions} />
+              <Problems cluster={cluster} outdated={state.error !== undefined} />
               <Stats
                 of={{
                   "Active brokers": `${cluster.brokers.filter((b) => b.state === "active").length} of ${cluster.brokers.length}`,

@@ -1,0 +1,125 @@
+package main
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"net"
+	"net/netip"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/chronik-stream/chronik/broker"
+	"github.com/chronik-stream/chronik/integration/fleet"
+	"github.com/chronik-stream/chronik/internal/health"
+	"github.com/chronik-stream/chronik/internal/testkit/testutil"
+	"github.com/chronik-stream/chronik/internal/vfs"
+)
+
+func TestFailureNamesTheAdvertisedAddress(t *testing.T) {
+	advertised, err := fleet.FreeAddress("127.0.0.1")
+	testutil.Must(t, err)
+	flags, _ := nodeOn(t, t.TempDir(), func(o *broker.Options) { o.AdvertisePort = int(netip.MustParseAddrPort(advertised).Port()) })
+	for _, args := range [][]string{{"produce", "t"}, {"consume", "t"}, {"topic", "create", "u"}} {
+		if r := command(t, "a\n", append(append(args, "--timeout", "1s"), flags...)...); r.code != 1 || !strings.Contains(r.stderr, advertised) {
+			t.Errorf("%v: %+v", args, r)
+		}
+	}
+}
+
+func TestFullDiskIsNamed(t *testing.T) {
+	disk := vfs.NewMem()
+	flags, _ := nodeOn(t, t.TempDir(), func(o *broker.Options) { o.FS = disk })
+	with := func(args ...string) []string { return append(args, flags...) }
+	ok(t, "a\n", with("produce", "t")...)
+	usage, err := disk.Usage("/")
+	testutil.Must(t, err)
+	disk.SetCapacity(usage.Total - usage.Free)
+	defer disk.SetCapacity(1 << 40)
+	testutil.Eventually(t, 10*time.Second, "status to fail", func() bool {
+		r := command(t, "", with("status", "--check")...)
+		return r.code == 1 && strings.Contains(r.stdout, "the disk is full on node 1") && strings.Contains(r.stdout, "ChronikDiskFull")
+	})
+	if r := command(t, "b\n", with("produce", "t", "--timeout", "1s")...); r.code != 1 || !strings.Contains(r.stderr, "disk may be full") {
+		t.Errorf("produce: %+v", r)
+	}
+}
+
+func TestStatusOfAnEarlierRelease(t *testing.T) {
+	var state clusterState
+	testutil.Must(t, json.Unmarshal([]byte(`{"node":1,"controller":1,"brokers":[{"id":1,"state":"active"},{"id":2,"state":"fenced"}]}`), &state))
+	troubles, warnings := summaries(state.problems(), health.Error), summaries(state.problems(), health.Warning)
+	if len(troubles) != 1 || !strings.Contains(troubles[0], "node 2") || len(warnings) != 1 || !strings.Contains(warnings[0], "earlier release") {
+		t.Errorf("%q, %q", troubles, warnings)
+	}
+}
+
+func TestMissedRecordsAreShown(t *testing.T) {
+	flags, _ := nodeOn(t, t.TempDir(), func(o *broker.Options) { o.Config = map[string]string{"group.initial.rebalance.delay.ms": "0"} })
+	with := func(args ...string) []string { return append(args, flags...) }
+	ok(t, strings.Repeat("a\n", 10), with("produce", "t")...)
+	ok(t, "", with("group", "reset", "billing", "--topic", "t", "--to", "2")...)
+	ok(t, "", with("topic", "delete-records", "t", "--before", "7")...)
+	if got := ok(t, "", with("status", "--check")...); !strings.Contains(got, "records of t were deleted before these groups read them: billing") {
+		t.Errorf("status: %s", got)
+	}
+	for _, args := range [][]string{{"group", "describe", "billing"}, {"consume", "t", "--group", "billing"}} {
+		if r := command(t, "", with(args...)...); r.code != 0 || !strings.Contains(r.stderr, "5 records of t:0 (offsets 2 to 6) were deleted") {
+			t.Errorf("%v: %+v", args, r)
+		}
+	}
+}
+
+// followedOutput is the output of a command that is still running.
+type followedOutput struct {
+	mu   sync.Mutex
+	text bytes.Buffer
+}
+
+func (o *followedOutput) Write(p []byte) (int, error) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return o.text.Write(p)
+}
+
+func (o *followedOutput) await(t *testing.T, text string) {
+	t.Helper()
+	testutil.Eventually(t, time.Minute, text, func() bool {
+		o.mu.Lock()
+		defer o.mu.Unlock()
+		return strings.Contains(o.text.String(), text)
+	})
+}
+
+func TestGroupFollowerSurvivesARestart(t *testing.T) {
+	address, err := fleet.FreeAddress("127.0.0.1")
+	testutil.Must(t, err)
+	dir := t.TempDir()
+	start := func() func() {
+		_, stop := nodeOn(t, dir, func(o *broker.Options) {
+			testutil.Must(t, o.Kafka.Close())
+			o.Kafka, err = net.Listen("tcp", address)
+			testutil.Must(t, err)
+			o.Config = map[string]string{"group.initial.rebalance.delay.ms": "0"}
+		})
+		return stop
+	}
+	stop := start()
+	ok(t, "first\n", "produce", "t", "-b", address)
+	var out followedOutput
+	var following sync.WaitGroup
+	ctx, cancel := context.WithCancel(t.Context())
+	defer following.Wait()
+	defer cancel()
+	following.Go(func() {
+		run(ctx, []string{"consume", "t", "-g", "archive", "-f", "-b", address, "--timeout", "1s"}, strings.NewReader(""), &out, &out)
+	})
+	out.await(t, "first")
+	stop()
+	out.await(t, "joining group archive again")
+	start()
+	ok(t, "second\n", "produce", "t", "-b", address)
+	out.await(t, "second")
+}

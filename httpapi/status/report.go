@@ -1,0 +1,149 @@
+package status
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"path"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/chronik-stream/chronik/cluster"
+	"github.com/chronik-stream/chronik/internal/fanout"
+	"github.com/chronik-stream/chronik/internal/health"
+	"github.com/chronik-stream/chronik/internal/uuid"
+	"github.com/chronik-stream/chronik/partition/log"
+)
+
+const (
+	// reportWait is how long a node may take for its report before it counts as a problem.
+	reportWait = 3 * time.Second
+	fencedWait = 300 * time.Millisecond
+)
+
+// inspector holds what a node needs for its health.Report, apart from the state of its services.
+type inspector struct {
+	logs    *log.Dir
+	metrics prometheus.Gatherer
+
+	gathering sync.Mutex // guards the fields below; held while the metrics are gathered
+	gathered  health.Report
+	validTo   time.Time
+
+	mu    sync.Mutex // guards trend
+	trend health.DiskTrend
+}
+
+// Run samples the free disk space until ctx ends.
+func (s *Node) Run(ctx context.Context) error {
+	tick := time.NewTicker(health.TrendInterval)
+	defer tick.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-tick.C:
+		}
+		if usage, err := s.inspector.logs.Usage(); err == nil { // the logs report an error
+			s.inspector.mu.Lock()
+			s.inspector.trend.Add(time.Now(), usage.Free)
+			s.inspector.mu.Unlock()
+		}
+	}
+}
+
+// fromMetrics reuses a result for ten times as long as it took, so that clients who poll the status of a large cluster take
+// a tenth of a core at most.
+func (in *inspector) fromMetrics() health.Report {
+	in.gathering.Lock()
+	defer in.gathering.Unlock()
+	if began := time.Now(); !began.Before(in.validTo) {
+		families, _ := in.metrics.Gather() // after an error, it still returns the other metrics
+		in.gathered = health.FromMetrics(families)
+		in.validTo = time.Now().Add(10 * time.Since(began))
+	}
+	return maps.Clone(in.gathered)
+}
+
+func (in *inspector) addDisk(report health.Report) {
+	if full, stuck := in.logs.Full(); full {
+		report[health.DiskFull] = health.Finding{Detail: stuck}
+		return
+	}
+	usage, err := in.logs.Usage()
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	if left, soon := in.trend.FullIn(usage.Free, usage.Total); soon && err == nil {
+		report[health.DiskFillsUp] = health.Finding{Detail: fmt.Sprint("at this rate it is full in ", left.Round(time.Second))}
+	}
+}
+
+// report returns what is wrong with this node.
+func (s *Node) report() health.Report {
+	if s.inspector.logs == nil || s.inspector.metrics == nil {
+		return nil
+	}
+	report, img := s.inspector.fromMetrics(), s.meta.Image()
+	add := func(kind health.Kind, topic uuid.ID) {
+		if t, ok := img.TopicByID(topic); ok {
+			report.Add(kind, path.Join(t.Tenant, t.Name), "")
+		}
+	}
+	s.inspector.addDisk(report)
+	if s.cluster.OutOfTouch() {
+		report[health.OutOfTouch] = health.Finding{}
+	}
+	if err := s.inspector.logs.Failed(); err != nil {
+		report[health.DirectoryFailed] = health.Finding{Detail: err.Error()}
+		return report // all of its replicas count as damaged
+	}
+	for _, key := range s.host.Damaged() {
+		add(health.Damaged, key.Topic)
+	}
+	for _, hold := range s.txns.Holds() {
+		if hold.Hanging {
+			add(health.Hanging, hold.Partition.TopicID)
+		}
+	}
+	return report
+}
+
+// PeerReport answers cluster.MethodReport.
+func (s *Node) PeerReport(context.Context, []byte) ([]byte, error) { return json.Marshal(s.report()) }
+
+// allReports asks all nodes. It asks the fenced ones too, because a node whose directory has failed is fenced and knows why.
+// But it does not wait long for them, and their silence is no news.
+func (s *Node) allReports() health.Nodes {
+	peers := s.peers(cluster.MethodReport)
+	active, all := peers.Others(), []int32{}
+	for b := range s.meta.Image().Brokers() {
+		all = append(all, b.ID)
+	}
+	ask := func(ctx context.Context, broker int32) (health.Report, error) {
+		if broker == s.nodeID {
+			return s.report(), nil
+		}
+		wait := reportWait
+		if !slices.Contains(active, broker) {
+			wait = fencedWait
+		}
+		ctx, cancel := context.WithTimeout(ctx, wait)
+		defer cancel()
+		return fanout.JSON[health.Report](ctx, peers.Send, broker, nil)
+	}
+	nodes := health.Nodes{Reports: map[int32]health.Report{}}
+	failed := fanout.Ask(context.Background(), all, ask, func(broker int32, r health.Report) { nodes.Reports[broker] = r })
+	for _, broker := range active {
+		if errors.Is(failed[broker], cluster.ErrUnknownMethod) {
+			nodes.Older = append(nodes.Older, broker)
+		} else if failed[broker] != nil {
+			nodes.Silent = append(nodes.Silent, broker)
+		}
+	}
+	return nodes
+}

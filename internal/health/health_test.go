@@ -1,0 +1,102 @@
+package health
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/promauto"
+
+	"github.com/chronik-stream/chronik/deploy/observe"
+	"github.com/chronik-stream/chronik/httpapi"
+)
+
+func TestEveryAlertHasAProblem(t *testing.T) {
+	one := []httpapi.ClusterPartition{{Topic: "t"}}
+	worst := httpapi.Cluster{
+		Controller: -1, Offline: one, UnderMinISR: one, UnderReplicated: one, Incomplete: []httpapi.Incomplete{{Topic: "t"}},
+		Counts: httpapi.ClusterCounts{Offline: 1, UnderMinISR: 1, UnderReplicated: 1, Incomplete: 1},
+	}
+	for _, known := range storeRunbooks {
+		worst.StoreProblems = append(worst.StoreProblems, known.phrase)
+	}
+	report := Report{}
+	for _, k := range kinds {
+		report.Add(k.kind, "t", "g")
+	}
+	problems := Assess(&worst, Nodes{Reports: map[int32]Report{1: report}, Silent: []int32{2}})
+	for _, alert := range observe.Alerts {
+		matches := func(p httpapi.Problem) bool {
+			return p.Runbook == alert.Name && (p.Severity == Error || alert.Severity != "page")
+		}
+		if !slices.ContainsFunc(problems, matches) {
+			t.Errorf("no problem matches the alert %s (%s)", alert.Name, alert.Severity)
+		}
+	}
+	for _, p := range problems {
+		if p.Runbook != "" && !slices.ContainsFunc(observe.Alerts, func(a observe.Alert) bool { return a.Name == p.Runbook }) {
+			t.Errorf("there is no runbook %s", p.Runbook)
+		}
+	}
+}
+
+func TestProblemsNameWhatTheyAffect(t *testing.T) {
+	registry := prometheus.NewRegistry()
+	lag := promauto.With(registry).NewGaugeVec(prometheus.GaugeOpts{Name: "chronik_group_lag_seconds"}, []string{"tenant", "group", "topic"})
+	lag.WithLabelValues("acme", "slow", "orders").Set(61)
+	lag.WithLabelValues("", "fast", "bills").Set(59)
+	families, err := registry.Gather()
+	if err != nil {
+		t.Fatal(err)
+	}
+	cluster := httpapi.Cluster{
+		Counts:          httpapi.ClusterCounts{UnderReplicated: 1},
+		UnderReplicated: []httpapi.ClusterPartition{{Topic: "bills", Partition: 4, Replicas: []int32{1, 2}, ISR: []int32{1}}},
+		StartupWarnings: []string{"100% odd"},
+	}
+	var got []string
+	for _, p := range Assess(&cluster, Nodes{Reports: map[int32]Report{1: FromMetrics(families), 2: {DiskFull: {}}, 4: {DiskFull: {}}}, Silent: []int32{3}}) {
+		got = append(got, p.Severity+": "+p.Summary)
+	}
+	want := []string{
+		"error: no response from node 3, so this list may be incomplete",
+		"error: partitions with replicas out of sync: 1 (bills:4)",
+		"error: the disk is full on nodes 2, 4, so no records are accepted there",
+		"warning: groups that are more than a minute behind in acme/orders: acme/slow",
+		"warning: 100% odd",
+	}
+	if !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+	if healthy := Assess(&httpapi.Cluster{}, Nodes{}); healthy == nil || len(healthy) > 0 {
+		t.Errorf("a healthy cluster has %v", healthy)
+	}
+}
+
+func TestDiskTrend(t *testing.T) {
+	const total = 100 << 30
+	for _, c := range []struct {
+		observed, lasts time.Duration
+		freePercent     int64
+		soon            bool
+	}{
+		{2 * time.Hour, 3 * time.Hour, 30, true},
+		{2 * time.Hour, 5 * time.Hour, 30, false},
+		{2 * time.Hour, 3 * time.Hour, 45, false},
+		{2 * time.Hour, -3 * time.Hour, 30, false},
+		{10 * time.Minute, 230 * time.Minute, 30, true},
+		{time.Minute, time.Hour, 30, false},
+		{time.Minute, 10 * time.Minute, 30, true},
+		{10 * time.Second, time.Minute, 30, false},
+	} {
+		var trend DiskTrend
+		free := total / 100 * c.freePercent
+		for ago := c.observed; ago >= 0; ago -= TrendInterval {
+			trend.Add(time.Unix(0, 0).Add(-ago), free+int64(float64(free)*ago.Seconds()/c.lasts.Seconds()))
+		}
+		if left, soon := trend.FullIn(free, total); soon != c.soon || soon && left.Round(time.Minute) != c.lasts {
+			t.Errorf("%+v: full in %v, soon: %v", c, left, soon)
+		}
+	}
+}
