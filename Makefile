@@ -206,7 +206,7 @@ corruption: # Corrupt each region of each kind of file on one of three nodes; th
 
 drills: clients # Make the fault of each alert, see it fire in Prometheus, follow its runbook, see it end (needs root)
 	@hash curl jq openssl unshare
-	$(TEST) -count=1 -v -timeout 30m -parallel 2 -exec 'unshare --mount' ./integration/drills
+	$(TEST) -count=1 -v -timeout 45m -parallel 2 -exec 'unshare --mount' ./integration/drills
 
 exactly-once: clients # Transactions of all stock clients in every setting; Kafka Streams and Kafka Connect, killed while they work
 	$(TEST) -count=1 -v -timeout 20m -run '^Test(Transaction|ExactlyOnce)' ./integration

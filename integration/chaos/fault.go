@@ -41,7 +41,9 @@ type Fault struct {
 	bites func(ctx context.Context) error
 	// latency is how long the cluster is configured to tolerate the fault without any effect. It is usually 0.
 	latency time.Duration
-	heal    func(ctx context.Context) error
+	// requires returns an error if a promise is broken while the fault lasts. May be nil.
+	requires func(ctx context.Context) error
+	heal     func(ctx context.Context) error
 	// proves is like bites, but is called after the cluster has recovered, because some effects show only then. May be
 	// nil.
 	proves func(ctx context.Context) error

@@ -11,7 +11,6 @@ import (
 	"slices"
 	"strings"
 	"syscall"
-	"time"
 
 	"github.com/chronik-stream/chronik/integration/fleet"
 )
@@ -26,7 +25,7 @@ func diskFaults() []FaultKind {
 }
 
 // fullDisk fills the small file system completely. The node may keep running without appending, or exit if it cannot
-// write its metadata. In that case it is restarted when there is space.
+// write its metadata. In that case it is restarted when there is space. Every partition must accept writes meanwhile.
 func fullDisk(_ context.Context, w *World, _ *rand.Rand) (*Fault, error) {
 	if w.SmallDisk.Node == 0 {
 		return nil, errors.New("no node has a small file system")
@@ -42,7 +41,7 @@ func fullDisk(_ context.Context, w *World, _ *rand.Rand) (*Fault, error) {
 			}
 			return w.outOfISR(ctx, n.ID)
 		},
-		latency: 10 * time.Second, // replica.lag.time.max.ms
+		requires: w.AwaitProgress,
 		heal: func(ctx context.Context) error {
 			if err := os.Remove(filler); err != nil {
 				return err

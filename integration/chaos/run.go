@@ -186,8 +186,15 @@ func (r *run) cycle(ctx context.Context, s Step) (bit bool, err error) {
 		return false, fmt.Errorf("apply: %w", err)
 	}
 	noEffect := r.hold(ctx, f, s.Hold)
+	var broken error
+	if f.requires != nil {
+		broken = f.requires(ctx)
+	}
 	if err := f.heal(ctx); err != nil {
 		return false, fmt.Errorf("heal: %w", err)
+	}
+	if broken != nil {
+		return false, fmt.Errorf("during the fault: %w", broken)
 	}
 	healed := time.Now()
 	if err := w.AwaitWhole(ctx); err != nil {

@@ -23,6 +23,7 @@ type drill struct {
 func TestDrills(t *testing.T) {
 	testutil.SkipUnlessFull(t, "drills")
 	buggy := buildWithBug(t) // build now, or the compiler would starve other drills
+	t.Run("operations", drillOperations)
 	for name, d := range drills {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -33,8 +34,13 @@ func TestDrills(t *testing.T) {
 			}
 			s := startSite(t, broker, d.diskBytes)
 			s.prometheus.awaitSilence(t, name)
+			s.awaitVerdict(name, none)
 			d.fault(s)
-			s.read(s.prometheus.awaitFiring(t, name))
+			fired := s.prometheus.awaitFiring(t, name)
+			s.read(fired)
+			s.awaitVerdict(name, func(matching []problem) bool {
+				return hasError(matching) || len(matching) > 0 && fired.Labels["severity"] != "page"
+			})
 			if out := s.run(check...); !regexp.MustCompile(d.shows).MatchString(out) {
 				t.Errorf("the runbook does not show %q:\n%s", d.shows, out)
 			}
@@ -44,6 +50,7 @@ func TestDrills(t *testing.T) {
 			}
 			s.run(fix...)
 			s.prometheus.awaitSilence(t, name)
+			s.awaitVerdict(name, none)
 			s.awaitWell()
 		})
 	}

@@ -86,7 +86,7 @@ func turnReadOnly(s *site) {
 
 // fillTo produces until only a given part of the victim's disk is free, and then continues at a rate.
 func (s *site) fillTo(free float64, perSecond int) {
-	s.create("3", "-c segment.bytes=2MB")
+	s.create("3", "")
 	s.vars["SIZE"] = "20MB"
 	for {
 		var disk syscall.Statfs_t

@@ -34,15 +34,19 @@ type site struct {
 
 const year = 365 * 24 * time.Hour
 
-// startSite gives the victim a disk of the given size, unless that is 0.
+// startSite gives the victim a disk of the given size, unless that is 0. Such a site has the default intervals of retention.
 func startSite(t *testing.T, broker string, diskBytes int64) *site {
 	s := &site{t: t, dir: t.TempDir(), vars: map[string]string{}}
 	s.certificate("CERT", "KEY", year)
+	settings := []string{"group.initial.rebalance.delay.ms=0"}
+	if diskBytes == 0 {
+		settings = append(settings, fmt.Sprint("log.retention.check.interval.ms=", 300_000/faster), fmt.Sprint("log.segment.delete.delay.ms=", 60_000/faster))
+	}
 	var err error
 	s.Fleet, err = fleet.New(fleet.Options{
 		Binary: broker, Dir: s.dir,
 		Flags:    []string{"--tls-cert", s.vars["CERT"], "--tls-key", s.vars["KEY"], "--object-store", s.store(), "--mirror-sources", s.dir},
-		Settings: []string{fmt.Sprint("log.retention.check.interval.ms=", 300_000/faster), fmt.Sprint("log.segment.delete.delay.ms=", 60_000/faster), "group.initial.rebalance.delay.ms=0"},
+		Settings: settings,
 	})
 	must(t, err)
 	s.victim = s.Node(3)

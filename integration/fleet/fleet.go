@@ -16,6 +16,8 @@ type Options struct {
 	Binary string // the broker
 	Dir    string // for data and logs; the caller removes it
 	Nodes  int    // default 3
+	// Founders is how many nodes form the cluster. The caller starts the others afterward. Default: all.
+	Founders int
 	// Settings are broker configs of every node, each "key=value".
 	Settings []string
 	// Flags are further arguments of every node.

@@ -1,6 +1,7 @@
 package fleet
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -78,7 +79,7 @@ func (n *Node) spec() *Spec {
 	o := n.fleet.options
 	flags := []string{"--node-id", strconv.Itoa(int(n.ID)), "--peer-advertise", n.peerAdvertise, "--rack", fmt.Sprintf("rack-%d", n.ID)}
 	if len(n.fleet.nodes) > 1 {
-		flags = append(flags, "--join", n.fleet.gossip(), "--bootstrap-expect", strconv.Itoa(len(n.fleet.nodes)))
+		flags = append(flags, "--join", n.fleet.gossip(), "--bootstrap-expect", strconv.Itoa(cmp.Or(o.Founders, len(n.fleet.nodes))))
 	}
 	flags = append(flags, o.Flags...)
 	if n.flags != nil {
