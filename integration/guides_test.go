@@ -48,7 +48,7 @@ var guides = map[string]guide{
 		setup: oneNode,
 		before: map[string]string{
 			"--replication-factor": "node 2; node 3; eventually brokers 3",
-			"--delete min.insync":  `echo lamp:59 | chronik produce prices --key-separator :; healthy`,
+			"topic delete-records": `echo lamp:59 | chronik produce prices --key-separator :; healthy`,
 		},
 		check: `chronik topic list | grep -E '^prices +1 +3$'`,
 	},

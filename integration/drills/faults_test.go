@@ -45,7 +45,7 @@ var drills = map[string]drill{
 	"ChronikCompactionOverdue":    {fault: holdCompaction, shows: `(?s)forgotten.*overdue_seconds [1-9]`, byHand: func(s *site) { s.run("chronik txn abort forgotten --yes") }},
 	"ChronikMirrorUnhealthy":      {fault: killSource, shows: `events, all partitions: unreachable`, byHand: func(s *site) { must(s.t, s.source.Start(s.bounded())) }},
 	"ChronikCertificateEnds":      {fault: shortCertificate, shows: `will expire`},
-	"ChronikHandlerBug":           {buggy: true, fault: meetBug, shows: `panics_total\{listener="PLAINTEXT"\} [1-9]`},
+	"ChronikHandlerBug":           {buggy: true, fault: meetBug, shows: `panics_total\{listener="PLAINTEXT"\} [1-9]`, byHand: (*site).restart},
 }
 
 // replica is the victim's directory of the topic.
