@@ -29,6 +29,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/fanout"
 	"github.com/chronik-stream/chronik/internal/httpport"
 	"github.com/chronik-stream/chronik/internal/limits/budget"
+	"github.com/chronik-stream/chronik/internal/limits/lograte"
 	"github.com/chronik-stream/chronik/internal/loglevel"
 	"github.com/chronik-stream/chronik/internal/mirror"
 	"github.com/chronik-stream/chronik/internal/placement"
@@ -209,7 +210,7 @@ type Broker struct {
 	certificates []*tlsport.Port // of all ports
 	advertise    advertiseFile
 	peerTLS      peerTLS
-	noSubject    atomic.Int64    // when a client certificate without a subject was last logged, in seconds
+	noSubjectLog lograte.Gate    // for client certificates without a subject
 	principals   principal.Rules // for the certificates of clients
 	web          *httpport.Port  // serves the HTTP port and the local socket
 	local        net.Listener    // the socket in the data directory; nil if it cannot be created

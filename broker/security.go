@@ -9,6 +9,7 @@ import (
 	"net"
 	"path/filepath"
 	"sync"
+	"time"
 
 	"github.com/chronik-stream/chronik/cluster"
 	"github.com/chronik-stream/chronik/httpapi/console"
@@ -187,9 +188,9 @@ func (b *Broker) meet(ctx context.Context, p *clientPort, nc net.Conn) (secured 
 		return nil, peer, err
 	}
 	if who == "" && lacksSubject(&shown) {
-		if now, last := b.now().Unix(), b.noSubject.Load(); now-last >= 60 && b.noSubject.CompareAndSwap(last, now) {
+		if suppressed, ok := b.noSubjectLog.Allow(b.now(), time.Minute); ok {
 			b.logger.Warn("a client certificate has no subject, so it does not authenticate the client; "+
-				"issue one with a subject such as CN=alice, or use SASL", "listener", p.name, "remote", nc.RemoteAddr())
+				"issue one with a subject such as CN=alice, or use SASL", "listener", p.name, "remote", nc.RemoteAddr(), "suppressed", suppressed)
 		}
 	}
 	peer, err = b.api.Receive(terms, who)

@@ -15,6 +15,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/chronik-stream/chronik/internal/limits/lograte"
 	"github.com/chronik-stream/chronik/internal/uuid"
 )
 
@@ -41,7 +42,7 @@ type Peers struct {
 	locate    func(identity) (address string, ok bool) // looks a node up in gossip; may be nil
 	security  atomic.Pointer[tls.Config]               // nil is plain TCP
 	mixed     atomic.Bool                              // plaintext is allowed beside TLS
-	warned    atomic.Int64                             // when a peer's TLS was last logged, in seconds
+	noTLSLog  lograte.Gate                             // during a migration, every connection first tries TLS
 	connect   func(ctx context.Context, network, address string) (net.Conn, error)
 	logger    *slog.Logger
 	clusterID atomic.Pointer[uuid.ID]     // zero before the node has one
@@ -127,8 +128,10 @@ func (p *Peers) greet(accepted net.Conn) {
 	}
 	p.greeting.remove(accepted)
 	if err != nil {
-		if !errors.Is(err, errNoPeerTLS) || p.mayWarnOfTLS() {
+		if !errors.Is(err, errNoPeerTLS) {
 			p.logger.Warn("rejected a peer connection", "remote", conn.RemoteAddr(), "err", err)
+		} else if suppressed, ok := p.noTLSLog.Allow(time.Now(), time.Minute); ok {
+			p.logger.Warn("rejected a peer connection", "remote", conn.RemoteAddr(), "err", err, "suppressed", suppressed)
 		}
 		_ = conn.Close()
 		return

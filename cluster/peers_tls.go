@@ -8,7 +8,6 @@ import (
 	"io"
 	"net"
 	"syscall"
-	"time"
 
 	"github.com/chronik-stream/chronik/internal/security/tlsport"
 )
@@ -102,10 +101,4 @@ func (p *Peers) openTLS(ctx context.Context, address string) (net.Conn, error) {
 		return nil, fmt.Errorf("peer %s: %w", address, err)
 	}
 	return secured, nil
-}
-
-// mayWarnOfTLS limits warnings to one a minute, because during a migration every connection first tries TLS.
-func (p *Peers) mayWarnOfTLS() bool {
-	now, last := time.Now().Unix(), p.warned.Load()
-	return now-last >= 60 && p.warned.CompareAndSwap(last, now)
 }

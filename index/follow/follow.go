@@ -33,6 +33,7 @@ import (
 	"github.com/chronik-stream/chronik/index/chunk"
 	"github.com/chronik-stream/chronik/index/schema"
 	"github.com/chronik-stream/chronik/internal/limits/budget"
+	"github.com/chronik-stream/chronik/internal/limits/lograte"
 	"github.com/chronik-stream/chronik/internal/schemas/serde"
 	"github.com/chronik-stream/chronik/internal/storage/tier"
 	"github.com/chronik-stream/chronik/internal/uuid"
@@ -120,7 +121,7 @@ type Keeper struct {
 	serials atomic.Int64  // the last Shard.serial
 	sending chan struct{} // held while sending a piece of a chunk to another node
 
-	leftOutAt time.Time // used only by takeTurns; see leaveOut
+	leftOutLog lograte.Gate
 
 	mu     sync.Mutex // guards the fields below
 	shards map[ID]*Shard

@@ -287,10 +287,9 @@ func (s *Shard) note(err error) {
 func (s *Shard) leaveOut(reason string, offset int64, records int, err error) {
 	k := s.keeper
 	k.metrics.skipped.WithLabelValues(reason).Add(float64(records))
-	if now := k.opt.Now(); now.Sub(k.leftOutAt) >= leaveOutLog {
-		k.leftOutAt = now
+	if suppressed, ok := k.leftOutLog.Allow(k.opt.Now(), leaveOutLog); ok {
 		k.opt.Logger.Warn("records left out of the index",
-			"partition", s.name(), "offset", offset, "records", records, "reason", reason, "err", err)
+			"partition", s.name(), "offset", offset, "records", records, "reason", reason, "err", err, "suppressed", suppressed)
 	}
 }
 

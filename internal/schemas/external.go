@@ -11,6 +11,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/chronik-stream/chronik/internal/deadline"
+	"github.com/chronik-stream/chronik/internal/limits/lograte"
 	"github.com/chronik-stream/chronik/internal/schemas/confluent"
 	"github.com/chronik-stream/chronik/internal/schemas/schemaid"
 	"github.com/chronik-stream/chronik/internal/schemas/serde"
@@ -27,7 +28,8 @@ type external struct {
 	failed   *cache[schemaid.Ref] // the errors of the Refs whose last lookup failed
 	failures prometheus.Counter
 
-	sentAt, warnedAt time.Time // used only by the goroutine
+	sentAt       time.Time // used only by the goroutine
+	rejectionLog lograte.Gate
 
 	mu      sync.Mutex // guards the fields below
 	pending map[schemaid.Ref]*lookup
@@ -214,11 +216,10 @@ func (x *external) fetch(ref schemaid.Ref) (serde.Entry, error) {
 func (x *external) rejected(ref schemaid.Ref, err error) serde.Entry {
 	status := confluent.Rejection(err)
 	x.failures.Inc()
-	if time.Since(x.warnedAt) > missingFor {
-		x.warnedAt = time.Now()
+	if suppressed, ok := x.rejectionLog.Allow(time.Now(), missingFor); ok {
 		x.o.Logger.Warn("the external schema registry rejected a lookup, so records are indexed undecoded; "+
 			"check schema.registry.basic.auth.user.info and its permissions",
-			"url", x.o.Config.URL, "schema", ref.String(), "status", status, "err", fmt.Sprintf("%.300s", err))
+			"url", x.o.Config.URL, "schema", ref.String(), "status", status, "err", fmt.Sprintf("%.300s", err), "suppressed", suppressed)
 	}
 	return serde.Entry{Err: fmt.Errorf("schema.registry.url responded with %d %s", status, http.StatusText(status))}
 }

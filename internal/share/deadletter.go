@@ -10,6 +10,7 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/deadline"
+	"github.com/chronik-stream/chronik/internal/limits/lograte"
 	"github.com/chronik-stream/chronik/internal/storage/batches"
 	"github.com/chronik-stream/chronik/internal/storage/logread"
 	"github.com/chronik-stream/chronik/internal/storage/tier"
@@ -38,7 +39,7 @@ var causeMessages = map[raftmeta.DeadLetterCause]string{
 
 // writeDeadLetters runs until nothing is owed, or q is closed.
 func (q *queue) writeDeadLetters() {
-	var warned time.Time
+	var failureLog lograte.Gate
 	var reason string
 	for pause := retryPause; ; {
 		q.mu.Lock()
@@ -55,9 +56,9 @@ func (q *queue) writeDeadLetters() {
 			pause = retryPause
 			continue
 		}
-		if now := q.node.o.Now(); (now.Sub(warned) >= warnInterval || err.Error() != reason) && q.closed.Err() == nil {
-			warned, reason = now, err.Error()
-			q.warn("failed to write dead letters; will retry", "err", err)
+		if suppressed, due := failureLog.Allow(q.node.o.Now(), warnInterval); (due || err.Error() != reason) && q.closed.Err() == nil {
+			reason = err.Error()
+			q.warn("failed to write dead letters; will retry", "err", err, "suppressed", suppressed)
 		}
 		if deadline.Sleep(q.closed, pause) != nil {
 			return

@@ -12,6 +12,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/deadline"
 	"github.com/chronik-stream/chronik/internal/limits/budget"
+	"github.com/chronik-stream/chronik/internal/limits/lograte"
 	"github.com/chronik-stream/chronik/internal/storage/epochs"
 	"github.com/chronik-stream/chronik/partition"
 	"github.com/chronik-stream/chronik/raftmeta"
@@ -56,7 +57,9 @@ type queue struct {
 
 	diskFull bool // the last PutShare was rejected for lack of space, so no records are delivered
 
-	warnedFull, warnedLoss time.Time
+	fullLog    lograte.Gate
+	unlogged   counts // the losses since warnedLoss
+	warnedLoss time.Time
 }
 
 // A share-partition may always have freeRecords unfinished records. Each further one takes recordBytes of the budget.
@@ -120,6 +123,7 @@ func (q *queue) close() {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.markClosed()
+	q.warnOfLossesLocked()
 	q.memory.Release()
 	q.node.o.Deadlines.Stop(q.timer)
 	q.host.Replica.Forget(q)
@@ -147,15 +151,19 @@ func (q *queue) updateLocked() {
 	}
 }
 
-// warnOfLossesLocked logs the records that were finished without an accept or a dead letter, at most once a minute.
+// warnOfLossesLocked logs the records that were finished without an accept or a dead letter, at most once a minute. The sweep
+// calls it too, so the lines add up to all losses.
 func (q *queue) warnOfLossesLocked() {
-	if q.counts.expired+q.counts.discarded == 0 {
+	q.unlogged.expired += q.counts.expired
+	q.unlogged.discarded += q.counts.discarded
+	if q.unlogged == (counts{}) {
 		return
 	}
-	if now := q.node.o.Now(); now.Sub(q.warnedLoss) >= warnInterval {
-		q.warnedLoss = now
+	if now := q.node.o.Now(); now.Sub(q.warnedLoss) >= warnInterval || q.closed.Err() != nil {
 		q.warn("a share group has given up records: expired by retention, a deletion or compaction, or discarded without a dead letter topic",
-			"expired", q.counts.expired, "discarded", q.counts.discarded)
+			"expired", q.unlogged.expired, "discarded", q.unlogged.discarded)
+		q.warnedLoss = now
+		q.unlogged = counts{}
 	}
 }
 
@@ -375,9 +383,8 @@ func (q *queue) postpone(commit *Commit, cause error) {
 		q.pending.before = commit
 	}
 	q.diskFull = true
-	if now.Sub(q.warnedFull) >= warnInterval {
-		q.warnedFull = now
-		q.warn("a share group gets no records while its state cannot be stored", "err", cause)
+	if suppressed, ok := q.fullLog.Allow(now, warnInterval); ok {
+		q.warn("a share group gets no records while its state cannot be stored", "err", cause, "suppressed", suppressed)
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 
 	"github.com/chronik-stream/chronik/internal/limits/budget"
+	"github.com/chronik-stream/chronik/internal/limits/lograte"
 	"github.com/chronik-stream/chronik/internal/vfs"
 	"github.com/chronik-stream/chronik/wire/record"
 )
@@ -36,9 +37,10 @@ type space struct {
 
 	stuck atomic.Pointer[string] // see Dir.Full
 
-	files            tenantFiles
-	expectedFiles    atomic.Int64 // see space_inodes.go
-	nextPostponedLog atomic.Int64 // the Dir.elapsed from which a postponed roll is logged again
+	files           tenantFiles
+	expectedFiles   atomic.Int64 // see space_inodes.go
+	postponingUntil atomic.Int64 // a Dir.elapsed; see postponesRolls
+	postponedLog    lograte.Gate
 
 	preallocating sync.Mutex // held during I/O
 }

@@ -110,12 +110,12 @@ func (l *Log) rollIfInodesAllowLocked(h headroom, roll func() error) (rolled boo
 func (l *Log) reportPostponedRoll() {
 	d := l.dir
 	d.metrics.postponed.Inc()
-	now, due := int64(d.elapsed()), d.space.nextPostponedLog.Load()
-	if now >= due && d.space.nextPostponedLog.CompareAndSwap(due, now+int64(postponedLogInterval)) {
+	d.space.postponingUntil.Store(int64(d.elapsed() + postponedLogInterval))
+	if suppressed, ok := d.space.postponedLog.Allow(d.started.Add(d.elapsed()), postponedLogInterval); ok {
 		d.logger.Warn("too few free inodes are left for this tenant to roll a segment; delete data or add inodes",
-			"path", d.path, "tenant", l.id.Tenant, "log", l.id.String())
+			"path", d.path, "tenant", l.id.Tenant, "log", l.id.String(), "suppressed", suppressed)
 	}
 }
 
 // postponesRolls reports whether a roll was postponed within about the last minute.
-func (d *Dir) postponesRolls() bool { return int64(d.elapsed()) < d.space.nextPostponedLog.Load() }
+func (d *Dir) postponesRolls() bool { return int64(d.elapsed()) < d.space.postponingUntil.Load() }

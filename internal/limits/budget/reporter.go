@@ -2,11 +2,12 @@ package budget
 
 import (
 	"log/slog"
-	"sync"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promauto"
+
+	"github.com/chronik-stream/chronik/internal/limits/lograte"
 )
 
 // logInterval is the shortest time between two log lines about one resource.
@@ -19,9 +20,7 @@ type Reporter struct {
 	now        func() time.Time
 	logger     *slog.Logger
 	rejections prometheus.Counter
-
-	mu       sync.Mutex // guards loggedAt
-	loggedAt time.Time
+	logGate    lograte.Gate
 }
 
 // NewReporter registers the metrics of a resource. They call limit and used from any goroutine.
@@ -40,16 +39,9 @@ func (n *Node) NewReporter(resource string, limit, used func() int64) *Reporter 
 
 // Report counts a rejection, and logs it unless another one was logged recently.
 func (r *Reporter) Report(e *ExceededError) {
-	now := r.now()
-	r.mu.Lock()
-	due := r.loggedAt.IsZero() || now.Sub(r.loggedAt) >= logInterval
-	if due {
-		r.loggedAt = now
-	}
-	r.mu.Unlock()
 	r.rejections.Inc()
-	if due {
+	if suppressed, ok := r.logGate.Allow(r.now(), logInterval); ok {
 		r.logger.Warn("resource budget exceeded", "resource", r.resource, "tenant", e.Tenant,
-			"requested", e.Requested, "held", e.Held, "share", e.Share, "limit", e.Limit)
+			"requested", e.Requested, "held", e.Held, "share", e.Share, "limit", e.Limit, "suppressed", suppressed)
 	}
 }

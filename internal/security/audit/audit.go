@@ -16,6 +16,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promauto"
 
 	"github.com/chronik-stream/chronik/internal/limits/budget"
+	"github.com/chronik-stream/chronik/internal/limits/lograte"
 	"github.com/chronik-stream/chronik/internal/vfs"
 )
 
@@ -62,7 +63,7 @@ type Log struct {
 	// These fields belong to Run.
 	file       *os.File // nil if it could not be opened yet
 	torn       bool     // the file's last line is incomplete
-	complained time.Time
+	failureLog lograte.Gate
 }
 
 // New returns a node's audit log, after checking that the file is writable. Run opens the file.
@@ -181,9 +182,8 @@ func (l *Log) checkSpace(bytes int) error {
 }
 
 func (l *Log) complain(err error) {
-	if now := l.now(); now.Sub(l.complained) >= complainEvery {
-		l.complained = now
-		l.logger.Error("the audit log cannot be written: see chronik_audit_dropped_total", "path", l.path, "err", err)
+	if suppressed, ok := l.failureLog.Allow(l.now(), complainEvery); ok {
+		l.logger.Error("the audit log cannot be written: see chronik_audit_dropped_total", "path", l.path, "err", err, "suppressed", suppressed)
 	}
 }
 

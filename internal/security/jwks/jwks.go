@@ -6,6 +6,7 @@
 package jwks
 
 import (
+	"cmp"
 	"context"
 	"crypto/x509"
 	"errors"
@@ -22,6 +23,7 @@ import (
 	"github.com/go-jose/go-jose/v4"
 
 	"github.com/chronik-stream/chronik/internal/deadline"
+	"github.com/chronik-stream/chronik/internal/limits/lograte"
 	"github.com/chronik-stream/chronik/internal/textfile"
 )
 
@@ -145,18 +147,20 @@ func (s *Source) Run(ctx context.Context) {
 	if u, err := url.Parse(s.address); err == nil && u.Scheme == "file" {
 		pause = fileEvery
 	}
-	var warned time.Time
+	var failureLog *lograte.Gate // nil while the JWKS is readable
 	for {
 		err := s.refresh(ctx)
 		switch {
 		case ctx.Err() != nil:
 			return
-		case err != nil && time.Since(warned) >= time.Minute:
-			warned = time.Now()
-			s.logger.Warn("failed to read the JWKS; tokens are accepted only with keys read in the last 24 hours",
-				"address", s.shown(), "err", err)
-		case err == nil && !warned.IsZero():
-			warned = time.Time{}
+		case err != nil:
+			failureLog = cmp.Or(failureLog, new(lograte.Gate))
+			if suppressed, ok := failureLog.Allow(time.Now(), time.Minute); ok {
+				s.logger.Warn("failed to read the JWKS; tokens are accepted only with keys read in the last 24 hours",
+					"address", s.shown(), "err", err, "suppressed", suppressed)
+			}
+		case failureLog != nil:
+			failureLog = nil
 			s.logger.Info("the JWKS is readable again", "address", s.shown())
 		}
 		if deadline.Sleep(ctx, pause) != nil {

@@ -1,12 +1,12 @@
 package tier
 
 import (
-	"sync"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promauto"
 
+	"github.com/chronik-stream/chronik/internal/limits/lograte"
 	"github.com/chronik-stream/chronik/internal/storage/state"
 )
 
@@ -17,9 +17,7 @@ type metrics struct {
 	uploaded, downloaded     prometheus.Counter
 	waiting, stored, stalled prometheus.Gauge
 	failures                 *prometheus.CounterVec
-
-	mu       sync.Mutex // guards loggedAt
-	loggedAt map[string]time.Time
+	logGates                 map[string]*lograte.Gate // by operation
 }
 
 func newMetrics(n *Node) *metrics {
@@ -56,10 +54,11 @@ func newMetrics(n *Node) *metrics {
 		failures: with.NewCounterVec(prometheus.CounterOpts{
 			Name: "chronik_tier_failures_total", Help: "Failed operations of tiered storage. The node's log has the reason.",
 		}, []string{"operation"}),
-		loggedAt: map[string]time.Time{},
+		logGates: map[string]*lograte.Gate{},
 	}
 	for _, operation := range []string{"upload", "index", "read", "retention", "sweep"} {
 		m.failures.WithLabelValues(operation)
+		m.logGates[operation] = new(lograte.Gate)
 	}
 	return m
 }
@@ -68,17 +67,11 @@ func newMetrics(n *Node) *metrics {
 func (n *Node) report(operation, message, partition string, err error) {
 	m := n.metrics
 	m.failures.WithLabelValues(operation).Inc()
-	m.mu.Lock()
-	due := time.Since(m.loggedAt[operation]) >= logInterval
-	if due {
-		m.loggedAt[operation] = time.Now()
-	}
-	m.mu.Unlock()
-	switch {
+	switch suppressed, due := m.logGates[operation].Allow(time.Now(), logInterval); {
 	case due && partition != "":
-		n.o.Logger.Error(message, "log", partition, "err", err)
+		n.o.Logger.Error(message, "log", partition, "err", err, "suppressed", suppressed)
 	case due:
-		n.o.Logger.Error(message, "err", err)
+		n.o.Logger.Error(message, "err", err, "suppressed", suppressed)
 	}
 }
 
