@@ -69,9 +69,31 @@ func (c *consumerGroup) takeTarget(m *reader, believed int32) {
 	c.setState(m, next)
 }
 
-// assignShares is the assignor of share groups. It starts with assignUniformly. Each member that is left with nothing
-// then shares the partition that has the fewest members, preferably the one that it had.
+// maxSharedPairs limits the members times partitions of a group in which every member gets every partition. The metadata
+// stores each pair, and each fetch visits all partitions of its member.
+const maxSharedPairs = 8192
+
+// assignShares is the assignor of share groups. Every member gets every partition of its topics, so that no record waits for a
+// member that hangs or is slow while another one is idle.
 func assignShares(topics []wantedTopic, former [][]partition) [][]partition {
+	targets, pairs := make([][]partition, len(former)), 0
+	for _, t := range topics {
+		pairs += int(t.partitions) * len(t.subscribers)
+		if pairs > maxSharedPairs {
+			return spreadShares(topics, former)
+		}
+		for _, m := range t.subscribers {
+			for number := range t.partitions {
+				targets[m] = append(targets[m], partition{TopicID: t.id, Partition: number})
+			}
+		}
+	}
+	return targets
+}
+
+// spreadShares is for larger groups. It starts with assignUniformly. Each member that is left with nothing then shares the
+// partition that has the fewest members, preferably the one that it had.
+func spreadShares(topics []wantedTopic, former [][]partition) [][]partition {
 	targets := assignUniformly(topics, former)
 	subscribed := make([][]*wantedTopic, len(targets)) // only for the members that have nothing
 	for i := range topics {

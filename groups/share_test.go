@@ -88,14 +88,14 @@ func TestMembersSharePartitionsAcrossARestart(t *testing.T) {
 			}
 			return told
 		}
-		round(time.Second, 2) // one heartbeat each is enough, since no member waits for a revocation
+		round(time.Second, len(members)) // one heartbeat each is enough, since no member waits for a revocation
 		index := r.store.latest().Index()
-		if told := round(5*time.Second, 2); told != 0 {
+		if told := round(5*time.Second, len(members)); told != 0 {
 			t.Errorf("%d assignments were repeated", told)
 		}
 		r.halt()
 		r.start()
-		round(5*time.Second, 2)
+		round(5*time.Second, len(members))
 		if r.store.latest().Index() != index {
 			t.Error("a stable group has written to the store")
 		}
@@ -104,7 +104,10 @@ func TestMembersSharePartitionsAcrossARestart(t *testing.T) {
 		for _, m := range members {
 			wantErr(t, m.id, m.beat(), nil)
 		}
-		round(30*time.Second, 1) // the sessions of the others have ended
+		round(30*time.Second, len(members))
+		if g, _ := r.store.Group("", "g"); len(g.Consumer.Members) != len(members) {
+			t.Errorf("%d members are left after the sessions of the others have ended", len(g.Consumer.Members))
+		}
 	})
 }
 
@@ -118,7 +121,7 @@ func TestShareEpochs(t *testing.T) {
 		missed := *a
 		wantErr(t, "a", a.beat(), nil)
 		wantErr(t, "after a lost response", missed.beat(), nil)
-		if missed.epoch != a.epoch || len(missed.assigned) != testPartitions/2 {
+		if missed.epoch != a.epoch || len(missed.assigned) != testPartitions {
 			t.Errorf("after a lost response: %+v, want %+v", missed, a)
 		}
 		wantErr(t, "a later epoch", (&sharer{r: r, id: "a", epoch: 99}).beat(), kerr.FencedMemberEpoch)
@@ -197,6 +200,21 @@ func TestOnlyShareGroupsWithoutProgressExpire(t *testing.T) {
 	}, func(c *Config) { c.OffsetsRetention = time.Hour })
 }
 
+func TestEveryMemberGetsEveryPartitionUpToALimit(t *testing.T) {
+	const partitions = 64
+	for members, want := range map[int]int{1: partitions, maxSharedPairs / partitions: partitions, maxSharedPairs/partitions + 1: 1} {
+		topic := wantedTopic{partitions: partitions}
+		for m := range members {
+			topic.subscribers = append(topic.subscribers, m)
+		}
+		for m, target := range assignShares([]wantedTopic{topic}, make([][]partition, members)) {
+			if len(target) != want {
+				t.Fatalf("member %d of %d has %d partitions, want %d", m, members, len(target), want)
+			}
+		}
+	}
+}
+
 func TestShareAssignmentsCoverMembersAndPartitions(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		members := rapid.IntRange(1, 20).Draw(t, "members")
@@ -206,12 +224,13 @@ func TestShareAssignmentsCoverMembersAndPartitions(t *testing.T) {
 			slices.Sort(subscribers)
 			topics = append(topics, wantedTopic{uuid.ID{byte(i)}, rapid.Int32Range(1, 6).Draw(t, "partitions"), subscribers})
 		}
-		targets := assignShares(topics, make([][]partition, members))
+		assign := rapid.SampledFrom([]assignor{assignShares, spreadShares}).Draw(t, "assignor")
+		targets := assign(topics, make([][]partition, members))
 		for _, target := range targets {
 			slices.SortFunc(target, partition.Compare)
 		}
 		holders := map[partition]int{}
-		for m, target := range assignShares(topics, targets) {
+		for m, target := range assign(topics, targets) {
 			subscribes := func(w wantedTopic) bool { return slices.Contains(w.subscribers, m) }
 			if len(target) == 0 && slices.ContainsFunc(topics, subscribes) {
 				t.Fatalf("member %d has nothing", m)

@@ -34,9 +34,9 @@ func (a *API) shareFetch(r *wire.Request) {
 		return
 	}
 	want := share.Request{
-		MaxRecords: int64(req.MaxRecords), Exact: req.ShareAcquireMode == recordLimitMode,
-		MaxBytes: min(int(req.MaxBytes), a.settings.Broker().FetchMaxBytes),
-		Until:    r.Received.Add(wait), Interrupt: op.interrupt, Find: op.find, Lasting: lastsForShare,
+		MaxRecords: int64(req.MaxRecords),
+		MaxBytes:   min(int(req.MaxBytes), a.settings.Broker().FetchMaxBytes),
+		Until:      r.Received.Add(wait), Interrupt: op.interrupt, Find: op.find, Lasting: lastsForShare,
 	}
 	acquires, limits := req.ShareSessionEpoch != share.CloseEpoch && !req.IsRenewAck, a.limits(r)
 	if limits != nil {
@@ -77,7 +77,8 @@ func (op *shareOp) awaitQuota(limits *quota.Limits, until time.Time) bool {
 	return limits.Debt(raftmeta.ConsumerByteRate, time.Now()) == 0
 }
 
-// recordLimitMode is the value of share.acquire.mode with which max.poll.records is exact.
+// recordLimitMode is the last value of share.acquire.mode. Kafka exceeds max.poll.records in the other, to end at a batch's end.
+// Chronik never does, because the locks of the extra records would expire before a slow consumer gets to them.
 const recordLimitMode = 1
 
 // beginFetch updates the session, and applies the acknowledgments.

@@ -41,7 +41,6 @@ type allowance struct {
 	records int64
 	bytes   int
 	reads   int  // of the log; each run of adjacent batches takes one
-	exact   bool // see selection
 	empty   bool // it has no records yet, so it takes the next batch whatever its size
 }
 
@@ -170,7 +169,7 @@ func (q *queue) offer(c *config.ShareGroup, offsets partition.Offsets, left *all
 	if free := freeRecords - q.unfinished; room > max(free, 0) && q.memory.Grow(recordBytes*room) != nil {
 		room = free
 	}
-	sel := q.progress.offer(left.records, room, left.exact, rules, now)
+	sel := q.progress.offer(left.records, room, rules, now)
 	if sel.alone && !left.empty {
 		return selection{}
 	}

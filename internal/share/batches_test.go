@@ -24,7 +24,7 @@ func batchOf(t *testing.T, base, end int64, offsets ...int64) record.Batch {
 }
 
 func fresh(from, records int64) selection {
-	return selection{offered: []run{{first: from, end: math.MaxInt64}}, fresh: from, room: 1000, left: records, exact: true}
+	return selection{offered: []run{{first: from, end: math.MaxInt64}}, fresh: from, room: 1000, left: records}
 }
 
 // Whichever bit of a header flips, no offset is picked without its batch.

@@ -320,8 +320,8 @@ func (w *world) fetch(by *holder) {
 		due = due || !w.hidden(offset)
 	}
 
-	most, exact := 1+w.rng.Int64N(20), w.rng.IntN(2) == 0
-	sel := w.offer(most, w.bound-w.unfinished, exact, w.rules, w.now)
+	most := 1 + w.rng.Int64N(20)
+	sel := w.offer(most, w.bound-w.unfinished, w.rules, w.now)
 	for _, b := range w.batches {
 		switch from, ok := sel.wants(); {
 		case !ok || from >= b.end:
@@ -350,7 +350,7 @@ func (w *world) fetch(by *holder) {
 		}
 	}
 	w.check(due == (delivered > 0), "%d records were delivered, and any were due: %v", delivered, due)
-	w.check(!exact || delivered <= most, "%d records were delivered, with a limit of %d", delivered, most)
+	w.check(delivered <= most, "%d records were delivered, with a limit of %d", delivered, most)
 	w.check(lastAttempts == 0 || delivered == 1, "a last attempt came among %d records", delivered)
 	w.seen["delivered"] += int(delivered)
 	w.seen["alone"] += int(lastAttempts)

@@ -12,18 +12,17 @@ type selection struct {
 	fresh   int64 // the first offset that was never delivered
 	room    int64 // how many of those may be picked
 	left    int64 // how many more records the client wants
-	exact   bool  // left is a limit; otherwise the last batch may exceed it
 	// alone marks records that have failed often. No others may be in the same response.
 	alone  bool
 	picked []run
 }
 
-// offer begins a selection of about n records, of which room may be new.
+// offer begins a selection of at most n records, of which room may be new.
 //
 // One bad record can crash a consumer, which fails all the records that it holds. So from half the delivery limit on,
 // each attempt delivers half as many, and the last one a single record.
-func (p *progress) offer(n, room int64, exact bool, rules policy, now time.Time) selection {
-	sel := selection{fresh: p.next, room: room, left: n, exact: exact}
+func (p *progress) offer(n, room int64, rules policy, now time.Time) selection {
+	sel := selection{fresh: p.next, room: room, left: n}
 	half := (rules.deliveries + 1) / 2
 	for i := range p.spans {
 		s := &p.spans[i]
@@ -35,7 +34,7 @@ func (p *progress) offer(n, room int64, exact bool, rules policy, now time.Time)
 		}
 		sel.offered = append(sel.offered, run{first: s.first, end: s.end, failures: s.failures})
 		if s.failures >= half {
-			sel.exact, sel.alone = true, true
+			sel.alone = true
 			sel.left = max(min(n, s.size())>>(s.failures-half+1), 1)
 			if s.failures+1 >= rules.deliveries {
 				sel.left = 1
@@ -66,10 +65,7 @@ func (s *selection) skip(end int64) {
 func (s *selection) take(end int64) {
 	for len(s.offered) > 0 && s.offered[0].first < end {
 		r := s.offered[0]
-		n := min(r.end, end) - r.first
-		if s.exact {
-			n = min(n, s.left)
-		}
+		n := min(min(r.end, end)-r.first, s.left)
 		if r.first >= s.fresh {
 			n = min(n, s.room)
 			s.room -= n

@@ -211,8 +211,7 @@ func runsOf(acks []Ack, mayRenew, groupRenews bool) (runs []run, _ error) {
 
 // Request says what a fetch wants.
 type Request struct {
-	MaxRecords int64
-	Exact      bool // MaxRecords is a limit; otherwise the last batch may exceed it
+	MaxRecords int64 // a limit, also within a batch
 	MaxBytes   int
 	Until      time.Time       // the end of the wait for records
 	Interrupt  <-chan struct{} // ends that wait early
@@ -272,7 +271,7 @@ type fetch struct {
 // look goes through the partitions once. The fetch waits in each from before it looks there, so it misses no record.
 func (f *fetch) look(ctx context.Context) (found []Fetched) {
 	c, fenced := f.node.Config(f.group), f.node.o.MayBeFenced()
-	left := allowance{records: f.MaxRecords, bytes: f.MaxBytes, reads: maxReads, exact: f.Exact, empty: true}
+	left := allowance{records: f.MaxRecords, bytes: f.MaxBytes, reads: maxReads, empty: true}
 	for i := 0; i < len(f.order) && left.records > 0 && (left.empty || left.bytes > 0); i++ {
 		p := Fetched{TopicPartition: f.order[(f.first+i)%len(f.order)]}
 		h, err := f.Find(p.TopicPartition)
