@@ -90,6 +90,8 @@ func exampleCommands() []Command {
 		&AlterConsumerGroup{CoordEpoch: 7, Tenant: "tenant", ID: "queue", Share: true},
 		&ResetShares{"tenant", "queue", ShareReset, []SharePosition{{TopicPartition{testID(4), 1}, 90}}},
 		&PutShare{6, Share{"tenant", "queue", TopicPartition{testID(4), 1}, 12, 90, epochs.History{{Epoch: 5, Start: 3}}, []ShareRange{{10, 20, 2, Rejected}}}},
+		(&PutShare{6, Share{"tenant", "queue", TopicPartition{testID(4), 1}, 12, 90, nil, []ShareRange{{10, 20, 2, 0}, {30, 31, 1, 0}}}}).Patch(
+			[]ShareRange{{10, 20, 2, 0}, {25, 31, 0, 0}}),
 		&ElectCompared{testID(4), []LeaderChoice{{1, 6, 2, 301, true}}},
 	}, append(exampleTxnCommands(), exampleSchemaCommands()...)...)
 }
@@ -146,7 +148,7 @@ func TestCommandBytes(t *testing.T) {
 		seen[cmd.kind()] = true
 		fmt.Fprintf(&text, "%s %s\n", strings.TrimPrefix(reflect.TypeOf(cmd).String(), "*raftmeta."), hex.EncodeToString(b))
 		got, err := decodeCommand(b)
-		if diff := cmp.Diff(cmd, got); err != nil || diff != "" {
+		if diff := cmp.Diff(cmd, got, cmp.AllowUnexported(PatchShare{})); err != nil || diff != "" {
 			t.Errorf("%T: %v %s", cmd, err, diff)
 		}
 		if _, err := decodeCommand(append(b, 0)); !errors.Is(err, ErrCorrupt) {

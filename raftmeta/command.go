@@ -90,6 +90,7 @@ const (
 	kindRestoreTopic
 	kindResetShares
 	kindPutShare
+	kindPatchShare
 )
 
 // newestVersion returns the newest encoding of a kind that this release can read.
@@ -221,6 +222,8 @@ func newCommand(k kind) Command {
 		return &ResetShares{}
 	case kindPutShare:
 		return &PutShare{}
+	case kindPatchShare:
+		return &PatchShare{}
 	}
 	return nil
 }

@@ -22,6 +22,8 @@ func (im *Image) tenantOf(cmd Command) string {
 		return c.Tenant
 	case *PutShare:
 		return c.Share.Tenant
+	case *PatchShare:
+		return c.put.Share.Tenant
 	case *InitTxn:
 		return c.Tenant
 	case *EnrolTxn:

@@ -203,7 +203,7 @@ func (d *diskSpace) reserve(
 	if classOf(cmd) == freeing {
 		growth, exceeded.Share = usage{}, 2*limit
 	}
-	if put, ok := cmd.(*PutShare); ok {
+	if put, ok := cmd.(interface{ diskGrowth(*Image) usage }); ok {
 		growth = put.diskGrowth(im)
 	}
 	light := d.added[tenant]+size < limit/lightPart
@@ -279,7 +279,7 @@ func classOf(cmd Command) diskClass {
 	case *CreateTopic, *CreatePartitions, *CommitOffsets, *StageOffsets, *InitTxn, *EnrolTxn, *PutToken, *PutTenant,
 		*RegisterSchema, *SetSubjectSettings, *Reassign, *RestoreTopic:
 		return adding
-	case *DeleteGroup, *DeleteOffsets, *RemoveTokens, *DeleteSchemas, *EndTxn, *ElectLeader, *PutShare, nil:
+	case *DeleteGroup, *DeleteOffsets, *RemoveTokens, *DeleteSchemas, *EndTxn, *ElectLeader, *PutShare, *PatchShare, nil:
 		return freeing
 	case *SetTopicConfig:
 		return addsIf(slices.ContainsFunc(x.Change.Ops, func(op ConfigOp) bool { return op.adds() && !op.setsRetention() }))

@@ -92,7 +92,7 @@ func (im *Image) growthOf(cmd Command) (growth, error) {
 		// These commit or drop offsets that StageOffsets has already reserved space for.
 	case *AlterTier:
 		// A partition's head has a bounded size, and a full disk needs uploads in order to free space.
-	case *PutShare:
+	case *PutShare, *PatchShare:
 		// The leader bounds the unfinished records, and an acknowledgment must not be rejected.
 	case *Reassign:
 		// A partition has at most one replica on each broker, and a full cluster must be able to drain one.

@@ -281,17 +281,25 @@ func (x *PutShare) diskGrowth(im *Image) usage {
 	return x.Share.usage().minus(old.usage())
 }
 
-func (x *PutShare) apply(e *edit) (Result, error) {
+func (x *PutShare) checkSender(e *edit) error {
 	_, p, err := e.partition(x.Share.TopicID, x.Share.Partition)
 	old, exists := e.shares.get(x.Share.key(nil))
 	switch {
 	case err != nil:
-		return Result{}, err
+		return err
 	case x.LeaderEpoch != p.LeaderEpoch && !mutant.On(mutant.ShareIgnoresLeaderEpoch):
-		return Result{}, ErrFencedLeaderEpoch
+		return ErrFencedLeaderEpoch
 	case !exists || old.Epoch != x.Share.Epoch && !mutant.On(mutant.ShareIgnoresStateEpoch):
-		return Result{}, ErrShareEpoch
-	case !x.Share.valid():
+		return ErrShareEpoch
+	}
+	return nil
+}
+
+func (x *PutShare) apply(e *edit) (Result, error) {
+	if err := x.checkSender(e); err != nil {
+		return Result{}, err
+	}
+	if !x.Share.valid() {
 		return Result{}, ErrInvalidRequest
 	}
 	e.putShare(&x.Share)
@@ -317,7 +325,11 @@ func (s *Share) fields(c *coder) {
 	c.uint64(&s.Epoch)
 	c.int64(&s.Next)
 	epochFields(c, &s.LeaderEpochs)
-	list(c, &s.Unfinished, 4, func(c *coder, r *ShareRange) {
+	shareRangeFields(c, &s.Unfinished)
+}
+
+func shareRangeFields(c *coder, ranges *[]ShareRange) {
+	list(c, ranges, 4, func(c *coder, r *ShareRange) {
 		c.int64(&r.First)
 		c.int64(&r.End)
 		c.int32(&r.Failures)

@@ -29,7 +29,7 @@ func newMetrics(reg prometheus.Registerer, n *Node) *metrics {
 		return sessions
 	})
 	if reg != nil {
-		reg.MustRegister(owedCollector{n})
+		reg.MustRegister(groupCollector{n})
 	}
 	return &metrics{
 		delivered:   counter("delivered_records", "Deliveries to share consumers. Rising faster than the accepted records: consumers fail."),
@@ -54,22 +54,41 @@ var owedDesc = prometheus.NewDesc("chronik_share_dead_letters_owed",
 	"Dead letters that wait in the partitions that this node leads, because the last attempt to write them has failed.",
 	[]string{"tenant", "group"}, nil)
 
+var lostDesc = prometheus.NewDesc("chronik_share_group_lost_records_total",
+	"Records that a share group has given up on this node, by cause: discarded or expired. Absent until the group has lost one.",
+	[]string{"tenant", "group", "cause"}, nil)
+
 // maxGroupLabel is the length to which the lag metrics cut a group id too.
 const maxGroupLabel = 255
 
-// owedCollector has a series only for the groups whose dead letters fail. A busy group nearly always has some on
-// their way, which must not raise an alert.
-type owedCollector struct{ node *Node }
+func labelOf(tenant, group string) raftmeta.GroupKey {
+	return raftmeta.GroupKey{Tenant: tenant, ID: strings.ToValidUTF8(group[:min(len(group), maxGroupLabel)], "\uFFFD")}
+}
 
-func (owedCollector) Describe(to chan<- *prometheus.Desc) { to <- owedDesc }
+// groupCollector has series only for the groups that have a problem. A busy group nearly always has some dead letters on their
+// way, which must not raise an alert.
+type groupCollector struct{ node *Node }
 
-func (c owedCollector) Collect(to chan<- prometheus.Metric) {
+func (groupCollector) Describe(to chan<- *prometheus.Desc) {
+	to <- owedDesc
+	to <- lostDesc
+}
+
+func (c groupCollector) Collect(to chan<- prometheus.Metric) {
+	lost := map[[3]string]int64{}
+	for _, l := range c.node.Losses() {
+		g := labelOf(l.Tenant, l.Group)
+		lost[[3]string{g.Tenant, g.ID, "discarded"}] += l.Discarded
+		lost[[3]string{g.Tenant, g.ID, "expired"}] += l.Expired
+	}
+	for labels, n := range lost {
+		to <- prometheus.MustNewConstMetric(lostDesc, prometheus.CounterValue, float64(n), labels[:]...)
+	}
 	img, owed := c.node.o.Meta.Image(), map[raftmeta.GroupKey]int64{}
 	for _, g := range c.node.groups() {
-		label := raftmeta.GroupKey{Tenant: g.Tenant, ID: strings.ToValidUTF8(g.ID[:min(len(g.ID), maxGroupLabel)], "\uFFFD")}
 		for _, q := range c.node.queuesOf(g) {
 			if stored := img.Share(g.Tenant, g.ID, q.id); stored != nil && q.lettersFail.Load() {
-				owed[label] += stored.Owed()
+				owed[labelOf(g.Tenant, g.ID)] += stored.Owed()
 			}
 		}
 	}

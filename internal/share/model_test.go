@@ -128,7 +128,7 @@ func play(t *testing.T, seed uint64, seen map[string]int) (err error) {
 		testutil.Must(t, w.apply(&raftmeta.RegisterBroker{ID: id, Incarnation: uuid.ID{8, byte(id)}, Levels: raftmeta.SupportedLevels}))
 		w.activate(id)
 	}
-	testutil.Must(t, w.apply(&raftmeta.RaiseFeatureLevel{Level: raftmeta.IntegrityLevel}))
+	testutil.Must(t, w.apply(&raftmeta.RaiseFeatureLevel{Level: raftmeta.AvailabilityLevel}))
 	testutil.Must(t, w.apply(&raftmeta.CreateTopic{ID: modelPartition.TopicID, Name: "t", Assignments: [][]int32{{1, 2}}}))
 	w.reset(0)
 	for range 600 {
@@ -190,8 +190,15 @@ func (w *world) put() *raftmeta.PutShare {
 }
 
 func (w *world) save() {
-	err := w.apply(w.put())
-	w.check(err == nil, "the leader's write: %v", err)
+	var cmd raftmeta.Command = w.put()
+	if w.rng.IntN(4) > 0 {
+		cmd = w.put().Patch(w.img.Share("", "g", modelPartition).Unfinished)
+	}
+	for range 1 + w.rng.IntN(2) { // a write with an unknown outcome is repeated
+		err := w.apply(cmd)
+		w.check(err == nil, "the leader's write: %v", err)
+	}
+	w.check(slices.Equal(w.img.Share("", "g", modelPartition).Unfinished, w.progress.stored()), "the stored ranges differ from the leader's")
 	w.durable, w.lostFrom = w.memory.successor(), -1
 }
 

@@ -33,6 +33,8 @@ type queue struct {
 
 	lettersFail atomic.Bool // the last write of dead letters has failed
 
+	saved *raftmeta.Share // see write; only the goroutine that runs save uses it
+
 	// reading lets one fetch at a time select records. It is held during reads of the log, and taken before mu.
 	reading sync.Mutex
 
@@ -140,6 +142,7 @@ func (q *queue) updateLocked() {
 	q.memory.Set(recordBytes * max(q.unfinished-freeRecords, 0))
 	q.warnOfLossesLocked()
 	q.node.metrics.add(q.counts)
+	q.node.losses.add(q.group, q.counts, q.node.o.Now())
 	q.counts = counts{}
 	if at := q.nextEvent(q.node.o.Now()); !at.IsZero() && (q.timerAt.IsZero() || at.Before(q.timerAt)) {
 		q.node.o.Deadlines.Stop(q.timer)
@@ -342,7 +345,7 @@ func (q *queue) save() {
 			return
 		}
 		ctx, cancel := context.WithTimeout(q.closed, commitWait)
-		_, err := q.node.o.Meta.Propose(ctx, put)
+		err := q.write(ctx, put)
 		cancel()
 		<-q.node.savers
 		switch rejection, rejected := errors.AsType[raftmeta.Rejection](err); {
@@ -361,6 +364,20 @@ func (q *queue) save() {
 			_ = deadline.Sleep(q.closed, retryPause) // enter notices if q is closed
 		}
 	}
+}
+
+// write sends only the changes if it knows what the metadata has, which is after a write that has succeeded.
+func (q *queue) write(ctx context.Context, put *raftmeta.PutShare) error {
+	var cmd raftmeta.Command = put
+	if q.saved != nil && q.node.o.Meta.Image().FeatureLevel() >= raftmeta.AvailabilityLevel {
+		cmd = put.Patch(q.saved.Unfinished)
+	}
+	q.saved = nil
+	_, err := q.node.o.Meta.Propose(ctx, cmd)
+	if err == nil {
+		q.saved = &put.Share
+	}
+	return err
 }
 
 func (q *queue) settle() {

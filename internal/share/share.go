@@ -1,7 +1,7 @@
 // Package share serves the records of share groups (KIP-932) from the partitions that this node leads. Package groups
 // has their membership.
 //
-// A share-partition is one group's progress in one partition. Its leader changes it in memory first, and then replaces
+// A share-partition is one group's progress in one partition. Its leader changes it in memory first, and then updates
 // the copy in the metadata log. These rules hold through every failure:
 //
 //   - A record has at most one holder on a leader, and only that holder can acknowledge it.
@@ -66,6 +66,7 @@ type Node struct {
 	writers   chan struct{} // a semaphore for the writers of dead letters
 	searchers chan struct{} // a semaphore for searches by time, which may decompress or download
 	metrics   *metrics
+	losses    losses
 
 	mu       sync.Mutex // guards the fields below; never held with the lock of a queue
 	queues   map[raftmeta.GroupKey]map[raftmeta.TopicPartition]*queue
@@ -91,6 +92,7 @@ func New(life context.Context, o Options) *Node {
 		searchers: make(chan struct{}, maxSearchers),
 		queues:    map[raftmeta.GroupKey]map[raftmeta.TopicPartition]*queue{}, sessions: map[string]map[sessionKey]*Session{},
 	}
+	n.losses = losses{image: o.Meta.Image, of: map[raftmeta.GroupKey]Loss{}}
 	n.metrics = newMetrics(o.Registerer, n)
 	return n
 }
