@@ -2,9 +2,11 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -41,12 +43,36 @@ func (c *groupAlterCmd) Run(a *app) error {
 				return groupError(c.Name, err)
 			}
 		}
+		if topic := c.Config["errors.deadletterqueue.topic.name"]; topic != "" {
+			warnOfDeadLetterTopic(ctx, a, kadm.NewClient(client), topic)
+		}
 		if a.json {
 			return a.printJSON(map[string]string{"altered": c.Name})
 		}
 		_, err = fmt.Fprintf(a.stdout, "Altered group %s.\n", a.inline(c.Name))
 		return err
 	})
+}
+
+// warnOfDeadLetterTopic says so if a topic cannot take dead letters. It is silent if the user may not see the topic's configs.
+func warnOfDeadLetterTopic(ctx context.Context, a *app, adm *kadm.Client, topic string) {
+	described, err := adm.DescribeTopicConfigs(ctx, topic)
+	if err != nil || len(described) != 1 {
+		return
+	}
+	configs := map[string]string{}
+	for _, c := range described[0].Configs {
+		configs[c.Key] = c.MaybeValue()
+	}
+	switch {
+	case errors.Is(described[0].Err, kerr.UnknownTopicOrPartition):
+		err = fmt.Errorf("it does not exist; create it with -c %s=true", config.DeadLetterTarget)
+	case described[0].Err == nil:
+		err = config.CheckDeadLetterTarget(new(config.ResolveTopic(configs, config.Layers{}).Topic()))
+	}
+	if err != nil {
+		a.note("warning", fmt.Sprintf("failed jobs will wait, because topic %s cannot take dead letters: %v", a.inline(topic), err))
+	}
 }
 
 // groupOverrides returns the configs that are set on a group.

@@ -73,7 +73,14 @@ func TestGroupCommandsCoverShareGroups(t *testing.T) {
 	fails(t, 1, "only while the group has no members", with("group reset q --all-topics --to 0")...)
 	beat(-1)
 
-	prints("Altered", "group alter q --set errors.deadletterqueue.topic.name=dlq.missing")
+	ok(t, "", with("topic create dlq.plain")...)
+	ok(t, "", with("topic create dlq.good -c errors.deadletterqueue.group.enable=true")...)
+	for _, c := range [][2]string{{"dlq.good", "^$"}, {"dlq.plain", "needs the config"}, {"dlq.missing", "does not exist"}} {
+		r := command(t, "", with("group alter q --set errors.deadletterqueue.topic.name="+c[0])...)
+		if r.code != 0 || !strings.Contains(r.stdout, "Altered") || !regexp.MustCompile(c[1]).MatchString(r.stderr) {
+			t.Errorf("%s: %+v, want a warning that matches %s", c[0], r, c[1])
+		}
+	}
 	worker, err := kgo.NewClient(kgo.SeedBrokers(flags[1]), kgo.ShareGroup("q"), kgo.ConsumeTopics("jobs"))
 	if err != nil {
 		t.Fatal(err)

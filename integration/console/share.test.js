@@ -14,6 +14,13 @@ browserTest("a share group shows its members, start offsets and lag, and can be 
 
   await page.goto("groups/detail?name=idle");
   await see(page, "Start offset");
+  await see(page, "No workers");
+  await see(page, "Unfinished jobs");
+  await see(page, "share.record.lock.duration.ms");
+  await see(page, "failed jobs are discarded");
+  cli("group", "alter", "idle", "--set", "errors.deadletterqueue.topic.name=dlq.idle");
+  await page.reload();
+  await page.getByRole("link", { name: "Dead letters in dlq.idle" }).waitFor();
   const shows = (...want) =>
     eventually(async () =>
       assert.deepEqual(

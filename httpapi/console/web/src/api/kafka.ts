@@ -32,7 +32,7 @@ export const reassign = (Topic: string, Partition: number, Replicas: number[] | 
 export const electPreferredLeaders = () => kafka("ElectLeaders", { TimeoutMillis });
 
 export interface ConfigResource {
-  ResourceType: "TOPIC" | "BROKER";
+  ResourceType: "TOPIC" | "BROKER" | "GROUP_CONFIG";
   ResourceName: string;
 }
 

@@ -8,6 +8,7 @@ import { Badge, Button, Card, Loaded, Meter, Notice, Page, Segments, Stats } fro
 import { LagChart } from "../ui/charts";
 import { confirm, openDialog } from "../ui/Dialog";
 import { type Column, Table } from "../ui/Table";
+import { QueueConfigs } from "./Queue";
 import { ResetDialog } from "./ResetDialog";
 
 const confirmDelete = ({ name, share, coordinator }: GroupDetail) =>
@@ -114,7 +115,7 @@ function Content({ group }: { group: GroupDetail }) {
       )}
       <Stats
         of={{
-          "Total lag": lag,
+          [group.share ? "Unfinished jobs" : "Total lag"]: lag,
           Members: failure ? unknown : members.length,
           Partitions: count(offsets.length + group.omitted),
           Coordinator: coordinator,
@@ -122,6 +123,7 @@ function Content({ group }: { group: GroupDetail }) {
       />
       <History group={group} />
       <Offsets group={group} />
+      {group.share && <QueueConfigs name={group.name} />}
       <Card title="Members" actions={group.protocol && <span class="muted">Assignor: {group.protocol}</span>}>
         <Table
           label="Members"
@@ -158,7 +160,9 @@ export function GroupPage({ name }: { name: string }) {
   const detail = useResource((signal) => get<GroupDetail>(`group${query({ name })}`, signal), [name], live);
   const group = detail.data;
   const state = group?.state && (
-    <Badge tone={group.state === "Stable" ? "good" : group.state === "Empty" ? "plain" : "warn"}>{group.state}</Badge>
+    <Badge tone={group.state === "Stable" ? "good" : group.state === "Empty" ? "plain" : "warn"}>
+      {group.share && group.state === "Empty" ? "No workers" : group.state}
+    </Badge>
   );
   const badges = (
     <>

@@ -46,7 +46,12 @@ export function GroupTable({ topic }: { topic?: string }) {
                 },
                 {
                   title: "State",
-                  cell: (g) => (g.members > 0 ? <Badge tone="good">Active</Badge> : <Badge>Empty</Badge>),
+                  cell: (g) =>
+                    g.members > 0 ? (
+                      <Badge tone="good">Active</Badge>
+                    ) : (
+                      <Badge>{g.share ? "No workers" : "Empty"}</Badge>
+                    ),
                 },
                 {
                   title: "Topics",
