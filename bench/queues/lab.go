@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -85,10 +86,13 @@ type group struct {
 	consumers []*kgo.Client
 
 	drained atomic.Int64 // first deliveries
-	failed  atomic.Int64 // results of acknowledgments
+
+	mu     sync.Mutex     // guards failed
+	failed map[string]int // acknowledgments of a partition, by their error, since the last sample
 }
 
 func (g *group) start(ctx context.Context, consumers int) (err error) {
+	g.failed = map[string]int{}
 	g.admin, err = g.broker.client()
 	if err != nil {
 		return err
@@ -97,17 +101,32 @@ func (g *group) start(ctx context.Context, consumers int) (err error) {
 		return err
 	}
 	for range consumers {
-		c, err := g.broker.client(kgo.ShareGroup(g.name), kgo.ConsumeTopics(topic), kgo.ShareAckCallback(func(_ *kgo.Client, results kgo.ShareAckResults) {
-			if !results.Ok() {
-				g.failed.Add(1)
-			}
-		}))
+		c, err := g.broker.client(kgo.ShareGroup(g.name), kgo.ConsumeTopics(topic), kgo.ShareAckCallback(g.countFailures))
 		if err != nil {
 			return err
 		}
 		g.consumers = append(g.consumers, c)
 	}
 	return nil
+}
+
+func (g *group) countFailures(_ *kgo.Client, results kgo.ShareAckResults) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	for _, r := range results {
+		if r.Err != nil {
+			code, _, _ := strings.Cut(r.Err.Error(), ":")
+			g.failed[code]++
+		}
+	}
+}
+
+func (g *group) takeFailures() map[string]int {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	failed := g.failed
+	g.failed = map[string]int{}
+	return failed
 }
 
 func (g *group) close() {
@@ -144,7 +163,7 @@ func (g *group) awaitAssignments(ctx context.Context) error {
 type sample struct {
 	elapsed         time.Duration
 	rate, cpuMicros float64 // records per second, and the broker's CPU for each
-	failed          int64
+	failed          map[string]int
 }
 
 // drainTo lets the consumers work until the group has had a total of records. The measurement ends there, with a
@@ -158,7 +177,7 @@ func (g *group) drainTo(ctx context.Context, total int64, reached func()) (sampl
 	if err != nil {
 		return sample{}, err
 	}
-	began, before, failedBefore := time.Now(), g.drained.Load(), g.failed.Load()
+	began, before := time.Now(), g.drained.Load()
 	var all errgroup.Group
 	for _, c := range g.consumers {
 		all.Go(func() error {
@@ -188,5 +207,5 @@ func (g *group) drainTo(ctx context.Context, total int64, reached func()) (sampl
 	if err := errors.Join(all.Wait(), cpuError, ctx.Err()); err != nil {
 		return sample{}, fmt.Errorf("after %d of %d records: %w", g.drained.Load(), total, err)
 	}
-	return sample{elapsed, records / elapsed.Seconds(), float64((cpu - cpuBefore).Microseconds()) / records, g.failed.Load() - failedBefore}, nil
+	return sample{elapsed, records / elapsed.Seconds(), float64((cpu - cpuBefore).Microseconds()) / records, g.takeFailures()}, nil
 }

@@ -4,12 +4,15 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"flag"
 	"fmt"
 	"io"
+	"maps"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -88,6 +91,14 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) (err erro
 	return err
 }
 
+func describeFailures(failed map[string]int) string {
+	var parts []string
+	for _, code := range slices.Sorted(maps.Keys(failed)) {
+		parts = append(parts, fmt.Sprint(failed[code], " ", code))
+	}
+	return cmp.Or(strings.Join(parts, ", "), "0")
+}
+
 // printRows prints the medians of each broker, and those of the ratios within the pairs.
 func printRows(out io.Writer, consumers int, brokers []*broker, samples [][]sample) {
 	median := func(value func(pair int) float64) float64 {
@@ -98,12 +109,14 @@ func printRows(out io.Writer, consumers int, brokers []*broker, samples [][]samp
 		return host.Median(values)
 	}
 	for i, b := range brokers {
-		own, failed := samples[i], int64(0)
+		own, failed := samples[i], map[string]int{}
 		for _, s := range own {
-			failed += s.failed
+			for code, n := range s.failed {
+				failed[code] += n
+			}
 		}
-		fmt.Fprintf(out, "| %d | %s | %.0f | %.3f | %d |\n", consumers, b.name,
-			median(func(p int) float64 { return own[p].rate }), median(func(p int) float64 { return own[p].cpuMicros }), failed)
+		fmt.Fprintf(out, "| %d | %s | %.0f | %.3f | %s |\n", consumers, b.name,
+			median(func(p int) float64 { return own[p].rate }), median(func(p int) float64 { return own[p].cpuMicros }), describeFailures(failed))
 	}
 	if len(brokers) == 2 {
 		ours, theirs := samples[0], samples[1]
