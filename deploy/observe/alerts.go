@@ -66,6 +66,8 @@ var Alerts = []Alert{
 		"GROUP is more than a minute behind in TOPIC, and the lag is growing"},
 	{"ChronikDeadLettersOwed", ticket, `sum by (job, tenant, group) (chronik_share_dead_letters_owed) > 0`, 10 * time.Minute,
 		"The dead letters of GROUP cannot be written"},
+	{"ChronikJobsLost", ticket, `chronik_share_group_losing_records > 0`, time.Minute,
+		"GROUP has given up records without an accept or a dead letter"},
 	{"ChronikBackupStale", ticket,
 		`min by (job) (chronik_backup_age_seconds) > 3 * (max by (job) (chronik_backup_interval_seconds) > 0)`, 10 * time.Minute,
 		"The newest complete backup of JOB is older than three intervals"},

@@ -128,6 +128,15 @@ groups:
         annotations:
           summary: "The dead letters of {{ $labels.group }} cannot be written"
           runbook_url: https://github.com/chronik-stream/chronik/blob/main/docs/runbooks/ChronikDeadLettersOwed.md
+      - alert: ChronikJobsLost
+        expr: >-
+          chronik_share_group_losing_records > 0
+        for: 1m
+        labels:
+          severity: ticket
+        annotations:
+          summary: "{{ $labels.group }} has given up records without an accept or a dead letter"
+          runbook_url: https://github.com/chronik-stream/chronik/blob/main/docs/runbooks/ChronikJobsLost.md
       - alert: ChronikBackupStale
         expr: >-
           min by (job) (chronik_backup_age_seconds) > 3 * (max by (job) (chronik_backup_interval_seconds) > 0)

@@ -37,6 +37,7 @@ var drills = map[string]drill{
 	"ChronikSearchBehind":         {fault: starveIndex, shows: `search.cpu.percent=1 `},
 	"ChronikGroupFallsBehind":     {fault: stopConsumer, shows: `(?s)Members: +0.*orders +0 +10 +100 +90`},
 	"ChronikDeadLettersOwed":      {fault: rejectWithoutTopic, shows: `(?s)topic.name=dlq.orders.*orders +0 +0 +3 +3 +3 `},
+	"ChronikJobsLost":             {fault: rejectWithoutConfig, shows: `cause="discarded",group="workers",tenant=""\} 3`},
 	"ChronikBackupStale":          {fault: blockStore, shows: `not a directory`, byHand: func(s *site) { must(s.t, os.Remove(s.store())) }},
 	"ChronikTieringStalled":       {fault: blockTiering, shows: `operation="upload"\} [1-9]`, byHand: func(s *site) { must(s.t, os.Remove(s.store())) }},
 	"ChronikTieredObjectsMissing": {fault: expireObject, shows: `missing_objects [1-9]`, byHand: putObjectBack},
@@ -229,9 +230,19 @@ func rejectWithoutTopic(s *site) {
 
 // oweDeadLetters rejects records of the topic in a share group whose dead letter topic does not exist.
 func (s *site) oweDeadLetters() {
+	s.run("chronik group alter workers --set errors.deadletterqueue.topic.name=dlq.$TOPIC")
+	s.rejectRecords()
+}
+
+func rejectWithoutConfig(s *site) {
+	s.create("1,2,3", "")
+	s.produce(3)
+	s.rejectRecords()
+}
+
+func (s *site) rejectRecords() {
 	s.vars["DEAD_LETTER_TOPIC"] = "dlq." + topic
-	s.run("chronik group alter workers --set errors.deadletterqueue.topic.name=$DEAD_LETTER_TOPIC",
-		"chronik group reset workers --share --topic $TOPIC --to earliest --yes")
+	s.run("chronik group reset workers --share --topic $TOPIC --to earliest --yes")
 	worker, err := kgo.NewClient(kgo.SeedBrokers(s.Bootstrap()...), kgo.ShareGroup("workers"), kgo.ConsumeTopics(topic))
 	must(s.t, err)
 	defer worker.Close()

@@ -83,6 +83,10 @@ var ruleCases = map[string][]ruleCase{
 		fires("the leader changes meanwhile", 10, "chronik_share_dead_letters_owed@a 3x4 stale", "chronik_share_dead_letters_owed@b _x5 3x30"),
 		silent("they are written in between", 12, "chronik_share_dead_letters_owed@a 3x5 stale 3x10"),
 	},
+	"ChronikJobsLost": {
+		fires("a job was discarded", 2, "chronik_share_group_losing_records@a 1x30"),
+		silent("that was long ago", 10, "chronik_share_group_losing_records@a 1x3 0x30"),
+	},
 	"ChronikBackupStale": {
 		fires("backups fail", 26, "chronik_backup_age_seconds@a 0+60x30", "chronik_backup_interval_seconds@a 300x30"),
 		silent("a daily backup", 60, "chronik_backup_age_seconds@a 80000+60x60", "chronik_backup_interval_seconds@a 86400x60"),

@@ -71,6 +71,8 @@ var kinds = []struct {
 		[]limit{above("chronik_group_lag_seconds", 60)}},
 	{"dead_letters", Warning, deadLetters, "dead letters cannot be written for these share groups: GROUPS",
 		[]limit{above("chronik_share_dead_letters_owed", 0)}},
+	{"jobs_lost", Warning, "ChronikJobsLost", "share groups that have given up records without a dead letter in the last hour: GROUPS",
+		[]limit{above("chronik_share_group_losing_records", 0)}},
 	{"compaction_overdue", Warning, "ChronikCompactionOverdue", "overwritten values are kept for longer than max.compaction.lag.ms on NODES",
 		[]limit{above("chronik_log_compaction_overdue_seconds", 60)}},
 	{"mirror_unhealthy", Warning, "ChronikMirrorUnhealthy", "mirror topics that have stopped, are an hour behind, or differ from their source: TOPICS; see `chronik mirror status`",

@@ -2,56 +2,67 @@ package share
 
 import (
 	"maps"
-	"slices"
 	"sync"
 	"time"
 
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
-// Loss counts the records that a share group has given up on this node since it started.
-type Loss struct {
-	Tenant    string    `json:"tenant"`
-	Group     string    `json:"group"`
-	Discarded int64     `json:"discarded"` // rejected or out of deliveries, without a dead letter topic
-	Expired   int64     `json:"expired"`   // removed by retention, a deletion or compaction
-	Last      time.Time `json:"last"`
+// recentLoss is how long a lost record keeps an alert firing.
+const recentLoss = time.Hour
+
+// loss counts the records that a group has given up on this node since it started.
+type loss struct {
+	discarded, expired     int64
+	discardedAt, expiredAt time.Time
+}
+
+// isRecent reports whether the group needs attention. One that has got a dead letter topic meanwhile discards no more.
+func (l loss) isRecent(now time.Time, hasDeadLetterTopic bool) bool {
+	return now.Sub(l.expiredAt) < recentLoss || (now.Sub(l.discardedAt) < recentLoss && !hasDeadLetterTopic)
 }
 
 // losses outlive the queues, so that a change of leader does not hide them. Those of deleted groups are dropped whenever
-// another group is added, so there are no more than there have been groups at one time.
+// another group is added, so there are never more than there have been groups at one time.
 type losses struct {
 	image func() *raftmeta.Image
 
 	mu sync.Mutex // guards of
-	of map[raftmeta.GroupKey]Loss
+	of map[raftmeta.GroupKey]loss
 }
 
-func (l *losses) add(g raftmeta.GroupKey, c counts, now time.Time) {
+func (all *losses) add(g raftmeta.GroupKey, c counts, now time.Time) {
 	if c.discarded+c.expired == 0 {
 		return
 	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	old, known := l.of[g]
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	l, known := all.of[g]
 	if !known {
-		l.dropDeletedLocked()
+		all.dropDeletedLocked()
 	}
-	l.of[g] = Loss{g.Tenant, g.ID, old.Discarded + c.discarded, old.Expired + c.expired, now}
+	if c.discarded > 0 {
+		l.discarded += c.discarded
+		l.discardedAt = now
+	}
+	if c.expired > 0 {
+		l.expired += c.expired
+		l.expiredAt = now
+	}
+	all.of[g] = l
 }
 
-func (l *losses) dropDeletedLocked() {
-	img := l.image()
-	maps.DeleteFunc(l.of, func(g raftmeta.GroupKey, _ Loss) bool {
+func (all *losses) dropDeletedLocked() {
+	img := all.image()
+	maps.DeleteFunc(all.of, func(g raftmeta.GroupKey, _ loss) bool {
 		stored, _ := img.Group(g.Tenant, g.ID)
 		return !stored.IsShare()
 	})
 }
 
-// Losses returns the groups that have given up records on this node, in no order.
-func (n *Node) Losses() []Loss {
-	n.losses.mu.Lock()
-	defer n.losses.mu.Unlock()
-	n.losses.dropDeletedLocked()
-	return slices.Collect(maps.Values(n.losses.of))
+func (all *losses) snapshot() map[raftmeta.GroupKey]loss {
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	all.dropDeletedLocked()
+	return maps.Clone(all.of)
 }

@@ -58,11 +58,15 @@ var lostDesc = prometheus.NewDesc("chronik_share_group_lost_records_total",
 	"Records that a share group has given up on this node, by cause: discarded or expired. Absent until the group has lost one.",
 	[]string{"tenant", "group", "cause"}, nil)
 
+var losingDesc = prometheus.NewDesc("chronik_share_group_losing_records",
+	"1 if records of a share group have expired on this node within the last hour, or were discarded and it still has no dead letter topic.",
+	[]string{"tenant", "group"}, nil)
+
 // maxGroupLabel is the length to which the lag metrics cut a group id too.
 const maxGroupLabel = 255
 
-func labelOf(tenant, group string) raftmeta.GroupKey {
-	return raftmeta.GroupKey{Tenant: tenant, ID: strings.ToValidUTF8(group[:min(len(group), maxGroupLabel)], "\uFFFD")}
+func labelOf(g raftmeta.GroupKey) raftmeta.GroupKey {
+	return raftmeta.GroupKey{Tenant: g.Tenant, ID: strings.ToValidUTF8(g.ID[:min(len(g.ID), maxGroupLabel)], "\uFFFD")}
 }
 
 // groupCollector has series only for the groups that have a problem. A busy group nearly always has some dead letters on their
@@ -72,27 +76,36 @@ type groupCollector struct{ node *Node }
 func (groupCollector) Describe(to chan<- *prometheus.Desc) {
 	to <- owedDesc
 	to <- lostDesc
+	to <- losingDesc
 }
 
 func (c groupCollector) Collect(to chan<- prometheus.Metric) {
-	lost := map[[3]string]int64{}
-	for _, l := range c.node.Losses() {
-		g := labelOf(l.Tenant, l.Group)
-		lost[[3]string{g.Tenant, g.ID, "discarded"}] += l.Discarded
-		lost[[3]string{g.Tenant, g.ID, "expired"}] += l.Expired
-	}
-	for labels, n := range lost {
-		to <- prometheus.MustNewConstMetric(lostDesc, prometheus.CounterValue, float64(n), labels[:]...)
-	}
+	c.collectLosses(to)
 	img, owed := c.node.o.Meta.Image(), map[raftmeta.GroupKey]int64{}
 	for _, g := range c.node.groups() {
 		for _, q := range c.node.queuesOf(g) {
 			if stored := img.Share(g.Tenant, g.ID, q.id); stored != nil && q.lettersFail.Load() {
-				owed[labelOf(g.Tenant, g.ID)] += stored.Owed()
+				owed[labelOf(g)] += stored.Owed()
 			}
 		}
 	}
 	for g, n := range owed {
 		to <- prometheus.MustNewConstMetric(owedDesc, prometheus.GaugeValue, float64(n), g.Tenant, g.ID)
+	}
+}
+
+func (c groupCollector) collectLosses(to chan<- prometheus.Metric) {
+	sums, losing := map[raftmeta.GroupKey]counts{}, map[raftmeta.GroupKey]float64{}
+	for g, l := range c.node.losses.snapshot() {
+		label := labelOf(g)
+		sums[label] = counts{discarded: sums[label].discarded + l.discarded, expired: sums[label].expired + l.expired}
+		if l.isRecent(c.node.o.Now(), c.node.Config(g).DeadLetterTopic != "") {
+			losing[label] = 1
+		}
+	}
+	for g, sum := range sums {
+		to <- prometheus.MustNewConstMetric(lostDesc, prometheus.CounterValue, float64(sum.discarded), g.Tenant, g.ID, "discarded")
+		to <- prometheus.MustNewConstMetric(lostDesc, prometheus.CounterValue, float64(sum.expired), g.Tenant, g.ID, "expired")
+		to <- prometheus.MustNewConstMetric(losingDesc, prometheus.GaugeValue, losing[g], g.Tenant, g.ID)
 	}
 }

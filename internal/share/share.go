@@ -92,7 +92,7 @@ func New(life context.Context, o Options) *Node {
 		searchers: make(chan struct{}, maxSearchers),
 		queues:    map[raftmeta.GroupKey]map[raftmeta.TopicPartition]*queue{}, sessions: map[string]map[sessionKey]*Session{},
 	}
-	n.losses = losses{image: o.Meta.Image, of: map[raftmeta.GroupKey]Loss{}}
+	n.losses = losses{image: o.Meta.Image, of: map[raftmeta.GroupKey]loss{}}
 	n.metrics = newMetrics(o.Registerer, n)
 	return n
 }
