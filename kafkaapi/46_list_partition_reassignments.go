@@ -10,7 +10,8 @@ import (
 )
 
 // ListPartitionReassignments (46), v0. KIP-455. It lists only reassignments in progress, and omits partitions that are
-// not being reassigned or do not exist. Without a topic list, it covers all topics.
+// not being reassigned or do not exist. Without a topic list, it covers all topics. For a super user of the cluster, that
+// includes those of tenants, under the names that AlterPartitionReassignments accepts: acme/orders.
 func (a *API) listPartitionReassignments(r *wire.Request) {
 	req := r.Body.(*kmsg.ListPartitionReassignmentsRequest)
 	resp := kmsg.NewListPartitionReassignmentsResponse()
@@ -24,6 +25,17 @@ func (a *API) listPartitionReassignments(r *wire.Request) {
 	if req.Topics == nil {
 		for t := range img.Topics(r.Session.Tenant) {
 			list(t, func(int32) bool { return true })
+		}
+	}
+	if req.Topics == nil && r.Session.Tenant == "" {
+		var ofTenants []kmsg.ListPartitionReassignmentsResponseTopic
+		for t := range img.AllTopics() {
+			if moving := reassignments(t, func(int32) bool { return t.Tenant != "" }); len(moving) > 0 {
+				ofTenants = append(ofTenants, kmsg.ListPartitionReassignmentsResponseTopic{Topic: t.Tenant + "/" + t.Name, Partitions: moving})
+			}
+		}
+		if len(ofTenants) > 0 && a.caller(r).MayAsSuper() {
+			resp.Topics = append(resp.Topics, ofTenants...)
 		}
 	}
 	for _, rt := range req.Topics {

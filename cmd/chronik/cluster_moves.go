@@ -4,11 +4,14 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/chronik-stream/chronik/internal/config"
 )
 
 // partitionMove is a reassignment in progress.
@@ -89,4 +92,20 @@ func (m partitionMove) percent() string {
 		return "-"
 	}
 	return fmt.Sprint(100*m.CopiedBytes/m.TotalBytes, "%")
+}
+
+// warnOfDrains warns if the controller will start one of these moves again after it is cancelled.
+func warnOfDrains(ctx context.Context, a *app, adm *kadm.Client, moves []partitionMove) {
+	var leaving []int32
+	for _, m := range moves {
+		leaving = append(leaving, m.Removing...)
+	}
+	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
+	defer cancel()
+	for _, id := range slices.Compact(slices.Sorted(slices.Values(leaving))) {
+		configs, _ := brokerConfigs(ctx, adm, id) // a broker that is down does not say
+		if slices.ContainsFunc(configs, func(c kadm.Config) bool { return c.Key == config.Draining && c.MaybeValue() == "true" }) {
+			a.note("warning", fmt.Sprintf("broker %d is draining, so its moves will start again; run `chronik cluster drain %[1]d --undo` first", id))
+		}
+	}
 }

@@ -31,11 +31,13 @@ func TestCommandsSeeMovesInProgress(t *testing.T) {
 		}
 	}
 	expect(0, "", "topic", "create", "t", "--partitions", "2", "-c", "min.insync.replicas=2")
-	for range 8 {
-		if r := try(strings.Repeat("x", 900_000)+"\n", "produce", "t", "--partition", "0", "--compression", "none"); r.code != 0 {
+	fill := func(flags ...string) {
+		lines := strings.Repeat(strings.Repeat("x", 900_000)+"\n", 8)
+		if r := try(lines, append([]string{"produce", "t", "--partition", "0"}, flags...)...); r.code != 0 {
 			t.Fatal(r)
 		}
 	}
+	fill()
 	expect(0, "", "cluster", "config", "set", throttleConfig+"=1000")
 	expect(0, "may stop", "cluster", "may-stop", "1")
 	nodeOn(t, t.TempDir(), func(o *broker.Options) { o.NodeID, o.Join = 2, []string{gossip} })
@@ -58,5 +60,16 @@ func TestCommandsSeeMovesInProgress(t *testing.T) {
 	}
 
 	expect(1, "not finished yet.*replicas left; copying", "cluster", "drain", "1", "--wait", "--wait-timeout", "3s")
-	expect(0, "", "cluster", "config", "delete", throttleConfig)
+	expect(0, "broker 1 is draining, so its moves will start again", "cluster", "reassign", "--cancel")
+	expect(0, "takes part again", "cluster", "drain", "1", "--undo")
+	expect(0, "Moves cancelled", "cluster", "reassign", "--cancel")
+
+	expect(0, "", "tenant", "create", "acme")
+	expect(0, "", "topic", "create", "t", "--tenant", "acme")
+	expect(0, "", "cluster", "reassign", "t", "--tenant", "acme", "--replicas", "1", "--wait")
+	fill("--tenant", "acme")
+	expect(0, "", "cluster", "reassign", "t", "--tenant", "acme", "--replicas", "2")
+	expect(0, "acme/t +0", "cluster", "reassign", "--list")
+	expect(0, "\nt +0", "cluster", "reassign", "--list", "--tenant", "acme")
+	expect(0, "Moves cancelled: [1-9]", "cluster", "reassign", "--cancel")
 }

@@ -50,7 +50,7 @@ func (c *clusterReassignCmd) Run(a *app) error {
 		if c.List {
 			return c.list(ctx, a, client)
 		}
-		req, err := c.request(ctx, client)
+		req, err := c.request(ctx, a, client)
 		if err != nil {
 			return err
 		}
@@ -94,7 +94,7 @@ func (c *clusterReassignCmd) look(ctx context.Context, client *kgo.Client, req k
 }
 
 // request returns the requested replicas of each partition. An empty list cancels a reassignment.
-func (c *clusterReassignCmd) request(ctx context.Context, client *kgo.Client) (kadm.AlterPartitionAssignmentsReq, error) {
+func (c *clusterReassignCmd) request(ctx context.Context, a *app, client *kgo.Client) (kadm.AlterPartitionAssignmentsReq, error) {
 	adm := kadm.NewClient(client)
 	req := kadm.AlterPartitionAssignmentsReq{}
 	switch {
@@ -120,6 +120,7 @@ func (c *clusterReassignCmd) request(ctx context.Context, client *kgo.Client) (k
 		for _, p := range moves {
 			req.Assign(p.Topic, p.Partition, nil)
 		}
+		warnOfDrains(ctx, a, adm, moves)
 	default:
 		set, err := namedPartitions(ctx, adm, []string{c.Partition})
 		if err != nil {

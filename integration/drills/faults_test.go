@@ -140,7 +140,7 @@ func starveIndex(s *site) {
 	s.create("3", "")
 	s.run(alterBrokers + "--entity-default --add-config search.cpu.percent=1,search.yield.ms=10000")
 	s.prometheus.await(s.t, "sum(changes(chronik_search_share[4s])) == 0")
-	s.produce(2500 * runtime.NumCPU()) // the share grows with the cores
+	s.produce(7500 * runtime.NumCPU()) // the share grows with the cores
 	s.run("chronik topic alter $TOPIC --set search.enable=true")
 }
 
