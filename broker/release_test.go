@@ -73,7 +73,11 @@ func TestABackupOfEachReleaseRestores(t *testing.T) {
 func (n *testNode) holdsFormat4() {
 	t, img := n.t, n.b.meta.Image()
 	t.Helper()
-	if level := img.FeatureLevel(); level != 5 {
+	want := uint16(5)
+	if n.b.restored { // a restore founds a new cluster
+		want = raftmeta.SupportedLevels.Max
+	}
+	if level := img.FeatureLevel(); level != want {
 		t.Errorf("the feature level is %d", level)
 	}
 	n.expectWeb("", "GET /v1/searches/errors", "", http.StatusOK, `"topics":["found"],"query":"level:error"`)

@@ -34,6 +34,7 @@ var kinds = []kind{
 	{name: "*.tmp", path: `.*\.(tmp|deleted|cleaned)(/.*)?`},
 	{name: "TOPIC-P.ID-", path: `log/.*-(delete|stray|damaged|truncated)/.*`},
 	{name: ".lock", path: `(log/)?\.lock`},
+	{name: "ballast/", path: `ballast/\d+`},
 	{name: "peer-plaintext", path: `peer-plaintext`},
 	{name: "failed", path: `log/failed`},
 	{name: "raft.db.damaged", path: `raft/raft\.db\.damaged`},
