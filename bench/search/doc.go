@@ -22,6 +22,10 @@
 //	logs       log lines with ids through _bulk into one node: CPU for indexing, index bytes, and CPU for each kind of
 //	           search, substrings included. With --beside, it alternates with another Chronik binary, which must return
 //	           the same hits and scores, and reports the median ratio of the pairs
+//	store      millions of those lines, which stay in the directory that --store names for the next run. It sends the
+//	           requests of the console and of Grafana for 15 minutes, a day and all time, first after a restart and then
+//	           warm. With --beside, the other binary loads the lines, and this one searches a copy of its data. All
+//	           servers must return the same hits and buckets. This part runs only with --store
 //
 // The corpora come from integration/corpus. Each row shows how busy other processes kept the machine. CPU costs
 // depend least on that.

@@ -32,6 +32,8 @@ type options struct {
 	Workload int    // log lines of the part logs
 	Rounds   int    // how often that part runs each binary
 	Beside   string // the binary that it compares Bin with; may be empty
+
+	Store storeOptions
 }
 
 // part is a group of measurements that can run separately, on its own cluster.
@@ -43,7 +45,7 @@ type part struct {
 var parts = []part{
 	{"fresh", measureFreshness}, {"sealing", measureSealing}, {"cost", measureCost}, {"produce", measureProduce},
 	{"latency", measureLatency}, {"relevance", measureRelevance}, {"storm", measureStorm}, {"peer", measurePeer},
-	{"opensearch", measureOpenSearch}, {"logs", measureWorkload},
+	{"opensearch", measureOpenSearch}, {"logs", measureWorkload}, {"store", measureStore},
 }
 
 func partNames() []string {
@@ -76,9 +78,12 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) (err erro
 		return err
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(b.dir)) }()
-	b.set, err = corpus.Packages(ctx)
-	if err != nil {
-		return err
+	b.set.Origin = "generated log lines"
+	if !slices.Equal(o.Only, []string{"store"}) {
+		b.set, err = corpus.Packages(ctx)
+		if err != nil {
+			return err
+		}
 	}
 	b.report = report{
 		Machine: host.Describe(o.Bin, b.dir, "nodes and clients share the cores"), Corpus: b.set.Origin, Flush: o.Flush,
@@ -120,8 +125,9 @@ func parse(args []string, stderr io.Writer) (options, error) {
 	f.IntVar(&o.Large, "large", 5_000_000, "records of the topic whose index is sealed while new ones are looked for")
 	f.IntVar(&o.Lines, "lines", 3_000_000, "log lines that Chronik and OpenSearch are compared on")
 	f.IntVar(&o.Workload, "workload", 200_000, "log lines of the part logs")
-	f.IntVar(&o.Rounds, "rounds", 5, "how often the part logs runs; it reports the median")
-	f.StringVar(&o.Beside, "beside", "", "another Chronik `binary`, with which the part logs alternates")
+	f.IntVar(&o.Rounds, "rounds", 5, "how often the parts logs and store measure; they report the median")
+	f.StringVar(&o.Beside, "beside", "", "another Chronik `binary`, with which the parts logs and store alternate")
+	o.Store.define(f)
 	f.DurationVar(&o.Window, "window", 20*time.Second, "how long a stream is measured")
 	if err := f.Parse(args); err != nil {
 		return o, err
@@ -132,6 +138,12 @@ func parse(args []string, stderr io.Writer) (options, error) {
 			return o, fmt.Errorf("--only: %q is none of %s", name, strings.Join(partNames(), ", "))
 		}
 	}
+	if o.Store.Dir != "" && len(o.Only) == 0 {
+		o.Only = []string{"store"}
+	}
+	if o.Store.Dir == "" && slices.Contains(o.Only, "store") {
+		return o, errors.New("the part store needs --store, a directory for its data")
+	}
 	if f.NArg() > 0 {
 		return o, fmt.Errorf("%q is not a flag", f.Args())
 	}
@@ -141,5 +153,5 @@ func parse(args []string, stderr io.Writer) (options, error) {
 	if o.Lines < 10_000 || o.Workload < 10_000 || o.Rounds < 1 {
 		return o, errors.New("--lines and --workload must be at least 10000, and --rounds 1")
 	}
-	return o, nil
+	return o, o.Store.validate()
 }

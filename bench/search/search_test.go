@@ -51,10 +51,30 @@ func TestSmoke(t *testing.T) {
 	}
 }
 
+// The second run finds the lines of the first.
+func TestStore(t *testing.T) {
+	bin, err := fleet.Build(t.Context(), filepath.Join("..", ".."), t.TempDir())
+	if err != nil {
+		t.Fatal(err)
+	}
+	args := []string{"--bin", bin, "--beside", bin, "--dir", t.TempDir(), "--store", t.TempDir(), "--store-lines", "4000",
+		"--store-topics", "2", "--store-late", "1", "--rounds", "1", "--store-match"}
+	for i, match := range []string{"a pod's name, all time", "logs panel, a day"} {
+		var table, progress bytes.Buffer
+		if err := run(t.Context(), append(args, match), &table, &progress); err != nil {
+			t.Fatalf("%v\n%s", err, progress.String())
+		}
+		loaded := strings.Contains(table.String(), "CPU to ingest")
+		if loaded != (i == 0) || !strings.Contains(table.String(), match+": CPU to the other binary") {
+			t.Errorf("run %d:\n%s", i, table.String())
+		}
+	}
+}
+
 func TestFlags(t *testing.T) {
 	for _, c := range []struct{ args, want string }{
 		{"--only fresh,speed", "speed"}, {"--rate 1", "--rate"}, {"--window 1ms", "--window"}, {"extra", "extra"},
-		{"--rounds 0", "--rounds"},
+		{"--rounds 0", "--rounds"}, {"--only store", "--store"}, {"--store-late 101", "--store-late"},
 	} {
 		if _, err := parse(strings.Fields(c.args), io.Discard); err == nil || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: %v, want a word on %s", c.args, err, c.want)

@@ -70,47 +70,69 @@ func traceID(number int) string {
 	return fmt.Sprintf("%016x%016x", rng.Uint64(), rng.Uint64())
 }
 
-// tracedLines returns lines of about 400 bytes and 14 fields, with ids, addresses and paths in their messages. Users,
-// addresses and paths are skewed. The same total always gives the same lines.
-func tracedLines(total int) (lines [][]byte) {
-	rng := rand.New(rand.NewPCG(6, 6))
+// tracer generates lines of about 400 bytes and 14 fields, with ids, addresses and paths in their messages. Users,
+// addresses and paths are skewed. The same times always give the same lines.
+type tracer struct {
+	rng    *rand.Rand
+	open   []*trace
+	traces int // begun so far
+}
+
+func newTracer() *tracer { return &tracer{rng: rand.New(rand.NewPCG(6, 6))} }
+
+// next returns the next line, which is logged up to 40 ms after a time.
+func (g *tracer) next(after time.Time) []byte {
+	rng := g.rng
 	rare := func(n float64) int { return int(math.Pow(n, rng.Float64())) - 1 }
-	var open []*trace
-	for i, traces := 0, 0; i < total; i++ {
-		if len(open) < 20 {
-			address := uint32(rare(20_000)+1) * 2654435761
-			open = append(open, &trace{
-				id: traceID(traces), left: 1 + rng.IntN(6), user: 100_000 + rare(50_000),
-				ip:     fmt.Sprintf("%d.%d.%d.%d", []int{10, 172, 192}[address%3], address>>24, address>>16&255, address>>8&255),
-				path:   strings.ReplaceAll(traceRoutes.pick(rng), "{n}", fmt.Sprint(1000+rare(30_000))),
-				method: traceMethods.pick(rng), region: traceRegions.pick(rng),
-			})
-			traces++
-		}
-		at := rng.IntN(len(open))
-		t := open[at]
-		t.left--
-		if t.left == 0 {
-			open = slices.Delete(open, at, at+1)
-		}
-		lines = append(lines, t.line(rng, logsBegin.Add(logsSpan/4/time.Duration(total)*time.Duration(i))))
+	if len(g.open) < 20 {
+		address := uint32(rare(20_000)+1) * 2654435761
+		g.open = append(g.open, &trace{
+			id: traceID(g.traces), left: 1 + rng.IntN(6), user: 100_000 + rare(50_000),
+			ip:     fmt.Sprintf("%d.%d.%d.%d", []int{10, 172, 192}[address%3], address>>24, address>>16&255, address>>8&255),
+			path:   strings.ReplaceAll(traceRoutes.pick(rng), "{n}", fmt.Sprint(1000+rare(30_000))),
+			method: traceMethods.pick(rng), region: traceRegions.pick(rng),
+		})
+		g.traces++
+	}
+	at := rng.IntN(len(g.open))
+	t := g.open[at]
+	t.left--
+	if t.left == 0 {
+		g.open = slices.Delete(g.open, at, at+1)
+	}
+	return t.line(rng, after)
+}
+
+// tracedLines returns the lines of six hours.
+func tracedLines(total int) (lines [][]byte) {
+	g := newTracer()
+	for i := range total {
+		lines = append(lines, g.next(logsBegin.Add(logsSpan/4/time.Duration(total)*time.Duration(i))))
 	}
 	return lines
+}
+
+// podName returns the name of one of the six pods of a service.
+func podName(service string, number int) string {
+	pod := uint64(slices.Index(traceServices, service)*6+number+1) * 0x9e3779b97f4a7c15
+	return fmt.Sprintf("%s-%08x-%05x", service, pod>>32, pod&0xfffff)
 }
 
 func (t *trace) line(rng *rand.Rand, at time.Time) []byte {
 	s, service := statements.pick(rng), traceServices.pick(rng)
 	ms := 1 + int(math.Exp(3.3+1.1*rng.NormFloat64()))
-	pod := uint64(slices.Index(traceServices, service)*6+rng.IntN(6)+1) * 0x9e3779b97f4a7c15
+	pod := podName(service, rng.IntN(6))
 	message := s.text
 	for pair := range slices.Chunk([]any{
 		"{ip}", t.ip, "{ms}", ms, "{n}", 1000 + rng.IntN(999_000), "{small}", 1 + rng.IntN(49), "{user}", t.user,
 		"{path}", t.path, "{region}", t.region, "{table}", traceTables.pick(rng), "{sid}", fmt.Sprintf("%012x", rng.Uint64()>>16),
 	}, 2) {
-		message = strings.ReplaceAll(message, pair[0].(string), fmt.Sprint(pair[1]))
+		if name := pair[0].(string); strings.Contains(message, name) {
+			message = strings.ReplaceAll(message, name, fmt.Sprint(pair[1]))
+		}
 	}
-	return fmt.Appendf(nil, `{"@timestamp":%q,"level":%q,"service":%q,"pod":"%[3]s-%08x-%05x","region":%q,"trace_id":%q,`+
+	return fmt.Appendf(nil, `{"@timestamp":%q,"level":%q,"service":%q,"pod":%q,"region":%q,"trace_id":%q,`+
 		`"span_id":"%016x","method":%q,"path":%q,"status":%d,"duration_ms":%d,"client_ip":%q,"user_id":%d,"message":%q}`,
-		at.Add(time.Duration(rng.IntN(40e6))).Format("2006-01-02T15:04:05.000Z"), s.level, service, pod>>32, pod&0xfffff,
+		at.Add(time.Duration(rng.IntN(40e6))).Format("2006-01-02T15:04:05.000Z"), s.level, service, pod,
 		t.region, t.id, rng.Uint64(), t.method, t.path, s.status, ms, t.ip, t.user, message)
 }

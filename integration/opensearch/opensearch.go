@@ -54,6 +54,8 @@ type Options struct {
 	// Parent is where the server's directory is created. If the caller is root, other users must be able to reach it.
 	// Default os.TempDir.
 	Parent string
+	// DataDir holds the indexes, and is kept when the server stops. Default a directory that Stop removes.
+	DataDir string
 	// HeapMiB is the size of the Java heap. Default 512; OpenSearch's own default is 1024.
 	HeapMiB int
 	// HTTPPort and TransportPort are on 127.0.0.1. Default any free port.
@@ -72,14 +74,14 @@ type Server struct {
 	done chan struct{} // closed when the process has been reaped
 }
 
-// Start starts the installation at prefix with an empty data directory, and returns when it accepts requests. The
-// context limits only that wait. The caller must call Stop.
+// Start starts the installation at prefix, and returns when it accepts requests. The context limits only that wait. The
+// caller must call Stop.
 func Start(ctx context.Context, prefix string, o Options) (*Server, error) {
 	dir, err := os.MkdirTemp(o.Parent, "opensearch-")
 	if err != nil {
 		return nil, err
 	}
-	s := &Server{DataDir: filepath.Join(dir, "data"), dir: dir, done: make(chan struct{})}
+	s := &Server{DataDir: cmp.Or(o.DataDir, filepath.Join(dir, "data")), dir: dir, done: make(chan struct{})}
 	if err := s.configure(prefix, o); err != nil {
 		return nil, errors.Join(fmt.Errorf("configure OpenSearch: %w", err), os.RemoveAll(dir))
 	}
@@ -136,9 +138,13 @@ func (s *Server) configure(prefix string, o Options) error {
 		os.WriteFile(filepath.Join(config, "jvm.options"), []byte(strings.Join(java, "\n")), 0o644),
 		os.WriteFile(filepath.Join(config, "opensearch.yml"), yaml, 0o644),
 		os.Mkdir(logs, 0o755),
+		os.MkdirAll(s.DataDir, 0o755),
 		os.Mkdir(filepath.Join(s.dir, "tmp"), 0o755),
 	)
 	if err != nil || os.Geteuid() != 0 {
+		return err
+	}
+	if err := os.Chown(s.DataDir, unprivileged, unprivileged); err != nil {
 		return err
 	}
 	return filepath.WalkDir(s.dir, func(path string, _ fs.DirEntry, err error) error {
