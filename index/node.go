@@ -8,9 +8,6 @@ import (
 	"github.com/chronik-stream/chronik/index/exec"
 )
 
-// maxCall is how long a node works on one request. The calls that it makes for the request give up after 15 s.
-const maxCall = 12 * time.Second
-
 // searchHere runs a search request on this node's indexes.
 func (s *Searcher) searchHere(ctx context.Context, q *question) (*finding, error) {
 	settings := s.settings()
@@ -23,7 +20,7 @@ func (s *Searcher) searchHere(ctx context.Context, q *question) (*finding, error
 		return nil, err
 	}
 	defer s.gate.leave(tenant)
-	ctx, cancel := context.WithTimeout(ctx, min(q.Left, maxCall))
+	ctx, cancel := context.WithTimeout(ctx, min(q.Left, settings.Request.MaxTimeout))
 	defer cancel()
 	memory := s.memory.Meter(tenant)
 	defer memory.Release()
@@ -135,7 +132,7 @@ func (v *visit) find(ctx context.Context, shared *exec.Statistics, limits exec.L
 
 // waitHere returns when the indexes have reached the requested offsets, or the time is up.
 func (s *Searcher) waitHere(ctx context.Context, w *waiting) *waited {
-	ctx, cancel := context.WithTimeout(ctx, min(w.Left, maxCall))
+	ctx, cancel := context.WithTimeout(ctx, min(w.Left, waitStep))
 	defer cancel()
 	for _, p := range w.Offsets {
 		if shard := s.o.Keeper.Shard(p.ID); shard != nil {

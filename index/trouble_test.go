@@ -7,7 +7,10 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/chronik-stream/chronik/index/dsl"
 	"github.com/chronik-stream/chronik/index/schema"
@@ -367,4 +370,29 @@ func TestTopicsWhileMetadataChange(t *testing.T) {
 	if topics, err := s.resolve(Principal{}, []string{"logs"}, dsl.Options{}); err != nil || len(topics) != 1 {
 		t.Errorf("%v, %v: a search of no topic claims to be whole", topics, err)
 	}
+}
+
+// A node works on a search for as long as the request asks, up to search.max.timeout. Here it waits for a core meanwhile.
+func TestLongTimeout(t *testing.T) {
+	w := newWorld(t, 1)
+	w.append(w.topic("logs", "level:keyword,msg:text,n:long", []int32{1}), 0, lines(0, 10)...)
+	w.indexed()
+	options := w.nodes[1].searcher.o
+	synctest.Test(t, func(t *testing.T) {
+		options.Registerer = prometheus.NewRegistry()
+		s := New(options)
+		defer s.gate.crew.Close()
+		for busy, timesOut := range map[time.Duration]bool{59 * time.Second: false, 61 * time.Second: true} {
+			cores := int64(s.gate.cores)
+			if err := s.gate.chunks.Take(t.Context(), "", cores); err != nil {
+				t.Fatal(err)
+			}
+			time.AfterFunc(busy, func() { s.gate.chunks.Give(cores) })
+			a, err := s.Search(t.Context(), request(`{"timeout":"60s"}`, "logs"))
+			if err != nil || a.TimedOut != timesOut || (len(a.Hits) == 10) == timesOut {
+				t.Errorf("busy for %v: %+v, %v", busy, a, err)
+			}
+			time.Sleep(busy)
+		}
+	})
 }

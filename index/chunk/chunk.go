@@ -186,7 +186,7 @@ func (c *chunk) read(ctx context.Context) (*Reader, error) {
 		return nil, err
 	}
 	c.touch(h)
-	return &Reader{r, s.opt.Pool.numbers}, nil
+	return newReader(r), nil
 }
 
 // touch marks h as used in the pool, and closes the chunks that this evicts.

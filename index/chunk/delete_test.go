@@ -346,9 +346,6 @@ func TestReadersDuringRollSealDropAndRemoval(t *testing.T) {
 		t.Errorf("%d chunks are open", n)
 	}
 	closeSet(t, s)
-	if held := o.Pool.numbers.Held(); held != 0 {
-		t.Errorf("%d bytes of numbers are held for chunks that are closed", held)
-	}
 }
 
 // A view keeps its chunks. A dropped chunk can still be opened, and read after Release and Close.

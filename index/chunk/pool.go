@@ -8,17 +8,15 @@ import (
 
 	index "github.com/blevesearch/bleve_index_api"
 
-	"github.com/chronik-stream/chronik/index/inverted"
 	"github.com/chronik-stream/chronik/internal/limits/budget"
 )
 
 // Pool holds the resources that a node's Sets share: the limits on open chunks, enforced by closing the least recently
-// used one, the memory for their timestamps and numbers, the merge budgets, and Bleve's analysis goroutine. A Pool
+// used one, the merge budgets, and Bleve's analysis goroutine. A Pool
 // outlives its Sets.
 type Pool struct {
 	limits   Limits
 	analysis *index.AnalysisQueue
-	numbers  *inverted.Budget
 
 	mu               sync.Mutex // guards the fields below; taken last
 	sealed, unsealed list.List  // of *chunk, most recently used first
@@ -34,7 +32,7 @@ type poolEntry struct {
 type Limits struct {
 	Sealed      int   // open sealed chunks; default DefaultMaxOpen
 	Unsealed    int   // other open chunks, usually one for each partition in use; default no limit
-	NumberBytes int64 // cached times and numbers; default and at most 64 MiB
+	NumberBytes int64 // ignored: searches cache no numbers
 
 	Memory *budget.Pool // for merges; nil means no limit
 	Disk   *budget.Disk // for merges and copies; nil means no limit
@@ -43,10 +41,6 @@ type Limits struct {
 // DefaultMaxOpen is how many sealed chunks a node keeps open. One costs a descriptor, 20 to 60 KiB and a
 // goroutine.
 const DefaultMaxOpen = 256
-
-// keptBytes bounds the cache of timestamps and numbers, which saves searches from reading them from the index each time.
-// It holds one field of 16 million documents.
-const keptBytes = 64 << 20
 
 // NewPool makes a Pool that keeps maxOpen sealed chunks open, DefaultMaxOpen if that is 0.
 func NewPool(maxOpen int) *Pool { return NewLimitedPool(Limits{Sealed: max(maxOpen, 0)}) }
@@ -57,7 +51,6 @@ func NewLimitedPool(limits Limits) *Pool {
 	return &Pool{
 		limits:   limits,
 		analysis: index.NewAnalysisQueue(1), // documents arrive already analyzed, so one worker is enough
-		numbers:  inverted.NewBudget(min(cmp.Or(limits.NumberBytes, keptBytes), keptBytes)),
 		at:       map[*chunk]poolEntry{},
 	}
 }

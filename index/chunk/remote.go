@@ -82,7 +82,6 @@ type Download func(ctx context.Context, offset, length int64, read func(io.Reade
 // may be called from any goroutine.
 type Remote struct {
 	info     Info
-	numbers  *inverted.Budget
 	download Download
 	start    int64 // of the segment in the object
 	page     int
@@ -118,7 +117,7 @@ func (p *Pool) OpenRemote(ctx context.Context, path string, s *Summary, download
 		return nil, fmt.Errorf("it has offsets %d to %d: %w", part.Base, part.End-1, errCorruptObject)
 	}
 	r := &Remote{
-		info: part.Info, numbers: p.numbers, download: download, start: s.HeadBytes, page: h.PageBytes, sums: h.Sums,
+		info: part.Info, download: download, start: s.HeadBytes, page: h.PageBytes, sums: h.Sums,
 		path: path, present: make([]atomic.Bool, len(h.Sums)), turn: make(chan struct{}, 1),
 	}
 	if h.Bytes == 0 {
@@ -152,9 +151,6 @@ func (r *Remote) create(h *head) (err error) {
 
 // Close may be called once no search is reading the chunk.
 func (r *Remote) Close() error {
-	if r.sparse != nil {
-		r.sparse.Close()
-	}
 	if r.mapped == nil {
 		return nil
 	}
@@ -186,7 +182,7 @@ func (r *Remote) Part(aside func(wait func())) *Part {
 				return nil, err
 			}
 		}
-		return &Reader{r.sparse.Reader(need), r.numbers}, nil
+		return newReader(r.sparse.Reader(need)), nil
 	}}
 }
 

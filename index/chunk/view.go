@@ -156,8 +156,10 @@ type decoded struct {
 // Reader reads a chunk as it was at one moment.
 type Reader struct {
 	index.IndexReader
-	Numbers *inverted.Budget // the budget for caching the numbers of its segments
+	Numbers *inverted.Budget // searches do not use it
 }
+
+func newReader(r index.IndexReader) *Reader { return &Reader{r, new(inverted.Budget)} }
 
 // Open returns a reader, which the caller must close. Do not call Open after Release. It may have to open the chunk
 // first. An error affects only this chunk, and a corrupt chunk is scheduled for a rebuild. Undetected corruption in a
@@ -168,7 +170,7 @@ func (p *Part) Open(ctx context.Context) (*Reader, error) {
 	}
 	if p.reader != nil {
 		p.reader.(*scorch.IndexSnapshot).AddRef() // Close releases it
-		return &Reader{p.reader, p.chunk.set.opt.Pool.numbers}, nil
+		return newReader(p.reader), nil
 	}
 	r, err := p.chunk.read(ctx)
 	if err == nil && !p.Sealed {

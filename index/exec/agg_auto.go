@@ -71,10 +71,10 @@ func newAutoCollector(b *bucketCollector, a dsl.AutoDateHistogramAgg, values fie
 		c.several = c.several || ms != c.first
 		to.addBits(uint64(c.rounds[c.unit].down(ms)) ^ 1<<63)
 	}}
-	return c
+	return oneByOne(c.collectOne)
 }
 
-func (c *autoCollector) collect(doc uint64, s *state) error {
+func (c *autoCollector) collectOne(doc []uint32, s *state) error {
 	c.unit = s.unit
 	err := c.bucketCollector.collect(doc, s)
 	if c.several { // the record would count twice when its buckets are joined

@@ -11,9 +11,36 @@ import (
 )
 
 // collector adds documents to the states of one aggregation. A sub-aggregation has one collector for all its parent's
-// buckets. Documents arrive in ascending order, once for each bucket that they fall into.
+// buckets.
 type collector interface {
-	collect(doc uint64, s *state) error
+	// collect takes at least one of the documents of the run's current block, in ascending order, and must not change
+	// them. A sub-aggregation is called for each bucket of its parent that has documents of the block.
+	collect(docs []uint32, s *state) error
+}
+
+// collectInto adds documents to the states of sibling aggregations. A nil collector needs no more documents.
+func collectInto(collectors []collector, docs []uint32, states []*state) error {
+	for i, c := range collectors {
+		if c == nil {
+			continue
+		}
+		if err := c.collect(docs, states[i]); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// oneByOne is a collector that must act after each document. It calls the function with one at a time.
+type oneByOne func(doc []uint32, s *state) error
+
+func (collect oneByOne) collect(docs []uint32, s *state) error {
+	for i := range docs {
+		if err := collect(docs[i:i+1], s); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // collectors opens the collectors for plans.
@@ -54,15 +81,15 @@ func (r *run) collector(p *aggPlan) (collector, error) {
 	}
 	switch a := p.agg.(type) {
 	case dsl.MetricAgg:
-		return &figureCollector{values, r.numberTable(values), p.field, a.Op}, nil
+		return r.numberCollector(p, values, a.Op), nil
 	case dsl.CardinalityAgg:
 		return &sketchCollector{fieldValues: values, field: p.field, memory: r.limits.Memory}, nil
 	case dsl.PercentilesAgg:
-		return &digestCollector{values, r.numberTable(values), p.field, r.limits.Memory}, nil
+		return r.numberCollector(p, values, ""), nil
 	case dsl.TopHitsAgg:
 		return r.topCollector(p, a)
 	case dsl.PipelineAgg:
-		return noCollector{}, nil
+		return nil, nil // it reads no documents
 	}
 	inner, err := r.collectors(p.subs)
 	if err != nil {
@@ -70,42 +97,32 @@ func (r *run) collector(p *aggPlan) (collector, error) {
 	}
 	b := &bucketCollector{plan: p, inner: inner, left: &r.bucketsLeft, limits: r.limits, bucketBytes: p.newBucketBytes()}
 	b.list.memory = r.limits.Memory
+	var round *rounding
 	switch a := p.agg.(type) {
+	case dsl.FilterAgg:
+		return r.filterCollector(b, false)
+	case dsl.FiltersAgg:
+		return r.filterCollector(b, a.Other)
 	case dsl.CompositeAgg:
 		return r.compositeCollector(b, a)
 	case dsl.AutoDateHistogramAgg:
 		return newAutoCollector(b, a, values), nil
-	}
-	b.keys, err = r.bucketKeys(p, values)
-	if err != nil {
-		return nil, err
-	}
-	return r.faster(b, values)
-}
-
-// noCollector is the collector of an aggregation that reads no documents.
-type noCollector struct{}
-
-func (noCollector) collect(uint64, *state) error      { return nil }
-func (noCollector) collectWhole(*state) (bool, error) { return true, nil }
-
-// bucketKeys returns the function by which an aggregation sorts documents into buckets.
-func (r *run) bucketKeys(p *aggPlan, values fieldValues) (keyer, error) {
-	switch a := p.agg.(type) {
 	case dsl.TermsAgg:
-		return termKeys{values, p.field, p.filter}, nil
+		b.keys = termKeys{values, p.field, p.filter}
 	case dsl.HistogramAgg:
-		return numberKeys{values, p.field, histogramKeys(a)}, nil
+		b.keys = numberKeys{values, p.field, histogramKeys(a)}
 	case dsl.DateHistogramAgg:
-		return numberKeys{values, p.field, dateHistogramKeys(a)}, nil
+		b.keys, round = numberKeys{values, p.field, dateHistogramKeys(a)}, newRounding(a)
 	case dsl.RangeAgg:
-		return numberKeys{values, p.field, rangeKeys(a)}, nil
+		b.keys = numberKeys{values, p.field, rangeKeys(a)}
 	case dsl.DateRangeAgg:
-		return numberKeys{values, p.field, dateRangeKeys(a)}, nil
-	case dsl.FiltersAgg:
-		return r.filterKeys(p.filters, a.Other)
+		b.keys = numberKeys{values, p.field, dateRangeKeys(a)}
 	}
-	return r.filterKeys(p.filters, false)
+	b.values, b.classifier = values.column, r.classifierOf(values.column, round)
+	if a, is := p.agg.(dsl.TermsAgg); is && len(inner) == 0 && values.missing == nil && values.column.hasOrdinals() {
+		return &termCounter{b, r, a}, nil
+	}
+	return b, nil
 }
 
 // fieldValues reads a document's values, or the missing value if it has none.
@@ -157,27 +174,6 @@ func (v fieldValues) terms(doc uint64) (terms [][]byte, err error) {
 	return terms, nil
 }
 
-type figureCollector struct {
-	fieldValues
-	table *numberTable
-	field schema.Field
-	op    dsl.MetricOp
-}
-
-func (c *figureCollector) collect(doc uint64, s *state) error {
-	if v, ok := c.table.at(doc); ok {
-		s.figures.add(v)
-		return nil
-	}
-	return c.each(doc, func(term []byte, times int64) {
-		if v, ok := c.field.Number(term); ok || c.op == dsl.ValueCount { // which also counts other values
-			for range times {
-				s.figures.add(v)
-			}
-		}
-	})
-}
-
 type sketchCollector struct {
 	fieldValues
 	field  schema.Field
@@ -185,45 +181,25 @@ type sketchCollector struct {
 	key    []byte
 }
 
-func (c *sketchCollector) collect(doc uint64, s *state) error {
-	terms, err := c.terms(doc)
-	if err != nil {
-		return err
-	}
-	hashes := len(s.sketch.hashes)
-	for _, term := range terms {
-		c.key = c.field.AppendIdentity(c.key[:0], term)
-		s.sketch.add(hashOf(c.key[0], c.key[1:]))
-	}
-	if len(s.sketch.hashes) == hashes && s.counted > 0 {
-		return nil
-	}
-	return s.grown(s.sketch.bytes(), c.memory)
-}
-
-type digestCollector struct {
-	fieldValues
-	table  *numberTable
-	field  schema.Field
-	memory *budget.Meter
-}
-
-func (c *digestCollector) collect(doc uint64, s *state) error {
-	if v, ok := c.table.at(doc); ok {
-		s.digest.add(v)
-		return s.grown(s.digest.bytes(), c.memory)
-	}
-	err := c.each(doc, func(term []byte, times int64) {
-		if v, ok := c.field.Number(term); ok {
-			for range times { // a single heavy cluster would place them all at its center
-				s.digest.add(v)
-			}
+func (c *sketchCollector) collect(docs []uint32, s *state) error {
+	for _, doc := range docs {
+		terms, err := c.terms(uint64(doc))
+		if err != nil {
+			return err
 		}
-	})
-	if err != nil {
-		return err
+		hashes := len(s.sketch.hashes)
+		for _, term := range terms {
+			c.key = c.field.AppendIdentity(c.key[:0], term)
+			s.sketch.add(hashOf(c.key[0], c.key[1:]))
+		}
+		if len(s.sketch.hashes) == hashes && s.counted > 0 {
+			continue
+		}
+		if err := s.grown(s.sketch.bytes(), c.memory); err != nil {
+			return err
+		}
 	}
-	return s.grown(s.digest.bytes(), c.memory)
+	return nil
 }
 
 // keyer lists the bucket keys of a document, possibly with duplicates.
@@ -289,80 +265,6 @@ func (l *keyList) addNumber(n int) {
 	start := len(l.buf)
 	l.buf = binary.BigEndian.AppendUint16(l.buf, uint16(n))
 	l.keys = append(l.keys, l.buf[start:])
-}
-
-type bucketCollector struct {
-	plan   *aggPlan
-	keys   keyer
-	inner  []collector
-	left   *int // buckets that the run may still make
-	limits Limits
-
-	bucketBytes int64  // see aggPlan.newBucketBytes
-	visit       uint64 // numbers the calls of begin; see bucket.visit
-
-	list keyList
-	of   []*bucket // the document's
-}
-
-func (c *bucketCollector) collect(doc uint64, s *state) error {
-	c.begin()
-	c.list.reset()
-	if err := c.keys.keys(doc, &c.list); err != nil {
-		return err
-	}
-	for _, key := range c.list.keys {
-		if err := c.find(s, key); err != nil {
-			return err
-		}
-	}
-	for _, b := range c.of {
-		if err := c.add(doc, b); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// add adds a document to a bucket.
-func (c *bucketCollector) add(doc uint64, b *bucket) error {
-	b.docs++
-	for i, inner := range c.inner {
-		if err := inner.collect(doc, b.subs[i]); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// begin starts the list of buckets for another document.
-func (c *bucketCollector) begin() { c.of, c.visit = c.of[:0], c.visit+1 }
-
-// find lists the bucket of a key, once.
-func (c *bucketCollector) find(s *state, key []byte) error {
-	b, err := c.bucketOf(s, key)
-	if err == nil && b.visit != c.visit {
-		b.visit, c.of = c.visit, append(c.of, b)
-	}
-	return err
-}
-
-// bucketOf returns the bucket of a key, and makes it if need be.
-func (c *bucketCollector) bucketOf(s *state, key []byte) (*bucket, error) {
-	b := s.buckets[string(key)]
-	if b != nil {
-		return b, nil
-	}
-	*c.left--
-	if *c.left < 0 {
-		return nil, tooManyBuckets(c.limits)
-	}
-	if err := c.limits.Memory.Add(c.bucketBytes + int64(len(key))); err != nil {
-		return nil, err
-	}
-	b = &bucket{subs: newStates(c.plan.subs)}
-	s.buckets[string(key)] = b
-	return b, nil
 }
 
 // numberKeys computes the bucket keys for a numeric field.
@@ -457,33 +359,4 @@ func dateRangeKeys(a dsl.DateRangeAgg) func(float64, int64, *keyList) {
 			}
 		}
 	}
-}
-
-// filterKeys computes the bucket keys for filters, including the bucket for other records.
-type filterKeys struct {
-	filters []cursor
-	other   bool
-}
-
-func (r *run) filterKeys(filters []node, other bool) (keyer, error) {
-	cursors, err := r.all(filters, false, maybe)
-	return filterKeys{cursors, other}, err
-}
-
-func (k filterKeys) keys(doc uint64, to *keyList) error {
-	matched := false
-	for i, c := range k.filters {
-		at, err := c.seek(doc)
-		if err != nil {
-			return err
-		}
-		if at == doc {
-			matched = true
-			to.addNumber(i)
-		}
-	}
-	if !matched && k.other {
-		to.addNumber(len(k.filters))
-	}
-	return nil
 }

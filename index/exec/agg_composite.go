@@ -68,10 +68,11 @@ func (r *run) compositeCollector(b *bucketCollector, a dsl.CompositeAgg) (collec
 		k.rounds = append(k.rounds, round)
 	}
 	b.keys = k
-	return &compositeCollector{b, k, a.Size}, nil
+	c := &compositeCollector{b, k, a.Size}
+	return oneByOne(c.collectOne), nil
 }
 
-func (c *compositeCollector) collect(doc uint64, s *state) error {
+func (c *compositeCollector) collectOne(doc []uint32, s *state) error {
 	c.keyer.last = s.lastKey
 	err := c.bucketCollector.collect(doc, s)
 	if before := len(s.buckets); before > 2*c.size+manyTerms {

@@ -25,10 +25,6 @@ type state struct {
 	hits    []Hit  // of top_hits, in order
 	unit    int    // of auto_date_histogram: see autoUnits
 	lastKey []byte // of composite: later keys were dropped; nil: none were
-
-	// For date_histogram: the bucket of the last document, and its time range.
-	recent     *bucket
-	start, end int64
 }
 
 // bucket is one bucket of a state. Its key is encoded so that byte order matches value order:
@@ -43,6 +39,7 @@ type bucket struct {
 	missed int64 // an upper bound for its documents in parts that dropped this bucket
 	subs   []*state
 	visit  uint64 // the bucketCollector.visit that listed it last
+	group  int32  // one more than its index in bucketCollector.groups; 0 if it has none
 	merged bool   // another bucket has taken over its counts
 }
 

@@ -143,10 +143,8 @@ func anyAgg(aggs []dsl.NamedAgg, test func(dsl.Agg) bool) bool {
 }
 
 // surveyTerms notes what terms aggregations need to know about all records of the chunk, matching or not: the terms
-// for min_doc_count 0, and the kind of an untyped field. That reopens the columns, so it first takes what they know
-// about the kinds of their fields.
+// for min_doc_count 0, and the kind of an untyped field.
 func (r *run) surveyTerms(plans []aggPlan, kinds []shown) error {
-	r.noteDates(plans, kinds)
 	for i := range plans {
 		if plans[i].untyped && kinds[i].kind == 0 {
 			var err error
@@ -419,60 +417,4 @@ func (s *state) truncate(named dsl.NamedAgg, a dsl.TermsAgg, keep int) {
 	case first.Path[0] != "_key":
 		s.unsure = true
 	}
-}
-
-// ordinalTerms is a terms aggregation that finds most buckets by the ordinal of a document's value.
-type ordinalTerms struct {
-	*bucketCollector
-	values *column
-	known  []knownBucket // by ordinal
-}
-
-// knownBucket caches the bucket for an ordinal.
-type knownBucket struct {
-	key     []byte // nil until the ordinal is seen; empty if its documents take the usual path
-	state   *state
-	bucket  *bucket
-	ignored bool // the documents are in no bucket
-}
-
-func (c *ordinalTerms) collect(doc uint64, s *state) error {
-	ordinal, single := c.values.direct.Ordinal(doc)
-	if !single {
-		return c.bucketCollector.collect(doc, s)
-	}
-	k := &c.known[ordinal]
-	if k.key == nil {
-		if err := c.learn(doc, k); err != nil {
-			return err
-		}
-	}
-	switch {
-	case k.ignored:
-		return nil
-	case len(k.key) == 0:
-		return c.bucketCollector.collect(doc, s)
-	case k.state != s || k.bucket.merged:
-		b, err := c.bucketOf(s, k.key)
-		if err != nil {
-			return err
-		}
-		k.state, k.bucket = s, b
-	}
-	return c.add(doc, k.bucket)
-}
-
-// learn finds the key of a document that has at most one value.
-func (c *ordinalTerms) learn(doc uint64, k *knownBucket) error {
-	c.list.reset()
-	err := c.keys.keys(doc, &c.list)
-	k.key = []byte{}
-	switch {
-	case c.values.asked:
-	case len(c.list.keys) == 0:
-		k.ignored = true
-	default:
-		k.key = bytes.Clone(c.list.keys[0])
-	}
-	return cmp.Or(err, c.limits.Memory.Add(int64(len(k.key))))
 }

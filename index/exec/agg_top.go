@@ -62,7 +62,7 @@ func (c *compiler) checkTopOrders(n dsl.NamedAgg) error {
 type topCollector struct {
 	run    *run
 	keys   []sortKey
-	values []sortValues
+	values []*column
 	size   int
 	scored bool
 	key    []byte
@@ -78,7 +78,7 @@ func (r *run) topCollector(p *aggPlan, a dsl.TopHitsAgg) (collector, error) {
 		metric, err = r.fieldValues(&p.metrics[i])
 		c.metrics = append(c.metrics, metric)
 	}
-	return c, err
+	return oneByOne(c.collectOne), err
 }
 
 // metricsOf returns the smallest number of a document in each field of top_metrics, or NaN, as 8 bytes each. Buckets can
@@ -110,8 +110,8 @@ func topMetric(search *dsl.Search, hits []Hit, field string) float64 {
 	return math.Float64frombits(binary.BigEndian.Uint64([]byte(hits[0].Group[8*at:])))
 }
 
-func (c *topCollector) collect(doc uint64, s *state) (err error) {
-	r, score := c.run, math.NaN()
+func (c *topCollector) collectOne(one []uint32, s *state) (err error) {
+	r, doc, score := c.run, uint64(one[0]), math.NaN()
 	if c.scored {
 		score = r.score
 	}

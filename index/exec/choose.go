@@ -40,26 +40,28 @@ func (c constantChooser) choose(target uint64, least float64, left *leftOut) (ui
 	if !(left.best < least) {
 		return c.seek(target)
 	}
-	all := documentsOf(c.cursor)
-	values, scans := all.(*rangeCursor) // it reads the value of every document; the others are cheap to count in full
+	if c.run.counted {
+		return end, nil
+	}
+	values, scans := documentsOf(c.cursor).(*rangeCursor) // it reads the value of every document; the others are cheap to count in full
 	if scans {
 		if done, err := c.countByTerms(values, left); done || err != nil {
 			return end, err
 		}
 	}
-	var docs manyDocs
-	for {
-		n, err := fill(all, target, &docs)
-		err = cmp.Or(err, c.run.ctx.Err())
-		if err != nil || n == 0 {
+	var buffer block
+	for target != end {
+		docs, next, err := c.fill(target, &buffer)
+		if err := cmp.Or(err, c.run.ctx.Err()); err != nil {
 			return end, err
 		}
-		if scans && left.docs > left.exactly {
+		if scans && len(docs) > 0 && left.docs > left.exactly {
 			left.more = true
-			return end, nil
+			break
 		}
-		left.docs, target = left.docs+int64(n), uint64(docs[n-1])+1
+		left.docs, target = left.docs+int64(len(docs)), next
 	}
+	return end, nil
 }
 
 // countByTerms counts the rest of a range in the dictionary, if that is faster than reading values.

@@ -45,7 +45,7 @@ type Chunk struct {
 	Mapping *schema.Mapping
 
 	Memory  *budget.Meter    // counts what a run allocates, its result included; nil means no limit
-	Numbers *inverted.Budget // the budget for caching the chunk's numbers
+	Numbers *inverted.Budget // not used: searches cache no numbers
 
 	// Record reads a record of the chunk, which is valid until the next call. It returns nil if the record is gone. It
 	// is called, mostly in offset order, when the index alone cannot decide a match. If Record is nil, all possible

@@ -29,6 +29,8 @@ type column struct {
 	asked   bool                                      // values come from the record, and may have duplicates
 	dates   bool                                      // a record that was read has a date
 
+	constant bool // all documents have the same value, or none
+
 	// If the chunk does not index the field, the documents that can have it. Documents must then be read in order.
 	unindexed cursor
 }
@@ -47,7 +49,8 @@ func (o *opener) column(f schema.Field) (*column, error) {
 		return nil, err
 	}
 	if !indexed {
-		c.unindexed = unindexed
+		c.unindexed, c.constant = unindexed, isEmpty(unindexed)
+		o.inOrder = o.inOrder || !c.constant
 	}
 	if (f.Short() || !indexed) && o.chunk.Record != nil {
 		c.record = o.newDecider(existsNode{[]schema.Field{f}})
@@ -64,6 +67,7 @@ func (o *opener) indexColumn(f schema.Field) (*column, error) {
 	c := &column{field: f, memory: o.limits.Memory, buf: make([]byte, 0, 64)} // never nil, because an empty value is a value
 	var err error
 	if _, own := ownFields[f.Path]; own {
+		c.constant = f.Path == indexField || f.Path == partitionField
 		c.own = func(doc uint64) (string, error) {
 			offset, err := o.offset(doc)
 			return ownTerm(f.Path, o.place(offset)), err
@@ -138,47 +142,4 @@ func (c *column) ask(doc uint64) ([][]byte, error) {
 		})
 	}
 	return c.values, nil
-}
-
-// numbers returns the values of f as integers, for a caller that is about to read the given number of documents. It
-// returns nil if the caller must use column instead.
-func (o *opener) numbers(f schema.Field, reads uint64) (*inverted.Numbers, error) {
-	if _, own := ownFields[f.Path]; own || o.direct == nil || o.made.Coverage(f) != schema.Indexed {
-		return nil, nil
-	}
-	var parse inverted.Parse
-	switch f.Kind {
-	case schema.Long, schema.Date:
-		parse = schema.LongOf
-	case schema.Timestamp:
-		parse = schema.TimestampOf
-	default:
-		if !f.Words() {
-			return nil, nil
-		}
-	}
-	name := f.IndexName()
-	if known := o.numeric[name]; known != nil {
-		return known, nil
-	}
-	bytes := 8 * int64(o.docs) // the cache may evict the values while this search still uses them
-	if err := o.limits.Memory.Add(bytes); err != nil {
-		return nil, err
-	}
-	var numbers *inverted.Numbers
-	var err error
-	if parse != nil {
-		numbers, err = o.chunk.Numbers.Numbers(o.direct, name, reads, parse)
-	} else {
-		numbers, err = o.chunk.Numbers.NumbersOfTerms(o.direct, name, reads, schema.WholeOf)
-	}
-	if numbers == nil {
-		o.limits.Memory.Sub(bytes)
-		return nil, err
-	}
-	if o.numeric == nil {
-		o.numeric = map[string]*inverted.Numbers{}
-	}
-	o.numeric[name] = numbers
-	return numbers, nil
 }

@@ -20,7 +20,7 @@ import (
 // usually schema.ValueField, which has only words. This file adds what words cannot express: patterns that span
 // punctuation, networks, values without words, booleans, dates and ranges.
 
-// valueNode is the documents with a value of a Text field that a pattern matches as a whole. The records decide.
+// valueNode is the documents with a value of a Text field that a pattern matches as a whole.
 type valueNode struct {
 	field      schema.Field
 	pattern    pattern
@@ -40,7 +40,8 @@ func (o *opener) values(n valueNode) (cursor, error) {
 		return emptyCursor{}, err
 	}
 	records := o.newDecider(n)
-	return scored{newChecked(candidates, func(doc uint64) (bool, error) { return records.holds(doc, n) }), 1}, nil
+	paths, err := o.newAnyPath(n.field, required(n.candidates), &plainPhrase{}, matcherOf(n.pattern))
+	return scored{newChecked(candidates, func(doc uint64) (bool, error) { return paths.holds(doc, records, n) }), 1}, err
 }
 
 // textLeaf is a query on a mapped Text field. words is what it finds among the field's words.
@@ -96,7 +97,10 @@ func (c *compiler) wholeValue(f schema.Field, q dsl.Query, words node) (node, er
 		}
 		others := boolNode{filter: []node{allNode{}}, mustNot: []node{words}}
 		if w, is := n.pattern.(wildcard); is && standard {
-			others.filter[0] = wordsOfWildcard(f, w)
+			others.filter[0] = wordsOfWildcard(f, w.runes)
+		}
+		if e, is := n.pattern.(expression); is && standard {
+			others.filter[0] = wordsOfWildcard(f, slices.Concat([]rune{anyText}, []rune(e.literal.text), []rune{anyText}))
 		}
 		n.candidates = others
 	default:
@@ -141,10 +145,11 @@ func (c *compiler) valuePattern(q dsl.Query) (pattern, error) {
 	return newWildcard(q.(dsl.Wildcard).Pattern, true)
 }
 
-// wordsOfWildcard returns a query on the words of f. Any value that matches w also matches that query.
-func wordsOfWildcard(f schema.Field, w wildcard) node {
+// wordsOfWildcard returns a query on the words of f. Any value that matches the runes of a wildcard also matches that
+// query.
+func wordsOfWildcard(f schema.Field, runes []rune) node {
 	var text strings.Builder
-	for _, r := range w.runes {
+	for _, r := range runes {
 		if r < 0 || r >= utf8.RuneSelf { // other scripts have their own word boundaries and case folding
 			r = 0
 		}

@@ -16,6 +16,14 @@ type cursor interface {
 	// seek moves to the first document at or after target, and returns it, or end. It never moves backward.
 	seek(target uint64) (uint64, error)
 
+	// fill writes all documents in [from, next) to a block, and returns them, which may be none. next is end after the
+	// last ones. Later calls of any method must ask only for documents from next on.
+	fill(from uint64, to *block) (docs []uint32, next uint64, err error)
+
+	// keep filters at most a block of ascending documents in place to those that the cursor has. Later calls must ask
+	// only for later documents. Neither fill nor keep leaves a current document.
+	keep(docs []uint32) ([]uint32, error)
+
 	// score returns the score of the current document.
 	score() float64
 
@@ -129,7 +137,7 @@ func (c *postingsCursor) seek(target uint64) (uint64, error) {
 	return c.stand(found.ID.Value()), nil
 }
 
-// everyCursor walks all documents.
+// everyCursor walks all documents of an index that only Bleve can read.
 type everyCursor struct {
 	place
 	reader index.DocIDReader
@@ -333,6 +341,8 @@ func (c *perhaps) score() float64 {
 type without struct {
 	cursor
 	not cursor
+
+	unwanted []uint32 // a buffer of drop
 }
 
 func (c *without) seek(target uint64) (uint64, error) {
@@ -349,14 +359,15 @@ func (c *without) seek(target uint64) (uint64, error) {
 	}
 }
 
-// checked iterates over the documents of cursor that pass accept, which is called once per document.
+// checked iterates over the documents of cursor that pass accept, which is called once per document, in ascending
+// order. cursor may already be past that document.
 type checked struct {
 	place
 	cursor
 	accept func(doc uint64) (bool, error)
 
-	judge *phraseJudge // the judge behind accept, if any; it can check any document
-	lead  *lead        // used by choose; nil before that, or if there is none
+	judge *valueJudge // the judge behind accept, if any; it can check any document
+	lead  *lead       // used by choose; nil before that, or if there is none
 }
 
 func newChecked(c cursor, accept func(doc uint64) (bool, error)) cursor {

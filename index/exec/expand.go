@@ -111,7 +111,7 @@ func (o *opener) tooMany(err error, f schema.Field, what string) error {
 	return err
 }
 
-// matching returns the terms that match a pattern.
+// matching returns the terms that match a pattern, or errTooMany.
 func (o *opener) matching(f schema.Field, p pattern) ([]string, error) {
 	dict, err := p.candidates(o.chunk.Reader, f.IndexName())
 	if err != nil {
@@ -125,7 +125,7 @@ func (o *opener) matching(f schema.Field, p pattern) ([]string, error) {
 	if err == nil {
 		terms, err = o.matchingIDs(terms, f, p)
 	}
-	return terms, o.tooMany(err, f, "a pattern")
+	return terms, err
 }
 
 func (o *opener) checkDictionary(f schema.Field, p pattern, terms uint64) error {
@@ -138,10 +138,10 @@ func (o *opener) checkDictionary(f schema.Field, p pattern, terms uint64) error 
 
 // anyMatching opens the documents with a term that matches, which score 1.
 func (o *opener) anyMatching(f schema.Field, p pattern) (cursor, error) {
-	if _, fuzzy := p.(fuzzyPattern); fuzzy || o.direct == nil {
+	if o.direct == nil {
 		terms, err := o.matching(f, p)
 		if err != nil {
-			return nil, err
+			return nil, o.tooMany(err, f, "a pattern")
 		}
 		return o.anyTermIn(f, terms)
 	}
@@ -156,7 +156,12 @@ func (o *opener) anyMatching(f schema.Field, p pattern) (cursor, error) {
 	if _, is := p.(prefixPattern); is {
 		accept = nil
 	}
-	return o.termsIn(f, schema.Interval{Lo: p.start(), End: p.start() + "\xff"}, accept, exactLiteral(p))
+	return o.termsIn(f, beginningWith(p), accept, exactLiteral(p))
+}
+
+// beginningWith returns the terms that begin as all matches of p do.
+func beginningWith(p pattern) schema.Interval {
+	return schema.Interval{Lo: p.start(), End: p.start() + "\xff"}
 }
 
 // termsIn opens the documents with a term in an interval that passes accept, which may be nil. They score 1.
@@ -233,25 +238,20 @@ func (o *opener) listTerms(s termSpan) ([]string, error) {
 
 // pattern opens the documents with a matching term. Each scores as its best term.
 func (o *opener) pattern(n patternNode, scores bool) (cursor, error) {
-	if _, fuzzy := n.pattern.(fuzzyPattern); !fuzzy || !scores {
+	fuzzy, is := n.pattern.(fuzzyPattern)
+	if !is || !scores {
 		return o.anyMatching(n.field, n.pattern)
 	}
-	terms, err := o.matching(n.field, n.pattern)
-	if err != nil {
-		return nil, err
-	}
-	byScore := map[float64][]string{}
-	for _, term := range terms {
-		score := n.pattern.score(term)
-		byScore[score] = append(byScore[score], term)
-	}
 	var cursors []cursor
-	for score, terms := range byScore {
-		alike, err := o.anyTermIn(n.field, terms)
+	for ; fuzzy.edits >= 0; fuzzy.edits-- {
+		within, err := o.anyMatching(n.field, fuzzy)
 		if err != nil {
 			return nil, err
 		}
-		cursors = append(cursors, scored{alike, score})
+		if isEmpty(within) {
+			break
+		}
+		cursors = append(cursors, scored{within, 1 / float64(1+fuzzy.edits)})
 	}
 	return newBestOf(cursors, 0), nil
 }
@@ -267,7 +267,7 @@ func (o *opener) rangeOf(n rangeNode) (cursor, error) {
 		return emptyCursor{}, nil
 	}
 	open := o.termRange
-	if f.Ranged() {
+	if f.Ranged() && (f.Kind != schema.Timestamp || o.direct == nil) { // timestamps follow the log, which suits ordinals
 		open = o.cover
 	}
 	c, err := open(n)
@@ -279,6 +279,7 @@ func (o *opener) rangeOf(n rangeNode) (cursor, error) {
 
 // cover opens n by the prefixes of its field's terms.
 func (o *opener) cover(n rangeNode) (cursor, error) {
+	defer func(leaves int) { o.leaves = leaves + 1 }(o.leaves) // how many prefixes there are depends on the chunk's size
 	cover := n.field.Cover(n.interval)
 	var terms []string
 	for _, span := range cover.Whole {

@@ -40,8 +40,6 @@ func (t total) value() float64 {
 	return t.rounded + t.lost
 }
 
-func (f *figures) add(v float64) { f.addAll([]float64{v}, true) }
-
 // addAll adds numbers. Only extended_stats needs their squares.
 func (f *figures) addAll(numbers []float64, squares bool) {
 	if f.count == 0 && len(numbers) > 0 {

@@ -112,7 +112,7 @@ func (o *opener) termSpans(f schema.Field, i schema.Interval, accept func(term [
 
 // matchingIDs adds to terms the ids that p matches in the other fields of f.
 func (o *opener) matchingIDs(terms []string, f schema.Field, p pattern) ([]string, error) {
-	for _, s := range o.termSpans(f, schema.Interval{Lo: p.start(), End: p.start() + "\xff"}, matcherOf(p))[1:] {
+	for _, s := range o.termSpans(f, beginningWith(p), matcherOf(p))[1:] {
 		ids, err := o.listTerms(s)
 		if err != nil {
 			return nil, err

@@ -2,6 +2,7 @@ package exec
 
 import (
 	"fmt"
+	"math"
 
 	"github.com/chronik-stream/chronik/index/dsl"
 	"github.com/chronik-stream/chronik/internal/limits/budget"
@@ -21,7 +22,7 @@ type Limits struct {
 
 // DefaultLimits returns the documented defaults.
 func DefaultLimits() Limits {
-	return Limits{MaxExpansions: 1024, MaxLeaves: 8192, MaxDictionary: 1_000_000, MaxBuckets: 65_535}
+	return Limits{MaxExpansions: 1024, MaxLeaves: 8192, MaxDictionary: math.MaxInt32, MaxBuckets: 65_535}
 }
 
 func refusef(kind, format string, args ...any) error {

@@ -5,6 +5,7 @@ import (
 	"regexp/syntax"
 
 	"github.com/chronik-stream/chronik/index/dsl"
+	"github.com/chronik-stream/chronik/index/inverted"
 	"github.com/chronik-stream/chronik/index/schema"
 	"github.com/chronik-stream/chronik/internal/limits/budget"
 )
@@ -17,6 +18,7 @@ const (
 	regexpInstCost  = 256  // an instruction in two programs, and in the machine that runs them
 	cursorCost      = 256  // of a node
 	leafCost        = 4608 // the postings of a term, with a block of documents and one of counts, and its bm25
+	blockCost       = 4 * inverted.ManyDocs
 	unionCost       = 10 * windowDocs
 	hitCost         = 160
 	stateCost       = 208
@@ -27,6 +29,15 @@ const (
 	resultCost      = 400
 	spanCost        = 160 // a match of a highlight
 )
+
+// resized returns a buffer of length n, and counts its memory if it has to grow.
+func resized[T uint32 | float64](buffer []T, n int, memory *budget.Meter) ([]T, error) {
+	if n <= cap(buffer) {
+		return buffer[:n], nil
+	}
+	room := min(2*n, max(n, inverted.ManyDocs))
+	return make([]T, n, room), memory.Add(8 * int64(room-cap(buffer)))
+}
 
 // Bytes returns about how much memory p holds.
 func (p *Partial) Bytes() (bytes int64) {

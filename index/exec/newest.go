@@ -4,19 +4,17 @@ import (
 	"slices"
 	"sort"
 
-	"github.com/chronik-stream/chronik/index/inverted"
 	"github.com/chronik-stream/chronik/index/schema"
 )
 
 // stretchGrowth is the factor by which a stretch grows after it had too few hits.
 const stretchGrowth = 16
 
-// A stretch is opened by terms, each of which costs about 15 µs in an index of ten segments. That pays off if it avoids
-// reading the sort keys of this many documents, each of which needs a dictionary lookup.
+// A stretch of offsets is opened by terms, each of which costs about 15 µs in an index of ten segments. That pays off if
+// it avoids reading the sort keys of this many documents.
 const (
-	maxStretchTerms   = 64
-	offsetsPerTerm    = 64
-	timestampsPerTerm = 16
+	maxStretchTerms = 64
+	offsetsPerTerm  = 64
 )
 
 // stretch is a part of a chunk whose hits all sort before the hits outside it.
@@ -71,7 +69,7 @@ func (r *run) stretch(matches uint64, wide int) (stretch, error) {
 // extent returns the range of timestamps or offsets that can contain hits; records without a timestamp sort after it. ok
 // is false unless the search wants only the first hits in such an order.
 func (r *run) extent() (first, last int64, ok bool) {
-	if r.size == 0 || len(r.program.aggs) > 0 || r.program.group != nil || !r.plan.counted(0) {
+	if r.program.group != nil || !r.counted && !r.plan.counted(0) {
 		return 0, 0, false
 	}
 	k := &r.program.sorts[0]
@@ -123,73 +121,18 @@ func (r *run) expected(c cursor) float64 {
 	return docs
 }
 
-// between opens the documents whose first sort key is in [first, last], and possibly some nearby. It returns nil if that
-// costs more than reading the sort keys of all matches.
+// between opens the documents whose first sort key is in [first, last]. It returns nil if that costs more than reading
+// the sort keys of all matches.
 func (r *run) between(first, last int64, matches uint64) (cursor, error) {
-	k := &r.program.sorts[0]
-	if k.field.IsEventTime() {
+	if k := &r.program.sorts[0]; !k.offset {
 		return r.onField(fieldNode{k.field, rangeNode{k.field, k.field.DateRange(first, last)}}, false, maybe)
 	}
-	if !k.offset {
-		const reads = 4 * maxStretchTerms // this many reads take as long as opening the terms
-		_, all := r.program.query.(allNode)
-		if times, err := r.numbers(k.field, reads); err != nil || times != nil && (!all || r.direct.Whole()) { // deleted documents have numbers, too
-			return &betweenCursor{numbers: times, low: first, high: last}, err
-		}
-	}
-	terms := k.stretchTerms(first, last, matches)
-	if terms == nil {
-		return nil, nil
-	}
-	return r.opener.open(terms, false, maybe)
-}
-
-// stretchTerms implements between with terms.
-func (k *sortKey) stretchTerms(first, last int64, matches uint64) node {
-	if !k.offset {
-		most := min(maxStretchTerms, matches/timestampsPerTerm)
-		terms := k.field.Around(schema.TimestampTerm(first), schema.TimestampTerm(last), int(most))
-		if terms == nil {
-			return nil
-		}
-		return anyTermNode{schema.Field{Path: k.field.RangeName()}, terms}
-	}
 	if uint64(last-first) >= min(maxStretchTerms, matches/offsetsPerTerm) {
-		return nil
+		return nil, nil
 	}
 	var terms []string
 	for offset := first; offset <= last; offset++ {
 		terms = append(terms, schema.OffsetTerm(offset))
 	}
-	return anyTermNode{schema.Field{Path: schema.IDField}, terms}
-}
-
-// narrow restricts the query to the documents of inside.
-func (r *run) narrow(inside cursor) {
-	if _, all := r.program.query.(allNode); all {
-		r.query = inside
-		return
-	}
-	r.query = newAllOf([]cursor{r.query}, []cursor{inside})
-}
-
-// betweenCursor walks the documents whose numbers are from low to high.
-type betweenCursor struct {
-	place
-	numbers   *inverted.Numbers
-	low, high int64
-}
-
-func (c *betweenCursor) cost() uint64   { return c.numbers.AtMost(c.low, c.high) }
-func (c *betweenCursor) score() float64 { return 1 }
-
-func (c *betweenCursor) seek(target uint64) (uint64, error) {
-	if c.reached(target) {
-		return c.doc, nil
-	}
-	doc, ok := c.numbers.Next(target, c.low, c.high)
-	if !ok {
-		doc = end
-	}
-	return c.stand(doc), nil
+	return r.opener.open(anyTermNode{schema.Field{Path: schema.IDField}, terms}, false, maybe)
 }

@@ -135,6 +135,19 @@ func unsure(n node) bool {
 	return found
 }
 
+// hasOptions reports whether a match of n need not match all clauses that add to its score.
+func hasOptions(n node) (found bool) {
+	visit(n, true, func(n node) {
+		switch n := n.(type) {
+		case boolNode:
+			found = found || len(n.should) > n.atLeast
+		case disMaxNode:
+			found = found || len(n.nodes) > 1
+		}
+	})
+	return found
+}
+
 // takes reports whether a value matches, given its term and its text.
 func (n textNode) takes(term []byte, text string) bool {
 	_, isString := schema.StringOf(term)

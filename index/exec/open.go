@@ -23,13 +23,20 @@ type opener struct {
 	docs   uint64 // in the chunk
 	leaves int    // opened so far
 
-	sets    []string // the terms of FieldsField, once they are needed
-	columns map[schema.Field]*column
-	numeric map[string]*inverted.Numbers
-	closers []func() error
-	mapping *schema.Mapping // of the program
-	made    *schema.Mapping // of the chunk's documents
-	decide  *decider        // checks every phrase that the index cannot decide; if nil, see certainty
+	sets      []string // the terms of FieldsField, once they are needed
+	liveMarks []uint64 // see live
+	columns   map[schema.Field]*column
+	closers   []func() error
+	mapping   *schema.Mapping // of the program
+	made      *schema.Mapping // of the chunk's documents
+	decide    *decider        // checks every phrase that the index cannot decide; if nil, see certainty
+
+	// optional means that a match of the query need not match all its clauses.
+	optional bool
+
+	// inOrder means that something that is open cannot go back to an earlier document, or only at the cost of reading
+	// records again. Blocks then have one document, so that no aggregation runs ahead of another.
+	inOrder bool
 
 	numbered bool
 	number   struct { // the offset read last
@@ -117,12 +124,28 @@ func (o *opener) every() (cursor, error) {
 	if o.direct != nil && o.direct.Whole() {
 		return &wholeCursor{count: o.docs}, nil
 	}
+	if o.direct != nil {
+		return o.live()
+	}
 	reader, err := o.chunk.Reader.DocIDReaderAll()
 	if err != nil {
 		return nil, err
 	}
 	o.closers = append(o.closers, reader.Close)
 	return &everyCursor{reader: reader, count: o.docs}, nil
+}
+
+// live opens the documents that are not deleted. All its cursors share their marks.
+func (o *opener) live() (cursor, error) {
+	if o.liveMarks == nil {
+		c, err := o.newSet()
+		if err != nil {
+			return nil, err
+		}
+		o.direct.MarkLive(c.marks)
+		o.liveMarks = c.marks
+	}
+	return &setCursor{marks: o.liveMarks, count: o.docs}, nil
 }
 
 // leaf counts a term that is read.
@@ -150,11 +173,15 @@ func (o *opener) term(n termNode, scores bool) (cursor, error) {
 
 // storedTerm opens one list of the index.
 func (o *opener) storedTerm(t fieldTerm, weigh *bm25) (cursor, error) {
-	if err := o.limits.Memory.Add(leafCost); err != nil {
-		return nil, err
-	}
 	if o.direct == nil {
 		return o.postings(t.field, t.term, weigh, false)
+	}
+	return o.directTerm(t, weigh)
+}
+
+func (o *opener) directTerm(t fieldTerm, weigh *bm25) (*termCursor, error) {
+	if err := o.limits.Memory.Add(leafCost); err != nil {
+		return nil, err
 	}
 	postings, err := o.direct.Postings(t.field, []byte(t.term))
 	return &termCursor{postings: postings, weigh: weigh}, err
@@ -303,7 +330,7 @@ func (o *opener) not(c cursor, nodes []node, how certainty) (cursor, error) {
 		return c, nil
 	}
 	cursors, err := o.all(nodes, false, !how)
-	if err != nil {
+	if err := cmp.Or(err, o.limits.Memory.Add(blockCost)); err != nil {
 		return nil, err
 	}
 	return &without{cursor: c, not: newSomeOf(cursors, 1)}, nil

@@ -1,7 +1,6 @@
 package exec
 
 import (
-	"cmp"
 	"slices"
 	"strings"
 
@@ -225,9 +224,6 @@ func (o *opener) longCandidates(n textNode) (cursor, error) {
 	return newAllOf([]cursor{long}, []cursor{narrow}), err
 }
 
-// maxJudged is how many distinct values have their result cached. Many fields have few.
-const maxJudged = 1024
-
 // phraseInValues opens the candidates that have a phrase in a value of f, which is Dynamic.
 func (o *opener) phraseInValues(candidates cursor, n phraseNode, f schema.Field) (cursor, error) {
 	if isEmpty(candidates) {
@@ -237,34 +233,16 @@ func (o *opener) phraseInValues(candidates cursor, n phraseNode, f schema.Field)
 	if err != nil {
 		return nil, err
 	}
-	judged, records, plain := map[string]bool{}, o.newDecider(n), newPlainPhrase(n)
-	return plain.byOrdinal(candidates, values, func(doc uint64) (bool, error) {
-		terms, err := values.terms(doc)
-		long := false
-		for _, term := range terms {
-			text, is := schema.StringOf(term)
-			long = long || f.InRecord(term)
-			if !is {
-				continue
-			}
-			has, known := plain.occursIn(text)
-			if !known {
-				has, known = judged[string(text)]
-			}
-			if !known {
-				has = n.occursIn(text)
-				if len(judged) < maxJudged {
-					judged[string(text)] = has
-					err = cmp.Or(err, o.limits.Memory.Add(hashCost+int64(len(text))))
-				}
-			}
-			if has {
-				return true, err
-			}
-		}
-		if !long || err != nil || o.chunk.Record == nil {
-			return long, err
+	judge, records := newValueJudge(values, newPlainPhrase(n), n.occursIn), o.newDecider(n)
+	c := &checked{cursor: candidates, accept: func(doc uint64) (bool, error) {
+		v, err := judge.decide(doc)
+		if err != nil || v != inRecord || o.chunk.Record == nil {
+			return v != fails, err
 		}
 		return records.holds(doc, n)
-	}), nil
+	}}
+	if values.direct != nil && judge.wanted != nil {
+		c.judge = judge
+	}
+	return c, nil
 }

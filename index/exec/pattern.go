@@ -258,7 +258,7 @@ func (p fuzzyPattern) anchored() bool { return p.prefix != "" }
 func (p fuzzyPattern) start() string { return p.prefix }
 
 func (p fuzzyPattern) score(term string) float64 {
-	if !strings.HasPrefix(term, p.prefix) {
+	if !strings.HasPrefix(term, p.prefix) || p.lacksTooMany(term) {
 		return 0
 	}
 	if d := editDistance(p.runes, []rune(term), p.edits); d <= p.edits {
@@ -267,8 +267,22 @@ func (p fuzzyPattern) score(term string) float64 {
 	return 0
 }
 
+// lacksTooMany rejects most terms of a dictionary cheaply. Each character of text that a term lacks takes an edit.
+func (p fuzzyPattern) lacksTooMany(term string) bool {
+	if length := utf8.RuneCountInString(term); length < len(p.runes)-p.edits || length > len(p.runes)+p.edits {
+		return true
+	}
+	lacking := 0
+	for i := 0; i < len(p.runes) && lacking <= p.edits; i++ {
+		if !strings.ContainsRune(term, p.runes[i]) {
+			lacking++
+		}
+	}
+	return lacking > p.edits
+}
+
 func (p fuzzyPattern) candidates(r index.IndexReader, field string) (index.FieldDict, error) {
-	if by, ok := r.(index.IndexReaderFuzzy); ok {
+	if by, ok := r.(index.IndexReaderFuzzy); ok && p.edits > 0 {
 		return by.FieldDictFuzzy(field, p.text, p.edits, p.prefix)
 	}
 	return r.FieldDictPrefix(field, []byte(p.prefix))

@@ -51,14 +51,39 @@ func (o *opener) phrase(n phraseNode, scores bool, how certainty) (cursor, error
 	}
 	all := newAllOf(cursors, filters)
 	switch {
+	case positions && p.unplaced:
+		records := o.newDecider(n)
+		return newChecked(all, func(doc uint64) (bool, error) { return records.holds(doc, n) }), nil
 	case positions:
-		return &checked{cursor: all, accept: p.accept}, nil
+		return positioned{&checked{cursor: all, accept: p.accept}}, nil
 	case hasValues:
 		return o.phraseInValues(all, n, values)
-	case o.decide != nil:
-		return &checked{cursor: all, accept: func(doc uint64) (bool, error) { return o.decide.holds(doc, n) }}, nil
 	}
-	return all, nil
+	return o.phraseInRecords(all, n, scores)
+}
+
+// phraseInRecords opens the candidates that have a phrase in a field without positions or values. Without o.decide, it
+// keeps those that only their records can decide, which are read if they become hits.
+func (o *opener) phraseInRecords(candidates cursor, n phraseNode, scores bool) (cursor, error) {
+	if isEmpty(candidates) || o.decide == nil && scores && o.optional { // there, all candidates add their score
+		return candidates, nil
+	}
+	var words []node
+	for _, t := range n.terms {
+		words = append(words, termNode{n.field, t.term})
+	}
+	paths, err := o.newAnyPath(n.field, words, newPlainPhrase(n), n.occursIn)
+	switch {
+	case o.decide != nil:
+		o.inOrder = o.inOrder || paths == nil // all phrases share the record that was read last
+		return newChecked(candidates, func(doc uint64) (bool, error) { return paths.holds(doc, o.decide, n) }), err
+	case paths == nil:
+		return candidates, err
+	}
+	return newChecked(candidates, func(doc uint64) (bool, error) {
+		v, err := paths.decide(doc)
+		return v != fails, err
+	}), nil
 }
 
 // lastOf opens the terms that a phrase may end with.
@@ -67,8 +92,12 @@ func (o *opener) lastOf(n phraseNode, p *phraseCheck) (cursor, error) {
 		return o.anyMatching(n.field, n.last)
 	}
 	terms, err := o.matching(n.field, n.last)
+	p.unplaced = err == errTooMany && o.chunk.Record != nil
+	if p.unplaced {
+		return o.anyMatching(n.field, n.last)
+	}
 	if err != nil {
-		return nil, err
+		return nil, o.tooMany(err, n.field, "a pattern")
 	}
 	var cursors []cursor
 	for _, term := range terms {
@@ -85,11 +114,23 @@ func (o *opener) lastOf(n phraseNode, p *phraseCheck) (cursor, error) {
 	return newSomeOf(cursors, 1), nil
 }
 
+// positioned is the documents that pass a phraseCheck. That reads the positions at the current document of each term,
+// so the terms must not run ahead by a block.
+type positioned struct{ *checked }
+
+func (c positioned) fill(from uint64, to *block) ([]uint32, uint64, error) {
+	return fillBySeek(c, from, to[:])
+}
+
+func (c positioned) keep(docs []uint32) ([]uint32, error) { return keepBySeek(c, docs) }
+
 // phraseCheck checks the term positions in the document that all its cursors are on.
 type phraseCheck struct {
 	phrase phraseNode
 	terms  []*postingsCursor
 	last   []*postingsCursor // any of them
+
+	unplaced bool // it may end with too many terms to open them all, so the records decide instead
 
 	starts, next []spot
 }

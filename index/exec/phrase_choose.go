@@ -162,7 +162,7 @@ func (l *lead) countAll(docs []uint32, left *leftOut) (err error) {
 	l.seen += int64(len(docs))
 	for _, word := range l.all.order {
 		if t := word.(*termCursor); !precise && t != l.termCursor {
-			docs, err = t.intersect(docs)
+			docs, err = t.keep(docs)
 			if err != nil {
 				return err
 			}

@@ -195,7 +195,7 @@ func summarize(r *AggResult, a dsl.PipelineAgg, buckets []Bucket) {
 	var keys []string
 	for i := range buckets {
 		if v, _ := valueAt(&buckets[i], a.Path[1:], a); !math.IsNaN(v) {
-			all.add(v)
+			all.addAll([]float64{v}, true)
 			values, keys = append(values, v), append(keys, keyName(&buckets[i]))
 		}
 	}

@@ -160,7 +160,11 @@ func (p *Plan) scores() bool { return needsScores(p.search) }
 
 func needsScores(s *dsl.Search) bool {
 	byScore := s.Size > 0 && (len(s.Sort) == 0 || slices.ContainsFunc(s.Sort, func(k dsl.Sort) bool { return k.Field == scoreKey }))
-	return byScore || s.TrackScores || s.MinScore != nil || anyAgg(s.Aggs, func(a dsl.Agg) bool {
+	return byScore || s.TrackScores || s.MinScore != nil || aggsNeedScores(s.Aggs)
+}
+
+func aggsNeedScores(aggs []dsl.NamedAgg) bool {
+	return anyAgg(aggs, func(a dsl.Agg) bool {
 		top, is := a.(dsl.TopHitsAgg)
 		return is && needsScores(top.Search)
 	})
@@ -256,8 +260,13 @@ func (p *Plan) Done(found *Partial, next Info) bool {
 	if size == 0 {
 		return p.search.TrackTotalHits != nil // without hits, the total is the whole result
 	}
-	best, ok := p.bestKey(next)
-	return ok && compareKeys(found.Hits[size-1].Key[:min(len(best), len(found.Hits[size-1].Key))], best) < 0
+	return p.sortsAfter(next, found.Hits[size-1].Key)
+}
+
+// sortsAfter reports whether all records of a chunk are known to sort after a key.
+func (p *Plan) sortsAfter(c Info, key []byte) bool {
+	best, ok := p.bestKey(c)
+	return ok && compareKeys(key[:min(len(best), len(key))], best) < 0
 }
 
 // counted reports whether the total need not be counted any further.

@@ -35,6 +35,14 @@ func (c *termCursor) score() float64 {
 	return c.weigh.score(c.postings.Freq(c.at), c.postings.Length(c.at))
 }
 
+// frequency returns how often a document has the term. It advances c as seek does.
+func (c *termCursor) frequency(doc uint64) (int, error) {
+	if at, err := c.seek(doc); err != nil || at != doc {
+		return 0, err
+	}
+	return int(c.postings.Freq(c.at)), nil
+}
+
 // manyScored is the number of individual scores after which scoring the whole block pays off.
 const manyScored = 8
 
@@ -102,26 +110,6 @@ func (c *termCursor) choose(target uint64, least float64, left *leftOut) (uint64
 	return c.stand(end), nil
 }
 
-// intersect filters ascending documents in place to those that c has. It advances c as seek does.
-func (c *termCursor) intersect(docs []uint32) ([]uint32, error) {
-	kept := 0
-	for i := 0; i < len(docs); {
-		if doc, err := c.seek(uint64(docs[i])); err != nil || doc == end {
-			return docs[:kept], err
-		}
-		own, at := c.postings.Docs[:c.n], c.at
-		for i < len(docs) && at < len(own) { // without branches, which could not be predicted
-			ahead := int64(own[at]) - int64(docs[i])
-			isAhead, isBehind := int(uint64(-ahead)>>63), int(uint64(ahead)>>63)
-			docs[kept] = docs[i]
-			kept, i, at = kept+1-isAhead-isBehind, i+1-isBehind, at+1-isAhead
-		}
-		c.at = min(at, c.n-1)
-		c.stand(uint64(own[c.at]))
-	}
-	return docs[:kept], nil
-}
-
 // next reads the next block, which begins at target or before.
 func (c *termCursor) next(target uint64) error {
 	if c.n == 0 && target > 0 || c.n > 0 && target > uint64(c.postings.Docs[c.n-1])+1 {
@@ -186,18 +174,22 @@ func (o *opener) anyOf(field string, terms []string, sparse bool) (cursor, error
 		if err != nil {
 			return nil, err
 		}
-		c.count += postings.Count
 		for n := 1; n > 0; {
 			n, err = postings.Next()
 			if err != nil {
 				return nil, err
 			}
-			for _, doc := range postings.Docs[:n] {
-				c.marks[doc/64] |= 1 << (doc % 64)
-			}
+			c.add(postings.Docs[:n])
 		}
 	}
 	return c, nil
+}
+
+func (c *setCursor) add(docs []uint32) {
+	c.count += uint64(len(docs))
+	for _, doc := range docs {
+		c.marks[doc/64] |= 1 << (doc % 64)
+	}
 }
 
 func (c *setCursor) cost() uint64   { return c.count }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/chronik-stream/chronik/index/dsl"
 	"github.com/chronik-stream/chronik/index/exec/brute"
+	"github.com/chronik-stream/chronik/index/inverted"
 	"github.com/chronik-stream/chronik/index/schema"
 )
 
@@ -264,8 +265,7 @@ func TestRejections(t *testing.T) {
 	c := openChunk(t, m, Info{Topic: "t", Base: 0, End: 60}, logLines(0, 0, 60), nil)
 	tight := Limits{MaxExpansions: 10, MaxLeaves: 30, MaxDictionary: 40, MaxBuckets: 5}
 	for body, want := range map[string]string{
-		`{"query":{"fuzzy":{"msg":{"value":"11","fuzziness":1}}}}`: "search.max.expansions",
-		`{"query":{"wildcard":{"msg":"*7"}}}`:                      "search.max.leading.wildcard.terms",
+		`{"query":{"wildcard":{"msg":"*7"}}}`: "search.max.leading.wildcard.terms",
 		`{"query":{"terms":{"n":[` + strings.Repeat("1,", 40) + `1,2,3,4,5,6,7,8,9,10,11,12,13,14,15,16,17,18,19,20,21,22,23,24,25,26,27,28,29,30,31,32]}}}`: "search.max.leaf.terms",
 		`{"query":{"match":{"msg":{"query":"x","analyzer":"none"}}}}`:                                                                                        "analyzer [none]",
 		`{"query":{"term":{"n":"seven"}}}`:                                                `"seven"`,
@@ -303,6 +303,43 @@ func TestRejections(t *testing.T) {
 		if !errors.As(err, &refusal) || !strings.Contains(refusal.Reason, want) {
 			t.Errorf("%s: %v, not %s", body, err, want)
 		}
+	}
+}
+
+// A pattern that works on a young chunk works when the chunk has more terms than a search may open. Only an index in
+// Bleve's own format is limited by that.
+func TestPatternsOverManyTerms(t *testing.T) {
+	m, info := testMapping(t, "msg:text,said:text(positions=true),n:long"), Info{Topic: "t", End: 300}
+	var records []schema.Record
+	for i := range info.End {
+		records = append(records, schema.Record{Offset: i, Value: fmt.Appendf(nil, `{"msg":"w%d","said":"order x%[1]d","n":%d}`, i, 256*i)})
+	}
+	tight := DefaultLimits()
+	tight.MaxExpansions, tight.MaxLeaves = 10, 12
+	run := func(c *Chunk, query string) (*Partial, error) {
+		plan, err := NewPlan(parse(t, `{"track_total_hits":true,"query":`+query+`}`), "t", m, tight)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return plan.Run(t.Context(), c, nil, nil)
+	}
+	c := openRecords(t, m, info, records, nil, sealed)
+	const fuzzy, someNumbers = `{"fuzzy":{"msg":{"value":"w5","fuzziness":1}}}`, `{"range":{"n":{"gte":0,"lt":2048}}}`
+	for query, want := range map[string]int64{
+		fuzzy:                       28, // w0 to w9, w50 to w59, and w15 to w95 apart from w55
+		`{"wildcard":{"msg":"*7"}}`: 30,
+		`{"match_phrase_prefix":{"said":"order x1"}}`:                   111,
+		`{"bool":{"filter":[` + someNumbers + `,` + someNumbers + `]}}`: 8,
+	} {
+		if found, err := run(c, query); err != nil || found.Total != want {
+			t.Errorf("%s: %+v, %v, want %d hits", query, found, err, want)
+		}
+	}
+	if _, err := run(openRecords(t, m, info, records, nil, foreign), fuzzy); err == nil || !strings.Contains(err.Error(), "search.max.expansions") {
+		t.Errorf("in Bleve's format: %v", err)
+	}
+	if most := DefaultLimits().MaxDictionary; most < inverted.MaxDocs {
+		t.Errorf("by default, a leading wildcard is rejected from %d terms on", most)
 	}
 }
 

@@ -1,17 +1,14 @@
 package exec
 
 import (
-	"encoding/binary"
-	"math"
 	"slices"
 
 	"github.com/chronik-stream/chronik/index/dsl"
-	"github.com/chronik-stream/chronik/index/inverted"
 	"github.com/chronik-stream/chronik/index/schema"
 )
 
-// If all documents of a chunk match, most aggregations need not visit each one. The dictionary has each term's document
-// count, and times mostly follow the log order, so long runs of documents fall into one bucket.
+// If all documents of a chunk match, a terms aggregation need not visit them, because the dictionary has each term's
+// document count.
 
 // wholeCollector is a collector that may have a faster way to add all documents of the chunk to s.
 type wholeCollector interface {
@@ -34,127 +31,32 @@ func (r *run) whole(c cursor) bool {
 	return false
 }
 
-// collectWhole runs the aggregations that have a faster way, and sets their collectors to nil.
-func (r *run) collectWhole() error {
-	if r.plan.search.MinScore != nil {
-		return nil
-	}
-	for i, agg := range r.aggs {
-		c, able := agg.(wholeCollector)
-		if !able {
-			continue
+// collectWhole runs the aggregations that have a faster way, and sets their collectors to nil. It reports whether none
+// is left.
+func collectWhole(collectors []collector, states []*state) (all bool, err error) {
+	all = true
+	for i, c := range collectors {
+		done := c == nil
+		if whole, able := c.(wholeCollector); able {
+			done, err = whole.collectWhole(states[i])
 		}
-		done, err := c.collectWhole(r.states[i])
 		if err != nil {
-			return err
+			return false, err
 		}
 		if done {
-			r.aggs[i] = nil
+			collectors[i] = nil
 		}
+		all = all && done
 	}
-	return nil
+	return all, nil
 }
 
-// faster returns b, or an equivalent collector that is cheaper.
-func (r *run) faster(b *bucketCollector, values fieldValues) (collector, error) {
-	if values.column == nil || values.column.direct == nil || values.column.unindexed != nil {
-		return b, nil
-	}
-	switch a := b.plan.agg.(type) {
-	case dsl.TermsAgg:
-		var each collector = b
-		const knownBucketBytes = 48
-		if n := r.tableSize(values.column, knownBucketBytes); n > 0 {
-			each = &ordinalTerms{b, values.column, make([]knownBucket, n)}
-		}
-		if len(b.inner) == 0 && values.missing == nil {
-			return &termCounter{b, each, r, a}, nil
-		}
-		return each, nil
-	case dsl.DateHistogramAgg:
-		if values.missing != nil {
-			return b, nil
-		}
-		numbers, err := r.numbers(b.plan.field, r.query.cost())
-		if err == nil && numbers != nil {
-			return &dateCounter{bucketCollector: b, numbers: numbers, round: newRounding(a), bounds: hardBounds(a), docs: r.docs}, nil
-		}
-		return b, err
-	}
-	return b, nil
-}
-
-// tableSize returns the length of a table with an entry for each ordinal of a column, and counts its memory. It is 0 if
-// few ordinals would be seen twice, or if the table would take much of the memory that is left.
-func (r *run) tableSize(c *column, entryBytes int64) int {
-	if c.direct == nil || c.unindexed != nil {
-		return 0
-	}
-	n := c.direct.Ordinals()
-	if bytes := int64(n) * entryBytes; n > r.query.cost()/2+64 || bytes > r.limits.Memory.Most()/16 || r.limits.Memory.Add(bytes) != nil {
-		return 0
-	}
-	return int(n)
-}
-
-// numberTable caches the number for each ordinal of a column.
-type numberTable struct {
-	column  *column
-	numbers []float64 // NaN: its block has not been read; Inf: its documents take the usual path
-	missing bool      // the aggregation has a value for documents without one
-
-	taken [ordinalsAtOnce]float64 // a buffer of each
-}
-
-// numberTable returns nil if a table is not worth it.
-func (r *run) numberTable(values fieldValues) *numberTable {
-	if values.column == nil || values.repeats != nil {
-		return nil
-	}
-	n := r.tableSize(values.column, 8)
-	if n == 0 {
-		return nil
-	}
-	numbers := slices.Repeat([]float64{math.NaN()}, n)
-	numbers[0] = math.Inf(1)
-	return &numberTable{column: values.column, numbers: numbers, missing: values.missing != nil}
-}
-
-// at returns the number of a document, if t is not nil and the document has exactly one value, which is a number.
-func (t *numberTable) at(doc uint64) (v float64, ok bool) {
-	if t == nil {
-		return 0, false
-	}
-	ordinal, single := t.column.direct.Ordinal(doc)
-	ok = single && t.learn(ordinal)
-	return t.numbers[ordinal], ok
-}
-
-// learn reports whether t has a number for an ordinal. It reads the ordinal's block of the dictionary if need be.
-func (t *numberTable) learn(ordinal uint64) bool {
-	if math.IsNaN(t.numbers[ordinal]) {
-		t.numbers[ordinal] = math.Inf(1)
-		f := t.column.field
-		_ = t.column.direct.Walk(ordinal, true, func(other uint64, term []byte) { // the usual path reports an error
-			v, ok := f.Number(term)
-			if !ok || f.InRecord(term) {
-				v = math.Inf(1)
-			}
-			t.numbers[other] = v
-		})
-	}
-	return t.numbers[ordinal] <= math.MaxFloat64
-}
-
-// termCounter counts documents by their terms.
+// termCounter is a terms aggregation that needs only counts.
 type termCounter struct {
 	*bucketCollector
-	each collector // of single documents
-	run  *run
-	agg  dsl.TermsAgg
+	run *run
+	agg dsl.TermsAgg
 }
-
-func (c *termCounter) collect(doc uint64, s *state) error { return c.each.collect(doc, s) }
 
 // manyTerms is how many extra buckets may accumulate before the last ones are dropped.
 const manyTerms = 1000
@@ -263,63 +165,4 @@ func (c *termCounter) threshold() (keep int, least int64, err error) {
 		least++ // some terms with that count would be dropped, which sets the same error bound as dropping all
 	}
 	return keep, least, err
-}
-
-// dateCounter counts documents by their cached times. Most fall into the same bucket as the previous one.
-type dateCounter struct {
-	*bucketCollector
-	numbers *inverted.Numbers
-	round   *rounding
-	bounds  *dsl.MillisBounds
-	docs    uint64
-}
-
-func (c *dateCounter) collect(doc uint64, s *state) error {
-	ms, ok := c.numbers.At(doc)
-	if !ok {
-		return nil
-	}
-	if ms < s.start || ms >= s.end {
-		if err := c.turn(ms, s); err != nil {
-			return err
-		}
-	}
-	if s.recent == nil {
-		return nil
-	}
-	return c.add(doc, s.recent)
-}
-
-// turn finds the bucket for a new time, or nil if the time has none.
-func (c *dateCounter) turn(ms int64, s *state) (err error) {
-	s.start = c.round.down(ms)
-	s.end, s.recent = c.round.end+c.round.offset, nil
-	if !outside(c.bounds, s.start) {
-		var key [8]byte
-		binary.BigEndian.PutUint64(key[:], uint64(s.start)^1<<63)
-		s.recent, err = c.bucketOf(s, key[:])
-	}
-	return err
-}
-
-func (c *dateCounter) collectWhole(s *state) (done bool, err error) {
-	if len(c.inner) > 0 {
-		return false, nil
-	}
-	for doc := uint64(0); doc < c.docs; {
-		ms, ok := c.numbers.At(doc)
-		if !ok {
-			doc++
-			continue
-		}
-		if err := c.turn(ms, s); err != nil {
-			return false, err
-		}
-		same := max(1, c.numbers.Between(doc, s.start, s.end))
-		doc += same
-		if s.recent != nil {
-			s.recent.docs += int64(same)
-		}
-	}
-	return true, nil
 }

@@ -43,14 +43,13 @@ type storage int
 const (
 	inMemory storage = iota
 	onDisk           // in several segments
-	sealed           // in one segment, with its numbers cached
-	crowded          // in one segment, without a cache for its numbers
+	sealed           // in one segment
 	foreign          // in Bleve's own format, which only Bleve reads
 	sparse           // in tiered storage: each search gets only the bytes that it asks for
 )
 
 // storages is the list to choose from. Writing files is slow, so most chunks are in memory.
-var storages = []storage{inMemory, sealed, foreign, inMemory, onDisk, foreign, inMemory, crowded, sparse}
+var storages = []storage{inMemory, sealed, foreign, inMemory, onDisk, foreign, inMemory, sealed, sparse}
 
 // openChunk indexes records in a few batches so that there are several segments, and deletes some. The chunk's storage
 // depends on its content.
@@ -130,10 +129,6 @@ func openRecords(t cleanTB, m *schema.Mapping, info Info, records []schema.Recor
 	c.Reader, err = advanced.Reader()
 	if err != nil {
 		t.Fatal(err)
-	}
-	c.Numbers = inverted.NewBudget(1 << 20)
-	if how == crowded {
-		c.Numbers = inverted.NewBudget(0)
 	}
 	c.Learned = builder.Learned()
 	c.Record = func(_ context.Context, offset int64) (*schema.Record, error) {

@@ -20,7 +20,6 @@ type limits struct {
 
 const (
 	unpersistedPart = 16
-	numbersPart     = 32
 	// One unsealed chunk may be open for each bytesPerOpenChunk of the process's memory. It uses about a tenth of that.
 	bytesPerOpenChunk = 2 << 20
 	// maxChunkBytes of input end a chunk on any node. Sealing reads its whole index, which is the peak of memory use.
@@ -39,7 +38,7 @@ func newLimits(o *Options) limits {
 	}
 	l.Memory, l.Disk = o.Budget.Memory, o.Budget.NewDisk("disk", usage)
 	l.Unsealed = min(cmp.Or(l.Unsealed, math.MaxInt), int(min(memory/bytesPerOpenChunk, math.MaxInt32))+1)
-	l.NumberBytes, l.unpersistedBytes = memory/numbersPart, memory/unpersistedPart
+	l.unpersistedBytes = memory / unpersistedPart
 	l.chunkBytes = min(l.Memory.Most()/2, maxChunkBytes)
 	return l
 }

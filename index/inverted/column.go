@@ -22,10 +22,16 @@ type Column struct {
 
 type columnPart struct {
 	*Field
-	first, end uint64   // numbers of documents
-	before     uint64   // terms of the parts before
-	known      [][]byte // the cached blocks; see read
+	first, end uint64 // numbers of documents
+	before     uint64 // terms of the parts before
+	known      []*knownBlocks
 }
+
+// knownBlocks caches adjacent blocks of a dictionary; see read. A table for all blocks would cost a search for a few hits
+// more than its terms do.
+type knownBlocks [groupBlocks][]byte
+
+const groupBlocks = 64
 
 // Column returns the column of a field, which may have no values at all.
 func (s *Snapshot) Column(field string) *Column {
@@ -152,6 +158,28 @@ func (c *Column) Between(ordinal uint64, lo, hi []byte) (from, end uint64, err e
 	return p.before + from + 1, p.before + max(from, end) + 1, cmp.Or(fromErr, endErr)
 }
 
+// Segment returns the ordinals [from, end) of the segment of an ordinal above 0.
+func (c *Column) Segment(ordinal uint64) (from, end uint64) {
+	p := c.partOf(ordinal)
+	return p.before + 1, p.before + p.Field.Terms + 1
+}
+
+// OrdinalBounds returns bounds for the ordinals of ascending documents without reading them. ok is false unless each is
+// known to have one value.
+func (c *Column) OrdinalBounds(docs []uint32) (least, greatest uint32, ok bool) {
+	first, last := uint64(docs[0]), uint64(docs[len(docs)-1])
+	c.Ordinal(first) // it finds the part
+	if c.at == len(c.parts) || (last-first)/packedBlock >= uint64(len(docs)) {
+		return 0, 0, false
+	}
+	p := &c.parts[c.at]
+	if first < p.first || last >= p.end || p.Flags&HasMany != 0 {
+		return 0, 0, false
+	}
+	low, high := p.values.bounds(first-p.first, last-p.first)
+	return uint32(p.before + low), uint32(p.before + min(high, p.Field.Terms)), low > 0 && low <= p.Field.Terms
+}
+
 // NoOrdinal marks a document for which Ordinal reports no single value.
 const NoOrdinal = math.MaxUint32
 
@@ -200,16 +228,22 @@ func (c *Column) term(p *columnPart, place uint64) ([]byte, error) {
 		return nil, ErrFormat
 	}
 	if p.known == nil {
-		p.known = make([][]byte, p.blockCount())
-		c.bytes += sliceBytes * int64(len(p.known))
+		p.known = make([]*knownBlocks, p.blockCount()/groupBlocks+1)
+		c.bytes += 8 * int64(len(p.known))
 	}
 	block := place / BlockTerms
-	if p.known[block] == nil {
+	group := p.known[block/groupBlocks]
+	if group == nil {
+		group = new(knownBlocks)
+		p.known[block/groupBlocks] = group
+		c.bytes += sliceBytes * groupBlocks
+	}
+	if group[block%groupBlocks] == nil {
 		if err := c.read(p, block); err != nil {
 			return nil, err
 		}
 	}
-	known := p.known[block]
+	known := group[block%groupBlocks]
 	bounds := known[place%BlockTerms*boundBytes:]
 	from, end := binary.LittleEndian.Uint32(bounds), binary.LittleEndian.Uint32(bounds[boundBytes:])
 	return known[from:end:end], nil
@@ -231,7 +265,8 @@ func (c *Column) read(p *columnPart, block uint64) error {
 		c.buf = append(c.buf, t.Term...)
 		binary.LittleEndian.PutUint32(c.buf[(i+1)*boundBytes:], uint32(len(c.buf)))
 	}
-	p.known[block] = slices.Clone(c.buf)
-	c.bytes += int64(cap(p.known[block]))
+	known := slices.Clone(c.buf)
+	p.known[block/groupBlocks][block%groupBlocks] = known
+	c.bytes += int64(cap(known))
 	return nil
 }

@@ -64,7 +64,6 @@ func OpenFile(path string) (*File, error) {
 	if err != nil {
 		return nil, errors.Join(err, mapped.Unmap())
 	}
-	s.kept = true
 	file := &File{view: view{Segment: s}, path: path, mapped: mapped}
 	file.refs.Store(1)
 	return file, nil
@@ -83,9 +82,6 @@ func (f *File) AddRef() { f.refs.Add(1) }
 func (f *File) DecRef() error {
 	if f.refs.Add(-1) > 0 {
 		return nil
-	}
-	for _, field := range f.fields {
-		field.kept.free()
 	}
 	return f.mapped.Unmap()
 }

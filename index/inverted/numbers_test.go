@@ -1,7 +1,6 @@
 package inverted_test
 
 import (
-	"path/filepath"
 	"testing"
 
 	"github.com/RoaringBitmap/roaring/v2"
@@ -11,7 +10,6 @@ import (
 	"github.com/chronik-stream/chronik/index/schema"
 )
 
-// The cached numbers match the column, in both the narrow and the wide form.
 func TestNumbersAreTheColumn(t *testing.T) {
 	for _, factor := range []int{1, 1 << 40} {
 		var values []map[string]any
@@ -62,66 +60,5 @@ func TestNumbersAreTheColumn(t *testing.T) {
 				t.Fatalf("after %d comes %d, %v in [%d, %d], not %d, %v; at most %d of %d", first, got, ok, low, high, next, want, n.AtMost(low, high), docs)
 			}
 		})
-	}
-}
-
-// The cache stays within its budget, evicts the least recently used numbers, and frees a segment's numbers with the
-// segment.
-func TestBudget(t *testing.T) {
-	const docs, room = 5000, 2 // fields
-	values := make([]map[string]any, docs)
-	for i := range values {
-		values[i] = map[string]any{"n": i, "tag": "x"}
-	}
-	written := written(t, 0, values).ours
-	const size = room * (4*docs + docs/8) // bytes: the numbers, and a little for their spans
-	b := inverted.NewBudget(size)
-	files := make([]*inverted.File, 3)
-	for i := range files {
-		path := filepath.Join(t.TempDir(), "s")
-		if err := written.Persist(path); err != nil {
-			t.Fatal(err)
-		}
-		var err error
-		files[i], err = inverted.OpenFile(path)
-		if err != nil {
-			t.Fatal(err)
-		}
-	}
-	ask := func(f *inverted.File, field string, reads uint64) bool {
-		s := inverted.NewSnapshot()
-		if err := s.Add(f.Segment, nil); err != nil {
-			t.Fatal(err)
-		}
-		n, err := b.Numbers(s, field, reads, schema.LongOf)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if b.Held() > size {
-			t.Fatalf("%d bytes are held of %d", b.Held(), size)
-		}
-		return n != nil
-	}
-	if ask(files[0], "n", 10) {
-		t.Error("all numbers were read for a search that needs ten")
-	}
-	for _, at := range []int{0, 1, 0, 2} {
-		if !ask(files[at], "n", docs) {
-			t.Fatal("numbers were not read")
-		}
-	}
-	if ask(files[1], "n", 0) || !ask(files[0], "n", 0) {
-		t.Error("what was used last made room")
-	}
-	if ask(files[0], "tag", docs) {
-		t.Error("keywords are no numbers")
-	}
-	for _, f := range files {
-		if err := f.Close(); err != nil {
-			t.Fatal(err)
-		}
-	}
-	if b.Held() != 0 {
-		t.Errorf("%d bytes are held by nobody", b.Held())
 	}
 }

@@ -2,6 +2,7 @@ package inverted
 
 import (
 	"encoding/binary"
+	"math"
 	"math/bits"
 )
 
@@ -43,6 +44,17 @@ func (p *Packed) At(place uint64) uint64 {
 	where := binary.LittleEndian.Uint64(head[8:])
 	width := where & 0xff
 	return binary.LittleEndian.Uint64(head) + bitsAt(p.bits[where>>8:], place%packedBlock, width)
+}
+
+// bounds returns bounds for the numbers at the positions from first to last, from the heads of their blocks.
+func (p *Packed) bounds(first, last uint64) (least, greatest uint64) {
+	least = math.MaxUint64
+	for block := first / packedBlock; block <= last/packedBlock; block++ {
+		head := p.heads[block*packedHead:][:packedHead]
+		low, width := binary.LittleEndian.Uint64(head), head[8]
+		least, greatest = min(least, low), max(greatest, low+1<<min(width, 63)-1)
+	}
+	return least, greatest
 }
 
 // gather reads the numbers at ascending indexes, which are relative to first.

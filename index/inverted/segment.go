@@ -57,7 +57,6 @@ type Segment struct {
 	tail   int      // where the ids begin, which the directory and the footer follow
 	fields []*Field // by name
 	plain  Field    // an empty field
-	kept   bool     // it is on disk and long-lived, so searches may cache what they read of it
 
 	sharing bool // it has SharingVersion
 
@@ -77,7 +76,6 @@ type Field struct {
 	lengths    Packed
 	starts     Packed
 	values     Packed
-	kept       *keptField
 	at         sections
 	source     string // see Source
 	prefix     []byte
@@ -155,7 +153,7 @@ func (s *Segment) resolvePrefixed() error {
 		}
 		own := *f
 		*f = *source
-		f.Name, f.source, f.prefix, f.kept = own.Name, own.source, own.prefix, new(keptField)
+		f.Name, f.source, f.prefix = own.Name, own.source, own.prefix
 	}
 	return nil
 }
@@ -176,7 +174,7 @@ func (s *Segment) readField(in *source) (*Field, error) {
 		return nil, ErrFormat
 	}
 	rest := source{data: s.data[at:]}
-	f.lists, f.kept, f.segment = rest.data, new(keptField), s.data
+	f.lists, f.segment = rest.data, s.data
 	if s.sharing {
 		f.sharedBit = 1
 	}

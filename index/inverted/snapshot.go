@@ -66,6 +66,26 @@ func (s *Snapshot) Add(segment *Segment, deleted *roaring.Bitmap) error {
 // Whole reports whether no document is deleted, so that all numbers below Docs are documents.
 func (s *Snapshot) Whole() bool { return s.whole }
 
+// MarkLive sets a bit in marks for each document that is not deleted. marks must be clear, and have more than Docs bits.
+func (s *Snapshot) MarkLive(marks []uint64) {
+	for i := range s.docs / 64 {
+		marks[i] = math.MaxUint64
+	}
+	marks[s.docs/64] = 1<<(s.docs%64) - 1
+	for _, p := range s.parts {
+		if p.deleted == nil {
+			continue
+		}
+		p.deleted.Iterate(func(doc uint32) bool {
+			if doc < p.docs {
+				doc += p.first
+				marks[doc/64] &^= 1 << (doc % 64)
+			}
+			return true
+		})
+	}
+}
+
 // Segments returns the number of segments. A sealed chunk has one.
 func (s *Snapshot) Segments() int { return len(s.parts) }
 

@@ -70,7 +70,6 @@ func OpenSparse(data []byte, o *Outline) (*Sparse, error) {
 	if err != nil || len(data)-segment.tail != len(o.Tail) {
 		return nil, ErrFormat
 	}
-	segment.kept = true
 	s := &Sparse{segment: segment, samples: o.Samples}
 	if len(o.Deleted) > 0 {
 		s.deleted = roaring.New()
@@ -81,12 +80,8 @@ func OpenSparse(data []byte, o *Outline) (*Sparse, error) {
 	return s, nil
 }
 
-// Close frees what a Budget holds for s.
-func (s *Sparse) Close() {
-	for _, f := range s.segment.fields {
-		f.kept.free()
-	}
-}
+// Close does nothing: a Sparse holds no resources.
+func (s *Sparse) Close() {}
 
 // Load makes the bytes [from, end) of a Sparse readable. It is called often, mostly for bytes that are already loaded.
 type Load func(from, end int) error

@@ -13,9 +13,9 @@ type verdict uint8
 
 const (
 	notJudged verdict = iota
-	hasPhrase
-	lacksPhrase
-	notPlain
+	passes
+	fails
+	inRecord // only the record can decide
 )
 
 // verdicts stores two bits for each ordinal.
@@ -32,10 +32,11 @@ func (all verdicts) set(ordinal uint64, v verdict) {
 	}
 }
 
-// phraseJudge decides a plainPhrase once for each value of a column.
-type phraseJudge struct {
-	*plainPhrase
-	values *column
+// valueJudge tests the strings of a Dynamic field, each once.
+type valueJudge struct {
+	*plainPhrase // a faster form of test, unless it is the zero value
+	test         func(text []byte) bool
+	values       *column
 
 	verdicts verdicts // nil until it is worth its memory
 	reads    []uint8  // by group of adjacent ordinals
@@ -44,27 +45,32 @@ type phraseJudge struct {
 	asked, walks int // how often a verdict was needed, and how often the dictionary was read for one
 }
 
-// byOrdinal returns the candidates with the phrase. Documents without a single ASCII string are passed to check.
-func (p *plainPhrase) byOrdinal(candidates cursor, values *column, check func(doc uint64) (bool, error)) cursor {
-	if p.wanted == nil || values.direct == nil {
-		return &checked{cursor: candidates, accept: check}
+func newValueJudge(values *column, plain *plainPhrase, test func(text []byte) bool) *valueJudge {
+	return &valueJudge{plainPhrase: plain, test: test, values: values}
+}
+
+// decide returns passes if a string of a document does, and else fails or inRecord.
+func (j *valueJudge) decide(doc uint64) (verdict, error) {
+	if j.values.direct != nil {
+		if ordinal, _ := j.values.direct.Ordinal(doc); ordinal > 0 {
+			return j.judge(ordinal)
+		}
 	}
-	j := &phraseJudge{plainPhrase: p, values: values}
-	return &checked{cursor: candidates, judge: j, accept: func(doc uint64) (bool, error) {
-		ordinal, _ := values.direct.Ordinal(doc)
-		if ordinal == 0 {
-			return check(doc)
+	terms, err := j.values.terms(doc)
+	all := fails
+	for _, term := range terms {
+		switch v := j.verdictOf(term); v {
+		case passes:
+			return v, err
+		case inRecord:
+			all = v
 		}
-		v, err := j.judge(ordinal)
-		if err != nil || v == hasPhrase || v == lacksPhrase {
-			return v == hasPhrase, err
-		}
-		return check(doc)
-	}}
+	}
+	return all, err
 }
 
 // prefetch lets the cache misses for the values of up to a block of documents overlap.
-func (j *phraseJudge) prefetch(docs []uint32) {
+func (j *valueJudge) prefetch(docs []uint32) {
 	var ordinals [inverted.BlockDocs]uint32
 	j.values.direct.OrdinalsOf(docs, ordinals[:])
 	j.values.direct.Prefetch(slices.DeleteFunc(ordinals[:len(docs)], func(ordinal uint32) bool {
@@ -73,7 +79,7 @@ func (j *phraseJudge) prefetch(docs []uint32) {
 }
 
 // known returns the verdict on an ordinal, if there is one already.
-func (j *phraseJudge) known(ordinal uint64) verdict {
+func (j *valueJudge) known(ordinal uint64) verdict {
 	if j.verdicts == nil {
 		return notJudged
 	}
@@ -88,7 +94,7 @@ const (
 )
 
 // judge returns the verdict on an ordinal above 0.
-func (j *phraseJudge) judge(ordinal uint64) (verdict, error) {
+func (j *valueJudge) judge(ordinal uint64) (verdict, error) {
 	j.asked++
 	if v := j.known(ordinal); v != notJudged {
 		return v, nil
@@ -107,7 +113,7 @@ func (j *phraseJudge) judge(ordinal uint64) (verdict, error) {
 	}
 	reads := &j.reads[ordinal/inverted.BlockTerms]
 	*reads++
-	if *reads%denseReads == 0 || *reads == 1 && j.asked > 2*j.walks {
+	if j.wanted != nil && (*reads%denseReads == 0 || *reads == 1 && j.asked > 2*j.walks) {
 		err := j.judgeBlock(ordinal)
 		return j.verdicts.of(ordinal), err
 	}
@@ -116,7 +122,7 @@ func (j *phraseJudge) judge(ordinal uint64) (verdict, error) {
 	return v, err
 }
 
-func (j *phraseJudge) judgeOne(ordinal uint64) (v verdict, err error) {
+func (j *valueJudge) judgeOne(ordinal uint64) (v verdict, err error) {
 	err = j.values.direct.Walk(ordinal, false, func(_ uint64, term []byte) { v = j.verdictOf(term) })
 	return v, err
 }
@@ -124,7 +130,7 @@ func (j *phraseJudge) judgeOne(ordinal uint64) (v verdict, err error) {
 // judgeBlock checks an ordinal, along with those in its dictionary block that obviously contain the phrase. If the
 // phrase is in a prefix that values share, as in the messages of one log statement, every value with that prefix
 // contains it.
-func (j *phraseJudge) judgeBlock(ordinal uint64) error {
+func (j *valueJudge) judgeBlock(ordinal uint64) error {
 	first := true
 	err := j.values.direct.Walk(ordinal, true, func(other uint64, term []byte) {
 		if first {
@@ -132,13 +138,13 @@ func (j *phraseJudge) judgeBlock(ordinal uint64) error {
 		}
 		switch {
 		case len(j.shared) > 0 && bytes.HasPrefix(term, j.shared):
-			j.verdicts.set(other, hasPhrase)
+			j.verdicts.set(other, passes)
 			return
 		case other == ordinal:
 			j.verdicts.set(other, j.verdictOf(term))
 		default:
 			if text, is := schema.StringOf(term); is && j.verbatimIn(text) {
-				j.verdicts.set(other, hasPhrase)
+				j.verdicts.set(other, passes)
 			}
 		}
 		j.shared = j.shared[:0]
@@ -149,21 +155,22 @@ func (j *phraseJudge) judgeBlock(ordinal uint64) error {
 	above := append(bytes.Clone(j.shared[:len(j.shared)-1]), ' '+1)
 	from, end, err := j.values.direct.Between(ordinal, j.shared, above)
 	for other := from; other < end && err == nil; other++ {
-		j.verdicts.set(other, hasPhrase)
+		j.verdicts.set(other, passes)
 	}
 	return err
 }
 
-func (j *phraseJudge) verdictOf(term []byte) verdict {
+func (j *valueJudge) verdictOf(term []byte) verdict {
+	if j.values.field.InRecord(term) {
+		return inRecord
+	}
 	text, is := schema.StringOf(term)
 	if !is {
-		return notPlain
+		return fails
 	}
-	switch has, known := j.occursIn(text); {
-	case has:
-		return hasPhrase
-	case known:
-		return lacksPhrase
+	has, known := j.occursIn(text)
+	if has || !known && j.test(text) {
+		return passes
 	}
-	return notPlain
+	return fails
 }

@@ -1,0 +1,240 @@
+package exec
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/chronik-stream/chronik/index/schema"
+)
+
+// A phrase or a pattern without a field asks whether any value of a record passes a test. schema.ValueField has only the
+// words of those values, but the learned paths have most strings whole, so the index can usually decide without the
+// record. It takes a witness, which is a word that every passing value has:
+//
+//   - A document passes if a path has the witness and a string that passes.
+//   - It fails if no such string passes, and those paths have the witness as often as ValueField has it. Then the witness
+//     is in no other value: not in a mapped field, a date, a number or a record that is not JSON.
+//
+// Only the other documents, and those with a string too long for the index, need their records.
+
+// maxWitnessLists bounds the paths that are asked, and the words that a witness with wildcards may stand for.
+const maxWitnessLists = 32
+
+// anyPath decides a test for documents that are asked in ascending order.
+type anyPath struct {
+	o       *opener
+	witness node // a termNode or a patternNode on ValueField
+	plain   *plainPhrase
+	test    func(text []byte) bool
+
+	opened bool // the fields below are set; a chunk without candidates does not pay for them
+	paths  []witnessPath
+	words  []witnessWord
+	partly bool // words lacks some, so no document is known to fail
+}
+
+// witnessPath is a learned path that has the witness in some documents.
+type witnessPath struct {
+	docs  cursor
+	judge *valueJudge
+}
+
+// witnessWord is a word of the witness in ValueField, and in each of the paths.
+type witnessWord struct {
+	term  string
+	all   *termCursor
+	paths []*termCursor
+}
+
+// newAnyPath returns nil if the index cannot help with a test on the values of f. Every value that passes matches all
+// implied nodes.
+func (o *opener) newAnyPath(f schema.Field, implied []node, plain *plainPhrase, test func([]byte) bool) (*anyPath, error) {
+	if o.direct == nil || f.Path != schema.ValueField || f.Analyzer != schema.DefaultAnalyzer || !o.made.SharesIDs(f) {
+		return nil, nil
+	}
+	witness, err := o.witnessAmong(implied)
+	if witness == nil || err != nil {
+		return nil, err
+	}
+	return &anyPath{o: o, witness: witness, plain: plain, test: test}, nil
+}
+
+// witnessAmong returns the rarest word, and else a pattern, or nil. A word with a digit comes after the others, because it
+// may also be a number, or a part of a date.
+func (o *opener) witnessAmong(nodes []node) (best node, err error) {
+	const digitCost = 1 << 40
+	least := uint64(end)
+	for _, n := range nodes {
+		cost := uint64(end)
+		switch n := n.(type) {
+		case patternNode:
+			cost = 3 * digitCost
+		case termNode:
+			cost, err = o.countTerm(fieldTerm{n.field.IndexName(), n.term})
+			if schema.IsID([]byte(n.term)) { // the count is of one of its fields only
+				cost = 2 * digitCost
+			} else if strings.ContainsAny(n.term, "0123456789") {
+				cost += digitCost
+			}
+		}
+		if err != nil {
+			return nil, err
+		}
+		if cost < least {
+			best, least = n, cost
+		}
+	}
+	return best, nil
+}
+
+// decide returns passes, fails or inRecord. a may be nil.
+func (a *anyPath) decide(doc uint64) (verdict, error) {
+	if a == nil {
+		return inRecord, nil
+	}
+	if !a.opened {
+		a.opened = true
+		if err := a.open(); err != nil {
+			return notJudged, err
+		}
+	}
+	unsure := a.partly
+	for _, p := range a.paths {
+		at, err := p.docs.seek(doc)
+		v := fails
+		if at == doc {
+			v, err = p.judge.decide(doc)
+		}
+		if err != nil || v == passes {
+			return v, err
+		}
+		unsure = unsure || v == inRecord
+	}
+	for i := 0; i < len(a.words) && !unsure; i++ {
+		elsewhere, err := a.words[i].isElsewhere(doc)
+		if err != nil {
+			return notJudged, err
+		}
+		unsure = elsewhere
+	}
+	if unsure {
+		return inRecord, nil
+	}
+	return fails, nil
+}
+
+// holds is like decide, but reads the record if it must. n is the node of the test.
+func (a *anyPath) holds(doc uint64, records *decider, n node) (bool, error) {
+	v, err := a.decide(doc)
+	if err != nil || v != inRecord {
+		return v == passes, err
+	}
+	return records.holds(doc, n)
+}
+
+// isElsewhere reports whether a document has the word outside the paths.
+func (w *witnessWord) isElsewhere(doc uint64) (bool, error) {
+	left, err := w.all.frequency(doc)
+	for i := 0; i < len(w.paths) && left > 0 && err == nil; i++ {
+		var times int
+		times, err = w.paths[i].frequency(doc)
+		left -= times
+	}
+	return left > 0, err
+}
+
+func (a *anyPath) open() error {
+	o := a.o
+	defer func(leaves int) { o.leaves = leaves }(o.leaves) // the search does not name these terms
+	if err := a.openWords(); err != nil {
+		return err
+	}
+	for _, learned := range o.made.Learned() {
+		if learned.IsHeader() || strings.HasPrefix(learned.Path, schema.KeyField) { // ValueField has none of their words
+			continue
+		}
+		if err := a.openPath(learned.WordField()); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// openWords opens the words of the witness that ValueField has.
+func (a *anyPath) openWords() error {
+	var words []string
+	switch n := a.witness.(type) {
+	case termNode:
+		words = []string{n.term}
+	case patternNode:
+		var err error
+		words, err = a.o.listTerms(termSpan{field: schema.ValueField, Interval: beginningWith(n.pattern), accept: matcherOf(n.pattern)})
+		if err != nil && err != errTooMany {
+			return err
+		}
+		if err != nil || len(words) > maxWitnessLists {
+			words, a.partly = nil, true
+		}
+	}
+	for _, word := range words {
+		all, err := a.o.directTerm(fieldTerm{schema.ValueField, word}, nil)
+		if err != nil {
+			return err
+		}
+		a.words = append(a.words, witnessWord{term: word, all: all})
+	}
+	return nil
+}
+
+// openPath adds a path if it has the witness. words is its WordField.
+func (a *anyPath) openPath(words schema.Field) error {
+	docs, err := a.witnessIn(words)
+	if err != nil || isEmpty(docs) {
+		return err
+	}
+	if len(a.paths) == maxWitnessLists {
+		a.partly = true
+		return nil
+	}
+	f, _ := words.ValuesField()
+	values, err := a.o.indexColumn(f)
+	a.paths = append(a.paths, witnessPath{docs, newValueJudge(values, a.plain, a.test)})
+	for i := range a.words {
+		w := &a.words[i]
+		t := fieldTerm{words.IndexName(), w.term}
+		count, countErr := a.o.countTerm(t)
+		err = cmp.Or(err, countErr)
+		if err == nil && count > 0 && !schema.IsID([]byte(w.term)) { // ValueField does not repeat the ids of a path
+			var c *termCursor
+			c, err = a.o.directTerm(t, nil)
+			w.paths = append(w.paths, c)
+		}
+	}
+	return err
+}
+
+// witnessIn opens the documents with the witness among the words of a path.
+func (a *anyPath) witnessIn(words schema.Field) (cursor, error) {
+	if n, is := a.witness.(patternNode); is {
+		return a.o.termsIn(words, beginningWith(n.pattern), matcherOf(n.pattern), exactLiteral(n.pattern))
+	}
+	term := a.witness.(termNode).term
+	if count, err := a.o.countTerm(fieldTerm{words.IndexName(), term}); err != nil || count == 0 && !a.o.isSharedID(words, term) {
+		return emptyCursor{}, err // an open list takes memory, and there may be hundreds of paths
+	}
+	return a.o.term(termNode{words, term}, false)
+}
+
+// required lists the leaves of n that every match of n matches.
+func required(n node) []node {
+	b, is := n.(boolNode)
+	if !is {
+		return []node{n}
+	}
+	var leaves []node
+	for _, inner := range slices.Concat(b.must, b.filter) {
+		leaves = append(leaves, required(inner)...)
+	}
+	return leaves
+}

@@ -1,0 +1,92 @@
+package exec
+
+// A chunk is searched in up to two passes. The first counts and aggregates. It reads all matches, in blocks, and needs no
+// sort keys. The second finds the hits. It needs sort keys or scores, but only of the few documents that can be among
+// the first, and often of none because other chunks have filled the page. One pass for both would pay for each match
+// what only a hit should cost.
+
+// countsFirst reports whether the search needs the first pass. A search by score counts while it finds its hits, which
+// lets it skip the documents that neither needs.
+func (p *Plan) countsFirst() bool {
+	return p.search.Size == 0 || len(p.search.Aggs) > 0 || !p.scores() && !p.counted(0)
+}
+
+// countsScores reports whether the first pass needs the score of each match. If hits are sorted by score, the second pass
+// finds the maximum.
+func (r *run) countsScores() bool {
+	s := r.plan.search
+	return r.plan.scores() && (r.size == 0 || !r.bestFirst() || s.MinScore != nil || aggsNeedScores(s.Aggs))
+}
+
+// countAll is the first pass. With remember, it leaves its matches in r.matches if opening the query again would cost
+// more.
+func (r *run) countAll(remember bool) error {
+	scores := r.countsScores()
+	if err := r.openQuery(scores); err != nil || isEmpty(r.query) {
+		return err
+	}
+	aggs, err := r.collectors(r.program.aggs)
+	if err != nil {
+		return err
+	}
+	_, all := r.program.query.(allNode)
+	whole, done := r.whole(r.query) && r.plan.search.MinScore == nil, len(aggs) == 0
+	if whole {
+		done, err = collectWhole(aggs, r.states)
+	}
+	all = whole || all && !r.bounded()
+	if err != nil || done && all && r.post == nil && !scores {
+		r.found.Total = int64(r.docs)
+		return err
+	}
+	if remember && !all && r.direct != nil {
+		r.matches, err = r.newSet()
+	}
+	var buffer block
+	for from := uint64(0); from != end && err == nil; {
+		if len(aggs) == 0 && r.plan.search.TrackTotalHits != nil && r.plan.counted(r.found.Total) {
+			r.found.AtLeast, r.matches = true, nil
+			return nil
+		}
+		if scores || r.inOrder {
+			r.block, from, err = fillBySeek(r.query, from, buffer[:1])
+		} else {
+			r.block, from, err = r.query.fill(from, &buffer)
+		}
+		if err == nil {
+			err = r.countBlock(aggs, scores)
+		}
+	}
+	return err
+}
+
+// countBlock counts and aggregates r.block. With scores it has at most one document, on which the query stands.
+func (r *run) countBlock(aggs []collector, scores bool) (err error) {
+	docs := r.block
+	r.blocks++
+	r.unchecked += max(len(docs), checkEvery/16)
+	if r.unchecked >= checkEvery {
+		r.unchecked, err = 0, r.ctx.Err()
+	}
+	if err != nil || len(docs) == 0 {
+		return err
+	}
+	if scores {
+		r.score = r.query.score()
+		if least := r.plan.search.MinScore; least != nil && !(r.score >= *least) {
+			return nil
+		}
+	}
+	err = collectInto(aggs, docs, r.states)
+	if err == nil && r.post != nil {
+		docs, err = r.post.keep(docs)
+	}
+	r.found.Total += int64(len(docs))
+	if scores && len(docs) > 0 {
+		r.found.MaxScore = maxScore(r.found.MaxScore, r.score)
+	}
+	if r.matches != nil {
+		r.matches.add(docs)
+	}
+	return err
+}
