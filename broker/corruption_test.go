@@ -90,8 +90,8 @@ func (s *specimen) corruptions(t *testing.T) (cases []corruption) {
 		}
 	}
 	// These exist for moments, or after a loss. The tests of packages log and hosting flip each of their bits. A start
-	// empties the cache, so it has TestCorruptCache.
-	passing := []string{".swap", "known-new-logs", "missing-records.json", "cache/"}
+	// empties the cache, so it has TestCorruptCache. Only a large index chunk has page checksums, which package chunk tests.
+	passing := []string{".swap", "known-new-logs", "missing-records.json", "cache/", "pages.json.gz"}
 	for kind, read := range corrupt.Kinds() {
 		if read && !slices.Contains(passing, kind) && !slices.ContainsFunc(cases, func(c corruption) bool { return c.Kind == kind }) {
 			t.Errorf("the specimen has no %s", kind)

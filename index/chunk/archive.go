@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"hash/crc32"
 	"io"
-	"slices"
 
 	"github.com/chronik-stream/chronik/index/inverted"
 	"github.com/chronik-stream/chronik/index/schema"
@@ -116,7 +115,7 @@ func (e *Export) Prepare(ctx context.Context) error {
 	if len(view.Parts) != 1 || !view.Parts[0].Sealed || view.Parts[0].Docs != e.Docs {
 		return Gone
 	}
-	r, err := view.Parts[0].Open(ctx)
+	r, err := view.Parts[0].chunk.read(ctx)
 	if err != nil {
 		return err
 	}
@@ -160,9 +159,7 @@ func (e *Export) describe(r *Reader, h *head) error {
 	if err != nil {
 		return err
 	}
-	for page := range slices.Chunk(data, h.PageBytes) { // if data is corrupt, so is what Open reads, and that fails
-		h.Sums = append(h.Sums, crc32.ChecksumIEEE(page))
-	}
+	h.Sums = pageSums(data, h.PageBytes) // if data is corrupt, so is what Open reads, and that fails
 	return nil
 }
 

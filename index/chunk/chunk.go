@@ -7,6 +7,7 @@ import (
 	"math"
 	"os"
 	"path/filepath"
+	"sync/atomic"
 	"time"
 	"weak"
 
@@ -32,12 +33,13 @@ type chunk struct {
 
 	// gate is held while opening, closing, writing or moving the index, or changing the chunk's position in the list.
 	// It is acquired after Set.writer and before Set.mu.
-	gate     gate
-	builder  *schema.Builder // guarded by gate; nil until there is something to build
-	panics   int             // guarded by gate: how often Bleve's goroutines panicked on this chunk
-	verified bool            // guarded by gate: its segments have been verified since it was sealed or the node started
-	parked   bool            // guarded by gate: closed with everything on disk, so state matches its contents
-	careful  bool            // guarded by gate: Bleve failed to persist, so the next batch waits until it succeeds
+	gate    gate
+	builder *schema.Builder // guarded by gate; nil until there is something to build
+	panics  int             // guarded by gate: how often Bleve's goroutines panicked on this chunk
+	parked  bool            // guarded by gate: closed with everything on disk, so state matches its contents
+	careful bool            // guarded by gate: Bleve failed to persist, so the next batch waits until it succeeds
+
+	verified atomic.Bool // set under gate: its segments have been verified since it was sealed or the node started
 
 	// The fields below are guarded by Set.mu.
 	dir      string
@@ -56,6 +58,10 @@ type chunk struct {
 	seen     *decoded           // of the last view, if the chunk is being built
 
 	viewed weak.Pointer[schema.Mapping] // see mappingLocked
+	sameAs *schema.Mapping              // see servedByLocked
+
+	pages     weak.Pointer[pages] // searches share it until the next garbage collection
+	suspected bool                // a search has found a corrupt page, and a scrub is running
 }
 
 // format is the segment format of a chunk, from its manifest. Bleve keeps using the format that an index was created
@@ -67,7 +73,20 @@ var newest = format{segments: inverted.Version}
 
 // outdatedLocked reports whether c would be different if it were built now.
 func (c *chunk) outdatedLocked() bool {
-	return c.mapping.String() != c.set.mapping.String() || c.format != newest || c.decodedOtherwise(&c.state)
+	return c.servedByLocked(&c.state).String() != c.set.mapping.String() || c.format != newest || c.decodedOtherwise(&c.state)
+}
+
+// servedByLocked returns the topic's mapping if that would have built the same documents as c has in a state, and else
+// the mapping of c. So mapping a new field leaves the chunks alone that have no value in it.
+func (c *chunk) servedByLocked(st *state) *schema.Mapping {
+	now := c.set.mapping
+	if c.sameAs != now && (c.mapping.String() == now.String() || !now.SameDocuments(c.mapping, st.Learned, st.Fields)) {
+		return c.mapping
+	}
+	if c.sealedLocked() { // it gets no more values
+		c.sameAs = now
+	}
+	return now
 }
 
 // decodedOtherwise reports whether the records in a state of c would decode differently now. Earlier releases did not
@@ -90,6 +109,9 @@ func (c *chunk) manifestLocked() *manifest {
 	}
 	if c.files != nil {
 		m.Sealed = &seal{State: c.state, Files: c.files}
+		if served := c.servedByLocked(&c.state); served != c.mapping { // for other replicas and tiered storage, too
+			m.Mapping, m.Config = served.String(), served.Config()
+		}
 	}
 	return m
 }
@@ -213,6 +235,11 @@ func (c *chunk) reopen(ctx context.Context) (h *handle, r index.IndexReader, err
 		return nil, nil, err
 	}
 	defer c.gate.leave()
+	return c.reopenEntered(ctx)
+}
+
+// reopenEntered is like reopen, for a caller that holds the gate.
+func (c *chunk) reopenEntered(ctx context.Context) (h *handle, r index.IndexReader, err error) {
 	s := c.set
 	s.mu.Lock()
 	h, sealed := c.handle, c.sealedLocked()
@@ -247,17 +274,17 @@ func (c *chunk) reopen(ctx context.Context) (h *handle, r index.IndexReader, err
 	return h, r, err
 }
 
-// openSealed opens the index read-only. It must be unchanged since it was sealed, or it is corrupt. The first call
-// reads all of it (1.8 GB/s).
+// openSealed opens the index read-only. It must be unchanged since it was sealed, or it is corrupt. Unless it has been
+// verified, that takes reading all of it (1.8 GB/s).
 func (c *chunk) openSealed(ctx context.Context) (*handle, error) {
 	s := c.set
 	s.mu.Lock()
 	dir, files, want := filepath.Join(c.dir, indexName), c.files, c.state
 	s.mu.Unlock()
-	if err := checkSealed(ctx, dir, files, c.verified); err != nil {
+	if err := checkSealed(ctx, dir, files, c.verified.Load()); err != nil {
 		return nil, damaged(dir, err)
 	}
-	c.verified = true
+	c.verified.Store(true)
 	h, err := c.openAt(dir, want, true)
 	if err != nil {
 		return nil, err

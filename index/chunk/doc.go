@@ -25,9 +25,10 @@
 //
 // # On disk
 //
-// DIR/<base, 20 digits>-<n> holds one chunk: index/ belongs to Bleve, and chunk.json is the manifest. n increases with
-// every new directory, so of two with the same base, the one with the larger n is newer. new-… is being copied from
-// another node, and del-… is being deleted. bad-… was found corrupt; the newest is kept for six days.
+// DIR/<base, 20 digits>-<n> holds one chunk: index/ belongs to Bleve, chunk.json is the manifest, and
+// pages.json.gz has optional checksums (pages.go). n increases with every new directory, so of two with the same base,
+// the one with the larger n is newer. new-… is being copied from another node, and del-… is being deleted.
+// bad-… was found corrupt; the newest is kept for six days.
 //
 // # What a crash leaves
 //
@@ -60,8 +61,8 @@
 // Bleve and bbolt verify no checksums and trust the lengths that they read, so a flipped bit could crash the process
 // at every start. Before an index is opened for writing, all of it is therefore verified: root.bolt page
 // by page (checkBolt), each segment against its CRC, and then the newest snapshot's documents against its checkpoint.
-// A sealed one is compared with chunk.json: root.bolt whenever it is opened, segments the first time, and by
-// Scrub from then on.
+// A sealed one is compared with chunk.json: root.bolt whenever it is opened, and segments by Scrub. Until that has
+// passed after a start, a search checks the pages that it reads, or else the whole segment.
 // What does not match, and any open that panics or fails by itself, is quarantined and becomes a range of
 // Pending. Errors of the machine, such as too few descriptors, are returned instead.
 //

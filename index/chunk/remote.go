@@ -10,6 +10,7 @@ import (
 	"hash/crc32"
 	"io"
 	"os"
+	"slices"
 	"sync/atomic"
 
 	mmap "github.com/blevesearch/mmap-go"
@@ -45,6 +46,13 @@ func pageBytes(segment int64) int {
 		page *= 2
 	}
 	return page
+}
+
+func pageSums(data []byte, pageBytes int) (sums []uint32) {
+	for page := range slices.Chunk(data, pageBytes) {
+		sums = append(sums, crc32.ChecksumIEEE(page))
+	}
+	return sums
 }
 
 func (h *head) marshal() ([]byte, error) {
@@ -177,7 +185,7 @@ func (r *Remote) Part(aside func(wait func())) *Part {
 			aside(func() { err = r.load(ctx, first, last) })
 			return err
 		}
-		if r.sparse != nil && !r.matches(r.tail, len(r.mapped), r.tailSum) { // a search reads the tail without asking for it
+		if r.sparse != nil && !hasSum(r.mapped[r.tail:], r.tailSum) { // a search reads the tail without asking for it
 			if err := need(r.tail, len(r.mapped)); err != nil {
 				return nil, err
 			}
@@ -190,17 +198,17 @@ func (r *Remote) Part(aside func(wait func())) *Part {
 // downloads were checked, so each search checks a page when it first needs it, and notes that in verified.
 func (r *Remote) verify(first, last int, verified []bool) {
 	for i := first; i < last; i++ {
-		if !verified[i] && r.present[i].Load() && !r.matches(i*r.page, min((i+1)*r.page, len(r.mapped)), r.sums[i]) {
+		if !verified[i] && r.present[i].Load() && !hasSum(r.mapped[i*r.page:min((i+1)*r.page, len(r.mapped))], r.sums[i]) {
 			r.present[i].Store(false)
 		}
 		verified[i] = true
 	}
 }
 
-// matches reports whether the bytes [from, end) of the file are readable and have a checksum.
-func (r *Remote) matches(from, end int, sum uint32) bool {
+// hasSum reports whether mapped bytes are readable and have a checksum.
+func hasSum(data []byte, sum uint32) bool {
 	return guarded(func() error {
-		if crc32.ChecksumIEEE(r.mapped[from:end]) != sum {
+		if crc32.ChecksumIEEE(data) != sum {
 			return errCorruptObject
 		}
 		return nil

@@ -1,6 +1,7 @@
 package chunk
 
 import (
+	"bytes"
 	"fmt"
 	"math"
 	"os"
@@ -299,5 +300,68 @@ func TestRebuildHidesNothing(t *testing.T) {
 	l.check(t, s)
 	if st := s.Stats(); len(s.Stale()) != 0 || st.Removed != 4 {
 		t.Errorf("stale %v, removed %d", s.Stale(), st.Removed)
+	}
+}
+
+func TestChangedMappingRebuildsOnlyChunksWithTheField(t *testing.T) {
+	configOf := func(fields string) schema.Config {
+		config, err := schema.ParseConfig(map[string]string{schema.KeyFields: fields, schema.KeyMaxFields: "3"})
+		if err != nil {
+			t.Fatal(err)
+		}
+		return config
+	}
+	const before = "*,_value:text,named:long"
+	o := testOptions(t, t.TempDir())
+	o.Config, o.RollDocs = configOf(before), 1
+	s := open(t, o)
+	values := []string{`{"a":1}`, `{"a":1,"added":2}`, `{"a":1,"b":1,"c":1,"added":2}`, `{"named":1}`, `{"named":"one"}`, `{"a":1}`}
+	for i, value := range values {
+		at := int64(i)
+		mustIndex(t, s, Batch{From: at, To: at + 1, Records: []schema.Record{{Offset: at, Value: []byte(value)}}, Border: i < len(values)-1})
+	}
+	sealAll(t, s)
+	check := func(fields string, want ...int64) {
+		t.Helper()
+		var stale, outdated []int64
+		for _, r := range s.Stale() {
+			stale = append(stale, r.From)
+		}
+		v, err := s.Acquire(0, openEnd)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer v.Release()
+		for _, p := range v.Parts {
+			if p.Mapping.String() != schema.NewMapping(configOf(fields)).String() {
+				outdated = append(outdated, p.Base)
+			}
+		}
+		if !slices.Equal(stale, want) || !slices.Equal(outdated, want) || s.Degraded() != (len(want) > 0) {
+			t.Errorf("%s: chunks %v are stale and %v have another mapping, want %v", fields, stale, outdated, want)
+		}
+	}
+	for fields, want := range map[string][]int64{
+		before + ",added:long":        {2, 1}, // chunk 2 had no room to learn it
+		before + ",@timestamp:date":   nil,
+		before + ",@timestamp:long":   {5, 4, 3, 2, 1, 0},
+		"*,_value:text,named:keyword": {4, 3},
+		"*,named:long":                {5, 4, 3, 2, 1, 0},
+		"_value:text,named:long":      {5, 4, 3, 2, 1, 0},
+	} {
+		s.SetConfig(configOf(fields))
+		check(fields, want...)
+	}
+	const after = before + ",added:long"
+	s.SetConfig(configOf(after))
+	mustIndex(t, s, Batch{From: 6, To: 7, Records: []schema.Record{{Offset: 6, Value: []byte(`{"added":3}`)}}})
+	sealAll(t, s)
+	check(after, 2, 1)
+	closeSet(t, s)
+	o.Config = configOf(after)
+	s = open(t, o)
+	check(after, 2, 1)
+	if offer, err := s.Offer(0); err != nil || !bytes.Contains(offer, []byte("added")) {
+		t.Errorf("another replica is offered %s, %v", offer, err)
 	}
 }

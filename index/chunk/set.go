@@ -269,7 +269,7 @@ func (s *Set) Learned(mapping *schema.Mapping) (learned []schema.Field) {
 		for c := s.row[i]; c != nil; c = c.old {
 			switch {
 			case len(c.state.Learned) == 0:
-			case c.mapping.String() == mapping.String():
+			case c.mapping.String() == mapping.String(), c.servedByLocked(&c.state).String() == mapping.String():
 				learned = schema.Union(learned, c.state.Learned)
 			case mapping.Dynamic():
 				learned = schema.Union(learned, schema.Uncertain(c.state.Learned))

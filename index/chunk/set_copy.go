@@ -137,7 +137,15 @@ func (s *Set) Copy(ctx context.Context, o *Offer, read func(context.Context, Pie
 		return err
 	}
 	s.opt.AtStep("copy: fetched")
-	return s.takeIn(ctx, o, dir)
+	copied, err := s.takeIn(ctx, o, dir)
+	if err != nil {
+		return err
+	}
+	if copied.gate.enter(ctx) == nil { // otherwise the next scrub does it
+		defer copied.gate.leave()
+		copied.updatePages()
+	}
+	return nil
 }
 
 // fetch writes the files of o into a new directory, durably.
@@ -186,31 +194,31 @@ func fetchFile(ctx context.Context, dir string, p Piece, read func(context.Conte
 	return f.Sync()
 }
 
-// takeIn inserts the copy in dir into the chunk list.
-func (s *Set) takeIn(ctx context.Context, o *Offer, dir string) error {
+// takeIn inserts the copy in dir into the chunk list, and returns it.
+func (s *Set) takeIn(ctx context.Context, o *Offer, dir string) (copied *chunk, err error) {
 	if err := s.begin(ctx); err != nil {
-		return err
+		return nil, err
 	}
 	defer s.writer.leave()
 	s.mu.Lock()
 	c, err := s.roomLocked(o) // the set may have changed since Copy began
 	s.mu.Unlock()
 	if err != nil {
-		return err
+		return nil, err
 	}
 	if err := c.gate.enter(ctx); err != nil {
-		return err
+		return nil, err
 	}
 	defer c.gate.leave()
 	s.mu.Lock()
 	end, gone := c.end, c.dropped
 	s.mu.Unlock()
 	if gone { // quarantined just now
-		return Overlaps
+		return nil, Overlaps
 	}
-	copied := s.newChunk(o.Base, o.End)
+	copied = s.newChunk(o.Base, o.End)
 	if copied.mapping.String() != o.manifest.Mapping { // the topic's mapping has changed just now
-		return OtherMapping
+		return nil, OtherMapping
 	}
 	copied.state, copied.files = o.manifest.Sealed.State, o.manifest.Sealed.Files
 	row := []*chunk{copied}
@@ -218,14 +226,14 @@ func (s *Set) takeIn(ctx context.Context, o *Offer, dir string) error {
 		row = append(row, s.newChunk(o.End, end))
 	}
 	if err := s.place(c, row, dir); err != nil {
-		return errors.Join(err, removeAll(row...))
+		return nil, errors.Join(err, removeAll(row...))
 	}
 	if c.base < o.Base {
 		s.replace(c, append([]*chunk{c}, row...)...)
-		return nil
+		return copied, nil
 	}
 	s.replace(c, row...)
-	return s.discard(c)
+	return copied, s.discard(c)
 }
 
 // place writes to disk the chunks that replace or follow c: the copy in dir, and the range left to index after it. The

@@ -199,7 +199,7 @@ func (c *chunk) retired() bool {
 }
 
 func (c *chunk) retiredLocked() bool {
-	return c.end == openEnd && !c.dropped && c.outdatedLocked()
+	return c.end == openEnd && !c.dropped && (c.mapping.String() != c.set.mapping.String() || c.outdatedLocked())
 }
 
 // roll ends c at its current offset and adds a new chunk after it. The caller holds the gate. After a crash between the

@@ -188,7 +188,8 @@ func (c *chunk) finish(ctx context.Context, known map[string]fileSum) error {
 	c.handle, c.old = h, nil
 	s.mu.Unlock()
 	c.dropBuilder()
-	c.verified = true
+	c.verified.Store(true)
+	c.updatePages()
 	c.touch(h)
 	if old != nil {
 		s.opt.AtStep("replace: sealed")
@@ -209,14 +210,14 @@ func removeStrays(dir string, segments []string) error {
 }
 
 // Scrub reads all files of the sealed chunks at bytesPerSecond (0 means no limit), and quarantines chunks that have
-// changed since they were sealed. Bleve itself never checks a CRC. After a start, Scrub also saves the first queries
-// from doing this check.
+// changed since they were sealed. Bleve itself never checks a CRC. It starts with the newest chunks, because after
+// a start searches have to check what they read of a chunk until Scrub has verified it.
 func (s *Set) Scrub(ctx context.Context, bytesPerSecond int64) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(s.life, cancel)()
 	p := rate.NewLimiter(float64(bytesPerSecond))
-	for _, c := range s.chunks(true) {
+	for _, c := range slices.Backward(s.chunks(true)) {
 		if err := c.scrub(ctx, p); err != nil {
 			return err
 		}
@@ -255,7 +256,8 @@ func (c *chunk) scrub(ctx context.Context, p *rate.Limiter) error {
 	s.mu.Unlock()
 	switch {
 	case same && err == nil:
-		c.verified = true
+		c.verified.Store(true)
+		c.updatePages()
 	case same:
 		s.count(func(st *Stats) { st.ScrubBad++ })
 		c.quarantine("scrub", err)

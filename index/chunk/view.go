@@ -106,16 +106,16 @@ func (c *chunk) partLocked() *Part {
 			}
 		}
 	}
-	p.describe(st, c.mappingLocked(st.Learned), c.end, c.sealedLocked())
+	p.describe(st, c.mappingLocked(&st), c.end, c.sealedLocked())
 	return p
 }
 
 // mappingLocked returns the mapping of c with learned fields. Views share it until the next garbage collection: it is
 // slow to build, and too large to keep for each chunk.
-func (c *chunk) mappingLocked(learned []schema.Field) *schema.Mapping {
-	m := c.viewed.Value()
-	if m == nil || !slices.Equal(m.Learned(), learned) {
-		m = c.mapping.With(learned)
+func (c *chunk) mappingLocked(st *state) *schema.Mapping {
+	m, served := c.viewed.Value(), c.servedByLocked(st)
+	if m == nil || m.String() != served.String() || !slices.Equal(m.Learned(), st.Learned) {
+		m = served.With(st.Learned)
 		c.viewed = weak.Make(m)
 	}
 	return m
@@ -164,6 +164,7 @@ func newReader(r index.IndexReader) *Reader { return &Reader{r, new(inverted.Bud
 // Open returns a reader, which the caller must close. Do not call Open after Release. It may have to open the chunk
 // first. An error affects only this chunk, and a corrupt chunk is scheduled for a rebuild. Undetected corruption in a
 // segment may make the reader panic or fault in mapped memory, so use it under recover, with debug.SetPanicOnFault.
+// A page that is found corrupt makes it panic with an inverted.LoadError.
 func (p *Part) Open(ctx context.Context) (*Reader, error) {
 	if p.remote != nil {
 		return p.remote(ctx)
@@ -171,6 +172,11 @@ func (p *Part) Open(ctx context.Context) (*Reader, error) {
 	if p.reader != nil {
 		p.reader.(*scorch.IndexSnapshot).AddRef() // Close releases it
 		return newReader(p.reader), nil
+	}
+	if p.Sealed {
+		if r := p.chunk.readPaged(); r != nil {
+			return newReader(r), nil
+		}
 	}
 	r, err := p.chunk.read(ctx)
 	if err == nil && !p.Sealed {

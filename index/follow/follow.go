@@ -116,6 +116,7 @@ type Keeper struct {
 	cpu     *cpuShare
 	queue   *queue        // the schedule: all lagging shards alternate, regardless of their lag
 	jobs    chan struct{} // signals that todo has grown, or that a job ended
+	opened  chan struct{} // signals that an index has been opened, and is due for a scrub
 	memory  atomic.Int64  // of all unsealed chunks
 	round   atomic.Int64  // counts the rounds of maintain
 	serials atomic.Int64  // the last Shard.serial
@@ -161,7 +162,8 @@ func New(o Options) (*Keeper, error) {
 	limits := newLimits(&o)
 	k := &Keeper{
 		opt: o, limits: limits, pool: chunk.NewLimitedPool(limits.Limits), queue: newQueue(),
-		jobs: make(chan struct{}, 1), sending: make(chan struct{}, 1), shards: map[ID]*Shard{}, busy: map[ID]bool{},
+		jobs: make(chan struct{}, 1), opened: make(chan struct{}, 1), sending: make(chan struct{}, 1),
+		shards: map[ID]*Shard{}, busy: map[ID]bool{},
 	}
 	k.cpu = newCPUShare(k.settings)
 	if o.Budget != nil {

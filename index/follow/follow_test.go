@@ -346,3 +346,23 @@ func TestStatusDuringTheFirstIndexingAndARebuild(t *testing.T) {
 		t.Errorf("after a change of the mapping: %+v", status)
 	}
 }
+
+// The scrub must not wait for its interval, because searches check what it has not verified.
+func TestAnIndexIsScrubbedWhenItOpens(t *testing.T) {
+	w := newWorld(t, log.Config{})
+	w.small = true
+	s := w.run(Settings{})
+	w.wait(s, w.append(record.Spec{}, text(slices.Repeat([]string{"a"}, 150)...)...))
+	await := func(what string, count func(chunk.Stats) int) {
+		eventually(t, func() (int, error) {
+			if count(s.index().Stats()) == 0 {
+				return 0, fmt.Errorf("no chunk is %s", what)
+			}
+			return 0, nil
+		})
+	}
+	await("sealed", func(st chunk.Stats) int { return st.Sealed })
+	w.halt()
+	s = w.run(Settings{})
+	await("scrubbed", func(st chunk.Stats) int { return int(st.Scrubbed) })
+}

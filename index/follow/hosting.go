@@ -104,6 +104,10 @@ func (k *Keeper) open(s *Shard) {
 		s.reopenAt = k.opt.Now().Add(reopenAfter)
 		s.mu.Unlock()
 	}
+	select {
+	case k.opened <- struct{}{}:
+	default:
+	}
 }
 
 // reopen retries opening an index, unless the partition has been released.

@@ -29,6 +29,8 @@ type Shard struct {
 	mapping   atomic.Pointer[schema.Mapping] // the last result of Mapping, which every search asks for
 	archive   atomic.Pointer[archive]        // the newest that was read; nil if the partition is not tiered
 
+	scrubAt time.Time // used only by Keeper.scrub: when the next one is due
+
 	// Used only by Keeper.archiveAll.
 	uploadAt time.Time // no upload before this
 	dueSince time.Time // since when this replica could change the catalog named dueFor

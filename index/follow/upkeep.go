@@ -175,18 +175,37 @@ func (s *Shard) tidy(set *chunk.Set, maySeal bool) error {
 	return set.Rebuild(s.life, stale[0])
 }
 
-// scrub slowly and continuously rereads the sealed chunks.
+// scrub slowly rereads the sealed chunks of each index: soon after it is opened, and then every scrubEvery.
 func (k *Keeper) scrub(ctx context.Context) {
-	for ctx.Err() == nil {
+	timer := time.NewTimer(scrubEvery)
+	defer timer.Stop()
+	for {
+		next := time.Now().Add(scrubEvery)
 		for _, s := range k.Shards() {
-			set := s.index()
-			stop := context.AfterFunc(ctx, s.end)
-			if err := set.Scrub(s.life, scrubRate); err != nil && s.life.Err() == nil {
-				k.opt.Logger.Warn("scrub of an index", "partition", s.name(), "err", err)
+			if !time.Now().Before(s.scrubAt) && ctx.Err() == nil {
+				s.scrub(ctx)
+				s.scrubAt = time.Now().Add(scrubEvery)
 			}
-			stop()
-			s.account(set)
+			if s.scrubAt.Before(next) {
+				next = s.scrubAt
+			}
 		}
-		_ = deadline.Sleep(ctx, scrubEvery)
+		timer.Reset(time.Until(next))
+		select {
+		case <-k.opened:
+		case <-timer.C:
+		case <-ctx.Done():
+			return
+		}
+		_ = deadline.Sleep(ctx, k.opt.upkeepEvery) // one round serves the indexes that become due together
 	}
+}
+
+func (s *Shard) scrub(ctx context.Context) {
+	set := s.index()
+	defer context.AfterFunc(ctx, s.end)()
+	if err := set.Scrub(s.life, scrubRate); err != nil && s.life.Err() == nil {
+		s.keeper.opt.Logger.Warn("scrub of an index", "partition", s.name(), "err", err)
+	}
+	s.account(set)
 }

@@ -13,15 +13,19 @@ import (
 type sparseReader struct {
 	view    view // without a Segment if there are no documents
 	loading loading
+	release func() error // may be nil
 }
 
-// Reader returns a reader for one goroutine, which must recover a LoadError. It is valid until s is closed. A nil s has
-// no documents.
-func (s *Sparse) Reader(load Load) index.IndexReader {
+// Reader returns a reader for one goroutine, which must recover a LoadError. It is valid as long as the data of s. A
+// nil s has no documents.
+func (s *Sparse) Reader(load Load) index.IndexReader { return s.OwningReader(load, nil) }
+
+// OwningReader is like Reader, but the reader calls release when it is closed, unless that is nil.
+func (s *Sparse) OwningReader(load Load, release func() error) index.IndexReader {
 	if s == nil {
-		return &sparseReader{view{Segment: new(Segment)}, loading{Sparse: new(Sparse)}}
+		return &sparseReader{view{Segment: new(Segment)}, loading{Sparse: new(Sparse)}, release}
 	}
-	r := &sparseReader{view{Segment: new(*s.segment)}, loading{s, load, map[*Field]*Field{}}}
+	r := &sparseReader{view{Segment: new(*s.segment)}, loading{s, load, map[*Field]*Field{}}, release}
 	r.view.loading = &r.loading
 	return r
 }
@@ -47,7 +51,13 @@ func (r *sparseReader) ExternalID(id index.IndexInternalID) (string, error) {
 }
 
 func (r *sparseReader) Fields() ([]string, error) { return r.view.Fields(), nil }
-func (r *sparseReader) Close() error              { return nil }
+
+func (r *sparseReader) Close() error {
+	if r.release == nil {
+		return nil
+	}
+	return r.release()
+}
 
 // Searches do not use these.
 

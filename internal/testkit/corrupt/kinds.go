@@ -66,6 +66,7 @@ var kinds = []kind{
 	{name: ".snapshot", path: partitionDir + `\d+\.snapshot`, regions: fields(0, "version", 1, "CRC", 2, "count", 9, "producer", 17, "sequence", 23, "offset", 31, "transaction", 55)},
 
 	{name: "chunk.json", path: `index/[^/]+/[^/]+/chunk\.json`, regions: spread},
+	{name: "pages.json.gz", path: `index/[^/]+/[^/]+/pages\.json\.gz`, regions: spread},
 	{name: "root.bolt", path: `index/[^/]+/[^/]+/index/root\.bolt`, regions: spread, mapped: true},
 	{name: ".zap", path: `index/[^/]+/[^/]+/index/[0-9a-f]+\.zap`, regions: spread, mapped: true},
 
