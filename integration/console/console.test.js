@@ -183,6 +183,31 @@ browserTest("a key finds its record, and a search without results says why", "ro
   await page.locator("dialog").waitFor({ state: "detached" });
 });
 
+browserTest("a large topic opens on its newest records, and says so", "root", async (page) => {
+  cli("topic", "create", "large", "-c", "search.enable=true");
+  await produce("large", 0, [{ value: '{"age":"new"}' }, { value: '{"@timestamp":"2020-01-01T00:00:00Z"}' }]);
+  await indexed("large", 2);
+  // The counts pretend that all time and the last week have too many records.
+  await page.route("**/api/search/*", async (route) => {
+    const body = route.request().postDataJSON();
+    const from = body.query?.bool?.filter[0]?.range?.["@timestamp"].gte ?? 0;
+    if (!(body.track_total_hits > 1) || from > Date.now() - 2 * 86_400_000) return route.continue();
+    const response = await route.fetch();
+    await route.fulfill({ response, json: { ...(await response.json()), hits: { total: { value: 5_000_001 } } } });
+  });
+  await page.goto("search?topic=large");
+  await page.waitForURL(/from=-1d/);
+  await see(page, "so the console chose a time range");
+  await rows(page, 1);
+  await press(page, "Search all time");
+  await rows(page, 2);
+  await page.getByRole("button", { name: "Time range: All time" }).waitFor();
+  await page.goto("search?topic=large&q=2020"); // a link without a range means all time
+  await rows(page, 1);
+  await page.unrouteAll({ behavior: "ignoreErrors" });
+  cli("topic", "delete", "large", "--yes");
+});
+
 browserTest("records stay text, keep their bytes, and export safely", "root", async (page) => {
   const headers = [{ name: base64(markup), value: base64(binary) }];
   const tricky = 'a" OR b\\';

@@ -1,6 +1,7 @@
 import { useLayoutEffect, useState } from "preact/hooks";
 import { get, topicPath } from "../api/client";
 import type { TopicDetail, TopicList } from "../api/types";
+import { count } from "../lib/format";
 import { focusOn } from "../lib/keys";
 import { useResource } from "../lib/resource";
 import { replaceParams, setParams, useParams } from "../lib/router";
@@ -9,14 +10,33 @@ import { TailButton } from "../records/feed";
 import { positionOf } from "../records/row";
 import { EnableSearch } from "../topics/dialogs";
 import { Welcome } from "../topics/Welcome";
-import { Failure, Loaded, Notice, Skeleton, useTitle } from "../ui/basics";
-import { allTopics, Filters, isPattern, TimeButton, TopicButton } from "./controls";
-import { loadFields } from "./fields";
+import { Button, Failure, Loaded, Notice, Skeleton, useTitle } from "../ui/basics";
+import { allTopics, Filters, isPattern, rangeLabel, TimeButton, TopicButton } from "./controls";
+import { type Fields, loadFields } from "./fields";
+import { manyRecords, useFirstRange } from "./firstRange";
 import { QueryInput } from "./QueryInput";
 import { Results } from "./Results";
 import { SavedButton } from "./Saved";
 import { Surrounding } from "./Surrounding";
 import { type Search, searchOf } from "./state";
+
+/** Shows the results once the time range is chosen, and says so if the console has narrowed it. */
+function FirstResults({ search, fields, tailing }: { search: Search; fields?: Fields; tailing: boolean }) {
+  const chosen = useFirstRange(search);
+  if (chosen === undefined) return <Skeleton />;
+  const allTime = <Button onClick={() => setParams({ from: null })}>Search all time</Button>;
+  return (
+    <>
+      {chosen !== "" && chosen === search.from && !search.to && (
+        <Notice tone="accent" action={allTime}>
+          There are more than {count(manyRecords)} records, so the console chose a time range:{" "}
+          <b>{rangeLabel(chosen, "")}</b>.
+        </Notice>
+      )}
+      <Results search={search} fields={fields} tailing={tailing} />
+    </>
+  );
+}
 
 function Workspace({ search, tail }: { search: Search; tail: boolean }) {
   const { topic } = search;
@@ -65,7 +85,7 @@ function Workspace({ search, tail }: { search: Search; tail: boolean }) {
           {isPattern(topic) && search.filters.some((filter) => filter.field === "_key") && (
             <Notice tone="accent">This key is followed only through topics that have a search index.</Notice>
           )}
-          <Results search={search} fields={fields.data} tailing={tailing} />
+          <FirstResults search={search} fields={fields.data} tailing={tailing} />
         </>
       )}
     </>

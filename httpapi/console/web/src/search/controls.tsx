@@ -38,7 +38,7 @@ export function TopicButton({ search: { topic, text, from, to } }: { search: Sea
   );
 }
 
-function rangeLabel(from: string, to: string): string {
+export function rangeLabel(from: string, to: string): string {
   const [start, end] = [timeOf(from), timeOf(to)];
   if (start === undefined) return end === undefined ? "All time" : `Until ${toSecond(end)}`;
   if (end === undefined)
