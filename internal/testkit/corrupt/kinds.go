@@ -36,6 +36,7 @@ var kinds = []kind{
 	{name: ".lock", path: `(log/)?\.lock`},
 	{name: "ballast/", path: `ballast/\d+`},
 	{name: "peer-plaintext", path: `peer-plaintext`},
+	{name: "remembered.yaml", path: `remembered\.yaml`}, // only the command writes it, and its tests corrupt it
 	{name: "failed", path: `log/failed`},
 	{name: "raft.db.damaged", path: `raft/raft\.db\.damaged`},
 	{name: "objects/", path: `objects/.*`}, // not this node's alone: see the tests of backups and tiered storage
