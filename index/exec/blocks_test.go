@@ -103,6 +103,26 @@ func TestBucketsGetDocumentsInOrder(t *testing.T) {
 	}
 }
 
+// Ids are looked for among whole values, of which those of one log statement are skipped.
+func TestIDsAmongMessages(t *testing.T) {
+	var records []schema.Record
+	for i := range int64(1500) {
+		msg := []string{"request %d done", "request/%d", "request%04d", "requests %d", "request-%d"}[i%5]
+		if i%5 == 2 && i%100 != 2 {
+			msg = "request %d failed"
+		}
+		records = append(records, schema.Record{Offset: i, Value: fmt.Appendf(nil, `{"msg":"`+msg+`"}`, i)})
+	}
+	m := schema.NewMapping(schema.DefaultConfig())
+	c := openRecords(t, m, Info{Topic: "t", End: 1500}, records, nil, sparse)
+	for text, want := range map[string]int64{"request*": 1500, "*st0*": 10, "req*02": 15} {
+		s := parse(t, `{"size":0,"query":{"query_string":{"query":"`+text+`"}}}`)
+		if _, found := search(t, s, m.With(c.Learned), c); found.Total != want {
+			t.Errorf("%s has %d hits, want %d", text, found.Total, want)
+		}
+	}
+}
+
 // A phrase or a pattern without a field reads only the records whose values the index does not have.
 func TestValuesDecideWithoutRecords(t *testing.T) {
 	long := strings.Repeat("filler ", 200)

@@ -193,7 +193,7 @@ func (o *opener) termsIn(f schema.Field, i schema.Interval, accept func(term []b
 // mark adds the documents of some terms to c.
 func (o *opener) mark(s termSpan, text []byte, c *setCursor) error {
 	seen := 0
-	docs, err := o.direct.MarkContaining(s.field, []byte(s.Lo), []byte(s.End), text, func(term []byte) (bool, error) {
+	docs, err := o.direct.MarkWithout(s.field, []byte(s.Lo), []byte(s.End), text, s.separators, func(term []byte) (bool, error) {
 		seen++
 		if seen%checkEvery == 0 && o.ctx.Err() != nil {
 			return false, o.ctx.Err()

@@ -91,7 +91,12 @@ type termSpan struct {
 	schema.Interval
 	accept func(term []byte) bool
 	prefix string // is not part of the word
+
+	separators string // no term that passes has one of these bytes
 }
+
+// notInIDs are common in the strings among which ids are looked for.
+const notInIDs = " /-:"
 
 // termSpans returns the spans that hold the terms of f which lie in an interval and pass accept. The first span is f's
 // own.
@@ -105,7 +110,7 @@ func (o *opener) termSpans(f schema.Field, i schema.Interval, accept func(term [
 		all = append(all, termSpan{source.Name, within, func(term []byte) bool {
 			word := term[skip:] // every term in the interval has the prefix
 			return (accept == nil || accept(word)) && schema.IsID(word)
-		}, source.Prefix})
+		}, source.Prefix, notInIDs})
 	}
 	return all
 }

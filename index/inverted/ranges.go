@@ -20,12 +20,21 @@ func (s *Snapshot) Mark(field string, lo, end []byte, accept func(term []byte) (
 func (s *Snapshot) MarkContaining(
 	field string, lo, end, text []byte, accept func(term []byte) (bool, error), marks []uint64,
 ) (count uint64, err error) {
+	return s.MarkWithout(field, lo, end, text, "", accept, marks)
+}
+
+// MarkWithout is like MarkContaining, if accept also takes no term with one of the ASCII separators. It then skips long
+// runs of terms that are the same up to a separator, such as the messages of one log statement.
+func (s *Snapshot) MarkWithout(
+	field string, lo, end, text []byte, separators string, accept func(term []byte) (bool, error), marks []uint64,
+) (count uint64, err error) {
 	r, err := s.Range(field, lo, end)
 	if err != nil {
 		return 0, err
 	}
 	verbatim := storedVerbatim(text)
 	for _, p := range r.all {
+		var run []byte // the last term of the previous block, up to its first separator
 		terms, ok, err := p.field.From(lo)
 		for ; ok && terms.Place < p.high; ok, err = terms.Next() {
 			wanted := true
@@ -39,6 +48,12 @@ func (s *Snapshot) MarkContaining(
 			if err != nil {
 				return 0, err
 			}
+			if terms.left == 0 && separators != "" {
+				run, err = terms.skipRun(run, separators)
+			}
+			if err != nil {
+				return 0, err
+			}
 			for terms.left == 0 && terms.Place+1 < p.high && !p.field.blockHas((terms.Place+1)/BlockTerms, verbatim) {
 				terms.Place += BlockTerms
 			}
@@ -48,6 +63,18 @@ func (s *Snapshot) MarkContaining(
 		}
 	}
 	return count, nil
+}
+
+// skipRun is called on the last term of a block. If that begins with run, it skips the further blocks whose terms all do.
+// It returns the term up to its first separator, for the next call.
+func (t *Terms) skipRun(run []byte, separators string) ([]byte, error) {
+	if len(run) == 0 || !bytes.HasPrefix(t.Term, run) {
+		return append(run[:0], t.Term[:bytes.IndexAny(t.Term, separators)+1]...), nil
+	}
+	run[len(run)-1]++
+	after, err := t.field.below(run)
+	t.Place = max(t.Place+1, after/BlockTerms*BlockTerms) - 1
+	return run[:0], err
 }
 
 // storedVerbatim returns the distinct bytes of text that a dictionary never packs. Terms take bytes only from the
