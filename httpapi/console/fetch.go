@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"math"
 	"net/http"
 	"reflect"
 	"slices"
@@ -143,7 +144,7 @@ func (r *reader) each(ctx context.Context, batch record.Batch, visit func(*recor
 			return err
 		}
 		defer memory.Sub(2 * limit)
-		return batch.Each(record.Limits{MaxBytes: int(limit)}, func(rec *record.Record) error {
+		return batch.Each(record.Limits{MaxBytes: int(limit), MaxRatio: math.MaxInt32}, func(rec *record.Record) error {
 			if rec.Offset < next { // the first attempt has visited it
 				return nil
 			}

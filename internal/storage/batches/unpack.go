@@ -2,6 +2,7 @@ package batches
 
 import (
 	"errors"
+	"math"
 
 	"github.com/chronik-stream/chronik/internal/limits/budget"
 	"github.com/chronik-stream/chronik/wire/record"
@@ -12,10 +13,10 @@ const firstUnpack = 1 << 20
 
 // Unpack calls open with growing limits until the batch fits. It reserves each limit first, because the decompressed
 // size is unknown in advance. It returns record.ErrTooLarge if the batch can never be opened on this node. open must be
-// safe to repeat after that error.
+// safe to repeat after that error. The batch was accepted, so its compression ratio is no reason to refuse it.
 func Unpack(b record.Batch, memory *budget.Meter, open func(record.Limits) error) error {
 	if memory == nil {
-		return open(record.Limits{})
+		return open(record.Limits{MaxRatio: math.MaxInt32})
 	}
 	most := int(min(record.DefaultMaxDecompressed, memory.Most()/3))
 	first := firstUnpack
@@ -28,7 +29,7 @@ func Unpack(b record.Batch, memory *budget.Meter, open func(record.Limits) error
 			return err
 		}
 		counted = size
-		if err := open(record.Limits{MaxBytes: size}); size == most || !errors.Is(err, record.ErrTooLarge) {
+		if err := open(record.Limits{MaxBytes: size, MaxRatio: math.MaxInt32}); size == most || !errors.Is(err, record.ErrTooLarge) {
 			return err
 		}
 	}
