@@ -10,6 +10,7 @@ import (
 
 	"github.com/klauspost/compress/gzip"
 	"github.com/klauspost/compress/zlib"
+	"github.com/klauspost/compress/zstd"
 
 	"github.com/chronik-stream/chronik/index/dsl"
 	"github.com/chronik-stream/chronik/internal/limits/budget"
@@ -22,6 +23,8 @@ const (
 	firstBuffer = 1 << 20
 	// usualRatio is how much gzip is expected to shrink log lines.
 	usualRatio = 8
+	// zstdWindow is the largest window of a zstd body, as RFC 9659 has it for HTTP.
+	zstdWindow = 8 << 20
 )
 
 // readBody reads and decompresses the body.
@@ -38,7 +41,7 @@ func (h *handler) readBody(w http.ResponseWriter, r *http.Request, e *endpoint, 
 	control := http.NewResponseController(w)
 	_ = control.SetReadDeadline(time.Now().Add(transferTime))   // not every writer has one
 	defer func() { _ = control.SetReadDeadline(time.Time{}) }() // or it would cancel the request while it waits
-	in, expected, err := decompressed(r)
+	in, expected, err := decompressed(r, q)
 	for err == nil {
 		if have := len(q.body); have == cap(q.body) {
 			size := 2 * have
@@ -62,7 +65,7 @@ func (h *handler) readBody(w http.ResponseWriter, r *http.Request, e *endpoint, 
 	switch {
 	case err == io.EOF && in != nil:
 		return nil
-	case errors.As(err, new(*failure)):
+	case errors.As(err, new(*failure)), errors.As(err, new(*budget.ExceededError)):
 		return err
 	case errors.As(err, &timeout) && timeout.Timeout():
 		return unavailable("the body did not arrive within %v", transferTime)
@@ -71,7 +74,7 @@ func (h *handler) readBody(w http.ResponseWriter, r *http.Request, e *endpoint, 
 }
 
 // decompressed returns the body, and a guess of its size.
-func decompressed(r *http.Request) (in io.Reader, expected int, err error) {
+func decompressed(r *http.Request, q *request) (in io.Reader, expected int, err error) {
 	expected = int(r.ContentLength)
 	if expected < 0 {
 		expected = 32 << 10
@@ -83,9 +86,13 @@ func decompressed(r *http.Request) (in io.Reader, expected int, err error) {
 		in, err = gzip.NewReader(r.Body)
 	case "deflate":
 		in, err = zlib.NewReader(r.Body)
+	case "zstd":
+		if err = q.memory.Add(2 * zstdWindow); err == nil { // with a concurrency of 1, the decoder needs no Close
+			in, err = zstd.NewReader(r.Body, zstd.WithDecoderConcurrency(1), zstd.WithDecoderLowmem(true), zstd.WithDecoderMaxWindow(zstdWindow))
+		}
 	default:
 		err = fail(http.StatusUnsupportedMediaType, dsl.IllegalArgument,
-			"Content-Encoding [%s] is not supported: use gzip or deflate", encoding)
+			"Content-Encoding [%s] is not supported: use gzip, zstd or deflate", encoding)
 	}
 	if err != nil {
 		return nil, 0, err

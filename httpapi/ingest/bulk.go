@@ -49,6 +49,9 @@ func (h *handler) bulk(ctx context.Context, q *request) (reply, error) {
 			return reply{}, f
 		}
 	}
+	if shipper.RepeatsChunks(q.header) {
+		return d.chunkResponse(h.Now().Sub(q.started))
+	}
 	return d.bulkResponse(h.Now().Sub(q.started))
 }
 
@@ -250,4 +253,11 @@ func (a *actionLine) set(key, value []byte) *failure {
 		*to = text
 	}
 	return nil
+}
+
+// replacesSurrogate reports whether unescaping a JSON string has turned half of a surrogate pair into U+FFFD.
+func replacesSurrogate(escaped, text []byte) bool {
+	replacement := []byte("\uFFFD")
+	n := bytes.Count(text, replacement)
+	return n > 0 && n > bytes.Count(escaped, replacement)+bytes.Count(bytes.ToLower(escaped), []byte(`\ufffd`))
 }

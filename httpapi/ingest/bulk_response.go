@@ -1,6 +1,7 @@
 package ingest
 
 import (
+	"fmt"
 	"net/http"
 	"slices"
 	"strconv"
@@ -71,7 +72,20 @@ func (d *delivery) reserveResponse() error {
 	return d.memory.Add(int64(more))
 }
 
-// bulkResponse puts "errors" before "items": Fluent Bit reads only the start of a long response.
+// chunkResponse is for a shipper that can only send a whole request again. It lists no items, and reports a failure only
+// if nothing was stored. The node's log and the Warning header name the rejected lines.
+func (d *delivery) chunkResponse(took time.Duration) (reply, error) {
+	rejected, first := d.rejected()
+	if rejected == len(d.items) {
+		return reply{}, first
+	}
+	if rejected > 0 {
+		d.warning = fmt.Sprintf("%d of %d lines were rejected: %s", rejected, len(d.items), first.reason)
+	}
+	return reply{status: http.StatusOK, body: fmt.Appendf(nil, `{"took":%d,"errors":false,"items":[]}`, took.Milliseconds())}, nil
+}
+
+// bulkResponse lists the result of each item.
 func (d *delivery) bulkResponse(took time.Duration) (reply, error) {
 	if err := d.reserveResponse(); err != nil { // for the errors that producing has added
 		return reply{}, unavailable("some items failed, and there is no memory to report them: %v", err)

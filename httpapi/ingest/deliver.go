@@ -22,6 +22,10 @@ const (
 	batchBytes = 32 << 10
 	// worthCompressing is the size below which a batch stays as it is.
 	worthCompressing = 512
+	// worthGzip is the size above which Chronik, like other readers, distrusts the ratios that only zstd can reach.
+	worthGzip = 4 << 20
+	// maxLine leaves room for the rest of a batch within what the index and the queues decompress.
+	maxLine = record.DefaultMaxDecompressed - 1<<10
 	// recordBytes is the most that a record adds to its key and value.
 	recordBytes = 24
 	// concurrentPartitions bounds the partitions that one request waits for at a time.
@@ -94,6 +98,9 @@ func (d *delivery) add(it item, topic, routing []byte) error {
 	if it.keyed {
 		it.hash = murmur.Sum(routing)
 	}
+	if it.failure == nil && len(it.value) > maxLine {
+		it.failure = invalid("the line has %d bytes, and may have %d before compression", len(it.value), maxLine)
+	}
 	if it.failure != nil {
 		_ = d.memory.Add(failureCost + int64(len(it.failure.reason)))
 	} else {
@@ -114,7 +121,6 @@ func (d *delivery) add(it item, topic, routing []byte) error {
 
 // deliver writes the items, and leaves an offset or a failure in each. After an error nothing was written.
 func (h *handler) deliver(ctx context.Context, d *delivery) error {
-
 	d.producer.Charge(d.bytes, h.Now().Sub(d.started))
 	runs, err := h.plan(ctx, d)
 	if err != nil {
@@ -252,6 +258,8 @@ func specOf(rules record.Rules, size int) record.Spec {
 		return record.Spec{Codec: rules.Codec, Level: rules.Level}
 	case size < worthCompressing:
 		return record.Spec{}
+	case size > worthGzip:
+		return record.Spec{Codec: record.Gzip, Level: 1}
 	}
 	return record.Spec{Codec: record.Zstd, Level: 1}
 }
@@ -304,8 +312,11 @@ func (h *handler) count(d *delivery) {
 	}
 	h.metrics.created.Add(float64(created))
 	h.metrics.retriable.Add(float64(retriable))
-	h.metrics.rejected.Add(float64(len(d.items) - created - retriable))
 	h.metrics.bytes.Add(float64(bytes))
+	if rejected := len(d.items) - created - retriable; rejected > 0 {
+		h.metrics.rejected.Add(float64(rejected))
+		h.logItems(d)
+	}
 }
 
 // refresh waits until searches find the items. They are durable in any case, so a timeout is only a warning: an error

@@ -88,6 +88,8 @@ type handler struct {
 	fresh   *fresh.Metadata
 	metrics metrics
 	turns   [256]atomic.Uint32 // the next partition for records without a key, by the first byte of the topic id
+
+	rejections rejectionRates
 }
 
 // New returns the handler for the requests that Serves accepts. Requests end with life.
@@ -111,6 +113,7 @@ type request struct {
 	memory   *budget.Meter
 	started  time.Time // when the work on the body began
 	warning  string    // for the Warning header
+	logged   bool      // its rejected items are in the node's log
 
 	templates map[string]*template // by name; loaded when a topic is first created
 }
@@ -145,7 +148,11 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	response, err := h.serve(w, r, e, q)
 	if err != nil {
 		q.memory.Release()
-		response = e.failed(q, q.asSent(h.failureOf(err)))
+		f := q.asSent(h.failureOf(err))
+		if e.appends && !f.retriable() && !q.logged {
+			h.logRejection(q, "a request with lines was rejected", q.index, f, "route", e.name)
+		}
+		response = e.failed(q, f)
 	}
 	h.metrics.requests.WithLabelValues(e.name, strconv.Itoa(response.status)).Inc() // first: shipper.Guard can end send
 	h.send(w, q, response)

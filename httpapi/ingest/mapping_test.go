@@ -100,7 +100,7 @@ func TestLargeMappingsFitIntoAConfig(t *testing.T) {
 
 func TestOTLPRejectsOnlyTheLineThatItCannotKeep(t *testing.T) {
 	for _, value := range []string{
-		`{"intValue":"9223372036854775808"}`, `{"intValue":1.5}`, `{"stringValue":"\ud800"}`, "{\"stringValue\":\"\xff\"}",
+		`{"intValue":"9223372036854775808"}`, `{"intValue":1.5}`,
 		`{"stringValue":5}`, `{"doubleValue":1e999}`, `{"bytesValue":"*"}`,
 		strings.Repeat(`{"arrayValue":{"values":[`, 60) + strings.Repeat(`]}}`, 60),
 	} {
@@ -116,7 +116,7 @@ func TestOTLPRejectsOnlyTheLineThatItCannotKeep(t *testing.T) {
 func TestShippersGetFailuresInAFormThatTheyRetry(t *testing.T) {
 	w := newWorld(t)
 	w.failing = map[int32]error{0: kerr.NotEnoughReplicas}
-	for agent, status := range map[string]int{"": 503, "syslog-ng 3.38.1/libcurl": 503, "Fluent-Bit": 503, "Vector": 200} {
+	for agent, status := range map[string]int{"": 503, "syslog-ng 3.38.1/libcurl": 503, "Fluent-Bit": 503, "Vector/0.50.0": 503, "Logstash/9.1.0": 200} {
 		w.expect("POST /t/_bulk", indexAction+"\n{}\n", status, "unavailable_shards_exception", "User-Agent", agent)
 	}
 }

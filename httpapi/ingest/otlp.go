@@ -34,17 +34,12 @@ func (h *handler) logs(ctx context.Context, q *request) (_ reply, err error) {
 	if err := h.deliver(ctx, d); err != nil {
 		return reply{}, err
 	}
-	var first *failure
-	rejected := 0
 	for i := range d.items {
-		switch failed := d.items[i].failure; {
-		case failed == nil:
-		case failed.retriable():
+		if failed := d.items[i].failure; failed != nil && failed.retriable() {
 			return reply{}, failed
-		default:
-			first, rejected = cmp.Or(first, failed), rejected+1
 		}
 	}
+	rejected, first := d.rejected()
 	if rejected > 0 && rejected == len(d.items) {
 		return reply{}, first
 	}

@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strconv"
 	"time"
-	"unicode/utf8"
 
 	"google.golang.org/protobuf/encoding/protowire"
 
@@ -260,13 +259,9 @@ func (f *flattener) reject(format string, args ...any) {
 	}
 }
 
-// quoted writes a string, for which there is room. JSON cannot hold one that is not UTF-8.
-func (f *flattener) quoted(text []byte) {
-	if !utf8.Valid(text) {
-		f.reject("a string is not valid UTF-8: %.40q", text)
-	}
-	f.out = jsonlex.AppendQuoted(f.out, text)
-}
+// quoted writes a string, for which there is room. Bytes that are not UTF-8 become U+FFFD: JSON cannot hold them, and
+// the senders of OTLP do not send a line again.
+func (f *flattener) quoted(text []byte) { f.out = jsonlex.AppendQuoted(f.out, text) }
 
 // spend counts bytes against the limit of the request, because shared attributes multiply its size.
 func (f *flattener) spend(n int) {

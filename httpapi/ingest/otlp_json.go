@@ -191,13 +191,6 @@ func (t *transcoder) scalar(f jsonField) {
 	}
 }
 
-// replacesSurrogate reports whether unescaping a JSON string has turned half of a surrogate pair into U+FFFD.
-func replacesSurrogate(escaped, text []byte) bool {
-	replacement := []byte("\uFFFD")
-	n := bytes.Count(text, replacement)
-	return n > 0 && n > bytes.Count(escaped, replacement)+bytes.Count(bytes.ToLower(escaped), []byte(`\ufffd`))
-}
-
 func appendDecoded(dst []byte, e encoding, text []byte) ([]byte, error) {
 	switch e {
 	case asHex:
@@ -209,11 +202,7 @@ func appendDecoded(dst []byte, e encoding, text []byte) ([]byte, error) {
 		}
 		return base64.RawStdEncoding.AppendDecode(dst, text)
 	}
-	out := jsonlex.AppendUnescaped(dst, text)
-	if replacesSurrogate(text, out[len(dst):]) {
-		return out, strconv.ErrSyntax
-	}
-	return out, nil
+	return jsonlex.AppendUnescaped(dst, text), nil
 }
 
 // numberOf returns the bits that protobuf has for a number or a boolean.

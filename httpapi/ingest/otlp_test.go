@@ -89,17 +89,17 @@ func protobufLine(body string) string {
 
 func TestOTLPInProtobuf(t *testing.T) {
 	w, media := newWorld(t), []string{"Content-Type", protobufMedia}
-	w.expect("POST /mine/v1/logs", protobufLine("a\xffb"), 400, "not valid UTF-8", media...)
+	w.expect("POST /mine/v1/logs", protobufLine("a\xffb"), 200, "", media...)
 	if r := w.expect("POST /mine/v1/logs", protobufLine("a\uFFFDb"), 200, "", media...); r.Body.Len() > 0 {
 		t.Errorf("response: %q", r.Body)
 	}
 	want := `{"@timestamp":"2026-01-15T12:00:00Z","body":"a` + "\uFFFD" + `b","trace_flags":1}`
-	if got := w.values("mine", 0); !slices.Equal(got, []string{want}) {
+	if got := w.values("mine", 0); !slices.Equal(got, []string{want, want}) {
 		t.Errorf("records: %q", got)
 	}
 	w.expect("POST /mine/v1/logs", protobufLine("a")+protobufLine("b")[:10], 400, "unexpected EOF", media...)
 	w.expect("POST /mine/v1/logs", "", 200, "", media...)
-	if n := len(w.values("mine", 0)); n != 1 {
+	if n := len(w.values("mine", 0)); n != 2 {
 		t.Errorf("%d records after a malformed request and an empty one", n)
 	}
 }

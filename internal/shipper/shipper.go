@@ -1,5 +1,5 @@
-// Package shipper knows which failures log shippers retry. A failure that can pass must reach each shipper in a form
-// that it retries, or the shipper drops the lines.
+// Package shipper knows what log shippers do with a response. A failure that can pass must reach each shipper in a form
+// that it retries, or the shipper drops the lines. A failure that cannot pass must not make it repeat the stored lines.
 package shipper
 
 import (
@@ -13,27 +13,61 @@ type Retry int
 const (
 	// Item is the status of one item of a bulk response.
 	Item Retry = iota
-	// Request is the status of the whole response. syslog-ng does not read the body, and some versions of Fluent Bit take
-	// a chunk as delivered if any of its items was.
+	// Request is the status of the whole response.
 	Request
-	// Connection is a connection that closes without a response. rsyslog takes every response as final.
+	// Connection is a connection that closes without a response.
 	Connection
 )
 
+// behavior is what a shipper does with its default settings.
+type behavior struct {
+	agent string // the start of its User-Agent
+	retry Retry
+	// wholeChunks means that it may send all lines again after a response with status 200.
+	wholeChunks bool
+}
+
+// shippers is taken from their source code. All of them retry after a connection has closed.
+//
+// Filebeat, Logstash and the official clients need no entry. They retry the items with status 429, and log the other
+// failed items. Logstash also retries items with status 403, until the permission is granted.
+var shippers = []behavior{
+	// The outputs es and opensearch retry any status but 200, and a response of over 512,000 bytes. After "errors":true,
+	// opensearch retries the whole chunk, and es drops the failed lines if any line was stored. The output opentelemetry
+	// retries 429 and 502 to 504, and ignores a partial success.
+	{agent: "Fluent-Bit", retry: Request, wholeChunks: true},
+	{agent: "aws-fluent-bit-plugin", retry: Request, wholeChunks: true},
+	// It retries 429 and 5xx. After "errors":true it logs the first reason, and retries nothing.
+	{agent: "Vector", retry: Request},
+	// It does not read the body.
+	{agent: "syslog-ng", retry: Request},
+	// It takes every response as final.
+	{agent: "rsyslog", retry: Connection},
+}
+
+func behaviorOf(request http.Header) behavior {
+	agent := request.Get("User-Agent")
+	for _, b := range shippers {
+		if strings.HasPrefix(agent, b.agent) {
+			return b
+		}
+	}
+	return behavior{retry: Item}
+}
+
 // Retries returns what the sender of a request needs in order to retry a failure with a status of 429 or above.
 //
-// rsyslog sends no User-Agent, and has libcurl's Accept header. Other clients without a User-Agent still get status
-// 429, so that they can slow down.
+// Most versions of rsyslog send no User-Agent, and have libcurl's Accept header. Other clients without a User-Agent still
+// get status 429, so that they can slow down.
 func Retries(request http.Header, status int) Retry {
-	switch agent := request.Get("User-Agent"); {
-	case strings.HasPrefix(agent, "rsyslog"),
-		agent == "" && (request.Get("Accept") == "*/*" || status != http.StatusTooManyRequests):
+	if request.Get("User-Agent") == "" && (request.Get("Accept") == "*/*" || status != http.StatusTooManyRequests) {
 		return Connection
-	case agent == "Fluent-Bit", strings.HasPrefix(agent, "syslog-ng"):
-		return Request
 	}
-	return Item
+	return behaviorOf(request).retry
 }
+
+// RepeatsChunks reports whether the sender may repeat the stored lines of a bulk request if the response lists its items.
+func RepeatsChunks(request http.Header) bool { return behaviorOf(request).wholeChunks }
 
 // Guard returns a writer that closes the connection in place of a status that the sender would not retry.
 func Guard(w http.ResponseWriter, r *http.Request) http.ResponseWriter {
