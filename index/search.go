@@ -36,6 +36,8 @@ type Topic struct {
 	ReplicationFactor int
 	// Copied marks a mirror topic, or a promoted one. Its records name the schemas of another registry.
 	Copied bool
+	// Index is search.index.name. It selects the topic as Name does.
+	Index string
 }
 
 // Replicas lists the nodes that have a partition.

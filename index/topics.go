@@ -26,7 +26,7 @@ func (s *Searcher) resolve(who Principal, patterns []string, options dsl.Options
 	for _, pattern := range patterns {
 		if excluded, is := strings.CutPrefix(pattern, "-"); is {
 			for _, t := range all {
-				if schema.Matches(excluded, t.Name) {
+				if t.matches(excluded) {
 					delete(chosen, t)
 				}
 			}
@@ -41,6 +41,10 @@ func (s *Searcher) resolve(who Principal, patterns []string, options dsl.Options
 		}
 	}
 	return slices.DeleteFunc(slices.Clone(all), func(t *Topic) bool { return !chosen[t] }), nil
+}
+
+func (t *Topic) matches(pattern string) bool {
+	return schema.Matches(pattern, t.Name) || t.Index != "" && schema.Matches(pattern, t.Index)
 }
 
 // laggingCluster is a Cluster whose topics may be older than those of another node.
@@ -61,7 +65,7 @@ func (s *Searcher) expect(ctx context.Context, who Principal, patterns ...string
 			continue
 		}
 		name := strings.Trim(pattern, `"`)
-		if !slices.ContainsFunc(all, func(t *Topic) bool { return t.Name == name }) && s.mayInclude(who, name) {
+		if !slices.ContainsFunc(all, func(t *Topic) bool { return t.matches(name) }) && s.mayInclude(who, name) {
 			lagging.CatchUp(ctx)
 			return
 		}
@@ -100,7 +104,7 @@ func (s *Searcher) named(who Principal, all []*Topic, pattern string, options ds
 		return nil, err
 	}
 	for _, t := range all {
-		if schema.Matches(pattern, t.Name) && s.mayInclude(who, t.Name) {
+		if t.matches(pattern) && s.mayInclude(who, t.Name) {
 			named = append(named, t)
 		}
 	}
@@ -133,6 +137,11 @@ func (s *Searcher) topicOf(who Principal, all []*Topic, name string) (*Topic, er
 	}
 	if s.o.Cluster.Exists(who.Tenant, name) {
 		return nil, refusef(IndexNotFound, "no such index [%s]: the topic is not searchable, which its config search.enable=true would change", name)
+	}
+	for _, t := range all {
+		if t.Index != "" && t.Index == name && s.mayInclude(who, t.Name) {
+			return t, nil
+		}
 	}
 	return nil, refusef(IndexNotFound, "no such index [%s]", name)
 }

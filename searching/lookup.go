@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/chronik-stream/chronik/auth"
 	"github.com/chronik-stream/chronik/index"
 	"github.com/chronik-stream/chronik/index/dsl"
 	"github.com/chronik-stream/chronik/index/schema"
@@ -29,9 +30,29 @@ func (s keySearcher) SavedSearches() *savedsearch.Service { return s.n.saved }
 func (s keySearcher) Search(ctx context.Context, r index.Request) (*index.Answer, error) {
 	answer, err := s.Searcher.Search(ctx, r)
 	if err == nil {
-		answer.Warnings = append(s.Warnings(ctx, r.Who.Tenant, topicsOf(answer.Shards)...), answer.Warnings...)
+		answer.Warnings = slices.Concat(s.Warnings(ctx, r.Who.Tenant, topicsOf(answer.Shards)...), answer.Warnings, s.n.unsearched(r, answer))
 	}
 	return answer, err
+}
+
+// Describe returns the searchable topic with a name or an index name, or nil. It is for the requests with which a shipper
+// sets itself up, so it needs only the DESCRIBE permission, which WRITE implies.
+func (s keySearcher) Describe(ctx context.Context, who index.Principal, name string) (_ *index.Topic, allowed bool) {
+	may := others{s.n}.rightsOf(who)
+	sees := func(topic string) bool { return who.Scope.Reads(topic) && may.Sees(auth.Topic, topic) }
+	if !sees(name) {
+		return nil, false
+	}
+	s.n.fresh.Try(ctx) // another node may just have created it
+	all := s.n.topics.of(who.Tenant)
+	i := slices.IndexFunc(all, func(t *index.Topic) bool { return t.Name == name })
+	if i < 0 {
+		i = slices.IndexFunc(all, func(t *index.Topic) bool { return t.Index == name && sees(t.Name) })
+	}
+	if i < 0 {
+		return nil, true
+	}
+	return all[i], true
 }
 
 // Warnings says why the logs of topics may lack records.

@@ -33,7 +33,7 @@ func TestSearchSettingsHaveTheirDefaults(t *testing.T) {
 func TestSearchConfigsAct(t *testing.T) {
 	defaults := map[string]string{}
 	for _, k := range config.Topic.Keys() {
-		if strings.HasPrefix(k.Name, "search.") && k.Name != "search.enable" {
+		if strings.HasPrefix(k.Name, "search.") && k.Name != "search.enable" && k.Name != config.SearchIndexName {
 			defaults[k.Name] = k.Default
 		}
 	}

@@ -105,6 +105,7 @@ func searchTopic(img *raftmeta.Image, t *raftmeta.Topic) *index.Topic {
 	cfg, _ := schema.ParseConfig(t.Config)
 	topic := &index.Topic{Tenant: t.Tenant, Name: t.Name, ID: t.ID, Config: cfg, Partitions: make([]index.Replicas, len(t.Partitions))}
 	topic.ReplicationFactor, topic.Copied = t.ReplicationFactor(), config.IsCopied(t.Config)
+	topic.Index = t.Config[config.SearchIndexName]
 	for i := range t.Partitions {
 		p := &t.Partitions[i]
 		r := index.Replicas{Leader: p.Leader}

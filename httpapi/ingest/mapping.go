@@ -60,6 +60,7 @@ var kinds = map[string]string{
 	"double": "double", "float": "double", "half_float": "double", "scaled_float": "double",
 	"": "", "object": "", "nested": "", "flattened": "", "flat_object": "", "unsigned_long": "", "binary": "", "geo_point": "",
 	"geo_shape": "", "histogram": "", "aggregate_metric_double": "", "dense_vector": "", "{dynamic_type}": "",
+	"ip_range": "", "date_range": "", "integer_range": "", "long_range": "", "float_range": "", "double_range": "",
 }
 
 // analyzers maps Elasticsearch's analyzers to Chronik's. The default analyzer replaces Elasticsearch's standard
@@ -209,6 +210,11 @@ func (m *mapper) field(path string, p *property) error {
 	kind, err := kindOf(path, p)
 	if err != nil {
 		return err
+	}
+	if p.Type == "date_nanos" {
+		_ = m.ignore("the digits of date_nanos below a millisecond")
+	} else if strings.HasSuffix(p.Type, "_range") {
+		_ = m.ignore("the type " + p.Type + ", whose values are searched as what they are")
 	}
 	for _, name := range slices.Sorted(maps.Keys(p.Fields)) {
 		subKind, err := kindOf(path+"."+name, cmp.Or(p.Fields[name], &property{}))

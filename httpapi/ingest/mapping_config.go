@@ -77,10 +77,8 @@ func (q *request) searchConfigs(entries []entry) (map[string]string, error) {
 		if len(kept) > maxNamed || len(fields) > maxFieldsBytes {
 			continue
 		}
-		if len(prefixes) > 0 {
-			q.warning = "the mapping is large, so search.fields has prefixes of its keyword fields; unmapped fields with those " +
-				"prefixes are keywords too"
-		}
+		q.warning = "the mapping is large, so search.fields has only prefixes of its keyword fields; unmapped fields with those " +
+			"prefixes are keywords too, and numbers and dates are recognized by their values instead of their mapped types"
 		return map[string]string{schema.KeyFields: fields, schema.KeyMaxFields: "1000"}, nil
 	}
 	return nil, badMapping("the mapping has too many aliases, analyzers, or text fields among its keywords: remove unused fields")
@@ -122,7 +120,7 @@ func prefixPatterns(fields []entry, length int) (patterns []entry) {
 
 // putMapping adds fields to the search.fields of a topic. As in Elasticsearch, the type of a field cannot change.
 func (h *handler) putMapping(ctx context.Context, q *request) (reply, error) {
-	changer, err := q.changer("write_index_only", "include_type_name")
+	changer, err := h.changer(q, "write_index_only", "include_type_name")
 	if err != nil {
 		return reply{}, err
 	}

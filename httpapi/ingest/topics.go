@@ -2,17 +2,20 @@ package ingest
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"net/http"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/chronik-stream/chronik/admin"
 	"github.com/chronik-stream/chronik/auth"
+	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
@@ -21,6 +24,7 @@ func (h *handler) topic(ctx context.Context, q *request, name string) (*raftmeta
 	if err := checkName(name); err != nil {
 		return nil, err
 	}
+	name = h.topicName(q, name)
 	topic, err := q.producer.Topic(ctx, name)
 	switch {
 	case !errors.Is(err, kerr.UnknownTopicOrPartition):
@@ -35,6 +39,20 @@ func (h *handler) topic(ctx context.Context, q *request, name string) (*raftmeta
 		return q.producer.Topic(ctx, name)
 	}
 	return topic, err
+}
+
+// topicName returns the topic behind the name of an index that was created with a write alias, or else the name itself.
+func (h *handler) topicName(q *request, name string) string {
+	img := h.Meta.Image()
+	if _, exists := img.Topic(q.who.Tenant, name); exists {
+		return name
+	}
+	for t := range img.Topics(q.who.Tenant) {
+		if t.Config[config.SearchIndexName] == name && q.may.Sees(auth.Topic, t.Name) {
+			return t.Name
+		}
+	}
+	return name
 }
 
 func checkName(name string) error {
@@ -70,6 +88,9 @@ func (h *handler) create(
 	t := admin.NewTopic{
 		Name: name, Partitions: admin.Default, ReplicationFactor: admin.Default,
 		Config: map[string]*string{"search.enable": new("true")},
+	}
+	if indexName != name && h.Meta.Image().FeatureLevel() >= raftmeta.AvailabilityLevel {
+		t.Config[config.SearchIndexName] = &indexName
 	}
 	templates := append(applicable(h.Meta.Image(), q.who.Tenant, q.templates, indexName), own)
 	configs, err := q.mappingOf(templates)
@@ -109,21 +130,19 @@ func (h *handler) createIndex(ctx context.Context, q *request) (reply, error) {
 	if err != nil {
 		return reply{}, err
 	}
-	name := q.index
-	if own.writeAlias != "" {
-		name = own.writeAlias
-	}
+	index := withoutDateMath(q.index, h.Now())
+	name := cmp.Or(own.writeAlias, h.topicName(q, q.index))
 	if err := checkName(name); err != nil {
 		return reply{}, err
 	}
-	if _, err := h.create(ctx, q, name, strings.Map(withoutDateMath, q.index), own); err != nil {
+	if _, err := h.create(ctx, q, name, index, own); err != nil {
 		return reply{}, err
 	}
 	return q.respond(object{"acknowledged": true, "shards_acknowledged": true, "index": name})
 }
 
-// changer validates a request that changes the topic in its path.
-func (q *request) changer(parameters ...string) (topicChanger, error) {
+// changer validates a request that changes the topic in its path, and sets q.index to the name of that topic.
+func (h *handler) changer(q *request, parameters ...string) (topicChanger, error) {
 	if err := q.accept(append(parameters, "ignore_unavailable", "allow_no_indices", "expand_wildcards")...); err != nil {
 		return nil, err
 	}
@@ -134,11 +153,12 @@ func (q *request) changer(parameters ...string) (topicChanger, error) {
 	if !ok {
 		return nil, invalid("this node cannot change topics")
 	}
+	q.index = h.topicName(q, q.index)
 	return changer, checkName(q.index)
 }
 
 func (h *handler) deleteIndex(ctx context.Context, q *request) (reply, error) {
-	changer, err := q.changer()
+	changer, err := h.changer(q)
 	if err != nil {
 		return reply{}, err
 	}
@@ -155,12 +175,11 @@ func (h *handler) deleteIndex(ctx context.Context, q *request) (reply, error) {
 	return q.respond(object{"acknowledged": true})
 }
 
-// withoutDateMath makes <logs-{now/d}-000001> a name that the pattern logs-* matches.
-func withoutDateMath(c rune) rune {
-	if strings.ContainsRune("<>{/}", c) {
-		return -1
-	}
-	return c
+// withoutDateMath turns <logs-{now/d}-000001>, as shippers name their first index, into logs-2026.01.15-000001. Any
+// other expression only loses its signs, so that the pattern logs-* still matches.
+func withoutDateMath(name string, now time.Time) string {
+	name = strings.NewReplacer("{now/d}", now.UTC().Format("2006.01.02"), "<", "", ">", "", "{", "", "}", "", "/", "").Replace(name)
+	return name[:min(len(name), maxName)]
 }
 
 func (h *handler) createDataStream(ctx context.Context, q *request) (reply, error) {

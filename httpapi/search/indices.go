@@ -13,6 +13,7 @@ import (
 
 	"github.com/chronik-stream/chronik/index"
 	"github.com/chronik-stream/chronik/index/dsl"
+	"github.com/chronik-stream/chronik/index/schema"
 )
 
 // describe returns the aliases, mappings and settings of topics.
@@ -76,22 +77,39 @@ func (h *handler) settingsOf(ctx context.Context, q *request) (map[string]map[st
 	return out, nil
 }
 
-// aliases reports that topics have none.
+// aliases lists the write aliases. A topic that was created with one has the name of the alias.
 func (h *handler) aliases(ctx context.Context, q *request) (reply, error) {
-	topics, err := h.topics(ctx, q)
+	statuses, err := h.topics(ctx, q)
+	var topics []*index.Topic
+	for _, s := range statuses {
+		topics = append(topics, s.Topic)
+	}
+	if t, ok := h.described(ctx, q, q.id); ok && len(q.topics) == 0 { // a shipper may not read it
+		topics, err = slices.DeleteFunc([]*index.Topic{t}, func(t *index.Topic) bool { return t == nil }), nil
+	}
 	if err != nil {
 		return reply{}, err
 	}
-	named := q.id != "" && q.id != "_all" && !strings.Contains(q.id, "*")
-	if named || q.method == http.MethodHead {
+	every, found := q.id == "" || q.id == "_all", false
+	named := !every && !strings.Contains(q.id, "*")
+	out := map[string]any{}
+	for _, t := range topics {
+		matches := func(pattern string) bool { return schema.Matches(pattern, t.Name) }
+		if t.Index != "" && (every || slices.ContainsFunc(strings.Split(q.id, ","), matches)) {
+			out[t.Index], found = map[string]any{"aliases": aliasesOf(t)}, true
+		} else if !named {
+			out[t.Name] = map[string]any{"aliases": struct{}{}}
+		}
+	}
+	if !found && (named || q.method == http.MethodHead) {
 		missing := map[string]any{"error": "alias [" + q.id + "] missing", "status": http.StatusNotFound}
 		return reply{status: http.StatusNotFound, body: marshal(missing)}, nil
 	}
-	out := map[string]any{}
-	for _, t := range topics {
-		out[t.Topic.Name] = map[string]any{"aliases": struct{}{}}
-	}
 	return reply{status: http.StatusOK, body: marshal(out)}, nil
+}
+
+func aliasesOf(t *index.Topic) any {
+	return map[string]any{t.Name: map[string]bool{"is_write_index": true}}
 }
 
 // refresh returns once searches find every record that was acknowledged before it.

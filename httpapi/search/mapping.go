@@ -76,7 +76,29 @@ func (h *handler) topics(ctx context.Context, q *request, own ...string) ([]inde
 	return topics, q.memory.Add(statusBytes(topics))
 }
 
+// describer is a Searcher that tells a principal who may not read a topic whether it exists.
+type describer interface {
+	Describe(ctx context.Context, who index.Principal, name string) (_ *index.Topic, allowed bool)
+}
+
+// described returns the topic with a name, or nil. ok is false for a pattern, and for a name that the caller may not describe.
+func (h *handler) described(ctx context.Context, q *request, name string) (_ *index.Topic, ok bool) {
+	d, ok := h.Searcher.(describer)
+	if !ok || name == "" || name == "_all" || name[0] == '-' || strings.ContainsAny(name, `*,"`) {
+		return nil, false
+	}
+	return d.Describe(ctx, q.who, name)
+}
+
 func (h *handler) exists(ctx context.Context, q *request) (reply, error) {
+	if _, err := q.options(); err != nil {
+		return reply{}, err
+	}
+	if t, ok := h.described(ctx, q, strings.Join(q.topics, ",")); t != nil {
+		return reply{status: http.StatusOK}, nil
+	} else if ok {
+		return reply{status: http.StatusNotFound}, nil
+	}
 	topics, err := h.topics(ctx, q)
 	if len(topics) == 0 {
 		return reply{status: http.StatusNotFound}, err

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"strings"
 	"testing"
-	"time"
 )
 
 // step is a request as a tool's source code builds it, and what the tool needs in the response.
@@ -35,6 +34,7 @@ var (
 func fluentBit() []step {
 	const line = `{"@timestamp":"2026-01-15T12:00:00.123Z","log":"replayed by fluentbit"}`
 	const success = `"errors":false,"items":[`
+	asNDJSON := append([]string{"User-Agent", "Fluent-Bit"}, asNDJSON...)
 	return []step{
 		{"POST /_bulk", ndjson(`{"create":{"_index":"fluent-bit","_type":"_doc"}}`, line), asNDJSON, 200, success},
 		{"POST /_bulk", ndjson( // with generate_id, logstash_format and compress
@@ -89,6 +89,20 @@ func filebeat() []step {
 	}
 }
 
+// Filebeat 7 does not send to an index that is in the place of its alias.
+func filebeat7() []step {
+	const template = `{"index_patterns":["filebeat-7.14.0-*"],"order":1,"mappings":{"properties":{"network":{"type":"ip_range"}}}}`
+	item := ndjson(`{"create":{"_index":"filebeat-7.14.0"}}`, `{"message":"replayed by filebeat7"}`)
+	return []step{
+		{"PUT /_template/filebeat-7.14.0", template, fromBeats, 200, ""},
+		{"GET /_alias/filebeat-7.14.0", "", nil, 404, ""},
+		{"HEAD /filebeat-7.14.0", "", nil, 404, ""},
+		{"PUT /%3Cfilebeat-7.14.0-%7Bnow%2Fd%7D-000001%3E", `{"aliases":{"filebeat-7.14.0":{"is_write_index":true}}}`, fromBeats, 200, ""},
+		{"POST /_bulk", item + item, fromBeats, 200, `"errors":false`},
+		{"GET /_alias/filebeat-7.14.0", "", nil, 200, `-000001":{"aliases":{"filebeat-7.14.0":{"is_write_index":true}}}`}, // after a restart
+	}
+}
+
 func logstash() []step {
 	const line = `{"@timestamp":"2026-01-15T12:00:00.123456Z","@version":"1","message":"replayed by logstash"}`
 	const template = `{"index_patterns":"ecs-logstash-*","version":80001,"priority":200,"_meta":{},"template":{` +
@@ -117,6 +131,7 @@ func logstash() []step {
 		{"PUT /_ilm/policy/logstash-policy", policy, nil, 200, ""},
 		bulk("index", "ecs-logstash"),
 		{"HEAD /ecs-logstash", "", nil, 200, ""},
+		{"GET /ecs-logstash-*/_count?wait=hw", "", nil, 200, `"count":1`}, // the pattern of its template
 	}
 }
 
@@ -155,14 +170,10 @@ func TestReplays(t *testing.T) {
 	n := start(t, 1).Node(1)
 	for tool, steps := range map[string][]step{
 		"fluentbit": fluentBit(), "vector": vector(), "filebeat": filebeat(), "logstash": logstash(), "grafana": grafana(),
+		"filebeat7": filebeat7(),
 	} {
 		t.Run(tool, func(t *testing.T) {
-			for _, s := range steps {
-				status, text, err := send(within(t, time.Minute), n, s.request, s.body, s.headers...)
-				if err != nil || status != s.status || !strings.Contains(string(text), s.contains) {
-					t.Fatalf("%s: status %d, %v: %.1000s\nwant %d with %s", s.request, status, err, text, s.status, s.contains)
-				}
-			}
+			replay(t, n, steps...)
 			finds(t, n, "*", "replayed AND "+tool, 2)
 		})
 	}

@@ -1,5 +1,8 @@
 package config
 
+// SearchIndexName is the topic config with the name of the index behind a write alias.
+const SearchIndexName = "search.index.name"
+
 // searchTopicKeys control whether and how a topic is indexed. Package index/schema validates search.fields, so any text
 // is accepted here.
 func searchTopicKeys() []*Key {
@@ -8,6 +11,8 @@ func searchTopicKeys() []*Key {
 			"Whether the topic can be searched. Turning it on indexes existing records from search.start on; turning it off deletes the index."),
 		key("search.fields", TypeString, "_value:text,*",
 			"Mapping of JSON fields, each as path:type. The types are text, keyword, long, double, date, boolean and ip. text takes options: msg:text(analyzer=en,positions=true). _value is the text of the whole value; * indexes all other fields, each value as its JSON type. Searches of fields that are not indexed read the records."),
+		key(SearchIndexName, TypeString, "",
+			"A second name of the topic in the Elasticsearch API. Creating an index with a write alias sets it: the topic has the name of the alias, and this is the name of the index.", since(6)),
 		key("search.format", TypeString, "auto",
 			"How values are read. auto: as JSON if they are, else as text. none: not at all, only keys, headers and times can be searched.",
 			oneOf("auto", "json", "text", "none")),
