@@ -312,10 +312,12 @@ func (n *Node) search(ctx context.Context, r index.Request, window time.Duration
 		return nil, err
 	}
 	answer, err := n.searcher.Search(ctx, r)
-	switch {
-	case err != nil:
-	case len(answer.Warnings) > 0:
-		err = errors.New(answer.Warnings[0])
+	if err != nil {
+		return nil, err
+	}
+	switch warnings := append(answer.Warnings, n.unsearched(r, answer)...); {
+	case len(warnings) > 0:
+		err = errors.New(warnings[0])
 	case n.o.CheckWindow != nil:
 		err = n.o.CheckWindow(ctx, r.Who.Tenant, topicsOf(answer.Shards), window)
 	}

@@ -25,8 +25,8 @@ type savedSearch struct {
 	TimeField                  string `json:"time_field"`
 	AlertRule                  string `json:"alert_rule"`
 	Last                       *struct {
-		Count *int64
-		Error string
+		Count          *int64
+		Error, Warning string
 	} `json:"last_evaluation"`
 }
 
@@ -36,6 +36,8 @@ func (s *savedSearch) matches() string {
 		return "-"
 	case s.Last.Count == nil:
 		return "unknown: " + s.Last.Error
+	case s.Last.Warning != "":
+		return fmt.Sprintf("%d, but %s", *s.Last.Count, s.Last.Warning)
 	}
 	return fmt.Sprint(*s.Last.Count)
 }

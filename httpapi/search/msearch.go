@@ -24,7 +24,7 @@ func (h *handler) multiSearch(ctx context.Context, q *request) (reply, error) {
 	if err != nil {
 		return reply{}, err
 	}
-	searches, err := dsl.ParseMultiSearch(q.values, body, q.settings.Request, q.now)
+	searches, err := dsl.ParseMultiSearch(q.values, onlyHeaders(body), q.settings.Request, q.now)
 	if err != nil {
 		return reply{}, err
 	}
@@ -63,6 +63,19 @@ func (h *handler) multiSearch(ctx context.Context, q *request) (reply, error) {
 	w.close(']')
 	w.close('}')
 	return reply{status: http.StatusOK, body: w.buf}, q.memory.Err()
+}
+
+// onlyHeaders returns the body of an _msearch with every search empty. A mistake in a search must fail only that search:
+// Grafana shows no reason for a request that has failed as a whole.
+func onlyHeaders(body []byte) (headers []byte) {
+	number := 0
+	for line := range bytes.Lines(body) {
+		if number%2 == 1 && bytes.HasSuffix(line, []byte("\n")) {
+			line = []byte("{}\n")
+		}
+		headers, number = append(headers, line...), number+1
+	}
+	return headers
 }
 
 // withoutPITs returns the body of an _msearch with an empty search in place of each that has a point in time, and those

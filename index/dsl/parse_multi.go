@@ -7,8 +7,7 @@ import (
 )
 
 // ParseMultiSearch parses an _msearch, which consists of pairs of lines: a header, which may be empty, and a search
-// body. The URL parameters apply to every search unless its header overrides them. As in Elasticsearch, one invalid
-// search fails them all.
+// body. The URL parameters apply to every search unless its header overrides them. One invalid search fails them all.
 func ParseMultiSearch(values url.Values, body []byte, limits Limits, now time.Time) ([]*Search, error) {
 	shared, err := multiOptions(values, limits)
 	if err != nil {

@@ -212,9 +212,16 @@ func (p *parser) sorts(o option) []Sort {
 			sorts = append(sorts, sortBy(p.string(item)))
 			continue
 		}
+		// Grafana writes the keys of one object in alphabetical order, and means _doc only to break ties.
+		var last []Sort
 		for _, key := range p.options("sort", item.node) {
-			sorts = append(sorts, p.sort(key))
+			if key.name == "_doc" {
+				last = append(last, p.sort(key))
+			} else {
+				sorts = append(sorts, p.sort(key))
+			}
 		}
+		sorts = append(sorts, last...)
 	}
 	if len(sorts) > p.limits.MaxFields {
 		p.fail(o.at, IllegalArgument, "a search may have %d sort keys at most [search.max.request.fields]", p.limits.MaxFields)

@@ -2,6 +2,7 @@ package dsl
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"unicode/utf8"
@@ -168,6 +169,9 @@ func (s *stringParser) clauses(in scope) Query {
 	if hasOr && s.p.reading == "" {
 		s.p.reading = list.reading(texts)
 	}
+	if s.p.reading == "" {
+		s.p.reading = lowercaseOperator(texts, in.explicit)
+	}
 	if len(list.queries) == 0 {
 		s.fail("a clause is missing")
 	}
@@ -331,6 +335,25 @@ func (l *clauseList) reading(texts []string) string {
 	}
 	return fmt.Sprintf("AND and OR have no precedence, so a record must match %.200s, and need not match %.200s. "+
 		"Use parentheses for another meaning.", strings.Join(by[required], " AND "), strings.Join(by[noModifier], " OR "))
+}
+
+// lowercaseOperator explains a word such as "or" beside a clause with a field, where Kibana's query language has an
+// operator. It is empty for plain words, such as: file not found.
+func lowercaseOperator(texts []string, inField bool) string {
+	if !inField && !slices.ContainsFunc(texts, func(text string) bool { return strings.Contains(text, ":") }) {
+		return ""
+	}
+	for _, text := range texts {
+		if strings.ContainsAny(text, `"(/[{`) {
+			continue
+		}
+		for word := range strings.FieldsSeq(text) {
+			if word == "or" || word == "and" || word == "not" {
+				return fmt.Sprintf("%q is a word to find. For the operator, write %s.", word, strings.ToUpper(word))
+			}
+		}
+	}
+	return ""
 }
 
 func (l *clauseList) query() Query {

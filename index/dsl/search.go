@@ -14,7 +14,7 @@ type Search struct {
 
 	Query      Query  // never nil
 	PostFilter Query  // or nil: drops hits after the aggregations have seen them
-	Reading    string // how a query string that mixes AND and OR was read; else empty
+	Reading    string // how a query string was read, if that may surprise; else empty
 	MinScore   *float64
 	Collapse   string // a field; only the first hit for each of its values is returned. It is among DocvalueFields
 	Aggs       []NamedAgg

@@ -40,6 +40,8 @@ type Result struct {
 	At    time.Time `json:"time,omitzero"`
 	Count *int64    `json:"count"`
 	Error string    `json:"error,omitempty"`
+	// Warning says why the query may not mean what its author meant. The count is right for the query as it is.
+	Warning string `json:"warning,omitempty"`
 }
 
 type result struct {
@@ -123,11 +125,11 @@ func (s *Service) evaluate(ctx context.Context, tenant, name string) {
 	r := result{Result: Result{At: s.o.Now()}, definition: text}
 	ctx, cancel := context.WithTimeout(ctx, s.timeLeft(tenant, name))
 	defer cancel()
-	count, err := s.count(ctx, img, tenant, &saved)
+	found, err := s.count(ctx, img, tenant, &saved)
 	r.took = s.o.Now().Sub(r.At)
 	switch {
 	case err == nil:
-		r.Count = &count
+		r.Count, r.Warning = new(found.Total), warningOf(found)
 	case ctx.Err() != nil:
 		r.Error = fmt.Sprintf("the saved searches of this tenant take more than %v a minute: make them narrower, or delete some", tenantTime)
 	default:
@@ -136,6 +138,13 @@ func (s *Service) evaluate(ctx context.Context, tenant, name string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.results[keyOf(tenant, name)] = r
+}
+
+func warningOf(found *index.Answer) string {
+	if len(found.Unknown) > 0 {
+		return fmt.Sprintf("no record has the field [%.200s]: check its name", strings.Join(found.Unknown, ", "))
+	}
+	return found.Search.Reading
 }
 
 // timeLeft returns what the tenant's other searches have left of tenantTime.
@@ -151,28 +160,28 @@ func (s *Service) timeLeft(tenant, name string) time.Duration {
 	return left
 }
 
-func (s *Service) count(ctx context.Context, img *raftmeta.Image, tenant string, saved *stored) (int64, error) {
+func (s *Service) count(ctx context.Context, img *raftmeta.Image, tenant string, saved *stored) (*index.Answer, error) {
 	t, isTenant := img.Tenant(tenant)
 	_, isUser := img.User(tenant, strings.TrimPrefix(saved.Owner, "User:"))
 	switch {
 	case ctx.Err() != nil:
-		return 0, ctx.Err()
+		return nil, ctx.Err()
 	case s.o.Isolated():
-		return 0, errors.New("the node that evaluates this search has no contact with the cluster")
+		return nil, errors.New("the node that evaluates this search has no contact with the cluster")
 	case isTenant && t.State != raftmeta.TenantActive:
-		return 0, errors.New("the tenant is suspended")
+		return nil, errors.New("the tenant is suspended")
 	case saved.HasPassword && !isUser:
-		return 0, fmt.Errorf("its owner %s was deleted: save the search again as another user", saved.Owner)
+		return nil, fmt.Errorf("its owner %s was deleted: save the search again as another user", saved.Owner)
 	}
 	window, _ := dsl.ParseDuration(saved.Window) // Save has checked it
 	found, err := s.o.Search(ctx, saved.request(index.Principal{Tenant: tenant, Name: saved.Owner, Address: saved.Address}), window)
 	switch {
 	case err != nil:
-		return 0, err
+		return nil, err
 	case slices.Contains(found.Unknown, saved.TimeField):
-		return 0, fmt.Errorf("no record has the time field [%s]", saved.TimeField)
+		return nil, fmt.Errorf("no record has the time field [%s]", saved.TimeField)
 	}
-	return found.Total, heldBack(img, tenant, found.Shards, s.o.Now().Add(-window/2))
+	return found, heldBack(img, tenant, found.Shards, s.o.Now().Add(-window/2))
 }
 
 // heldBack returns an error if a transaction that began before a time is still open in one of the partitions. A search
