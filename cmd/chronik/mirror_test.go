@@ -59,7 +59,7 @@ func TestMirrorCommands(t *testing.T) {
 	fails(t, 1, "add --keep", "mirror", "add", "old", "ord.*", "-c", "retention.ms=90d")
 	prints(`orders +1 +added`, "mirror", "add", "old", "ord.*", "-c", "search.enable=true")
 	prints(`orders +1 +skipped`, "mirror", "add", "old", "ord.*")
-	if r := command(t, "", "mirror", "add", "old", "ord.*", "--keep"); r.code != 0 || !strings.Contains(r.stderr, "mirrored without --keep") {
+	if r := command(t, "", "mirror", "add", "old", "ord.*", "--keep"); r.code != 1 || !strings.Contains(r.stdout, "mirrored without --keep") {
 		t.Errorf("add with --keep, of a topic without it: %+v", r)
 	}
 	if r := command(t, "", "topic", "describe", "orders"); r.code != 0 || !strings.Contains(r.stderr, "mirror status") {
