@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -27,17 +26,18 @@ import (
 type produceCmd struct {
 	clientFlags
 	Topic        string   `arg:"" complete:"topic" help:"Topic to produce to; created if the broker allows that."`
-	File         string   `arg:"" optional:"" help:"File to read. Default: standard input."`
+	File         string   `arg:"" optional:"" help:"File to read, which may be compressed with gzip, zstd or bzip2. Default: standard input."`
 	KeySeparator string   `help:"Split each line into key and value at the first occurrence." placeholder:"STRING" env:"-"`
 	KeyColumn    string   `help:"Column of a CSV file that is also the key of each record." placeholder:"NAME" env:"-"`
 	Delimiter    string   `help:"Character between the cells of a CSV file, or tab. Default: tab for a .tsv file, else guessed from the header row." placeholder:"CHAR" env:"-"`
 	NoQuotes     bool     `help:"Quotation marks in a CSV file are ordinary characters, as in most TSV files." env:"-"`
+	HeaderRow    bool     `help:"The first row of a CSV file has the column names, even if they look like data." env:"-"`
 	Tombstones   bool     `short:"Z" aliases:"tombstone" help:"Produce a tombstone (a null value) where the value is empty." env:"-"`
 	Header       []string `short:"H" sep:"none" help:"Header of every record, repeatable." placeholder:"KEY=VALUE" env:"-"`
 	Partition    int32    `short:"p" default:"-1" help:"Partition to produce to; -1: by key, or spread." env:"-"`
 	Acks         string   `default:"all" enum:"all,1,0" help:"all, 1 or 0." env:"-"`
 	Compression  string   `short:"z" default:"none" enum:"none,gzip,snappy,lz4,zstd" help:"none, gzip, snappy, lz4 or zstd." env:"-"`
-	Input        string   `default:"text" enum:"text,bytes,whole,json,csv" help:"text: one record per line, in UTF-8 or UTF-16. bytes: lines that end with a line feed, unchanged. whole: the whole input as one record. json: records with their keys, from consume --json, search --json or the console's export. csv: rows as JSON objects, with the header row as keys. Default: csv for a .csv or .tsv file, each element of a JSON array, each indented JSON object, or else text." placeholder:"FORM" env:"-"`
+	Input        string   `default:"text" enum:"text,bytes,whole,json,csv" help:"text: one record per line, in UTF-8 or UTF-16. bytes: lines that end with a line feed, unchanged. whole: the whole input as one record. json: records with their keys, from consume --json, search --json, the console's export, kcat -J or rpk. csv: rows as JSON objects, with the header row as keys. Default: csv for a .csv or .tsv file, each element of a JSON array, each indented JSON object, or else text." placeholder:"FORM" env:"-"`
 	encodeFlags
 
 	compacted     bool                      `kong:"-"` // known only for --input json
@@ -50,10 +50,10 @@ type produceCmd struct {
 func (c *produceCmd) readsStdin() bool { return c.File == "" || c.File == "-" }
 
 func (c *produceCmd) Run(a *app) error {
-	if ext := strings.ToLower(filepath.Ext(c.File)); !a.given["input"] && c.KeySeparator == "" && (ext == ".csv" || ext == ".tsv") {
+	if ext := extension(c.File); !a.given["input"] && c.KeySeparator == "" && (ext == ".csv" || ext == ".tsv") {
 		c.Input = "csv"
 	}
-	if c.Delimiter == "tab" || c.Delimiter == `\t` || c.Delimiter == "" && c.Input == "csv" && strings.EqualFold(filepath.Ext(c.File), ".tsv") {
+	if c.Delimiter == "tab" || c.Delimiter == `\t` || c.Delimiter == "" && c.Input == "csv" && extension(c.File) == ".tsv" {
 		c.Delimiter = "\t"
 	}
 	typed := c.readsStdin() && hasTerminal(a.stdin) // each line is sent at once
@@ -287,13 +287,17 @@ func (c *produceCmd) options() ([]kgo.Opt, error) {
 // records returns the reader for --input. Blank lines are records only where a line is nothing but a value.
 func (c *produceCmd) records(from io.Reader) nextRecord {
 	if c.Input != "bytes" && c.Input != "whole" {
-		from = textfile.NewReader(from)
+		text, err := unpacked(from)
+		if err != nil {
+			return failing(err)
+		}
+		from = textfile.NewReader(text)
 	}
 	parse, skipBlank := c.splitLine, c.KeySeparator != "" || c.Schema != "" && !c.Tombstones
 	switch c.Input {
 	case "csv":
 		rows := newCSVRecords(from, c.KeyColumn, c.Delimiter, c.NoQuotes)
-		rows.untyped, rows.warn = c.Schema != "", c.warn
+		rows.untyped, rows.anyHeader, rows.warn = c.Schema != "", c.HeaderRow, c.warn
 		return rows.next
 	case "json":
 		parse, skipBlank = c.parseExported(), true
@@ -304,7 +308,7 @@ func (c *produceCmd) records(from io.Reader) nextRecord {
 	shape, from, err := shapeOf(from, c.splits)
 	switch {
 	case err != nil:
-		return func() (*kgo.Record, int, error) { return nil, 0, err }
+		return failing(err)
 	case shape == byLines:
 		return lineRecords(from, c.Input, skipBlank, parse)
 	}
@@ -341,7 +345,7 @@ func (c *produceCmd) warn(text string) { c.warnings.LoadOrStore(text, nil) }
 
 // splits decides whether an input of one line, which is an array, is a list of records rather than the value of one.
 func (c *produceCmd) splits(array []byte) bool {
-	ext := strings.ToLower(filepath.Ext(c.File))
+	ext := extension(c.File)
 	switch {
 	case c.Input == "json":
 		return true

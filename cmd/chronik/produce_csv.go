@@ -28,6 +28,7 @@ type csvRecords struct {
 	noQuotes  bool        // rows only knows the delimiter
 	skipped   int         // lines that rows has not read
 	untyped   bool        // all cells stay strings, because a schema decides their types
+	anyHeader bool        // the first row has the names, whatever it looks like
 	source    *returnSpotter
 	warn      func(string)
 	keyColumn string
@@ -182,6 +183,12 @@ func trimCells(row []string) []string {
 }
 
 func (c *csvRecords) readHeader(row []string) error {
+	if err := c.checkNames(row); err != nil {
+		return err
+	}
+	if len(row) > 1 && row[0] == "" && !slices.Contains(row, "index") {
+		row[0] = "index" // pandas and R write their row labels without a name
+	}
 	c.isColumn = map[string]bool{}
 	for i, name := range trimCells(row) {
 		name = strings.TrimSpace(name)
@@ -199,6 +206,28 @@ func (c *csvRecords) readHeader(row []string) error {
 		return fmt.Errorf("--key-column: the header row has no column %q, only %q", c.keyColumn, c.columns)
 	}
 	return nil
+}
+
+// dataCell matches the cells that are rarely the name of a column: numbers, dates, IP addresses, UUIDs and mail addresses.
+var dataCell = regexp.MustCompile(`^(-?\d+([.,]\d+)*|\d{4}-\d\d-\d\d([T ]\d\d:.*)?|\d\d?/\d\d?/\d{2,4}( .*)?|[0-9a-fA-F]{8}(-[0-9a-fA-F]+){4}|\S+@\S+\.\w+)$`)
+
+// periodName matches the names that a table with one column for each year, day or number has.
+var periodName = regexp.MustCompile(`^(\d{1,4}|\d{4}-\d\d-\d\d)$`)
+
+// checkNames keeps the first row of a file without a header from naming the cells of all others.
+func (c *csvRecords) checkNames(row []string) error {
+	row = trimCells(row)
+	first := slices.IndexFunc(row, func(cell string) bool { return dataCell.MatchString(strings.TrimSpace(cell)) })
+	if first < 0 || c.anyHeader {
+		return nil
+	}
+	periods := row[first:]
+	ascending := slices.IsSortedFunc(periods, func(a, b string) int { return cmp.Or(len(a)-len(b), strings.Compare(a, b)) })
+	if first > 0 && len(periods) > 1 && ascending && !slices.ContainsFunc(periods, func(cell string) bool { return !periodName.MatchString(cell) }) {
+		c.warn("The first row has numbers or dates, and was taken as the header row. If it is data, it is missing from the topic.")
+		return nil
+	}
+	return fmt.Errorf("the first row looks like data, not like column names: it has %.50q. Put a header row before it, or add --header-row", row[first])
 }
 
 // plainNumber matches the cells that become JSON numbers. 007, +1, 1,5 and 12e3, which may be a hash, stay text.

@@ -3,7 +3,6 @@ package main
 import (
 	"bufio"
 	"bytes"
-	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -22,6 +21,10 @@ const maxLine = 16 << 20
 // nextRecord returns the next record of the input and its line number, or io.EOF. With another error the line is 0 if
 // no particular one is at fault.
 type nextRecord func() (_ *kgo.Record, line int, _ error)
+
+func failing(err error) nextRecord {
+	return func() (*kgo.Record, int, error) { return nil, 0, err }
+}
 
 type inputRecord struct {
 	record *kgo.Record
@@ -63,7 +66,9 @@ func lineRecords(r io.Reader, kind string, skipBlank bool, parse func(line []byt
 	}
 	scanner, n := bufio.NewScanner(r), 0
 	scanner.Buffer(nil, maxLine)
-	scanner.Split(split)
+	scanner.Split(func(data []byte, atEOF bool) (int, []byte, error) {
+		return split(data, atEOF && scanner.Err() == nil) // after a failed read, the rest is only a part of a line
+	})
 	return func() (*kgo.Record, int, error) {
 		for n++; scanner.Scan(); n++ {
 			line := scanner.Bytes()
@@ -78,7 +83,10 @@ func lineRecords(r io.Reader, kind string, skipBlank bool, parse func(line []byt
 		if errors.Is(scanner.Err(), bufio.ErrTooLong) {
 			return nil, 0, fmt.Errorf("line %d is longer than %d MiB", n, maxLine>>20)
 		}
-		return nil, 0, cmp.Or(scanner.Err(), io.EOF)
+		if err := scanner.Err(); err != nil {
+			return nil, n, fmt.Errorf("the input cannot be read: %w", err)
+		}
+		return nil, 0, io.EOF
 	}
 }
 
@@ -146,8 +154,8 @@ func (l *ledger) add(line int, value []byte) func(*kgo.Record, error) {
 	}
 }
 
-// exportedRecord matches the start of what consume --json, search --json and the console's export write.
-var exportedRecord = regexp.MustCompile(`^\{"topic":"[\w.-]+","partition":\d+,"offset":\d+,`)
+// exportedRecord matches the start of what consume --json, search --json, the console's export, kcat -J and rpk write.
+var exportedRecord = regexp.MustCompile(`^\{"topic":"[\w.-]+",("partition":\d+,"offset":\d+,|.*"timestamp":\d+,"partition":\d+,"offset":\d+\}$)`)
 
 // oddity describes content that suggests a wrong file encoding or --input. The bytes are still stored unchanged,
 // because they may be intended.

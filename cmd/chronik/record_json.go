@@ -75,6 +75,10 @@ func (e *exportReader) checkHit(r *kgo.Record) error {
 
 // parse reads one line. The partition is -1 if the line has none.
 func (e *exportReader) parse(line []byte) (*kgo.Record, error) {
+	if r, is, err := parseForeign(line); is {
+		e.warn("The lines are from kcat or rpk, which print binary keys and values as text. `consume --json` makes an exact copy.")
+		return r, err
+	}
 	var p struct {
 		printedRecord
 		Source             json.RawMessage

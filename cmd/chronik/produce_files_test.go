@@ -1,0 +1,104 @@
+package main
+
+import (
+	"archive/tar"
+	"archive/zip"
+	"bytes"
+	"compress/gzip"
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/klauspost/compress/zstd"
+)
+
+func gzipped(text string) string {
+	var packed bytes.Buffer
+	w := gzip.NewWriter(&packed)
+	w.Write([]byte(text))
+	w.Close()
+	return packed.String()
+}
+
+func TestCompressedAndBinaryFiles(t *testing.T) {
+	var archive, sheet bytes.Buffer
+	files := tar.NewWriter(&archive)
+	files.WriteHeader(&tar.Header{Name: "app.log"})
+	files.Close()
+	parts := zip.NewWriter(&sheet)
+	parts.Create("xl/workbook.xml")
+	parts.Close()
+	encoder, _ := zstd.NewWriter(nil)
+	for input, want := range map[string]string{
+		gzipped("a\nb\n"):                              "a|b",
+		gzipped("a\n") + gzipped("b\n"):                "a|b",
+		gzipped(gzipped(`[{"a":1}]`)):                  `{"a":1}`,
+		string(encoder.EncodeAll([]byte("a\nb"), nil)): "a|b",
+		"PK is a word\nPAR1 too":                       "PK is a word|PAR1 too",
+		gzipped(archive.String()):                      "error: the input is not text, but in the tar format",
+		sheet.String():                                 "error: the input is not text, but in the ZIP or Excel format",
+	} {
+		if got := valuesOfInput(&produceCmd{}, strings.NewReader(input)); !strings.HasPrefix(got, want) {
+			t.Errorf("%.30q: got %.100q, want %q", input, got, want)
+		}
+	}
+	if got := valuesOfInput(&produceCmd{Input: "whole"}, strings.NewReader(gzipped("a"))); got != gzipped("a") {
+		t.Errorf("--input whole has changed the file to %q", got)
+	}
+	if got := extension("Orders.CSV.gz"); got != ".csv" {
+		t.Errorf("the extension is %q", got)
+	}
+}
+
+func TestTruncatedGzipStoresNoPartOfALine(t *testing.T) {
+	var text strings.Builder
+	for i := range 300 {
+		fmt.Fprintf(&text, "line %d ends\n", i*7919)
+	}
+	packed := gzipped(text.String())
+	for size := 3; size < len(packed); size += 11 {
+		values := strings.Split(valuesOfInput(&produceCmd{}, strings.NewReader(packed[:size])), "|")
+		for i, value := range values {
+			if last := i == len(values)-1; last != strings.HasPrefix(value, "error: ") || !last && !strings.HasSuffix(value, " ends") {
+				t.Fatalf("with %d bytes, value %d of %d is %q", size, i, len(values), value)
+			}
+		}
+	}
+}
+
+func TestCSVHeaderRow(t *testing.T) {
+	const refused = "error: the first row looks like data"
+	for input, want := range map[string]string{
+		"1,\"Anna\",12.5\n2,\"Omar\",99\n":        refused,
+		"Anna,2026-12-03\nOmar,2026-12-14\n":      refused,
+		"Anna,anna@example.com\n":                 refused,
+		"192.0.2.1,GET\n192.0.2.2,PUT\n":          refused,
+		"country,2025,2026\nPeru,1,2\n":           `{"country":"Peru","2025":1,"2026":2}`,
+		",name,total\n0,Anna,12.5\n1,Omar,99.0\n": `{"index":0,"name":"Anna","total":12.5}|`,
+		",0,1\n0,a,b\n":                           `{"index":0,"0":"a","1":"b"}`,
+	} {
+		if got := valuesOfInput(&produceCmd{Input: "csv"}, strings.NewReader(input)); !strings.HasPrefix(got, want) {
+			t.Errorf("%q: got %q, want %q", input, got, want)
+		}
+	}
+	if got := valuesOfInput(&produceCmd{Input: "csv", HeaderRow: true}, strings.NewReader("500,404\n1,2\n")); got != `{"500":1,"404":2}` {
+		t.Errorf("with --header-row: %q", got)
+	}
+}
+
+func TestExportsOfKcatAndRpk(t *testing.T) {
+	const want = `2 1768478400000 "k" "{\"ts\":1}" [{"h" "1"} {"h" ""}]`
+	for _, text := range []string{
+		`{"topic":"t","partition":2,"offset":7,"tstype":"create","ts":1768478400000,"broker":1,"headers":["h","1","h",null],"key":"k","payload":"{\"ts\":1}"}`,
+		"{\n  \"topic\": \"t\",\n" + `  "key": "k", "value": "{\"ts\":1}", "headers": [{"key": "h", "value": "1"}, {"key": "h"}],` +
+			"\n" + `  "timestamp": 1768478400000, "partition": 2, "offset": 7` + "\n}\n",
+	} {
+		r, _, err := (&produceCmd{Input: "json", detectJSON: true}).records(strings.NewReader(text))()
+		if err != nil {
+			t.Fatalf("%s: %v", text, err)
+		}
+		if got := fmt.Sprintf("%d %d %q %q %q", r.Partition, r.Timestamp.UnixMilli(), r.Key, r.Value, r.Headers); got != want {
+			t.Errorf("%s: got %s", text, got)
+		}
+	}
+}
