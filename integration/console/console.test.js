@@ -536,6 +536,11 @@ browserTest("an on-call engineer narrows logs down by event time, and saves an a
   await picture(page, "rule");
   await press(page, "Close");
 
+  await page.goto("search?topic=oncall&q=level:err");
+  await press(page, "Saved");
+  await press(page, "Save this search");
+  assert.equal(await page.locator("input[name=query]").inputValue(), "level:err*");
+
   await page.goto("search?topic=oncall&q=%22line+100%22");
   await rows(page, 1);
   await page.locator("tr.record").click();

@@ -83,3 +83,18 @@ export function flatten(object: JsonObject, prefix = "", into = new Map<string, 
   }
   return into;
 }
+
+/** Returns what a search finds in a field, which may be inside arrays. Several values come as an array. */
+export function fieldOf(value: Json, path: string): Json | undefined {
+  const found: Json[] = [];
+  const visit = (at: Json, rest: string) => {
+    if (Array.isArray(at)) for (const element of at) visit(element, rest);
+    else if (isObject(at))
+      for (const [name, member] of Object.entries(at)) {
+        if (name === rest) found.push(member);
+        else if (rest.startsWith(`${name}.`)) visit(member, rest.slice(name.length + 1));
+      }
+  };
+  visit(value, path);
+  return found.length > 1 ? found.flat() : found[0];
+}

@@ -2,7 +2,7 @@ import { Fragment } from "preact";
 import { useMemo } from "preact/hooks";
 import { shownKey } from "../lib/bytes";
 import { dateTime, unknown } from "../lib/format";
-import { flatten, textOf } from "../lib/json";
+import { fieldOf, textOf } from "../lib/json";
 import { useKeys } from "../lib/keys";
 import { replaceParams, useParams } from "../lib/router";
 import { Badge } from "../ui/basics";
@@ -21,7 +21,6 @@ interface Layout {
 }
 
 function Cells({ row, words, columns, withTopic, withKey, latest }: Layout & { row: Row }) {
-  const fields = columns.length > 0 && !row.wrapped ? flatten(row.source) : undefined;
   return (
     <>
       {withTopic && <td class="topic">{row.topic}</td>}
@@ -30,7 +29,7 @@ function Cells({ row, words, columns, withTopic, withKey, latest }: Layout & { r
       </td>
       {withKey && <td class="key">{row.key !== undefined && <Marked text={shownKey(row.key)} words={words} />}</td>}
       {columns.map((name) => {
-        const value = fields?.get(name);
+        const value = row.wrapped ? undefined : fieldOf(row.source, name);
         return <td key={name}>{value === undefined ? unknown : <Marked text={textOf(value)} words={words} />}</td>;
       })}
       <td class="value">

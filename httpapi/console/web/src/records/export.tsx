@@ -1,6 +1,6 @@
 import { useEffect, useRef } from "preact/hooks";
 import { count, isoTime, plural } from "../lib/format";
-import { Exact, flatten, type Json, stringify, textOf } from "../lib/json";
+import { Exact, fieldOf, type Json, stringify, textOf } from "../lib/json";
 import { Button } from "../ui/basics";
 import { FormDialog, openDialog, Select, type Values } from "../ui/Dialog";
 import type { Row } from "./row";
@@ -26,16 +26,16 @@ function csvCell(value: Json | undefined): string {
 
 const csvLine = (cells: (Json | undefined)[]) => `${cells.map(csvCell).join(",")}\r\n`;
 
-function lineOf(
-  { topic, partition, offset, timestamp, key, source, wrapped, undecoded }: Row,
-  columns: string[],
-  csv: boolean,
-): string {
-  const time = timestamp === undefined ? undefined : isoTime(timestamp);
-  if (!csv) return `${stringify({ topic, partition, offset, timestamp: time, key, source, wrapped, undecoded })}\n`;
-  const fields = flatten(source);
+const optionalTime = (ms?: number) => (ms === undefined ? undefined : isoTime(ms));
+
+/** JSON Lines has the record's timestamp, for `chronik produce`. CSV has the time that the screen shows. */
+function lineOf(row: Row, columns: string[], csv: boolean): string {
+  const { topic, partition, offset, key, source, wrapped, undecoded } = row;
+  const timestamp = optionalTime(row.timestamp);
+  if (!csv) return `${stringify({ topic, partition, offset, timestamp, key, source, wrapped, undecoded })}\n`;
+  const time = "time" in row ? optionalTime(row.time) : timestamp;
   const text = wrapped === "tombstone" ? undefined : wrapped === "text" || wrapped === "json" ? source.value : source;
-  return csvLine([topic, partition, offset, time, key, ...columns.map((name) => fields.get(name)), text]);
+  return csvLine([topic, partition, offset, time, key, ...columns.map((name) => fieldOf(source, name)), text]);
 }
 
 interface Props {

@@ -17,7 +17,7 @@ interface SavedSearch {
   time_field: string;
   owner: string;
   can_change: boolean;
-  last_evaluation?: { count: number | null; error?: string };
+  last_evaluation?: { count: number | null; error?: string; warning?: string };
   alert_rule?: string;
 }
 
@@ -84,6 +84,13 @@ function Matches({ window, last_evaluation: last }: SavedSearch) {
     return (
       <>
         {count(last.count)}&nbsp;in&nbsp;{window}
+        {last.warning && (
+          <>
+            {" "}
+            <Badge tone="warn">Check the query</Badge>
+            <small>{last.warning}</small>
+          </>
+        )}
       </>
     );
   return (

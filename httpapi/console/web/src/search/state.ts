@@ -85,9 +85,13 @@ const wholeField = (field: string, value: Scalar) =>
   typeof value === "string" && !date.test(value) && !["_key", "_index"].includes(field) ? `${field}.keyword` : field;
 
 /** A single word or phrase may be a pasted key, which the words of a query do not cover. */
-function orKey(text: string, query: object): object {
+function pastedKey(text: string): string | undefined {
   const [, word, phrase] = text.trim().match(/^(?:([^\s"\\]{1,200})|"([^"\\]{1,200})")$/) ?? [];
-  const key = word ?? phrase;
+  return word ?? phrase;
+}
+
+function orKey(text: string, query: object): object {
+  const key = pastedKey(text);
   return key === undefined ? query : { bool: { should: [query, { term: { _key: key } }] } };
 }
 
@@ -109,7 +113,10 @@ export function queryOf({ text, filters, from, to, timeField }: Search): object 
   return { bool: { filter, must_not: filters.filter((f) => f.exclude).map(termOf) } };
 }
 
-/** The text and the filters as one query string. */
+/**
+ * The text and the filters as one query string that finds what `queryOf` finds. FIELD:VALUE is not taken for a key: if it
+ * is one, the saved search warns of the unknown field.
+ */
 export function queryStringOf({ text, filters }: Search): string {
   const clause = ({ field, value }: Filter) =>
     `${wholeField(field, value).replace(/[^\p{L}\p{N}_.@]/gu, "\\$&")}:"${String(value).replace(/["\\]/g, "\\$&")}"`;
@@ -119,7 +126,8 @@ export function queryStringOf({ text, filters }: Search): string {
     ),
     ...filters.filter((f) => f.exclude).map((f) => `NOT ${clause(f)}`),
   ];
-  const typed = text.trim();
+  const [query, key] = [withClosingParentheses(completed(text)), pastedKey(text)];
+  const typed = query && key !== undefined && !/^[^"]*:/.test(text) ? `(${query}) OR _key:"${key}"` : query;
   return [typed && (clauses.length > 0 ? `(${typed})` : typed), ...clauses].filter(Boolean).join(" AND ");
 }
 
