@@ -47,7 +47,7 @@ func (s *Service) AlterTopicConfig(ctx context.Context, e ConfigEdit) error {
 		if err := s.checkTier(img, old, next); err != nil {
 			return nil, err
 		}
-		return &raftmeta.SetTopicConfig{ID: topic.ID, Change: keepPromotionState(topic.Config, change)}, nil
+		return &raftmeta.SetTopicConfig{ID: topic.ID, Change: keepHidden(topic.Config, change)}, nil
 	})
 }
 

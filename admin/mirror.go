@@ -35,8 +35,12 @@ func localChange(old map[string]string, change raftmeta.ConfigChange) (raftmeta.
 	return local, nil
 }
 
-// keepPromotionState makes a replacement keep what a promoted topic needs for its check for late writes.
-func keepPromotionState(old map[string]string, change raftmeta.ConfigChange) raftmeta.ConfigChange {
+// keepHidden makes a replacement keep the configs that a client cannot read and send back: a large mapping, and what a
+// promoted topic needs for its check for late writes.
+func keepHidden(old map[string]string, change raftmeta.ConfigChange) raftmeta.ConfigChange {
+	if value, set := old[config.SearchMapping]; set && change.Replace {
+		change.Ops = append(slices.Clip(change.Ops), raftmeta.ConfigOp{Key: config.SearchMapping, Value: value})
+	}
 	for _, key := range config.Mirror.Keys() {
 		if value, set := old[key.Name]; set && change.Replace {
 			change.Ops = append(slices.Clip(change.Ops), raftmeta.ConfigOp{Key: key.Name, Value: value})

@@ -175,7 +175,11 @@ func (g *gathering) plan() error {
 		}
 		g.plans[t.Name] = plan
 	}
-	return nil
+	plans := make([]*exec.Plan, len(g.topics))
+	for i, t := range g.topics {
+		plans[i] = g.plans[t.Name]
+	}
+	return exec.CheckTypes(plans)
 }
 
 // stillLearning reports whether t has records whose fields are not known yet, because a partition's index is being

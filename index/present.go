@@ -166,6 +166,11 @@ func ignorable(mapping *schema.Mapping) (paths []string) {
 			paths = append(paths, f.Path)
 		}
 	}
+	for _, f := range mapping.Learned() {
+		if _, is := f.Declared(); is {
+			paths = append(paths, f.Path)
+		}
+	}
 	return paths
 }
 

@@ -44,6 +44,7 @@ func TestSearchConfigsAct(t *testing.T) {
 	others := map[string]string{
 		"search.fields": "a:long", "search.format": "text", "search.headers": "true", "search.key": "false", "search.dynamic": "true",
 		"search.max.fields": "1000", "search.linger.ms": "10000", "search.start": "latest", "search.key.raw": "true",
+		config.SearchMapping: config.PackMapping("a:long"),
 	}
 	for name := range defaults {
 		other := map[string]string{name: others[name]}

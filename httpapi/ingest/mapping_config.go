@@ -2,11 +2,11 @@ package ingest
 
 import (
 	"context"
-	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/chronik-stream/chronik/index/schema"
+	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
@@ -39,12 +39,8 @@ func merged(lists ...string) (all []entry) {
 	return all
 }
 
-// searchConfigs returns the topic configs that apply some entries.
-//
-// A large mapping, such as that of the Elastic Common Schema, cannot name all its fields. It need not: an unmapped field
-// already finds numbers, dates, addresses and words. Only keywords differ, and patterns cover those at no cost to the
-// index. The patterns are the longest prefixes of the keywords that fit.
-func (q *request) searchConfigs(entries []entry) (map[string]string, error) {
+// searchConfigs returns the topic configs that apply some entries at a feature level.
+func (q *request) searchConfigs(entries []entry, level uint16) (map[string]string, error) {
 	var named, patterns, other []entry
 	for _, e := range entries {
 		switch {
@@ -63,26 +59,28 @@ func (q *request) searchConfigs(entries []entry) (map[string]string, error) {
 	if len(named) <= maxNamed && len(fields) <= maxFieldsBytes {
 		return map[string]string{schema.KeyFields: fields}, nil
 	}
-	// Short paths first, such as source.ip, because only some of the addresses can be named.
-	slices.SortStableFunc(named, func(a, b entry) int { return strings.Count(a.name, ".") - strings.Count(b.name, ".") })
-	keywords := slices.DeleteFunc(slices.Clone(named), func(e entry) bool { return e.kind != keywordKind || isKeyword(patterns, e.name) })
-	for _, length := range []int{maxName, 48, 32, 24, 20, 16, 12, 10, 8, 7, 6, 5, 4, 3, 2, 1, 0} {
-		prefixes := prefixPatterns(keywords, length)
-		if len(formatEntries(prefixes)) > maxFieldsBytes {
-			continue
-		}
-		all := slices.Concat(prefixes, patterns)
-		kept := needed(named, all, true)
-		fields = formatEntries(slices.Concat(other, kept, all))
-		if len(kept) > maxNamed || len(fields) > maxFieldsBytes {
-			continue
-		}
-		q.warning = "the mapping is large, so search.fields has only prefixes of its keyword fields; unmapped fields with those " +
-			"prefixes are keywords too, and numbers and dates are recognized by their values instead of their mapped types"
-		return map[string]string{schema.KeyFields: fields, schema.KeyMaxFields: "1000"}, nil
+	if level < raftmeta.AvailabilityLevel {
+		return q.approximate(other, named, patterns)
 	}
-	return nil, badMapping("the mapping has too many aliases, analyzers, or text fields among its keywords: remove unused fields")
+	var declared []entry
+	for _, e := range named {
+		e.kind = strings.Replace(e.kind, bothKind, textKind, 1)
+		if e.name == "@timestamp" {
+			other = append(other, e)
+		} else {
+			declared = append(declared, e)
+		}
+	}
+	fields = formatEntries(slices.Concat(other, patterns))
+	if len(fields) > maxFieldsBytes {
+		return nil, errLargeMapping
+	}
+	return map[string]string{
+		schema.KeyFields: fields, config.SearchMapping: config.PackMapping(formatEntries(declared)), schema.KeyMaxFields: "1000",
+	}, nil
 }
+
+var errLargeMapping = badMapping("the mapping has too many aliases, analyzers or dynamic templates: remove unused fields")
 
 // needed returns the fields that search.fields must name. If few is set, they are only the texts that a pattern would
 // turn into keywords, and the first addresses, which sort differently from strings.
@@ -103,19 +101,6 @@ func needed(named, patterns []entry, few bool) (kept []entry) {
 func isKeyword(patterns []entry, name string) bool {
 	i := slices.IndexFunc(patterns, func(p entry) bool { return schema.Matches(p.name, name) })
 	return i >= 0 && patterns[i].kind == keywordKind
-}
-
-// prefixPatterns returns patterns that cover the fields with up to length characters of their names.
-func prefixPatterns(fields []entry, length int) (patterns []entry) {
-	var prefixes []string
-	for _, e := range fields {
-		prefixes = append(prefixes, fmt.Sprintf("%.*s", length, e.name))
-	}
-	slices.Sort(prefixes)
-	for _, prefix := range slices.Compact(prefixes) {
-		patterns = append(patterns, entry{prefix + "*", keywordKind})
-	}
-	return patterns
 }
 
 // putMapping adds fields to the search.fields of a topic. As in Elasticsearch, the type of a field cannot change.
@@ -141,26 +126,40 @@ func (h *handler) putMapping(ctx context.Context, q *request) (reply, error) {
 		if !ok {
 			return reply{}, noIndex(q.index, "")
 		}
-		configs, err := q.changedConfigs(t, r.fields)
+		configs, err := q.changedConfigs(t, r.fields, h.Meta.Image().FeatureLevel())
 		if err != nil {
 			return reply{}, err
 		}
-		current := t.Config[schema.KeyFields]
-		if configs == nil || written != "" && written == current {
+		current := map[string]string{schema.KeyFields: t.Config[schema.KeyFields]}
+		if configs[config.SearchMapping] != "" {
+			current[config.SearchMapping] = t.Config[config.SearchMapping]
+		}
+		if configs == nil || written == mappingIn(current) {
 			return q.respond(object{"acknowledged": true})
 		}
-		if err := changer.SetTopicConfigs(ctx, q.index, configs, map[string]string{schema.KeyFields: current}); err != nil {
+		if err := changer.SetTopicConfigs(ctx, q.index, configs, current); err != nil {
 			return reply{}, err
 		}
-		written = configs[schema.KeyFields]
+		written = mappingIn(configs)
 	}
 }
 
-func (q *request) changedConfigs(t *raftmeta.Topic, fields string) (map[string]string, error) {
+// mappingIn returns a text that is equal for configs with the same mapping. It is never empty.
+func mappingIn(configs map[string]string) string {
+	return configs[schema.KeyFields] + " " + configs[config.SearchMapping]
+}
+
+func (q *request) changedConfigs(t *raftmeta.Topic, fields string, level uint16) (map[string]string, error) {
 	current, set := t.Config[schema.KeyFields]
 	if !set {
 		current = defaultFields
 	}
+	stored := mappingIn(map[string]string{schema.KeyFields: current, config.SearchMapping: t.Config[config.SearchMapping]})
+	declared, err := config.UnpackMapping(t.Config[config.SearchMapping])
+	if err != nil {
+		return nil, err
+	}
+	current = formatEntries(merged(current, declared, current))
 	has := map[string]string{}
 	for _, e := range parseEntries(current) {
 		has[e.name] = e.kind
@@ -172,8 +171,8 @@ func (q *request) changedConfigs(t *raftmeta.Topic, fields string) (map[string]s
 				e.name, was, kind)
 		}
 	}
-	configs, err := q.searchConfigs(merged(current, fields, current))
-	if configs[schema.KeyFields] == current {
+	configs, err := q.searchConfigs(merged(current, fields, current), level)
+	if mappingIn(configs) == stored {
 		return nil, nil
 	}
 	return configs, err

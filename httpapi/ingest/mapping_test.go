@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/chronik-stream/chronik/index/schema"
+	"github.com/chronik-stream/chronik/raftmeta"
 )
 
 func (w *world) fieldsOf(topic string) string {
@@ -73,17 +74,51 @@ func TestMappingsThatWouldChangeResultsAreRejected(t *testing.T) {
 	w.expect("DELETE /t?ignore_unavailable=true", "", 200, "")
 }
 
-func TestLargeMappingsFitIntoAConfig(t *testing.T) {
+// largeMapping has as many fields as that of Filebeat.
+func largeMapping() (body string, kindOf, nameOf func(int) string) {
 	properties := object{"message": object{"type": "text"}, "source.ip": object{"type": "ip"}}
-	kindOf := func(i int) string { return []string{"keyword", "keyword", "long", "date", "keyword"}[i%5] }
-	nameOf := func(i int) string { return fmt.Sprintf("module%d.dataset%d.field_%d", i%60, i%7, i) }
+	kindOf = func(i int) string { return []string{"keyword", "keyword", "long", "date", "keyword"}[i%5] }
+	nameOf = func(i int) string { return fmt.Sprintf("module%d.dataset%d.field_%d", i%60, i%7, i) }
 	for i := range 7000 {
 		properties[nameOf(i)] = object{"type": kindOf(i)}
 	}
 	properties[nameOf(0)+"_summary"] = object{"type": "text"}
-	body, _ := json.Marshal(object{"mappings": object{"properties": properties}})
+	text, _ := json.Marshal(object{"mappings": object{"properties": properties}})
+	return string(text), kindOf, nameOf
+}
+
+func TestLargeMappingsKeepEveryType(t *testing.T) {
+	body, kindOf, nameOf := largeMapping()
 	w := newWorld(t)
-	w.expect("PUT /t", string(body), 200, "")
+	if _, err := w.Propose(t.Context(), &raftmeta.RaiseFeatureLevel{Level: raftmeta.AvailabilityLevel}); err != nil {
+		t.Fatal(err)
+	}
+	w.expect("PUT /t", body, 200, "")
+	w.expect("PUT /t/_mapping", `{"properties":{"`+nameOf(2)+`":{"type":"keyword"}}}`, 400, "cannot be changed")
+	for range 2 {
+		w.expect("PUT /t/_mapping", `{"properties":{"added":{"type":"ip"}}}`, 200, "")
+	}
+	topic, _ := w.img.Topic("", "t")
+	config, err := schema.ParseConfig(topic.Config)
+	if size := len(mappingIn(topic.Config)); err != nil || size > 64<<10 || len(config.Fields) != 1 {
+		t.Fatalf("%d bytes and %d named fields: %v", size, len(config.Fields), err)
+	}
+	want := map[string]string{"added": "ip", "source.ip": "ip", "message": "dynamic", nameOf(0) + "0": "dynamic"}
+	for i := range 7000 {
+		want[nameOf(i)] = kindOf(i)
+	}
+	m := schema.NewMapping(config)
+	for name, kind := range want {
+		if f, _ := m.Resolve(name); f.Kind.String() != kind || m.IsKeyword(name) != (kind == "keyword") {
+			t.Fatalf("%s is %+v, want %s", name, f, kind)
+		}
+	}
+}
+
+func TestLargeMappingsAreApproximatedDuringAnUpgrade(t *testing.T) {
+	body, kindOf, nameOf := largeMapping()
+	w := newWorld(t)
+	w.expect("PUT /t", body, 200, "")
 	fields := w.fieldsOf("t")
 	config, _ := schema.ParseConfig(map[string]string{schema.KeyFields: fields})
 	m := schema.NewMapping(config)

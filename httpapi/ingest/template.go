@@ -99,7 +99,7 @@ func (t *template) withComponents(img *raftmeta.Image, tenant string) (list []*t
 }
 
 // mappingOf returns the search configs of a topic that templates apply to, or nil if they have no mapping.
-func (q *request) mappingOf(templates []*template) (map[string]string, error) {
+func (q *request) mappingOf(templates []*template, level uint16) (map[string]string, error) {
 	lists, size := []string{defaultFields}, 0
 	for _, t := range templates {
 		lists, size = append(lists, t.fields), size+len(t.fields)
@@ -112,7 +112,7 @@ func (q *request) mappingOf(templates []*template) (map[string]string, error) {
 	if err := q.memory.Add(entryByteCost * int64(size)); err != nil {
 		return nil, err
 	}
-	return q.searchConfigs(merged(lists...))
+	return q.searchConfigs(merged(lists...), level)
 }
 
 func matchesAny(patterns []string, name string) bool {

@@ -93,7 +93,7 @@ func (h *handler) create(
 		t.Config[config.SearchIndexName] = &indexName
 	}
 	templates := append(applicable(h.Meta.Image(), q.who.Tenant, q.templates, indexName), own)
-	configs, err := q.mappingOf(templates)
+	configs, err := q.mappingOf(templates, h.Meta.Image().FeatureLevel())
 	if err != nil {
 		return nil, err
 	}

@@ -121,6 +121,9 @@ func (s *Set) load(dir string, base int64, n int) (c *chunk, ours bool, err erro
 		set: s, base: base, n: n, dir: dir, end: m.End, gate: newGate(), state: newState(base),
 		mapping: schema.MadeMapping(m.Config, m.Mapping), config: m.Config, format: format{m.Segments, m.Zap},
 	}
+	if m.Config.Declared != "" && m.Mapping == s.mapping.String() { // a manifest has only the hash of search.mapping
+		c.mapping = s.mapping
+	}
 	if m.Sealed != nil {
 		c.state, c.files = m.Sealed.State, m.Sealed.Files
 	}

@@ -16,6 +16,8 @@ import (
 //   - It fails if no such string passes, and those paths have the witness as often as ValueField has it. Then the witness
 //     is in no other value: not in a mapped field, a date, a number or a record that is not JSON.
 //
+// A mapped keyword has no words, so it cannot have the witness, but a document passes if one of its keywords does.
+//
 // Only the other documents, and those with a string too long for the index, need their records.
 
 // maxWitnessLists bounds the paths that are asked, and the words that a witness with wildcards may stand for.
@@ -32,6 +34,8 @@ type anyPath struct {
 	paths  []witnessPath
 	words  []witnessWord
 	partly bool // words lacks some, so no document is known to fail
+
+	keywords []*valueJudge // of the mapped keywords, the last one that passed first; nil until a document needs them
 }
 
 // witnessPath is a learned path that has the witness in some documents.
@@ -119,9 +123,41 @@ func (a *anyPath) decide(doc uint64) (verdict, error) {
 		unsure = elsewhere
 	}
 	if unsure {
-		return inRecord, nil
+		return a.decideByKeywords(doc)
 	}
 	return fails, nil
+}
+
+// decideByKeywords returns passes or inRecord.
+func (a *anyPath) decideByKeywords(doc uint64) (verdict, error) {
+	if a.keywords == nil {
+		a.keywords = []*valueJudge{}
+		for _, f := range a.o.made.Fields() {
+			if declared, is := f.Declared(); is {
+				f = declared
+			}
+			if f.Kind != schema.Keyword || f.IsLearnedString() || !inValue(f) || a.o.chunk.Fields[f.Path].Docs == 0 {
+				continue
+			}
+			values, err := a.o.indexColumn(f)
+			if err != nil {
+				return notJudged, err
+			}
+			a.keywords = append(a.keywords, newValueJudge(values, &plainPhrase{}, a.test))
+		}
+	}
+	for i, judge := range a.keywords {
+		if v, err := judge.decide(doc); err != nil || v == passes {
+			a.keywords[0], a.keywords[i] = judge, a.keywords[0]
+			return v, err
+		}
+	}
+	return inRecord, nil
+}
+
+// inValue reports whether ValueField has the words of a field.
+func inValue(f schema.Field) bool {
+	return !f.IsHeader() && !strings.HasPrefix(f.Path, schema.KeyField)
 }
 
 // holds is like decide, but reads the record if it must. n is the node of the test.
@@ -151,7 +187,7 @@ func (a *anyPath) open() error {
 		return err
 	}
 	for _, learned := range o.made.Learned() {
-		if learned.IsHeader() || strings.HasPrefix(learned.Path, schema.KeyField) { // ValueField has none of their words
+		if !inValue(learned) {
 			continue
 		}
 		if err := a.openPath(learned.WordField()); err != nil {

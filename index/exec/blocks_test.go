@@ -135,7 +135,7 @@ func TestValuesDecideWithoutRecords(t *testing.T) {
 		{`{"msg":"a connection","cause":"reset it"}`, false, false},
 		{`{"list":["no connection","connection reset twice"]}`, true, false},
 		{`{"list":["no connection","reset twice"]}`, false, false},
-		{`{"msg":"reset connection","named":"the connection reset it"}`, true, true},
+		{`{"msg":"reset connection","named":"the connection reset it"}`, true, false},
 		{`{"msg":"reset connection","named":"reset the connection"}`, false, true},
 		{`{"msg":"reset connection","_id":"the connection reset it"}`, true, true},
 		{`{"msg":"` + long + `connection reset it"}`, true, true},

@@ -219,7 +219,8 @@ func (c *compiler) exists(q dsl.Exists) node {
 
 // mayBeUnindexed reports whether a chunk of the topic's mapping may have values of f only in its records.
 func mayBeUnindexed(f schema.Field) bool {
-	return f.Kind == schema.Dynamic || f.IsEventTime() || f.IsHeader()
+	_, declared := f.Declared()
+	return declared || f.Kind == schema.Dynamic || f.IsEventTime() || f.IsHeader()
 }
 
 func (c *compiler) ids(q dsl.IDs) node {

@@ -71,13 +71,17 @@ func (p *Plan) Reads(earlier *schema.Mapping) bool {
 			now, known := p.mapping.Resolve(path)
 			then, knew := earlier.Resolve(path)
 			ofOthers := path == schema.FieldsField ||
-				path == schema.IgnoredField && !slices.Equal(p.mapping.Config().Fields, earlier.Config().Fields)
+				path == schema.IgnoredField && !sameTypes(p.mapping.Config(), earlier.Config())
 			return !mayBeUnindexed(now) && (ofOthers || known != knew || now != then)
 		}) &&
 		!slices.ContainsFunc(asked.patterns, func(pattern string) bool {
 			unlisted := pattern != dsl.AllFields && p.mapping.Dynamic() && !earlier.ListsAll()
 			return unlisted || !slices.Equal(p.mapping.Expand(pattern), earlier.Expand(pattern))
 		})
+}
+
+func sameTypes(a, b schema.Config) bool {
+	return slices.Equal(a.Fields, b.Fields) && a.Declared == b.Declared
 }
 
 // DynamicFields returns the paths of the Dynamic fields that the search reads.

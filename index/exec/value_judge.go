@@ -32,7 +32,7 @@ func (all verdicts) set(ordinal uint64, v verdict) {
 	}
 }
 
-// valueJudge tests the strings of a Dynamic field, each once.
+// valueJudge tests the strings of a Dynamic field or a keyword, each once.
 type valueJudge struct {
 	*plainPhrase // a faster form of test, unless it is the zero value
 	test         func(text []byte) bool
@@ -165,6 +165,10 @@ func (j *valueJudge) verdictOf(term []byte) verdict {
 		return inRecord
 	}
 	text, is := schema.StringOf(term)
+	if j.values.field.Kind == schema.Keyword {
+		// ValueField has no boolean, and a long term is not the whole value.
+		text, is = term, len(term) < schema.MaxKeyword/2 && string(term) != "true" && string(term) != "false"
+	}
 	if !is {
 		return fails
 	}

@@ -195,7 +195,7 @@ func (b *Builder) plan(f Field) int {
 	if p.levels != nil {
 		p.rangeName = f.RangeName()
 	}
-	if f.Kind != Timestamp && f.Kind != Dynamic && f.View == 0 && f.Path != OverflowField {
+	if f.Kind != Timestamp && f.Kind != Dynamic && (f.View == 0 || f.View == declaredView) && f.Path != OverflowField {
 		p.set = setEnd + f.Path + setEnd
 	}
 	switch {
@@ -301,6 +301,8 @@ func (b *Builder) mayLearn(path []byte) bool {
 func (b *Builder) addLearned(summary Field) (at int) {
 	if summary.isKey() {
 		at = b.plan(summary)
+	} else if f, is := summary.Declared(); is {
+		at = b.plan(f)
 	} else {
 		f := Field{Path: summary.Path, Kind: Dynamic}
 		at = b.plan(f)

@@ -7,6 +7,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/chronik-stream/chronik/internal/config"
 )
 
 // The topic configs that decide what is indexed.
@@ -57,15 +59,19 @@ type Config struct {
 	Linger    time.Duration
 	Start     Start
 	RawKey    bool `json:",omitempty"` // a key is not decoded, even if it seems to name a schema
+	// Declared identifies search.mapping, and is empty without one.
+	Declared string `json:",omitempty"`
 
-	rules []rule
+	rules        []rule
+	declarations *declarations // nil in a Config that was read from JSON
 }
 
 // Equal reports whether both configs are the same.
 func (c Config) Equal(o Config) bool {
 	return slices.Equal(c.Fields, o.Fields) && c.Format == o.Format && c.Headers == o.Headers && c.Key == o.Key &&
 		c.Dynamic == o.Dynamic && c.MaxFields == o.MaxFields && c.Linger == o.Linger && c.Start == o.Start &&
-		c.RawKey == o.RawKey && slices.Equal(c.rules, o.rules)
+		c.RawKey == o.RawKey && slices.Equal(c.rules, o.rules) && c.Declared == o.Declared &&
+		(c.declarations == nil) == (o.declarations == nil)
 }
 
 // DefaultConfig is the config of a topic that sets nothing.
@@ -84,6 +90,14 @@ func ParseConfig(settings map[string]string) (Config, error) {
 	p.text(KeyFields, func(raw string) (err error) {
 		c.Fields, c.rules, c.Dynamic, err = parseFields(raw)
 		return err
+	})
+	p.text(config.SearchMapping, func(raw string) error {
+		if raw == "" {
+			return nil
+		}
+		c.declarations = declarationsOf(raw)
+		c.Declared = c.declarations.hash
+		return c.declarations.err
 	})
 	p.text(KeyFormat, func(raw string) error {
 		return oneOf(&c.Format, raw, FormatAuto, FormatJSON, FormatText, FormatNone)

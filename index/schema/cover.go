@@ -16,7 +16,7 @@ var (
 )
 
 func (f Field) levels() []int {
-	if f.learned() || f.View != 0 {
+	if f.learned() || f.View != 0 && f.View != declaredView {
 		return nil
 	}
 	switch f.Kind {

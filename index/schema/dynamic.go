@@ -28,10 +28,11 @@ const (
 type View uint8
 
 const (
-	keywordView View = iota + 1 // PATH.keyword: every string is text, even if it is a number or a date
-	wordView                    // the words of a Dynamic field
-	belowView                   // has a value in each record with a leaf below the Path; it is never indexed
-	eventView                   // @timestamp
+	keywordView  View = iota + 1 // PATH.keyword: every string is text, even if it is a number or a date
+	wordView                     // the words of a Dynamic field
+	belowView                    // has a value in each record with a leaf below the Path; it is never indexed
+	eventView                    // @timestamp
+	declaredView                 // a field of search.mapping; see declared.go
 )
 
 // Names in the index that no Path can have.

@@ -6,7 +6,8 @@ import (
 )
 
 // A learned field is a JSON path or a header that a chunk has indexed without the config naming it. The Kind of a
-// learned path only summarizes its values, for _mapping and for error messages. It has no effect on the index.
+// learned path only summarizes its values, for _mapping and for error messages. It has no effect on the index, unless it
+// is declared.
 
 // learnedField returns the learned field of a path with values of one kind, as appendLeafTerm returns it.
 func learnedField(path string, kind Kind) Field {
@@ -99,8 +100,12 @@ func (m *Mapping) Coverage(f Field) Coverage {
 		if m.foreign || known != f {
 			return Unindexed
 		}
-	case f.Kind == Dynamic || words:
-		if m.foreign || !m.config.Dynamic || listed && !known.learned() && f.View != belowView {
+	case f.Kind == Dynamic || words || f.View == declaredView:
+		alike := known.learned() && known.Analyzer != mappedMark
+		if f.View == declaredView {
+			alike = known == f.asLearned()
+		}
+		if m.foreign || !m.config.Dynamic || listed && !alike && f.View != belowView {
 			return Unindexed
 		}
 		if !listed || f.View == belowView {

@@ -87,6 +87,15 @@ func (b *Builder) addDynamic(path []byte, leaf leafKind, text []byte) (inValue b
 	if !known && !b.mayLearn(path) {
 		return false
 	}
+	if !known {
+		if f, is := b.mapping.config.declared(string(path)); is {
+			plan, known = b.addLearned(f.asLearned()), true
+		}
+	}
+	if known && b.plans[plan].View == declaredView {
+		b.addLeaf(plan, leaf, text)
+		return false
+	}
 	start := len(b.buf)
 	var kind Kind
 	b.buf, kind = appendLeafTerm(b.buf, leaf, text[:min(len(text), MaxKeyword)])

@@ -41,7 +41,7 @@ func NewMapping(config Config) *Mapping {
 		m.name = name
 		return m
 	}
-	key := fmt.Sprint(name, " ", config.MaxFields, " ", config.Linger, " ", config.Start, " ", len(config.rules))
+	key := fmt.Sprint(name, " ", config.MaxFields, " ", config.Linger, " ", config.Start, " ", len(config.rules), config.declarations != nil)
 	if m := mappings.get(key, build); m.config.Equal(config) {
 		return m
 	}
@@ -148,6 +148,9 @@ func (c Config) name() string {
 	if c.RawKey {
 		optional += " key.raw"
 	}
+	if c.Declared != "" {
+		optional += " mapping=" + c.Declared
+	}
 	return layoutPrefix(layout) + fmt.Sprintf("format=%s key=%t headers=%t dynamic=%t%s fields=%s",
 		c.Format, c.Key, c.Headers, c.Dynamic, optional, strings.Join(fields, ","))
 }
@@ -156,7 +159,7 @@ func (c Config) name() string {
 // have. The fields that both have are the same.
 func (m *Mapping) DiffersInFields(other *Mapping) bool {
 	rest := func(c Config) string {
-		c.Fields, c.Key, c.Dynamic, c.MaxFields = nil, false, false, 0
+		c.Fields, c.Declared, c.Key, c.Dynamic, c.MaxFields = nil, "", false, false, 0
 		return c.name()
 	}
 	return !m.foreign && (!other.foreign || other.earlier || other.previous) && rest(m.config) == rest(other.config)
@@ -177,6 +180,9 @@ func (m *Mapping) Field(path string) (Field, bool) {
 
 func (m *Mapping) field(path string) (Field, bool) {
 	f, ok := m.byPath[path]
+	if declared, is := m.config.declared(path); is && (!ok || f.learned()) {
+		return declared, true
+	}
 	switch {
 	case !ok && strings.HasSuffix(path, keywordSuffix):
 		f, ok = m.field(strings.TrimSuffix(path, keywordSuffix))

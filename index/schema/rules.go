@@ -60,6 +60,9 @@ func (m *Mapping) IsKeyword(name string) bool {
 }
 
 func (m *Mapping) matchesKeyword(path string) bool {
+	if kind := m.config.declarations.kind(path); kind != 0 {
+		return kind == Keyword
+	}
 	for _, r := range m.config.rules {
 		if r.target == "" && matches(r.name, path) {
 			return r.keyword

@@ -6,10 +6,13 @@ import "slices"
 // have no value in any field that the two map differently. learned and counts describe that chunk.
 func (m *Mapping) SameDocuments(other *Mapping, learned []Field, counts map[string]FieldCount) bool {
 	rest := func(c Config) string {
-		c.Fields = nil
+		c.Fields, c.Declared = nil, ""
 		return c.name()
 	}
 	if m.foreign || other.foreign || rest(m.config) != rest(other.config) {
+		return false
+	}
+	if slices.ContainsFunc(learned, func(f Field) bool { return !m.config.learnsAlike(f) }) {
 		return false
 	}
 	hasNone := func(path string) bool {

@@ -154,7 +154,7 @@ func TestMappingsAgainstOpenSearch(t *testing.T) {
 				t.Errorf("%s: %s finds %d documents, and %d in OpenSearch", name, query, len(got), len(want))
 			}
 		}
-		if name == "mapped" {
+		if name != "unmapped" {
 			compareAggregations(t, ours, theirs)
 		}
 		t.Logf("%s: compared %d queries", name, len(queries))

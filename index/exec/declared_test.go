@@ -1,0 +1,108 @@
+package exec
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"pgregory.net/rapid"
+
+	"github.com/chronik-stream/chronik/index/schema"
+	"github.com/chronik-stream/chronik/internal/config"
+)
+
+func mappingOf(t rapid.TB, settings map[string]string) *schema.Mapping {
+	parsed, err := schema.ParseConfig(settings)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return schema.NewMapping(parsed)
+}
+
+// chunksBy indexes values in chunks of three.
+func chunksBy(t cleanTB, made *schema.Mapping, values []string) (chunks []*Chunk, learned []schema.Field) {
+	var records []schema.Record
+	for i, v := range values {
+		records = append(records, schema.Record{Offset: int64(i), Timestamp: recordTime, Value: []byte(v)})
+	}
+	for part := range slices.Chunk(records, 3) {
+		c := openRecords(t, made, Info{Topic: "t", Base: part[0].Offset, End: part[len(part)-1].Offset + 1}, part, nil, sealed)
+		c.Mapping = made.With(c.Learned)
+		chunks, learned = append(chunks, c), schema.Union(learned, c.Learned)
+	}
+	return chunks, learned
+}
+
+// A type in search.mapping means what it means in search.fields, also in chunks that have not indexed the field by it.
+func TestDeclaredFieldsAgreeWithNamedOnes(t *testing.T) {
+	kind := rapid.SampledFrom([]string{"keyword", "long", "double", "date", "boolean", "ip"})
+	scalar := rapid.SampledFrom([]string{`0`, `7`, `-7`, `7.5`, `"7"`, `"007"`, `true`, `"true"`, `""`, `"Get"`, `"get a-b"`, `1769817600000`,
+		`"2026-01-31"`, `"2026-01-31T10:00:00+02:00"`, `"10.0.0.1"`, `"2001:db8::1"`, `"2001:DB8:0::1"`})
+	name := rapid.SampledFrom([]string{"a", "b", "o.c"})
+	record := rapid.Custom(func(t *rapid.T) string {
+		var members []string
+		for _, key := range rapid.SliceOfNDistinct(name, 0, 3, rapid.ID).Draw(t, "keys") {
+			members = append(members, fmt.Sprintf("%q:[%s]", key, strings.Join(rapid.SliceOfN(scalar, 1, 2).Draw(t, key), ",")))
+		}
+		return "{" + strings.Join(members, ",") + "}"
+	})
+	templates := []string{
+		`{"query":{"term":{F:V}}}`, `{"query":{"terms":{F:[V,W]}}}`, `{"query":{"match":{F:V}}}`, `{"query":{"range":{F:{"gte":V,"lte":W}}}}`,
+		`{"query":{"range":{F:{"gt":V}}}}`, `{"query":{"prefix":{F:V}}}`, `{"query":{"wildcard":{F:"*e*"}}}`, `{"query":{"exists":{"field":F}}}`,
+		`{"query":{"term":{F:"10.0.0.0/8"}}}`, `{"sort":[{F:"desc"}]}`, `{"sort":[F],"size":2}`,
+		`{"sort":[F],"search_after":[V]}`, `"get a"`, `*et\ a*`, `{"size":0,"aggs":{"a":{"terms":{"field":F,"size":99}}}}`,
+		`{"size":0,"aggs":{"a":{"value_count":{"field":F}},"c":{"cardinality":{"field":F}}}}`, `{"size":0,"aggs":{"a":{"stats":{"field":F}}}}`,
+		`{"size":0,"aggs":{"a":{"date_histogram":{"field":F,"calendar_interval":"year","min_doc_count":1}}}}`,
+		`{"size":0,"aggs":{"a":{"composite":{"sources":[{"s":{"terms":{"field":F}}}]}}}}`,
+	}
+	rapid.Check(t, func(t *rapid.T) {
+		types := fmt.Sprintf("a:%s,b:%s,o.c:%s", kind.Draw(t, "a"), kind.Draw(t, "b"), kind.Draw(t, "c"))
+		values := rapid.SliceOfN(record, 1, 8).Draw(t, "records")
+		named := mappingOf(t, map[string]string{schema.KeyFields: "_value:text,*," + types})
+		expected, _ := chunksBy(t, named, values)
+		declared := mappingOf(t, map[string]string{config.SearchMapping: config.PackMapping(types)})
+		chunks, learned := chunksBy(t, declared, values)
+		if other := rapid.SampledFrom([]map[string]string{
+			nil, nil, {}, {config.SearchMapping: config.PackMapping(types), schema.KeyMaxFields: "1"},
+			{config.SearchMapping: config.PackMapping("a:keyword,b:long")}, {schema.KeyFields: "_value:text,*,a:keyword"},
+		}).Draw(t, "config of the chunks"); other != nil {
+			chunks, _ = chunksBy(t, mappingOf(t, other), values)
+		}
+		for _, template := range templates {
+			body := strings.NewReplacer("F", `"`+name.Draw(t, "field")+`"`, "V", scalar.Draw(t, "v"), "W", scalar.Draw(t, "w")).Replace(template)
+			if want, got := outcomeOf(t, body, named, expected), outcomeOf(t, body, declared.With(learned), chunks); got != want {
+				t.Fatalf("%s with %s: %s, want %s", body, types, got, want)
+			}
+		}
+	})
+}
+
+func TestValuesOfTwoTypesAreNotGrouped(t *testing.T) {
+	for _, c := range []struct {
+		one, other, value string
+		rejected          bool
+	}{
+		{"ip", "", `"10.0.0.1"`, true}, {"ip", "keyword", `"10.0.0.1"`, true}, {"ip", "ip", `"10.0.0.1"`, false}, {"ip", "", `null`, false},
+		{"keyword", "", `"2026-01-31"`, true}, {"date", "", `1769817600000`, true}, {"date", "", `"2026-01-31"`, false},
+		{"keyword", "", `7`, false}, {"long", "keyword", `7`, false},
+	} {
+		for _, agg := range []string{`"terms":F`, `"cardinality":F`, `"composite":{"sources":[{"s":{"terms":F}}]}`,
+			`"filter":{"match_all":{}},"aggs":{"b":{"terms":F}}`} {
+			s := parse(t, `{"size":0,"aggs":{"a":{`+strings.ReplaceAll(agg, "F", `{"field":"f"}`)+`}}}`)
+			var plans []*Plan
+			for _, kind := range []string{c.one, c.other} {
+				m := mappingOf(t, map[string]string{schema.KeyFields: strings.TrimSuffix("*,f:"+kind, ",f:")})
+				_, learned := chunksBy(t, m, []string{`{"f":` + c.value + `}`})
+				plan, err := NewPlan(s, "t", m.With(learned), DefaultLimits())
+				if err != nil {
+					t.Fatal(err)
+				}
+				plans = append(plans, plan)
+			}
+			if err := CheckTypes(plans); (err != nil) != c.rejected {
+				t.Errorf("%+v, %s: %v", c, agg, err)
+			}
+		}
+	}
+}
