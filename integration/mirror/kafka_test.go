@@ -15,7 +15,6 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/chronik-stream/chronik/integration/fleet"
-	"github.com/chronik-stream/chronik/internal/testkit/testutil"
 )
 
 const (
@@ -52,7 +51,7 @@ func startKafka(name, version string, start func(*kafka, context.Context) error)
 	ctx, cancel := context.WithTimeout(context.Background(), 2*timeout)
 	defer cancel()
 	k, count := &kafka{version: version}, 1
-	if testutil.Full() && version == newest {
+	if version == newest { // the crash tests kill one of them
 		count = 2
 	}
 	var addresses []string
