@@ -5,7 +5,6 @@ package searching
 
 import (
 	"context"
-	"errors"
 	"log/slog"
 	"net/http"
 	"slices"
@@ -303,8 +302,7 @@ func (n *Node) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	n.api.ServeHTTP(w, r.WithContext(ctx))
 }
 
-// search runs a search of the last window that no client waits for. It fails where a client would get a warning that
-// hits may be missing, because an alert reads no warnings.
+// search runs a search of the last window that no client waits for.
 func (n *Node) search(ctx context.Context, r index.Request, window time.Duration) (*index.Answer, error) {
 	ctx, leave := n.enter(ctx)
 	defer leave()
@@ -315,10 +313,8 @@ func (n *Node) search(ctx context.Context, r index.Request, window time.Duration
 	if err != nil {
 		return nil, err
 	}
-	switch warnings := append(answer.Warnings, n.unsearched(r, answer)...); {
-	case len(warnings) > 0:
-		err = errors.New(warnings[0])
-	case n.o.CheckWindow != nil:
+	answer.Warnings = append(answer.Warnings, n.unsearched(r, answer)...)
+	if len(answer.Warnings) == 0 && n.o.CheckWindow != nil {
 		err = n.o.CheckWindow(ctx, r.Who.Tenant, topicsOf(answer.Shards), window)
 	}
 	return answer, err

@@ -178,6 +178,8 @@ func (s *Service) count(ctx context.Context, img *raftmeta.Image, tenant string,
 	switch {
 	case err != nil:
 		return nil, err
+	case len(found.Warnings) > 0: // hits may be missing, and an alert reads no warnings
+		return nil, errors.New(found.Warnings[0])
 	case slices.Contains(found.Unknown, saved.TimeField):
 		return nil, fmt.Errorf("no record has the time field [%s]", saved.TimeField)
 	}
