@@ -10,6 +10,7 @@ import (
 	"maps"
 	"net/url"
 	"os"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -54,6 +55,9 @@ func (c *searchCmd) Run(a *app) error {
 	if c.Count && c.Follow {
 		return wrongUse("--count and --follow exclude each other")
 	}
+	if dependsOnOperator(c.Query) {
+		a.note("note", "terms without an operator between them are alternatives. To require all, as the console does, write AND.")
+	}
 	out := &foundPrinter{out: bufio.NewWriter(a.stdout), json: a.json, timeField: c.timeField()}
 	if a.terminal != nil && !a.json && os.Getenv("NO_COLOR") == "" && os.Getenv("TERM") != "dumb" {
 		out.out, out.marks = bufio.NewWriter(a.terminal), true // print escapes the text between the marks itself
@@ -68,6 +72,30 @@ func (c *searchCmd) Run(a *app) error {
 	}
 	return errors.Join(c.explained(a.ctx, c.Timeout, c.Topic, err), out.out.Flush())
 }
+
+// dependsOnOperator reports whether a query means something else in the console and in saved searches, whose default
+// operator is AND.
+func dependsOnOperator(query string) bool {
+	terms := strings.Fields(oneTerm.ReplaceAllString(query, "x"))
+	isConjunction := func(term string) bool { return slices.Contains([]string{"AND", "OR", "&&", "||"}, term) }
+	previous := "" // the last term that is not excluded, unless a conjunction has followed it
+	for i, term := range terms {
+		switch term = strings.TrimLeft(term, "("); {
+		case isConjunction(term):
+			previous = ""
+		case term == "" || term == ")" || term == "NOT" || strings.HasSuffix(term, ":"):
+		case term[0] == '-' || term[0] == '!' || i > 0 && strings.TrimLeft(terms[i-1], "(") == "NOT":
+		case previous != "" && (previous[0] != '+' || term[0] != '+'):
+			return true
+		default:
+			previous = term
+		}
+	}
+	return false
+}
+
+// oneTerm matches what may have spaces inside one term: an escaped character, a phrase and a range.
+var oneTerm = regexp.MustCompile(`\\.|"(\\.|[^"\\])*"|[\[{][^\]}]*[\]}]`)
 
 // timeField returns the field that orders the matches. Scripts rely on --from and --to selecting by record timestamp.
 func (c *searchCmd) timeField() string {
