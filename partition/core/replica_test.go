@@ -89,3 +89,21 @@ func TestARejectedProposalCounts(t *testing.T) {
 		t.Errorf("after the withdrawal the high watermark is %d", l.HighWatermark())
 	}
 }
+
+// TestStuckFollowerStaysOut checks a follower that fetches but cannot append. Below min it reaches the high watermark, which
+// stands still, and must not rejoin because of that.
+func TestStuckFollowerStaysOut(t *testing.T) {
+	const lag = time.Second
+	now := time.Unix(1, 0)
+	active := func(int32) (BrokerEpoch, bool) { return 0, true }
+	l := Lead(1, View{Replicas: []int32{1, 2}, ISR: []int32{1}, MinISR: 2}, Known{End: 5, HW: 5}, now)
+	now = now.Add(2 * lag)
+	for _, from := range []int64{5, 5, 9} {
+		if err := l.Fetched(&Fetch{Replica: 2, From: from, Now: now}, 9); err != nil {
+			t.Fatal(err)
+		}
+		if _, joins := l.Propose(9, now, lag, active); joins != (from == 9) {
+			t.Errorf("at offset %d of 9 it joins: %v", from, joins)
+		}
+	}
+}
