@@ -53,12 +53,16 @@ func (d *Dir) reclaim(ctx context.Context) error {
 	errs := []error{d.retain()}
 	d.unlinkDue()
 	for _, l := range d.openLogs() {
-		if cfg := l.config(); !cfg.Delete || cfg.Tiered || l.Failed() != nil || ctx.Err() != nil {
+		cfg := l.config()
+		if !cfg.Delete && cfg.RetentionBytes >= 0 && l.Size() > cfg.RetentionBytes {
+			stuck = max(stuck, fmt.Sprintf("retention does not apply to %s, which is only compacted; see the runbook", l.id))
+		}
+		if !cfg.Delete || cfg.Tiered || l.Failed() != nil || ctx.Err() != nil {
 			continue
 		}
 		switch err := l.trimFirstSegment(ctx); {
 		case errors.Is(err, ErrDiskFull):
-			stuck = fmt.Sprintf("retention of %s: %v", l.id, err)
+			stuck = max(stuck, fmt.Sprintf("retention of %s: %v", l.id, err)) // the same log each time
 		case err != nil && !errors.Is(err, ErrClosed) && !errors.Is(err, errHeld) && ctx.Err() == nil:
 			errs = append(errs, fmt.Errorf("retention of %s: %w", l.id, err))
 		}
@@ -101,7 +105,8 @@ func (l *Log) trimFirstSegment(ctx context.Context) error {
 }
 
 // beginTrim durably raises the log's start to the first batch that stays, and closes its segment. The result is zero if a
-// copy is not worthwhile.
+// copy is not worthwhile. If there is no room for the copy it fails with ErrDiskFull, and deletes nothing, because that would
+// free no space.
 func (l *Log) beginTrim(now time.Time) (trim, error) {
 	l.structure.Lock()
 	defer l.structure.Unlock()
@@ -121,16 +126,20 @@ func (l *Log) beginTrim(now time.Time) (trim, error) {
 		return trim{}, l.judgeRead(s, err)
 	}
 	t := trim{segment: s, offset: first.offset, bytes: size - first.pos}
+	usage, err := l.dir.unpromised()
+	if err != nil {
+		return trim{}, err
+	}
+	needed := t.bytes + t.bytes/16 + snapshotBytes // with the indexes
+	if usage.Free < needed && !l.dir.options.Ballast.ReleaseForDeletion(needed) {
+		return trim{}, fmt.Errorf("%w: keeping the rest of its oldest segment needs %d free bytes for a copy; free that space, or set retention.bytes to %dMB or less",
+			ErrDiskFull, needed, (l.Size()-size+usage.Free*3/4)/1e6)
+	}
 	l.raiseStart(t.offset)
 	if err := l.dir.writeCheckpoints(logStartFile); err != nil {
 		return trim{}, err
 	}
 	defer l.notify()
-	needed := t.bytes + t.bytes/16 + snapshotBytes // with the indexes
-	if usage, err := l.dir.unpromised(); err != nil || usage.Free < needed && !l.dir.options.Ballast.ReleaseForDeletion(needed) {
-		return trim{}, errors.Join(err, fmt.Errorf("%w: keeping the rest of its oldest segment needs %d free bytes for a copy; delete more of it, or free that space first",
-			ErrDiskFull, needed))
-	}
 	if len(l.list()) == 1 {
 		_, err = l.rollExpired(s, l.end.Load())
 	}

@@ -2,6 +2,7 @@ package log
 
 import (
 	"bytes"
+	"fmt"
 	"math/rand/v2"
 	"strings"
 	"testing"
@@ -125,6 +126,32 @@ func TestRetentionSaysWhyItFreesNothing(t *testing.T) {
 		t.Errorf("the reason is %q", stuck)
 	}
 	s.check(50, 100)
+	s.log.SetConfig(Config{Compact: true, RetentionBytes: 1})
+	must(t, s.dir.reclaim(t.Context()))
+	if _, stuck := s.dir.Full(); !strings.Contains(stuck, "only compacted") {
+		t.Errorf("the reason is %q", stuck)
+	}
+}
+
+func TestRetentionDeletesNothingInVain(t *testing.T) {
+	s := openSmallDisk(t, vfs.NewMem())
+	s.write(1000)
+	end := s.log.EndOffset()
+	retain := func(bytes int64) (full bool, stuck string) {
+		s.log.SetConfig(Config{Delete: true, Retention: -1, RetentionBytes: bytes})
+		must(t, s.dir.reclaim(t.Context()))
+		return s.dir.Full()
+	}
+	_, stuck := retain(s.log.Size() * 9 / 10)
+	s.check(0, end)
+	_, advice, _ := strings.Cut(stuck, "retention.bytes to ")
+	var megabytes int64
+	if _, err := fmt.Sscanf(advice, "%dMB", &megabytes); err != nil {
+		t.Fatalf("the reason is %q", stuck)
+	}
+	if full, stuck := retain(megabytes * 1e6); full || stuck != "" {
+		t.Errorf("with %d MB, full: %v %s", megabytes, full, stuck)
+	}
 }
 
 func TestCrashWhileASegmentIsTrimmed(t *testing.T) {
