@@ -9,6 +9,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/chronik-stream/chronik/internal/placement"
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
@@ -19,6 +20,8 @@ const (
 	healthTimeout = time.Second
 	// changeTimeout bounds one change of the Raft group.
 	changeTimeout = 10 * time.Second
+	// resignPause is the time between attempts to hand over the controller role, each of which blocks the metadata log.
+	resignPause = 30 * time.Second
 	// maxLag is how many entries a server may be behind the leader and still count as healthy.
 	maxLag = 256
 	// joinPause is the first delay between attempts to join the Raft group. It grows up to maxJoinPause.
@@ -35,6 +38,7 @@ func (t *term) keepMembers(ctx context.Context) {
 	}
 	ticker := time.NewTicker(healthInterval)
 	defer ticker.Stop()
+	var resigned time.Time
 	for {
 		select {
 		case <-ticker.C:
@@ -46,10 +50,38 @@ func (t *term) keepMembers(ctx context.Context) {
 			continue
 		}
 		voterPolicy.racks = votingRacks(t.meta.Image())
-		voterPolicy.observe(members, t.c.n.askHealth(ctx, t.meta, members), t.c.n.o.Now())
+		healthy, now := t.c.n.askHealth(ctx, t.meta, members), t.c.n.o.Now()
+		voterPolicy.observe(members, healthy, now)
 		if change, ok := voterPolicy.next(); ok && !t.over() {
 			t.c.n.changeVoter(ctx, t.meta, members, change)
+		} else if to := successor(t.meta.Image(), t.c.n.o.NodeID, members, healthy); to != nil && now.Sub(resigned) >= resignPause {
+			resigned = now
+			t.resign(ctx, to)
 		}
+	}
+}
+
+// successor returns a voter with room to take over from a controller whose disk is full, or nil. Clients send new topics and
+// other additions to the controller, and a node with a full disk rejects them.
+func successor(im *raftmeta.Image, self int32, members []raftmeta.Member, healthy map[string]bool) *raftmeta.Server {
+	if !placement.HasFullDisk(im, self) {
+		return nil
+	}
+	for _, m := range members {
+		b, ok := im.Broker(brokerOf(m.ID))
+		if ok && m.Voter && healthy[m.ID] && b.State == raftmeta.Active && !placement.HasFullDisk(im, b.ID) {
+			return &m.Server
+		}
+	}
+	return nil
+}
+
+func (t *term) resign(ctx context.Context, to *raftmeta.Server) {
+	t.c.n.log.Warn("handing the controller role to another node, because the disk is full", "to", brokerOf(to.ID))
+	ctx, cancel := context.WithTimeout(ctx, handOverTime)
+	defer cancel()
+	if err := t.meta.TransferLeadership(ctx, to); err != nil && !t.over() {
+		t.c.n.log.Warn("failed to hand over the controller role; will retry", "err", err)
 	}
 }
 
