@@ -174,6 +174,25 @@ func TestReassignments(t *testing.T) {
 	}
 }
 
+func TestCancellationKeepsTheLastCopy(t *testing.T) {
+	t.Parallel()
+	n := startNode(t, nil)
+	stranger := n.activeStranger()
+	registered, _ := n.b.meta.Image().Broker(stranger)
+	for _, cmd := range []raftmeta.Command{
+		&raftmeta.CreateTopic{ID: uuid.ID{7}, Name: "t", Assignments: [][]int32{{stranger}}},
+		&raftmeta.Reassign{TopicID: uuid.ID{7}, Replicas: []int32{1}},
+		&raftmeta.FenceBroker{ID: stranger, Epoch: registered.Epoch},
+	} {
+		if _, err := n.b.meta.Propose(t.Context(), cmd); err != nil {
+			t.Fatal(err)
+		}
+	}
+	n.reassign(t, "t", 0, nil, kerr.InvalidReplicaAssignment.Code)
+	n.reassign(t, "t", 0, []int32{stranger}, kerr.InvalidReplicaAssignment.Code)
+	n.reassign(t, "t", 0, []int32{1, stranger}, 0)
+}
+
 // TestAddedPartitionsHaveAsManyReplicas checks that new partitions get the topic's replication factor.
 func TestAddedPartitionsHaveAsManyReplicas(t *testing.T) {
 	t.Parallel()

@@ -21,6 +21,7 @@ func (b *Broker) answerNodes() {
 	}
 	b.cluster.Register(cluster.MethodLogEnd, onceOpen(func() cluster.Handler { return b.host.LogEnd }))
 	b.cluster.Register(cluster.MethodLogExtents, onceOpen(func() cluster.Handler { return b.host.LogExtents }))
+	b.cluster.Register(cluster.MethodSpace, onceOpen(func() cluster.Handler { return b.host.Space }))
 	b.cluster.Register(cluster.MethodBatches, onceOpen(func() cluster.Handler { return b.host.Batches }))
 	b.cluster.Register(cluster.MethodEnrol, onceOpen(func() cluster.Handler { return b.txns.ServeEnrol }))
 	b.cluster.Register(cluster.MethodMarkers, onceOpen(func() cluster.Handler { return b.txns.ServeMarkers }))

@@ -14,9 +14,6 @@ import (
 const (
 	maxElections = 50 // leaders moved per round; each move makes clients refresh their metadata
 	maxMoves     = 8  // coordinator shards with groups moved per round; each move makes clients find the new coordinator
-	// maxDraining is how many partitions are reassigned from draining brokers at a time. A higher limit would finish
-	// sooner but leave less bandwidth for other traffic.
-	maxDraining = 5
 )
 
 // move is a command, and the thing that it moves.
@@ -36,7 +33,7 @@ func (t *term) balance(im *raftmeta.Image) {
 	if t.over() {
 		return
 	}
-	moves := slices.Concat(drain(im), evenShards(im))
+	moves := evenShards(im)
 	if !t.c.n.o.KeepLeaders {
 		moves = append(moves, preferredLeaders(im)...)
 	}
@@ -150,63 +147,4 @@ func overloaded(im *raftmeta.Image, owned map[int32][]int32, least int) (from in
 		}
 	}
 	return from, found
-}
-
-// drain moves replicas off draining brokers.
-func drain(im *raftmeta.Image) []move {
-	draining := map[int32]bool{}
-	for b := range im.Brokers() {
-		if b.Draining {
-			draining[b.ID] = true
-		}
-	}
-	if len(draining) == 0 {
-		return nil
-	}
-	onTheWay := 0
-	for t := range im.AllTopics() {
-		for i := range t.Partitions {
-			p := &t.Partitions[i]
-			if slices.ContainsFunc(p.Removing, func(id int32) bool { return draining[id] }) {
-				onTheWay++
-			}
-		}
-	}
-	var moves []move
-	placer := placement.ForImage(im)
-	for t := range im.AllTopics() {
-		for i := range t.Partitions {
-			if onTheWay >= maxDraining {
-				return moves
-			}
-			target, ok := drained(placer, &t.Partitions[i], draining)
-			if !ok {
-				continue
-			}
-			onTheWay++
-			moves = append(moves, move{
-				partitionKey{t.ID, int32(i)},
-				&raftmeta.Reassign{TopicID: t.ID, Partition: int32(i), Replicas: target},
-			})
-		}
-	}
-	return moves
-}
-
-// drained returns a partition's new replicas. It replaces one draining broker at a time, and puts the replacement last
-// so that an existing replica becomes the leader. If there is no replacement, the draining broker moves to the end, and
-// so stops leading.
-func drained(placer *placement.Placer, p *raftmeta.Partition, draining map[int32]bool) ([]int32, bool) {
-	at := slices.IndexFunc(p.Replicas, func(id int32) bool { return draining[id] })
-	if at < 0 || p.Reassigning() || p.Leader == raftmeta.NoLeader {
-		return nil, false
-	}
-	leaving := p.Replicas[at]
-	rest := slices.Delete(slices.Clone(p.Replicas), at, at+1)
-	heir, ok := placer.Replace(p.Replicas, leaving)
-	if ok {
-		return append(rest, heir), true
-	}
-	staysFirst := at == 0 && len(rest) > 0 && !draining[rest[0]]
-	return append(rest, leaving), staysFirst
 }

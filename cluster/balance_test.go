@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/chronik-stream/chronik/internal/placement"
 	"github.com/chronik-stream/chronik/internal/uuid"
 	"github.com/chronik-stream/chronik/raftmeta"
 )
@@ -154,14 +155,14 @@ func TestDrainingBrokerIsReplaced(t *testing.T) {
 	x := newTable(t)
 	x.active(1, 2, 3)
 	topic := x.topic("a", []int32{1, 2}, []int32{2, 3}, []int32{2, 1})
-	if list := drain(x.image()); len(list) != 0 {
+	if list := drain(x.image(), nil); len(list) != 0 {
 		t.Errorf("nobody drains: %d moves", len(list))
 	}
 	x.do(&raftmeta.SetDraining{ID: 1, Draining: true})
-	if got := x.moves(drain(x.image())); got != "reassign 0 [2 3], reassign 2 [2 3]" {
+	if got := x.moves(drain(x.image(), nil)); got != "reassign 0 [2 3], reassign 2 [2 3]" {
 		t.Errorf("moves %s", got)
 	}
-	if got := x.moves(drain(x.image())); got != "" {
+	if got := x.moves(drain(x.image(), nil)); got != "" {
 		t.Errorf("while they move: %s", got)
 	}
 	if got := x.moves(preferredLeaders(x.image())); got != "elect 0" {
@@ -181,14 +182,14 @@ func TestDrainingBrokerWithoutAnHeirGoesToTheEnd(t *testing.T) {
 	x.active(1, 2)
 	topic := x.topic("a", []int32{1, 2}, []int32{2, 1}, []int32{1})
 	x.do(&raftmeta.SetDraining{ID: 1, Draining: true})
-	if got := x.moves(drain(x.image())); got != "reassign 0 [2 1], reassign 2 [2]" {
+	if got := x.moves(drain(x.image(), nil)); got != "reassign 0 [2 1], reassign 2 [2]" {
 		t.Errorf("moves %s", got)
 	}
 	x.moves(preferredLeaders(x.image()))
 	if p := x.partition(topic, 0); p.Leader != 2 {
 		t.Errorf("partition %+v", p)
 	}
-	if got := x.moves(drain(x.image())); got != "" {
+	if got := x.moves(drain(x.image(), nil)); got != "" {
 		t.Errorf("again: %s", got)
 	}
 }
@@ -198,12 +199,12 @@ func TestDrainingIsBounded(t *testing.T) {
 	x.active(1, 2, 3)
 	x.topic("a", slices.Repeat([][]int32{{1, 2}}, 3*maxDraining)...)
 	x.do(&raftmeta.SetDraining{ID: 1, Draining: true})
-	list := drain(x.image())
+	list := drain(x.image(), nil)
 	if len(list) != maxDraining {
 		t.Errorf("%d at a time", len(list))
 	}
 	x.moves(list[:2])
-	if list := drain(x.image()); len(list) != maxDraining-2 {
+	if list := drain(x.image(), nil); len(list) != maxDraining-2 {
 		t.Errorf("%d more with 2 on their way", len(list))
 	}
 }
@@ -219,8 +220,69 @@ func TestHeirIsInARackOfItsOwn(t *testing.T) {
 	x.topic("busy", []int32{4}, []int32{4}, []int32{4})
 	x.topic("t", []int32{1, 2})
 	x.do(&raftmeta.SetDraining{ID: 1, Draining: true})
-	if got := x.moves(drain(x.image())); got != "reassign 0 [2 4]" {
+	if got := x.moves(drain(x.image(), nil)); got != "reassign 0 [2 4]" {
 		t.Errorf("moves %s", got)
+	}
+}
+
+func TestDrainGoesWhereReplicasFit(t *testing.T) {
+	x := newTable(t)
+	x.active(1, 2, 3)
+	x.topic("busy", []int32{3}, []int32{3}, []int32{3})
+	topic := x.topic("a", []int32{1}, []int32{1})
+	x.do(&raftmeta.SetDraining{ID: 1, Draining: true})
+	round := func(free2, free3 int64) string {
+		return x.moves(drain(x.image(), map[int32]Space{
+			1: {Total: 1000, Replicas: []ReplicaSize{{topic, 0, 300}, {topic, 1, 300}}},
+			2: {Free: free2, Total: 1000}, 3: {Free: free3, Total: 1000},
+		}))
+	}
+	for _, step := range []struct {
+		free2, free3 int64
+		want         string
+	}{
+		{600, 900, "reassign 0 [2], reassign 1 [3]"}, // only one fits on the less loaded broker
+		{600, 900, ""},
+		{300, 600, ""}, // the other broker's room is taken
+		{300, 900, "reassign 0 [3]"},
+	} {
+		if got := round(step.free2, step.free3); got != step.want {
+			t.Errorf("%+v: moves %q", step, got)
+		}
+	}
+}
+
+func TestDrainRedirectsMovesToTheBroker(t *testing.T) {
+	x := newTable(t)
+	x.active(1, 2, 3, 4)
+	topic := x.topic("a", []int32{1, 2}, []int32{1, 2})
+	x.do(&raftmeta.Reassign{TopicID: topic, Partition: 0, Replicas: []int32{2, 4}})
+	x.do(&raftmeta.Reassign{TopicID: topic, Partition: 1, Replicas: []int32{1, 2, 4}})
+	x.do(&raftmeta.SetDraining{ID: 4, Draining: true})
+	if got := x.moves(drain(x.image(), nil)); got != "reassign 0 [2 1], reassign 1 [1 2 3]" {
+		t.Errorf("moves %s", got)
+	}
+	if replicas, _ := x.image().Assigned(4); replicas > 0 {
+		t.Errorf("%d replicas stay", replicas)
+	}
+}
+
+func TestFullControllerHasASuccessor(t *testing.T) {
+	x := newTable(t)
+	x.active(1, 2, 3, 4, 5)
+	var members []raftmeta.Member
+	healthy := map[string]bool{}
+	for id := int32(1); id <= 5; id++ {
+		m := raftmeta.Member{Server: raftmeta.Server{ID: ServerID(id, newID(t))}, Voter: id != 3}
+		members, healthy[m.ID] = append(members, m), id != 4
+	}
+	if to := successor(x.image(), 1, members, healthy); to != nil {
+		t.Errorf("a controller with room hands over to %v", to)
+	}
+	x.do(placement.AnnounceDisk(1, true))
+	x.do(placement.AnnounceDisk(2, true))
+	if to := successor(x.image(), 1, members, healthy); to == nil || brokerOf(to.ID) != 5 {
+		t.Errorf("it hands over to %v", to)
 	}
 }
 

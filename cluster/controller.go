@@ -94,6 +94,7 @@ func (c *controller) lead(ctx context.Context, meta *raftmeta.Node, number uint6
 	t.running.Go(func() { t.keepMembers(t.ctx) })
 	t.running.Go(func() { t.recoverPartitions(t.ctx) })
 	t.running.Go(func() { t.compareLogs(t.ctx) })
+	t.running.Go(func() { t.keepDraining(t.ctx) })
 	t.run()
 	c.n.log.Info("this node is not the controller any more", "term", number)
 }

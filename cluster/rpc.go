@@ -50,6 +50,7 @@ const (
 	MethodBatches    Method = 73 // committed batches, to repair a corrupt segment; see package hosting
 	MethodMirror     Method = 74 // the state of mirrored partitions, or a group's offsets to commit; see package mirror
 	MethodReport     Method = 75 // what a node finds wrong with itself; see package status
+	MethodSpace      Method = 76 // the free space and the sizes of replicas, for a drain; see Space
 )
 
 func (m Method) String() string {

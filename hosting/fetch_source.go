@@ -241,7 +241,13 @@ func (s *leaderSource) unpack(answer *kmsg.FetchResponse, wants []partition.Want
 			if !ok {
 				continue
 			}
-			list, s.answered = append(list, got(at, &wants[at], p)), append(s.answered, at)
+			g := got(at, &wants[at], p)
+			if s.behind && g.Err == nil {
+				if err := s.admitCopy(keyOf(wants[at].Replica), p); err != nil {
+					g = partition.Got{Index: at, Err: err}
+				}
+			}
+			list, s.answered = append(list, g), append(s.answered, at)
 			if p.ErrorCode != 0 || p.DivergingEpoch.EndOffset >= 0 {
 				s.told[Key{uuid.ID(t.TopicID), p.Partition}] = sayAgain
 			}

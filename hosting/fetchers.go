@@ -8,6 +8,7 @@ import (
 	"github.com/chronik-stream/chronik/cluster"
 	"github.com/chronik-stream/chronik/internal/limits/rate"
 	"github.com/chronik-stream/chronik/partition"
+	"github.com/chronik-stream/chronik/partition/log"
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
@@ -20,6 +21,7 @@ import (
 type fetchers struct {
 	self
 	replicas *replicaSet
+	logs     *log.Dir
 	link     func(address string) *cluster.Link // to the peer port of another broker
 	life     context.Context                    // ends all streams
 	copying  rate.Bucket                        // rate limit for throttled replicas

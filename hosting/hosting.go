@@ -109,6 +109,7 @@ func New(life context.Context, o Options) *Host {
 		fetchers: newFetchers(life, self, replicas, o.Link), isr: newISRKeeper(self, replicas),
 	}
 	h.isr.sharesStore = o.SharesStore
+	h.fetchers.logs = o.Logs
 	h.reconciler = &reconciler{
 		self: self, logs: o.Logs, replicas: replicas, losses: o.Losses, fetchers: h.fetchers, isr: h.isr,
 		call: o.Call, deadlines: o.Deadlines, tasks: o.Tasks, sub: o.Meta.Subscribe(), current: make(chan struct{}),

@@ -31,6 +31,8 @@ type Partition struct {
 
 	repairFailed time.Time // owned by watchDamage
 
+	lacksRoom atomic.Bool // see admitCopy
+
 	notLeadingAt atomic.Pointer[time.Time] // when this node last resigned, or a producer last waited in vain for it to lead
 }
 

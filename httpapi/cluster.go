@@ -87,6 +87,10 @@ type Broker struct {
 	Needed       string `json:"needed"`       // why it must not stop now; empty if it may
 	// Outage is what fails while the broker is down, even if all others are up and in sync. It is empty if nothing does.
 	Outage string `json:"outage,omitempty"`
+	// OutageEnds means that reassignments in progress will leave the broker without an Outage.
+	OutageEnds bool `json:"outage_ends,omitempty"`
+	// DrainBlocked is why the broker's drain cannot finish, and what to do. It is empty if the drain goes on.
+	DrainBlocked string `json:"drain_blocked,omitempty"`
 	// Immovable counts the replicas that a drain leaves on the broker, because every broker that is not draining has one.
 	Immovable int `json:"immovable"`
 

@@ -462,6 +462,9 @@ func (op *fetchOp) answer(found []fetchedPartition) {
 			out = op.outcome(f)
 			op.plan.skip(f.want, out)
 		}
+		if op.follower != nil && f.err == nil && f.want.Offset < f.result.Offsets.HighWatermark {
+			out.logBytes = f.host.Replica.Log().Size()
+		}
 		enc.add(f.want.topic, out)
 	}
 	op.idle(found)

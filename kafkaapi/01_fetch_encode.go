@@ -22,6 +22,7 @@ type fetchOutcome struct {
 	diverging *core.EpochEnd
 	purge     core.Purge          // for followers
 	producers []byte              // for followers
+	logBytes  int64               // for followers that are behind
 	leader    *raftmeta.Partition // the current leader, if the client must be redirected (KIP-951)
 	endpoint  *raftmeta.Broker    // that leader's address
 	preferred int32               // the broker to read from, -1 for this one
@@ -170,7 +171,7 @@ func (e *fetchEncoder) partition(o *fetchOutcome) {
 }
 
 // appendTags writes a partition's tagged fields: the diverging epoch (tag 0), the current leader (tag 1), and for
-// followers the purged offset and the producer state.
+// followers the purged offset, the producer state and the size of the log.
 func (o *fetchOutcome) appendTags(b []byte) []byte {
 	tags := 0
 	if o.diverging != nil {
@@ -183,6 +184,9 @@ func (o *fetchOutcome) appendTags(b []byte) []byte {
 		tags++
 	}
 	if o.producers != nil {
+		tags++
+	}
+	if o.logBytes > 0 {
 		tags++
 	}
 	b = binary.AppendUvarint(b, uint64(tags))
@@ -200,6 +204,9 @@ func (o *fetchOutcome) appendTags(b []byte) []byte {
 	}
 	if o.producers != nil {
 		b = hosting.AppendProducersTag(b, o.producers)
+	}
+	if o.logBytes > 0 {
+		b = hosting.AppendSizeTag(b, o.logBytes)
 	}
 	return b
 }

@@ -58,11 +58,26 @@ func (a *API) reassign(ctx context.Context, who caller, name string, rp kmsg.Alt
 			return err
 		}
 	}
+	if err := checkLastCopy(img, &topic.Partitions[rp.Partition], rp.Replicas); err != nil {
+		return err
+	}
 	result, err := a.meta.Propose(ctx, &raftmeta.Reassign{TopicID: topic.ID, Partition: rp.Partition, Replicas: rp.Replicas})
 	if err != nil {
 		return err
 	}
 	a.logger.Info("partition reassigned", "topic", name, "partition", rp.Partition, "to", rp.Replicas, "adding", result.Partition.Adding, "removing", result.Partition.Removing)
+	return nil
+}
+
+// checkLastCopy refuses to drop a new replica while the old ones are offline, because they may never return. Kafka too refuses
+// such a cancellation.
+func checkLastCopy(img *raftmeta.Image, p *raftmeta.Partition, target []int32) error {
+	for _, id := range p.Adding {
+		if b, ok := img.Broker(id); ok && b.State != raftmeta.Fenced && p.Leader == raftmeta.NoLeader && !slices.Contains(target, id) {
+			return refuse(kerr.InvalidReplicaAssignment, fmt.Sprintf("the partition has no leader, so what broker %d has copied may be all that is left of it; "+
+				"start one of its old replicas, or continue from that copy with `chronik cluster elect --unclean`", id))
+		}
+	}
 	return nil
 }
 

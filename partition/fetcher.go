@@ -38,6 +38,7 @@ type Got struct {
 const (
 	retryPartition = 100 * time.Millisecond // after an error of one partition
 	retryEpoch     = 10 * time.Millisecond  // after an error that only means that one side's metadata is behind
+	retryFullDisk  = time.Second            // after an error that lasts, and costs the leader a whole response each time
 	reportAfter    = 2 * time.Second        // an error that lasts this long is logged
 	retrySource    = 50 * time.Millisecond  // after a fetch that failed as a whole
 	gatherChanges  = 2 * time.Millisecond   // how long new assignments are collected before the current fetch is interrupted
@@ -280,6 +281,9 @@ func (f *Fetcher) note(r *Replica, err error) {
 	lasts := now.Sub(state.since) >= reportAfter
 	if !lasts && (errors.Is(err, ErrNotLeader) || errors.Is(err, ErrFencedEpoch) || errors.Is(err, ErrUnknownEpoch)) {
 		state.retryAt = now.Add(retryEpoch)
+	}
+	if lasts && errors.Is(err, log.ErrDiskFull) {
+		state.retryAt = now.Add(retryFullDisk)
 	}
 	if text := err.Error(); lasts && text != state.failing {
 		state.failing = text

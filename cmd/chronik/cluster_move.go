@@ -116,6 +116,9 @@ func (c *clusterDrainCmd) look(ctx context.Context, client *kgo.Client) (left st
 	moves = slices.DeleteFunc(moves, func(m partitionMove) bool { return !slices.Contains(m.Removing, c.ID) })
 	left = fmt.Sprintf("broker %d: %d leaders, %d coordinators, %d replicas left%s",
 		c.ID, b.Leaders, b.Coordinators, b.Replicas, copyProgress(ctx, client, moves))
+	if b.DrainBlocked != "" {
+		left += "; waiting: " + b.DrainBlocked
+	}
 	return left, staying, b.Draining && b.Leaders+b.Coordinators+len(moves) == 0 && b.Replicas <= staying, nil
 }
 

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-stream/chronik/internal/config"
+	"github.com/chronik-stream/chronik/internal/limits/budget"
 )
 
 // partitionMove is a reassignment in progress.
@@ -25,6 +26,8 @@ type partitionMove struct {
 	// The bytes that the new replicas have, and those that they need. Both are 0 until measureMoves finds the sizes.
 	CopiedBytes int64 `json:"copied_bytes"`
 	TotalBytes  int64 `json:"total_bytes"`
+
+	Waiting string `json:"waiting,omitempty"` // why it is not being copied
 }
 
 // listMoves lists the reassignments of some partitions, or of all if set is nil. kadm sends no request in that case.
@@ -69,8 +72,26 @@ func measureMoves(ctx context.Context, client *kgo.Client, moves []partitionMove
 				m.CopiedBytes += replica.Size
 			}
 		}
+		for _, id := range m.Adding {
+			replica, _ := dirs[id].LookupPartition(m.Topic, m.Partition)
+			if room, disk := roomIn(dirs[id]); len(dirs) > 0 && dirs[id] == nil {
+				m.Waiting = fmt.Sprintf("broker %d does not respond", id)
+			} else if rest := largest - replica.Size; disk > 0 && rest > max(room, 0) {
+				m.Waiting = fmt.Sprintf("broker %d lacks room", id)
+			}
+		}
 		m.TotalBytes = largest * int64(len(m.Adding))
 	}
+}
+
+// roomIn returns the bytes that a broker has for new replicas, and those of its disk. disk is 0 if the broker has not said.
+func roomIn(dirs kadm.DescribedLogDirs) (room, disk int64) {
+	for _, d := range dirs {
+		if d.TotalBytes > 0 {
+			return budget.RoomForCopies(d.UsableBytes, d.TotalBytes), d.TotalBytes
+		}
+	}
+	return 0, 0
 }
 
 // copyProgress returns the end of a progress line, or "" if nothing is being copied.
@@ -80,11 +101,14 @@ func copyProgress(ctx context.Context, client *kgo.Client, moves []partitionMove
 	for _, m := range moves {
 		all.CopiedBytes += m.CopiedBytes
 		all.TotalBytes += m.TotalBytes
+		if all.Waiting == "" && m.Waiting != "" {
+			all.Waiting = fmt.Sprintf("; %s:%d waits, because %s", m.Topic, m.Partition, m.Waiting)
+		}
 	}
 	if all.TotalBytes == 0 {
-		return ""
+		return all.Waiting
 	}
-	return fmt.Sprintf("; copying %s, %s done", counted(len(moves), "partition"), all.percent())
+	return fmt.Sprintf("; copying %s, %s done%s", counted(len(moves), "partition"), all.percent(), all.Waiting)
 }
 
 func (m partitionMove) percent() string {
@@ -103,9 +127,14 @@ func warnOfDrains(ctx context.Context, a *app, adm *kadm.Client, moves []partiti
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
 	for _, id := range slices.Compact(slices.Sorted(slices.Values(leaving))) {
-		configs, _ := brokerConfigs(ctx, adm, id) // a broker that is down does not say
-		if slices.ContainsFunc(configs, func(c kadm.Config) bool { return c.Key == config.Draining && c.MaybeValue() == "true" }) {
+		if isDraining(ctx, adm, id) {
 			a.note("warning", fmt.Sprintf("broker %d is draining, so its moves will start again; run `chronik cluster drain %[1]d --undo` first", id))
 		}
 	}
+}
+
+// isDraining is false for a broker that does not say.
+func isDraining(ctx context.Context, adm *kadm.Client, broker int32) bool {
+	configs, _ := brokerConfigs(ctx, adm, broker)
+	return slices.ContainsFunc(configs, func(c kadm.Config) bool { return c.Key == config.Draining && c.MaybeValue() == "true" })
 }

@@ -182,7 +182,11 @@ func (c *clusterReassignCmd) list(ctx context.Context, a *app, client *kgo.Clien
 	}
 	t := newTable("TOPIC", "PARTITION", "REPLICAS", "ADDING", "REMOVING", "COPIED")
 	for _, m := range moves {
-		t.add(m.Topic, m.Partition, ids(m.Replicas), ids(m.Adding), ids(m.Removing), m.percent())
+		copied := m.percent()
+		if m.Waiting != "" {
+			copied += " (" + m.Waiting + ")"
+		}
+		t.add(m.Topic, m.Partition, ids(m.Replicas), ids(m.Adding), ids(m.Removing), copied)
 	}
 	return a.printTable(t)
 }

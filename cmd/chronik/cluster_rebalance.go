@@ -4,8 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os/signal"
 	"slices"
 	"strconv"
+	"strings"
+	"syscall"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -39,13 +42,21 @@ func (c *clusterRebalanceCmd) Run(a *app) error {
 	case c.Tenant != "":
 		return wrongUse("a rebalance covers all tenants: leave out --tenant")
 	}
-	plan, err := c.plan(a.ctx)
+	plan, moving, err := c.plan(a.ctx)
 	if err != nil {
 		return err
 	}
-	if !c.DryRun && len(plan.Moves) > 0 {
+	if moving > 0 {
+		a.note("note", "reassignments in progress, which the plan counts as complete: "+strconv.Itoa(moving))
+	}
+	if !c.DryRun && len(plan.Moves)+moving > 0 {
 		err = c.onCluster(a, func(ctx context.Context, client *kgo.Client) error {
-			return c.throttled(ctx, kadm.NewClient(client), rate, func() error { return c.move(a, client, plan.Moves) })
+			if !signal.Ignored(syscall.SIGHUP) { // a closed terminal must not leave the throttle set
+				var stop func()
+				ctx, stop = signal.NotifyContext(ctx, syscall.SIGHUP)
+				defer stop()
+			}
+			return c.throttled(ctx, client, rate, func() error { return c.move(ctx, a, client, plan.Moves) })
 		})
 		if err == nil {
 			err = c.checkDone(a.ctx, plan)
@@ -74,26 +85,28 @@ func (c *clusterRebalanceCmd) checkDone(ctx context.Context, finished placement.
 	return nil
 }
 
-func (c *clusterRebalanceCmd) plan(ctx context.Context) (plan placement.Plan, _ error) {
+// plan also returns the number of reassignments in progress.
+func (c *clusterRebalanceCmd) plan(ctx context.Context) (plan placement.Plan, moving int, _ error) {
 	state, err := c.cluster(ctx, c.Timeout)
 	if err != nil {
-		return plan, err
+		return plan, 0, err
 	}
 	for _, b := range state.Brokers {
 		if b.State != "active" || b.Draining && b.Replicas > 0 {
-			return plan, fmt.Errorf("broker %d is down or still draining: start it, or finish with `chronik cluster drain %[1]d --wait` and remove it", b.ID)
+			return plan, 0, fmt.Errorf("broker %d is down or still draining: start it, or finish with `chronik cluster drain %[1]d --wait` and remove it", b.ID)
 		}
 	}
 	err = c.get(ctx, c.Timeout, "/v1/cluster/rebalance", &plan)
-	return plan, err
+	return plan, state.Counts.Reassignments, err
 }
 
 // throttled calls do with the cluster's throttle at rate, unless that is 0. It restores the earlier value also after
 // an interrupt, because the throttle slows replicas that recover from a failure too.
-func (c *clusterRebalanceCmd) throttled(ctx context.Context, adm *kadm.Client, rate int64, do func() error) error {
+func (c *clusterRebalanceCmd) throttled(ctx context.Context, client *kgo.Client, rate int64, do func() error) error {
 	if rate == 0 {
 		return do()
 	}
+	adm := kadm.NewClient(client)
 	alter := func(change kadm.AlterConfig) error {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), c.Timeout)
 		defer cancel()
@@ -101,6 +114,9 @@ func (c *clusterRebalanceCmd) throttled(ctx context.Context, adm *kadm.Client, r
 	}
 	bounded, cancel := context.WithTimeout(ctx, c.Timeout)
 	defer cancel()
+	if err := checkNoOtherThrottle(bounded, client); err != nil {
+		return err
+	}
 	configs, err := brokerConfigs(bounded, adm)
 	if err != nil {
 		return err
@@ -121,10 +137,45 @@ func (c *clusterRebalanceCmd) throttled(ctx context.Context, adm *kadm.Client, r
 	return failed
 }
 
-// move keeps up to c.Parallel reassignments in progress until all are done.
-func (c *clusterRebalanceCmd) move(a *app, client *kgo.Client, moves []placement.Move) error {
+// checkNoOtherThrottle fails if the cluster's throttle would have no effect. A broker's own rate overrides it, and one topic
+// with a list of throttled replicas exempts all others.
+func checkNoOtherThrottle(ctx context.Context, client *kgo.Client) error {
+	meta, err := metadata(ctx, client, true)
+	if err != nil {
+		return err
+	}
+	req := kmsg.NewPtrDescribeConfigsRequest()
+	add := func(kind kmsg.ConfigResourceType, name, key string) {
+		req.Resources = append(req.Resources, kmsg.DescribeConfigsRequestResource{ResourceType: kind, ResourceName: name, ConfigNames: []string{key}})
+	}
+	for _, b := range meta.Brokers {
+		add(kmsg.ConfigResourceTypeBroker, fmt.Sprint(b.NodeID), throttleConfig)
+	}
+	for _, t := range meta.Topics {
+		add(kmsg.ConfigResourceTypeTopic, said(t.Topic), "follower.replication.throttled.replicas")
+	}
+	resp, err := req.RequestWith(ctx, client)
+	if err != nil {
+		return err
+	}
+	for _, r := range resp.Resources {
+		for _, c := range r.Configs {
+			if said(c.Value) != "" && (c.Source == kmsg.ConfigSourceDynamicBrokerConfig || c.Source == kmsg.ConfigSourceDynamicTopicConfig) {
+				return fmt.Errorf("--throttle would have no effect, because %s %s has its own %s\nDelete that config, for example with `kafka-reassign-partitions.sh --verify`",
+					strings.ToLower(r.ResourceType.String()), r.ResourceName, c.Name)
+			}
+		}
+	}
+	return nil
+}
+
+// move keeps up to c.Parallel reassignments in progress until all are done, or open ends.
+func (c *clusterRebalanceCmd) move(open context.Context, a *app, client *kgo.Client, moves []placement.Move) error {
 	waiting, wait := moves, waitFlags{WaitTimeout: c.WaitTimeout}
 	err := wait.until(a, func(ctx context.Context) (string, bool, error) {
+		if err := context.Cause(open); err != nil {
+			return "", false, err
+		}
 		state, err := c.cluster(ctx, c.Timeout)
 		if err != nil {
 			return "", false, err

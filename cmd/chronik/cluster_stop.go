@@ -12,6 +12,8 @@ type clusterMayStopCmd struct {
 	waitFlags
 	ID           int32 `arg:"" help:"Id of the broker."`
 	AcceptOutage bool  `help:"Accept an outage that waiting cannot prevent, such as that of a topic with one replica." env:"-"`
+
+	accepted string // the outage
 }
 
 func (c *clusterMayStopCmd) Run(a *app) error {
@@ -29,6 +31,7 @@ func (c *clusterMayStopCmd) Run(a *app) error {
 	if err != nil {
 		return err
 	}
+	a.note("warning", c.accepted)
 	if a.json {
 		return a.printJSON(map[string]int32{"may_stop": c.ID})
 	}
@@ -47,9 +50,12 @@ func (c *clusterMayStopCmd) needed(ctx context.Context) (string, error) {
 		return "", fmt.Errorf("there is no broker %d: `chronik cluster brokers` lists them", c.ID)
 	case b.Needed == nil:
 		return "", fmt.Errorf("%s runs an older release, which lacks this check: use another node, or use `chronik status --check`", c.HTTP)
-	case b.Outage != "" && !c.AcceptOutage && b.State == "active":
-		return "", fmt.Errorf("broker %d cannot stop without an outage: %s\nAdd replicas or nodes, or pass --accept-outage", c.ID, b.Outage)
-	default:
+	case b.Outage == "" || b.State != "active" || c.AcceptOutage:
+		c.accepted = b.Outage
 		return *b.Needed, nil
+	case b.OutageEnds:
+		return "until its reassignments finish, " + b.Outage, nil
+	default:
+		return "", fmt.Errorf("broker %d cannot stop without an outage: %s\nAdd replicas or nodes, or pass --accept-outage", c.ID, b.Outage)
 	}
 }

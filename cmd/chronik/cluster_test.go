@@ -61,6 +61,7 @@ func TestTheToolOperatesACluster(t *testing.T) {
 		t.Errorf("brokers while one drains: %q", got)
 	}
 	refused("2 leaders", "cluster", "drain", "1", "--wait", "--wait-timeout", "1ms")
+	refused("there is no other broker", "cluster", "drain", "1", "--wait", "--wait-timeout", "1ms")
 	ok(t, "", with("cluster", "drain", "1", "--undo")...)
 	refused("not registered", "cluster", "drain", "9")
 }

@@ -142,6 +142,8 @@ type brokerState struct {
 	Coordinators int     `json:"coordinators"`
 	Needed       *string `json:"needed,omitempty"` // nil from a node of an older release
 	Outage       string  `json:"outage,omitempty"`
+	OutageEnds   bool    `json:"outage_ends,omitempty"`
+	DrainBlocked string  `json:"drain_blocked,omitempty"`
 	Immovable    *int    `json:"immovable,omitempty"` // nil from a node of release 0.4 or earlier
 }
 

@@ -184,6 +184,7 @@ var configUnits = []struct {
 	{".hours", time.Hour},
 	{".bytes", 0},
 	{".bytes.per.second", 0},
+	{".throttled.rate", 0},
 }
 
 // configNumber converts a duration or size such as 7d or 1GB to the number that the Kafka config takes. Any other text,

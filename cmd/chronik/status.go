@@ -95,7 +95,7 @@ func (s *clusterState) problems() []httpapi.Problem {
 	for _, b := range s.Brokers {
 		cluster.Brokers = append(cluster.Brokers, httpapi.Broker{ID: b.ID, State: b.State, Rack: b.Rack})
 	}
-	return health.Assess(&cluster, health.Nodes{Older: []int32{s.Node}})
+	return health.Assess(&cluster, health.Setup{}, health.Nodes{Older: []int32{s.Node}})
 }
 
 func summaries(problems []httpapi.Problem, severity string) []string {

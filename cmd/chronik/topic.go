@@ -8,6 +8,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -99,9 +100,22 @@ func (c *topicListCmd) Run(a *app) error {
 			Partitions        int    `json:"partitions"`
 			ReplicationFactor int    `json:"replication_factor"`
 		}
+		behind := kadm.TopicsSet{}
+		topics.EachPartition(func(p kadm.PartitionDetail) {
+			if len(p.ISR) < len(p.Replicas) {
+				behind.Add(p.Topic, p.Partition)
+			}
+		})
+		ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
+		defer cancel()
+		moves, _ := adm.ListPartitionReassignments(ctx, behind) // it needs a controller, and a permission
 		lines := []line{}
 		for _, t := range topics.Sorted() {
-			lines = append(lines, line{t.Topic, len(t.Partitions), t.Partitions.NumReplicas()})
+			factor := t.Partitions.NumReplicas()
+			for number, p := range t.Partitions { // a new replica counts once it has been copied
+				factor = min(factor, len(p.Replicas)-len(moves[t.Topic][number].AddingReplicas))
+			}
+			lines = append(lines, line{t.Topic, len(t.Partitions), factor})
 		}
 		if a.json {
 			return a.printJSON(lines)

@@ -32,15 +32,19 @@ func (f *clientFlags) setReplicationFactor(ctx context.Context, a *app, adm *kad
 		removing := moving[name][p.Partition].RemovingReplicas
 		partitions[i].Replicas = slices.DeleteFunc(slices.Clone(p.Replicas), func(id int32) bool { return slices.Contains(removing, id) })
 	}
-	req := kadm.AlterPartitionAssignmentsReq{}
-	for number, replicas := range planReplicas(partitions, meta.Brokers, factor) {
-		req.Assign(name, number, replicas)
-	}
-	if len(req) == 0 || validateOnly {
-		return nil
-	}
+	dirs, _ := adm.DescribeAllLogDirs(ctx, meta.Topics.TopicsSet()) // without an answer, everything fits
+	sizes := map[int32]int64{}
+	dirs.Each(func(d kadm.DescribedLogDir) {
+		for number, replica := range d.Topics[name] {
+			sizes[number] = max(sizes[number], replica.Size)
+		}
+	})
 	return f.overall(ctx, a, adm, func(ctx context.Context, adm *kadm.Client) error {
-		responses, err := adm.AlterPartitionAssignments(ctx, fromOutside(f.Tenant, req))
+		plan, err := planReplicas(placerFor(ctx, adm, meta.Brokers), partitions, sizes, factor)
+		if err != nil || len(plan) == 0 || validateOnly {
+			return err
+		}
+		responses, err := adm.AlterPartitionAssignments(ctx, fromOutside(f.Tenant, kadm.AlterPartitionAssignmentsReq{name: plan}))
 		for _, r := range responses.Sorted() {
 			err = errors.Join(err, detailed(r.Err, r.ErrMessage))
 		}
@@ -51,20 +55,44 @@ func (f *clientFlags) setReplicationFactor(ctx context.Context, a *app, adm *kad
 	})
 }
 
-// planReplicas returns the new replicas of the partitions that have more or fewer than factor.
-func planReplicas(partitions []kadm.PartitionDetail, brokers kadm.BrokerDetails, factor int) map[int32][]int32 {
+// placerFor asks the brokers whether they are draining, and how much room they have.
+func placerFor(ctx context.Context, adm *kadm.Client, brokers kadm.BrokerDetails) *placement.Placer {
 	var sites []placement.Broker
 	for _, b := range brokers {
-		sites = append(sites, placement.Broker{ID: b.NodeID, Rack: said(b.Rack)})
+		sites = append(sites, placement.Broker{ID: b.NodeID, Rack: said(b.Rack), Draining: isDraining(ctx, adm, b.NodeID)})
 	}
-	placer, plan := placement.New(sites), map[int32][]int32{}
+	placer := placement.New(sites)
+	for _, b := range brokers {
+		dirs, _ := adm.DescribeBrokerLogDirs(ctx, b.NodeID, nil) // without an answer, everything fits
+		room, disk := roomIn(dirs)
+		placer.SetDisk(b.NodeID, room, disk)
+	}
+	return placer
+}
+
+// planReplicas returns the new replicas of the partitions that have more or fewer than factor. sizes has their bytes.
+func planReplicas(placer *placement.Placer, partitions []kadm.PartitionDetail, sizes map[int32]int64, factor int) (map[int32][]int32, error) {
+	plan := map[int32][]int32{}
 	for _, p := range partitions {
 		placer.Count([]placement.Partition{{Replicas: p.Replicas}})
 	}
 	for _, p := range partitions {
-		if len(p.Replicas) != factor {
-			plan[p.Partition] = placer.Resize(p.Replicas, factor, p.Leader, p.ISR)
+		if len(p.Replicas) == factor {
+			continue
 		}
+		replicas := placer.Resize(p.Replicas, min(factor, len(p.Replicas)), p.Leader, p.ISR)
+		for len(replicas) < factor {
+			id, fits, ok := placer.Add(replicas, sizes[p.Partition])
+			switch {
+			case !ok:
+				return nil, fmt.Errorf("replication factor %d: too few brokers are up and not draining", factor)
+			case !fits:
+				return nil, fmt.Errorf("replication factor %d: the new replicas do not fit; no broker has room for partition %d, which has %d MB. Free space, or add a node",
+					factor, p.Partition, sizes[p.Partition]/1e6)
+			}
+			replicas = append(replicas, id)
+		}
+		plan[p.Partition] = replicas
 	}
-	return plan
+	return plan, nil
 }

@@ -115,7 +115,7 @@ func (c *Console) topicLine(q *request, t *raftmeta.Topic, f survey.Figures, sta
 	can := func(o auth.Operation) bool { return q.can(o, auth.Topic, t.Name) }
 	isMirror := config.IsMirror(t.Config)
 	line := topicLine{
-		Name: t.Name, Partitions: len(t.Partitions), Replicas: t.ReplicationFactor(),
+		Name: t.Name, Partitions: len(t.Partitions), Replicas: len(t.Partitions[0].Replicas) - len(t.Partitions[0].Adding),
 		Searchable: config.Searchable(t.Config), IsMirror: isMirror, Mirror: status,
 		Can: topicPermissions{
 			Read: q.has(auth.Read, auth.Topic, t.Name), Write: can(auth.Write) && c.acceptsRecords() && !isMirror,

@@ -3,9 +3,7 @@ package status
 import (
 	"cmp"
 	"encoding/json"
-	"fmt"
 	"net"
-	"path"
 	"slices"
 	"strconv"
 	"sync"
@@ -21,7 +19,7 @@ import (
 func (s *Node) Cluster() httpapi.Cluster {
 	img := s.meta.Image()
 	votes := s.cluster.Votes()
-	v := clusterView{img: img, brokers: map[int32]*httpapi.Broker{}}
+	v := clusterView{img: img, brokers: map[int32]*httpapi.Broker{}, outages: map[int32]*outage{}}
 	v.out = httpapi.Cluster{
 		ClusterID: img.ClusterID().String(), Node: s.nodeID, Controller: s.cluster.Controller(), Topics: img.TopicCount(),
 		UnderReplicated: []httpapi.ClusterPartition{}, Offline: []httpapi.ClusterPartition{},
@@ -44,17 +42,16 @@ func (s *Node) Cluster() httpapi.Cluster {
 		if !broker.Draining {
 			v.takers = append(v.takers, broker.ID)
 		}
+		v.outages[broker.ID] = &outage{}
 		if len(votes.Up)+len(votes.Away) < 3 && len(votes.Up)+len(votes.Away)+len(votes.Waiting) > 1 && slices.Contains(votes.Up, broker.ID) {
-			v.brokers[broker.ID].Outage = "the metadata log has fewer than three voters, so the cluster would have no controller"
+			v.outages[broker.ID].add("", "the metadata log has fewer than three voters, so the cluster would have no controller", true)
 		}
 	}
 	for t := range img.AllTopics() {
 		for i := range t.Partitions {
 			v.add(t, int32(i))
 		}
-		if slices.ContainsFunc(t.Partitions, func(p raftmeta.Partition) bool { return len(p.Replicas) == 1 }) {
-			v.out.SingleReplicaTopics++
-		}
+		v.addSetup(t)
 		if t.Tenant == "" && config.IsMirror(t.Config) {
 			v.out.MirrorTopics++
 		}
@@ -68,7 +65,9 @@ func (s *Node) Cluster() httpapi.Cluster {
 	v.countShards()
 	v.out.Brokers = []httpapi.Broker{}
 	for broker := range img.Brokers() {
-		v.out.Brokers = append(v.out.Brokers, *v.brokers[broker.ID])
+		b, o := v.brokers[broker.ID], v.outages[broker.ID]
+		b.Outage, b.OutageEnds = o.String(), o.first != "" && !o.lasts
+		v.out.Brokers = append(v.out.Brokers, *b)
 	}
 	var asking sync.WaitGroup // all wait for other nodes
 	var nodes health.Nodes
@@ -86,7 +85,15 @@ func (s *Node) Cluster() httpapi.Cluster {
 	if len(v.out.Lag) > httpapi.MaxListed {
 		v.out.Lag, v.out.Truncated = v.out.Lag[:httpapi.MaxListed], true
 	}
-	v.out.Problems = health.Assess(&v.out, nodes)
+	if stale != "" { // no controller has fenced the nodes that are down
+		silent := func(id int32) bool { return slices.Contains(nodes.Silent, id) }
+		up := slices.DeleteFunc(slices.Clone(v.out.Votes.Up), silent)
+		away := slices.DeleteFunc(slices.Concat(votes.Up, votes.Away), func(id int32) bool { return slices.Contains(up, id) })
+		v.out.Votes.Up, v.out.Votes.Away = up, shown(away)
+		v.out.Votes.Safe = cluster.Votes{Up: up, Away: away, Wanted: votes.Wanted}.Safe()
+	}
+	v.setup.Throttle = img.Config(raftmeta.BrokerResource, "")["follower.replication.throttled.rate"]
+	v.out.Problems = health.Assess(&v.out, v.setup, nodes)
 	return v.out
 }
 
@@ -108,6 +115,8 @@ type clusterView struct {
 	img     *raftmeta.Image
 	brokers map[int32]*httpapi.Broker
 	takers  []int32 // the brokers that are not draining
+	outages map[int32]*outage
+	setup   health.Setup
 	out     httpapi.Cluster
 }
 
@@ -120,7 +129,7 @@ func (v *clusterView) add(t *raftmeta.Topic, number int32) {
 		b.Leaders++
 	}
 	minISR := v.img.MinInSyncOf(t, p)
-	movable := p.Reassigning() || slices.ContainsFunc(v.takers, func(id int32) bool { return !slices.Contains(p.Replicas, id) })
+	movable := p.Reassigning() || v.hasTaker(p, anyBroker)
 	for _, id := range p.Replicas {
 		b := v.brokers[id]
 		if b == nil {
@@ -130,8 +139,11 @@ func (v *clusterView) add(t *raftmeta.Topic, number int32) {
 		if !movable {
 			b.Immovable++
 		}
-		if b.Outage == "" && len(v.brokers) > 1 && !slices.Contains(p.Adding, id) {
-			b.Outage = outageOf(t, number, minISR)
+		if len(v.brokers) > 1 && !slices.Contains(p.Adding, id) {
+			v.addOutage(id, t, number)
+		}
+		if b.Draining && b.DrainBlocked == "" {
+			b.DrainBlocked = v.drainBlocked(id, t, number)
 		}
 	}
 	list := func(wanted bool, count *int, to *[]httpapi.ClusterPartition) {
@@ -153,18 +165,6 @@ func (v *clusterView) add(t *raftmeta.Topic, number int32) {
 	list(is.offline, &counts.Offline, &v.out.Offline)
 	list(is.underMinISR, &counts.UnderMinISR, &v.out.UnderMinISR)
 	list(p.Reassigning(), &counts.Reassignments, &v.out.Reassignments)
-}
-
-// outageOf says what a partition cannot do without one of its replicas, or "" if it can spare one.
-func outageOf(t *raftmeta.Topic, number int32, minISR int) string {
-	p := &t.Partitions[number]
-	switch factor := len(p.Replicas) - len(p.Adding); {
-	case factor == 1:
-		return fmt.Sprintf("%s:%d has no other replica, so it would be offline", path.Join(t.Tenant, t.Name), number)
-	case factor <= minISR:
-		return fmt.Sprintf("%s:%d has %d replicas and min.insync.replicas is %d, so it would reject acks=all", path.Join(t.Tenant, t.Name), number, factor, minISR)
-	}
-	return ""
 }
 
 // condition lists the ways in which a partition can be unhealthy.

@@ -78,7 +78,11 @@ func (in *inspector) addDisk(report health.Report) {
 	usage, err := in.logs.Usage()
 	in.mu.Lock()
 	defer in.mu.Unlock()
-	if left, soon := in.trend.FullIn(usage.Free, usage.Total); soon && err == nil {
+	switch left, soon := in.trend.FullIn(usage.Free, usage.Total); {
+	case !soon || err != nil:
+	case in.trend.HasSettled(usage.Free):
+		report[health.DiskFilled] = health.Finding{}
+	default:
 		report[health.DiskFillsUp] = health.Finding{Detail: fmt.Sprint("at this rate it is full in ", left.Round(time.Second))}
 	}
 }
@@ -103,7 +107,14 @@ func (s *Node) report() health.Report {
 		return report // all of its replicas count as damaged
 	}
 	for _, key := range s.host.Damaged() {
-		add(health.Damaged, key.Topic)
+		if _, err := s.host.Find(key); errors.Is(err, log.ErrDiskFull) {
+			add(health.NotCreated, key.Topic)
+		} else {
+			add(health.Damaged, key.Topic)
+		}
+	}
+	for _, key := range s.host.WaitingForRoom() {
+		add(health.NoRoom, key.Topic)
 	}
 	for _, hold := range s.txns.Holds() {
 		if hold.Hanging {

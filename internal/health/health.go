@@ -31,18 +31,23 @@ type Nodes struct {
 	Older   []int32 // run a release that makes no report
 }
 
+// Setup is what the metadata says, and a httpapi.Cluster does not. A node of release 0.4 reports none of it.
+type Setup struct {
+	SingleReplica []string // the topics that Cluster.SingleReplicaTopics counts
+	OneInSync     []string // topics with three or more replicas for which nobody has set min.insync.replicas
+	Throttle      string   // the cluster's follower.replication.throttled.rate, or ""
+}
+
 // Assess lists the problems of a cluster, errors first. The result is not nil.
-func Assess(c *httpapi.Cluster, nodes Nodes) []httpapi.Problem {
+func Assess(c *httpapi.Cluster, setup Setup, nodes Nodes) []httpapi.Problem {
 	l := list{}
 	l.addQuorum(c)
 	l.addBrokers(c, nodes)
 	l.addPartitions(c)
 	l.addStores(c)
 	l.addReports(nodes.Reports)
-	if c.SingleReplicaTopics > 0 && len(c.Brokers) > 1 {
-		l.add(Warning, "", "topics with a single replica: %d. They lose their records if one disk fails; add replicas with `chronik topic alter --replication-factor`",
-			c.SingleReplicaTopics)
-	}
+	l.addSetup(c, setup)
+	l.addMoves(c)
 	if c.DeadLettersOwed > 0 && !slices.ContainsFunc(l, func(p httpapi.Problem) bool { return p.Runbook == deadLetters }) {
 		l.add(Warning, deadLetters, "dead letters that share groups have not written yet: %d", c.DeadLettersOwed)
 	}
@@ -59,6 +64,47 @@ type list []httpapi.Problem
 func (l *list) add(severity, runbook, format string, args ...any) *httpapi.Problem {
 	*l = append(*l, httpapi.Problem{Severity: severity, Runbook: runbook, Summary: fmt.Sprintf(format, args...)})
 	return &(*l)[len(*l)-1]
+}
+
+func (l *list) addSetup(c *httpapi.Cluster, s Setup) {
+	if c.SingleReplicaTopics > 0 && len(c.Brokers) > 1 {
+		names := ""
+		if len(s.SingleReplica) > 0 {
+			names = " (" + some(s.SingleReplica) + ")"
+		}
+		l.add(Warning, "", "topics with a single replica: %d%s. They lose their records if one disk fails; add replicas with `chronik topic alter --replication-factor`",
+			c.SingleReplicaTopics, names).Topics = distinct(s.SingleReplica)
+	}
+	if len(s.OneInSync) > 0 {
+		l.add(Warning, "", "min.insync.replicas is not set, so acks=all may mean a single replica for %s; run `chronik cluster config set min.insync.replicas=2`",
+			some(s.OneInSync)).Topics = distinct(s.OneInSync)
+	}
+	if s.Throttle != "" && c.Counts.UnderReplicated > 0 {
+		l.add(Warning, "", "replicas may catch up slowly, because follower.replication.throttled.rate is %s; `chronik cluster config delete` removes it", s.Throttle)
+	}
+}
+
+// addMoves lists the drains and reassignments that will not finish by themselves. A broker reports a lack of room itself.
+func (l *list) addMoves(c *httpapi.Cluster) {
+	for _, b := range c.Brokers {
+		if b.DrainBlocked != "" {
+			l.add(Warning, "", "the drain of broker %d cannot finish: %s", b.ID, b.DrainBlocked).Nodes = []int32{b.ID}
+		} else if b.Draining && b.Immovable > 0 {
+			l.add(Warning, "", "broker %d is draining, but no other broker can take %d of its replicas; add a node, or run `chronik cluster drain %[1]d --undo`",
+				b.ID, b.Immovable).Nodes = []int32{b.ID}
+		}
+		var topics []string
+		for _, p := range c.Reassignments {
+			if b.State == "fenced" && slices.Contains(p.Adding, b.ID) {
+				topics = append(topics, path.Join(p.Tenant, p.Topic))
+			}
+		}
+		if len(topics) > 0 {
+			topics = distinct(topics)
+			p := l.add(Warning, "", "reassignments of %s wait for broker %d, which is down; start it, drain it, or run `chronik cluster reassign --cancel`", some(topics), b.ID)
+			p.Topics, p.Nodes = topics, []int32{b.ID}
+		}
+	}
 }
 
 func (l *list) addQuorum(c *httpapi.Cluster) {
@@ -80,7 +126,11 @@ func (l *list) addQuorum(c *httpapi.Cluster) {
 		if len(v.Away) > 0 {
 			p.Summary += fmt.Sprintf(": the vote of node %s is not cast (down, removed, or back on another directory)", some(v.Away))
 		}
-		if len(v.Waiting) > 0 {
+		switch {
+		case len(v.Waiting) == 0:
+		case len(voters) >= v.Wanted && !slices.ContainsFunc(v.Waiting, func(id int32) bool { return slices.Contains(v.Away, id) }):
+			p.Summary += fmt.Sprintf("; if it will not come back, drain and remove it, and node %s can take over", some(v.Waiting))
+		default:
 			p.Summary += fmt.Sprintf(": node %s gets its vote when it has caught up, within seconds", some(v.Waiting))
 		}
 	}

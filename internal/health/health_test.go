@@ -2,6 +2,7 @@ package health
 
 import (
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -25,7 +26,7 @@ func TestEveryAlertHasAProblem(t *testing.T) {
 	for _, k := range kinds {
 		report.Add(k.kind, "t", "g")
 	}
-	problems := Assess(&worst, Nodes{Reports: map[int32]Report{1: report}, Silent: []int32{2}})
+	problems := Assess(&worst, Setup{}, Nodes{Reports: map[int32]Report{1: report}, Silent: []int32{2}})
 	for _, alert := range observe.Alerts {
 		matches := func(p httpapi.Problem) bool {
 			return p.Runbook == alert.Name && (p.Severity == Error || alert.Severity != "page")
@@ -56,7 +57,7 @@ func TestProblemsNameWhatTheyAffect(t *testing.T) {
 		StartupWarnings: []string{"100% odd"},
 	}
 	var got []string
-	for _, p := range Assess(&cluster, Nodes{Reports: map[int32]Report{1: FromMetrics(families), 2: {DiskFull: {}}, 4: {DiskFull: {}}}, Silent: []int32{3}}) {
+	for _, p := range Assess(&cluster, Setup{}, Nodes{Reports: map[int32]Report{1: FromMetrics(families), 2: {DiskFull: {}}, 4: {DiskFull: {}}}, Silent: []int32{3}}) {
 		got = append(got, p.Severity+": "+p.Summary)
 	}
 	want := []string{
@@ -69,7 +70,7 @@ func TestProblemsNameWhatTheyAffect(t *testing.T) {
 	if !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
 	}
-	if healthy := Assess(&httpapi.Cluster{}, Nodes{}); healthy == nil || len(healthy) > 0 {
+	if healthy := Assess(&httpapi.Cluster{}, Setup{}, Nodes{}); healthy == nil || len(healthy) > 0 {
 		t.Errorf("a healthy cluster has %v", healthy)
 	}
 }
@@ -97,6 +98,44 @@ func TestDiskTrend(t *testing.T) {
 		}
 		if left, soon := trend.FullIn(free, total); soon != c.soon || soon && left.Round(time.Minute) != c.lasts {
 			t.Errorf("%+v: full in %v, soon: %v", c, left, soon)
+		}
+	}
+}
+
+func TestDiskSettlesAfterABulkLoad(t *testing.T) {
+	var trend DiskTrend
+	free := int64(900 << 20)
+	for i := range 20 {
+		free -= 1000
+		if i < 10 {
+			free -= 60 << 20
+		}
+		trend.Add(time.Unix(0, 0).Add(time.Duration(i)*TrendInterval), free)
+		if settled := trend.HasSettled(free); settled != (i >= 15) {
+			t.Errorf("after %d samples, settled: %v", i+1, settled)
+		}
+	}
+}
+
+func TestProblemsSayWhatToWaitFor(t *testing.T) {
+	active := []httpapi.Broker{{ID: 1, State: "active"}, {ID: 2, State: "active"}}
+	for want, c := range map[string]struct {
+		httpapi.Cluster
+		Setup
+	}{
+		"drain and remove it, and node 4 can": {Cluster: httpapi.Cluster{Votes: &httpapi.Votes{Up: []int32{1, 2}, Away: []int32{3}, Waiting: []int32{4}, Wanted: 3}}},
+		"node 3 gets its vote":                {Cluster: httpapi.Cluster{Votes: &httpapi.Votes{Up: []int32{1, 2}, Away: []int32{3}, Waiting: []int32{3}, Wanted: 3}}},
+		"can take 7 of its replicas":          {Cluster: httpapi.Cluster{Brokers: []httpapi.Broker{{Draining: true, Immovable: 7}}}},
+		"of t wait for broker 4": {Cluster: httpapi.Cluster{
+			Brokers: []httpapi.Broker{{ID: 4, State: "fenced"}}, Reassignments: []httpapi.ClusterPartition{{Topic: "t", Adding: []int32{4}}},
+		}},
+		"single replica: 1 (t)":  {httpapi.Cluster{Brokers: active, SingleReplicaTopics: 1}, Setup{SingleReplica: []string{"t"}}},
+		"min.insync.replicas=2":  {Setup: Setup{OneInSync: []string{"t"}}},
+		"throttled.rate is 1000": {httpapi.Cluster{Counts: httpapi.ClusterCounts{UnderReplicated: 1}}, Setup{Throttle: "1000"}},
+	} {
+		problems := Assess(&c.Cluster, c.Setup, Nodes{})
+		if !slices.ContainsFunc(problems, func(p httpapi.Problem) bool { return strings.Contains(p.Summary, want) }) {
+			t.Errorf("%+v, want %q", problems, want)
 		}
 	}
 }

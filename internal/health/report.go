@@ -26,6 +26,9 @@ const (
 	DirectoryFailed Kind = "directory_failed"
 	DiskFull        Kind = "disk_full"
 	DiskFillsUp     Kind = "disk_fills_up"
+	DiskFilled      Kind = "disk_filled"
+	NotCreated      Kind = "not_created"
+	NoRoom          Kind = "no_room"
 	Damaged         Kind = "damaged"
 	Hanging         Kind = "hanging_transaction"
 )
@@ -55,9 +58,12 @@ var kinds = []struct {
 	{DirectoryFailed, Error, "ChronikDirectoryFailed", "a write or sync has failed on NODES", nil},
 	{DiskFull, Error, "ChronikDiskFull", "the disk is full on NODES, so no records are accepted there", nil},
 	{DiskFillsUp, Error, "ChronikDiskFillsUp", "the disk has less than 40 % free on NODES, and is filling up", nil},
+	{NotCreated, Error, "ChronikDiskFull", "replicas of TOPICS cannot be created on NODES for lack of space", nil},
 	{Damaged, Error, "ChronikPartitionDamaged", "replicas of TOPICS are corrupt or cannot be opened on NODES", nil},
 	{"certificate_expired", Error, "ChronikCertificateEnds", "a TLS certificate has expired on NODES",
 		[]limit{below("chronik_tls_expiry_seconds", 0)}},
+	{DiskFilled, Warning, "ChronikDiskFillsUp", "the disk has less than 40 % free on NODES; it has filled quickly in the last hour, but is not filling now", nil},
+	{NoRoom, Warning, "", "new replicas of TOPICS do not fit on NODES, and are not being copied; free space there, or see `chronik cluster reassign --list` and `--cancel`", nil},
 	{"certificate_ends", Warning, "ChronikCertificateEnds", "a TLS certificate is valid for less than 14 more days on NODES",
 		[]limit{below("chronik_tls_expiry_seconds", 14*86400)}},
 	{"not_settled", Warning, "ChronikNodeNotSettled", "replicas have not caught up since the start of NODES",

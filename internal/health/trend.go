@@ -55,3 +55,13 @@ func (t *DiskTrend) FullIn(free, total int64) (left time.Duration, soon bool) {
 	}
 	return time.Duration(float64(free) / perSecond * float64(time.Second)), true
 }
+
+// HasSettled reports whether the disk would not be full soon at the rate of the last half minute. That is so after a bulk
+// load or a reassignment, which the regression remembers for an hour.
+func (t *DiskTrend) HasSettled(free int64) bool {
+	if len(t.samples) < 2 {
+		return false
+	}
+	from, to := t.samples[max(len(t.samples)-1-int(trendMinimum/TrendInterval), 0)], t.samples[len(t.samples)-1]
+	return float64(from.free-to.free)/to.at.Sub(from.at).Seconds()*trendHorizon.Seconds() <= float64(free)
+}

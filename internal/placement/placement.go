@@ -34,6 +34,7 @@ type Placer struct {
 	// together counts how often the Placer has put two brokers into the same partition. Low counts spread a failed
 	// broker's leaderships over more brokers.
 	together map[[2]int32]int
+	bytes    int64 // of the partition that is being placed; 0 if it is new
 }
 
 // site is a broker with its load.
@@ -45,6 +46,8 @@ type site struct {
 	// not get all new partitions because of that.
 	leaders  int
 	replicas int
+	// The bytes that copies may still take, and those of the disk. disk is 0 if they are unknown.
+	room, disk int64
 }
 
 // rack is a failure domain.
@@ -71,6 +74,20 @@ func New(brokers []Broker) *Placer {
 	}
 	slices.SortFunc(p.sites, func(a, b *site) int { return cmp.Compare(a.id, b.id) })
 	return p
+}
+
+// SetDisk says how many bytes copies may take on a broker, and how large its disk is. By default, everything fits.
+func (p *Placer) SetDisk(broker int32, room, disk int64) {
+	if s := p.byID[broker]; s != nil {
+		s.room, s.disk = room, disk
+	}
+}
+
+// Reserve subtracts a copy in progress from the room of a broker.
+func (p *Placer) Reserve(broker int32, bytes int64) {
+	if s := p.byID[broker]; s != nil {
+		s.room -= bytes
+	}
 }
 
 // Count adds partitions to the load of their brokers.
@@ -112,6 +129,11 @@ func (s *site) add(n int, leads bool) {
 
 func (s *site) available() bool { return !s.fenced && !s.draining }
 
+func (s *site) fits(bytes int64) bool { return s.disk == 0 || bytes <= s.room }
+
+// isTight reports whether a copy would leave less than a tenth of the disk as room.
+func (s *site) isTight(bytes int64) bool { return !s.fits(bytes + s.disk/10) }
+
 // Brokers returns the brokers that can get replicas.
 func (p *Placer) Brokers() []int32 { return idsOf(p.sites) }
 
@@ -130,7 +152,7 @@ func (p *Placer) Place(partitions, factor int) [][]int32 {
 }
 
 // Resize returns factor replicas for a partition; there must be that many brokers. It never drops the leader. Of the
-// others it drops those that are not in sync first, and then those that share a rack.
+// others it drops those that are not in sync first, then those on draining brokers, and then those that share a rack.
 func (p *Placer) Resize(replicas []int32, factor int, leader int32, inSync []int32) []int32 {
 	members := p.sitesOf(replicas)
 	for len(members) > factor {
@@ -138,6 +160,7 @@ func (p *Placer) Resize(replicas []int32, factor int, leader int32, inSync []int
 			return cmp.Or(
 				order(a.id == leader, b.id == leader),
 				order(slices.Contains(inSync, a.id), slices.Contains(inSync, b.id)),
+				order(b.draining, a.draining),
 				cmp.Compare(inRack(members, b.rack), inRack(members, a.rack)),
 				cmp.Compare(b.replicas, a.replicas),
 			)
@@ -148,16 +171,35 @@ func (p *Placer) Resize(replicas []int32, factor int, leader int32, inSync []int
 	return idsOf(p.grow(members, factor))
 }
 
-// Replace returns an active broker to take over a replica from a draining broker, if there is one.
-func (p *Placer) Replace(replicas []int32, leaving int32) (int32, bool) {
+// Replace returns an active broker to take over a replica of some bytes, if there is one. It is one on which they fit, if
+// possible.
+func (p *Placer) Replace(replicas []int32, leaving int32, bytes int64) (id int32, fits, ok bool) {
 	staying := slices.DeleteFunc(p.sitesOf(replicas), func(s *site) bool { return s.draining })
-	heir := p.best(staying)
-	if heir == nil || !heir.available() {
-		return 0, false
+	id, fits, ok = p.Add(idsOf(staying), bytes)
+	if ok {
+		p.byID[leaving].add(-1, false)
 	}
-	heir.add(1, false)
-	p.byID[leaving].add(-1, false)
-	return heir.id, true
+	return id, fits, ok
+}
+
+// Add is like Replace, for one more replica.
+func (p *Placer) Add(replicas []int32, bytes int64) (id int32, fits, ok bool) {
+	p.bytes = bytes
+	defer func() { p.bytes = 0 }()
+	members := p.sitesOf(replicas)
+	s := p.best(members)
+	if s == nil || !s.available() {
+		return 0, false, false
+	}
+	for _, m := range members {
+		p.together[pairOf(m, s)]++
+	}
+	s.add(1, false)
+	fits = s.fits(bytes)
+	if fits {
+		s.room -= bytes
+	}
+	return s.id, fits, true
 }
 
 // best returns the site for one more replica of a partition, or nil if all have one.
@@ -201,7 +243,9 @@ func (p *Placer) compare(a, b *site, members []*site) int {
 	return cmp.Or(
 		order(a.fenced, b.fenced),
 		order(a.draining, b.draining),
+		order(b.fits(p.bytes), a.fits(p.bytes)),
 		cmp.Compare(inRack(members, a.rack), inRack(members, b.rack)),
+		order(a.isTight(p.bytes), b.isTight(p.bytes)),
 		cmp.Compare(a.rack.replicas*b.rack.sites, b.rack.replicas*a.rack.sites),
 		cmp.Compare(a.replicas, b.replicas),
 		cmp.Compare(p.met(a, members), p.met(b, members)),

@@ -14,6 +14,10 @@ var ErrDiskReserve = errors.New("free disk space is at the reserve; delete data 
 // DiskReserve returns the free space that is kept for the metadata log and for deletions, on a disk of total bytes.
 func DiskReserve(total int64) int64 { return min(total/20, 512<<20) }
 
+// RoomForCopies returns the bytes that reassignments may put on a disk, which may be negative. They leave twice the reserve,
+// so that they never get a producer rejected.
+func RoomForCopies(free, total int64) int64 { return free - 2*DiskReserve(total) }
+
 // PromiseDisk sets the free space that the metadata needs for its next snapshots, in addition to the reserve.
 func (n *Node) PromiseDisk(bytes int64) { n.promised.Store(bytes) }
 

@@ -94,7 +94,7 @@ var components = map[string]component{
 		index index/dsl index/exec index/follow index/schema settings raftmeta internal/schemas/schemaid internal/savedsearch`},
 	"httpapi":         {5, ""},
 	"internal/health": {5, "httpapi"},
-	"httpapi/status":  {5, "internal/health partition/log httpapi hosting groups txn cluster raftmeta internal/lag internal/fanout"},
+	"httpapi/status":  {5, "internal/health internal/placement partition/log httpapi hosting groups txn cluster raftmeta internal/lag internal/fanout"},
 	"httpapi/search":  {5, "httpapi index index/chunk index/dsl index/exec index/follow index/schema internal/savedsearch"},
 	"httpapi/ingest":  {5, "admin auth rights httpapi index/dsl index/schema settings raftmeta wire/record"},
 	"httpapi/registry": {5, `auth rights httpapi settings raftmeta

@@ -102,9 +102,9 @@ export function Brokers({ cluster: { brokers, controller } }: { cluster: Cluster
             title: "Safe to stop",
             minor: true,
             cell: (b) =>
-              b.needed ? (
+              b.needed || b.outage ? (
                 <>
-                  No<small>{b.needed}</small>
+                  No<small>{b.needed || b.outage}</small>
                 </>
               ) : (
                 "Yes"

@@ -7,12 +7,13 @@ export const nameOf = (p: Pick<ClusterPartition, "tenant" | "topic" | "partition
   `${p.tenant ? `${p.tenant}/` : ""}${p.topic}-${p.partition}`;
 
 /** Shows the node's verdict, as `chronik status` does. An outdated one must not call the cluster healthy. */
-export function Problems({ cluster: { problems }, outdated }: { cluster: Cluster; outdated: boolean }) {
+export function Problems({ cluster: { problems, counts }, outdated }: { cluster: Cluster; outdated: boolean }) {
   return (
     <div class="prose">
       {!outdated && problems.every(({ severity }) => severity !== "error") && (
         <Notice tone="good">
-          <b>The cluster is healthy.</b> Every partition has a leader, and all replicas are in sync.
+          <b>The cluster is healthy.</b> Every partition has a leader, and all replicas are in sync
+          {counts.reassignments > 0 && ", except the new ones of reassignments"}.
         </Notice>
       )}
       {problems.map(({ severity, summary, runbook }) => (

@@ -1,0 +1,37 @@
+package hosting
+
+import (
+	"encoding/binary"
+	"errors"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/chronik-stream/chronik/internal/limits/budget"
+	"github.com/chronik-stream/chronik/internal/testkit/testutil"
+	"github.com/chronik-stream/chronik/internal/uuid"
+	"github.com/chronik-stream/chronik/partition/log"
+	"github.com/chronik-stream/chronik/raftmeta"
+)
+
+func TestNewReplicaIsCopiedOnlyIfItFits(t *testing.T) {
+	r, topic := newRig(t), uuid.ID{7}
+	r.commit(&raftmeta.CreateTopic{ID: topic, Name: "t", Assignments: [][]int32{{2}, {2, 1}}})
+	r.commit(&raftmeta.Reassign{TopicID: topic, Replicas: []int32{2, 1}})
+	r.CatchUp()
+	usage, err := r.logs.Usage()
+	testutil.Must(t, err)
+	room := budget.RoomForCopies(usage.Free, usage.Total)
+	for _, c := range []struct {
+		partition   int32
+		leaderBytes int64
+		waits       bool
+	}{{0, room + 1<<20, true}, {0, room - 1<<20, false}, {1, room + 1<<20, false}} {
+		response := kmsg.FetchResponseTopicPartition{RecordBatches: []byte{1}}
+		response.UnknownTags.Set(sizeTag, binary.BigEndian.AppendUint64(nil, uint64(c.leaderBytes)))
+		err := r.fetchers.admitCopy(Key{topic, c.partition}, &response)
+		if waiting := r.WaitingForRoom(); errors.Is(err, log.ErrDiskFull) != c.waits || len(waiting) > 0 != c.waits {
+			t.Errorf("%+v: %v, waiting: %v", c, err, waiting)
+		}
+	}
+}
