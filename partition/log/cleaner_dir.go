@@ -75,7 +75,8 @@ func (l *Log) Compact(ctx context.Context) (CleanStats, error) {
 
 // cleanDue compacts the logs that are due, the dirtiest first, until none is or ctx ends.
 func (c *cleaner) cleanDue(ctx context.Context) error {
-	done := map[*Log]bool{}
+	done, stuck := map[*Log]bool{}, ""
+	defer func() { c.dir.space.uncompacted.Store(&stuck) }()
 	for ctx.Err() == nil {
 		l := c.dirtiest(done)
 		if l == nil {
@@ -84,6 +85,9 @@ func (c *cleaner) cleanDue(ctx context.Context) error {
 		done[l] = true // if its map was too small for all keys, the rest waits for the next round
 		if _, err := c.compact(ctx, l); err != nil && ctx.Err() == nil && !errors.Is(err, ErrClosed) && !errors.Is(err, errHeld) {
 			c.dir.logger.Warn("compaction failed", "log", l.id.String(), "err", err)
+			if errors.Is(err, ErrDiskFull) {
+				stuck = fmt.Sprintf("compaction of %s has no room to copy a segment", l.id)
+			}
 			if err := c.dir.Failed(); err != nil {
 				return err
 			}
@@ -144,7 +148,7 @@ func (c *cleaner) assess(l *Log) ([]sealedSegment, dirtiness, error) {
 		return nil, dirtiness{}, err
 	}
 	stable := min(l.HighWatermark(), l.FirstUnstableOffset())
-	cfg := compactionConfigOf(l.config())
+	cfg := l.mergingWithinRoom()
 	now := c.dir.retentionClock()
 	d := assess(segments, c.offsetOf(l), stable, cfg, now)
 	// Compaction groups segments by their sizes before it runs, so segments that it empties are merged only by the next
@@ -182,7 +186,7 @@ func (c *cleaner) compact(ctx context.Context, l *Log) (CleanStats, error) {
 	run := &compaction{
 		fs:             cleanerFS{c.dir.fs, l},
 		dir:            l.path,
-		cfg:            compactionConfigOf(l.config()),
+		cfg:            l.mergingWithinRoom(),
 		dedupBytes:     c.dedupBytes,
 		budget:         c.budget,
 		now:            c.dir.retentionClock(),
@@ -284,6 +288,16 @@ func (c *cleaner) writeCheckpoint() error {
 		return fmt.Errorf("write the cleaner's checkpoint: %w", c.dir.stateError(err))
 	}
 	return nil
+}
+
+// mergingWithinRoom returns the log's compactionConfig, with merged segments no larger than half of the free space. The old
+// segments are deleted only when their replacement is complete, so a large merge could never free a full disk.
+func (l *Log) mergingWithinRoom() compactionConfig {
+	cfg := compactionConfigOf(l.config())
+	if l.dir.space.reserve.Load() > 0 {
+		cfg.segmentBytes = min(cfg.segmentBytes, max(l.dir.space.free.Load()/2, minEarlyRollBytes))
+	}
+	return cfg
 }
 
 func compactionConfigOf(cfg *Config) compactionConfig {

@@ -44,7 +44,7 @@ func (s *smallDisk) write(n int64) {
 	for i := range n {
 		builder := record.NewBuilder(record.Spec{})
 		age := time.Duration(1000-i) * time.Hour
-		must(s.t, builder.Add(&record.Record{Timestamp: testNow.Add(-age).UnixMilli(), Value: bytes.Repeat([]byte{byte(i)}, 100_000)}))
+		must(s.t, builder.Add(&record.Record{Key: []byte{byte(i % 200)}, Timestamp: testNow.Add(-age).UnixMilli(), Value: bytes.Repeat([]byte{byte(i)}, 100_000)}))
 		b, err := builder.Build(nil)
 		must(s.t, err)
 		if _, err := s.log.Append(b, AppendOptions{LeaderEpoch: 1}); err != nil {
@@ -151,6 +151,19 @@ func TestRetentionDeletesNothingInVain(t *testing.T) {
 	}
 	if full, stuck := retain(megabytes * 1e6); full || stuck != "" {
 		t.Errorf("with %d MB, full: %v %s", megabytes, full, stuck)
+	}
+}
+
+func TestCompactionFreesAFullDisk(t *testing.T) {
+	s := openSmallDisk(t, vfs.NewMem())
+	s.log.SetConfig(Config{Compact: true, RetentionBytes: -1})
+	s.write(1000)
+	must(t, s.log.advanceRecoveryPoint(false))
+	before := s.log.Size()
+	_, err := s.log.Compact(t.Context())
+	must(t, err)
+	if s.log.Size() > before*2/3 {
+		t.Errorf("%d of %d bytes are left", s.log.Size(), before)
 	}
 }
 

@@ -35,7 +35,7 @@ type space struct {
 	shared  atomic.Int64                    // the free space that is kept for the smaller tenants
 	heavy   atomic.Pointer[map[string]bool] // the tenants that may not use the shared space; nil while enough is free
 
-	stuck atomic.Pointer[string] // see Dir.Full
+	stuck, uncompacted atomic.Pointer[string] // see Dir.Full
 
 	files           tenantFiles
 	expectedFiles   atomic.Int64 // see space_inodes.go
@@ -45,11 +45,13 @@ type space struct {
 	preallocating sync.Mutex // held during I/O
 }
 
-// Full reports whether producers are rejected for lack of space. stuck says why retention cannot free the space of records
-// that are due for deletion, and is empty if there are none.
+// Full reports whether producers are rejected for lack of space. stuck says why retention or compaction cannot free the
+// space of records that are due for deletion, and is empty if there are none.
 func (d *Dir) Full() (full bool, stuck string) {
-	if why := d.space.stuck.Load(); why != nil {
-		stuck = *why
+	for _, why := range []*string{d.space.stuck.Load(), d.space.uncompacted.Load()} {
+		if why != nil {
+			stuck = cmp.Or(stuck, *why)
+		}
 	}
 	return d.full.Load(), stuck
 }
