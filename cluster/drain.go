@@ -164,7 +164,7 @@ func (d *drainRound) drained(key partitionKey, p *raftmeta.Partition) []int32 {
 }
 
 // redirected returns another target for a reassignment that a drain waits for, or nil. It replaces a new replica whose broker
-// is draining, and may be down for good. In a move off a draining broker, it also replaces one that does not fit.
+// is draining, and may never return. In a move off a draining broker, it also replaces one that does not fit.
 func (d *drainRound) redirected(key partitionKey, p *raftmeta.Partition) []int32 {
 	target := slices.DeleteFunc(slices.Clone(p.Replicas), func(id int32) bool { return slices.Contains(p.Removing, id) })
 	at := slices.IndexFunc(target, func(id int32) bool {

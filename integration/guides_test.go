@@ -101,7 +101,6 @@ var guides = map[string]guide{
 	"operate/recovery.md": {
 		setup:   threeNodes + "; chronik topic create orders --partitions 3; node 4; eventually brokers 4; healthy; stop 3",
 		replace: []string{"TOPIC", "orders"},
-		before:  map[string]string{"cluster remove": thirdIsEmpty},
 		check:   "brokers 3",
 	},
 	"operate/monitoring.md": {setup: threeNodes, check: "chronik log level --broker 2 | grep -i 'groups.*debug'"},

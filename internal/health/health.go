@@ -34,7 +34,7 @@ type Nodes struct {
 // Setup is what the metadata says, and a httpapi.Cluster does not. A node of release 0.4 reports none of it.
 type Setup struct {
 	SingleReplica []string // the topics that Cluster.SingleReplicaTopics counts
-	OneInSync     []string // topics with three or more replicas for which nobody has set min.insync.replicas
+	OneInSync     []string // topics with three or more replicas and no min.insync.replicas, of their own or of the cluster
 	Throttle      string   // the cluster's follower.replication.throttled.rate, or ""
 }
 

@@ -216,7 +216,7 @@ func (l *Leader) Propose(end int64, now time.Time, lag time.Duration, broker Bro
 			continue
 		case member && !active:
 			return Change{}, false // it is about to be fenced out of the ISR, which changes the epoch
-		case l.followers[id].lags(end, now, lag): // also if it reaches the high watermark, which stands still below min
+		case l.followers[id].lags(end, now, lag): // also if it reaches the high watermark, which does not advance below min
 			continue
 		case !member && !l.mayJoin(id, epoch, active):
 			continue

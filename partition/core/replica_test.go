@@ -91,7 +91,7 @@ func TestARejectedProposalCounts(t *testing.T) {
 }
 
 // TestStuckFollowerStaysOut checks a follower that fetches but cannot append. Below min it reaches the high watermark, which
-// stands still, and must not rejoin because of that.
+// does not advance, and must not rejoin because of that.
 func TestStuckFollowerStaysOut(t *testing.T) {
 	const lag = time.Second
 	now := time.Unix(1, 0)
