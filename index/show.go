@@ -51,6 +51,11 @@ func (g *gathering) show(ctx context.Context, found *exec.Partial) (*Answer, err
 			a.Snapshot = append(a.Snapshot, dsl.PartitionOffset{Topic: t.topic.Name, Partition: t.id.Partition, Offset: seen(g.search, t)})
 		}
 	}
+	for topic, plan := range g.plans {
+		if why := plan.LeftOut(); why != nil {
+			a.Warnings = append(a.Warnings, "a part of the search ignores topic "+topic+": "+why.Error())
+		}
+	}
 	slices.Sort(a.Warnings)
 	a.Warnings = slices.Compact(a.Warnings)
 

@@ -113,6 +113,7 @@ type request struct {
 	memory   *budget.Meter
 	started  time.Time // when the work on the body began
 	warning  string    // for the Warning header
+	level    uint16    // the feature level of the cluster
 	logged   bool      // its rejected items are in the node's log
 
 	templates map[string]*template // by name; loaded when a topic is first created
@@ -143,7 +144,7 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		http.NotFound(w, r)
 		return
 	}
-	q := &request{target: to, method: r.Method, header: r.Header}
+	q := &request{target: to, method: r.Method, header: r.Header, level: h.Meta.Image().FeatureLevel()}
 	defer func() { q.memory.Release() }()
 	response, err := h.serve(w, r, e, q)
 	if err != nil {

@@ -11,7 +11,7 @@ import (
 	"strings"
 
 	"github.com/chronik-stream/chronik/index/schema"
-	"github.com/chronik-stream/chronik/internal/limits/budget"
+	"github.com/chronik-stream/chronik/raftmeta"
 )
 
 // A mapping is applied or rejected. It is read into entries in the syntax of search.fields, which a template stores.
@@ -23,6 +23,8 @@ type entry struct{ name, kind string }
 const (
 	keywordKind = "keyword"
 	textKind    = "text"
+	// noDatesKind is for a pattern whose strings are keywords even if they are dates. It needs feature level 6.
+	noDatesKind = "keyword(dates=false)"
 	// bothKind is a text with the subfield keyword. An unmapped field is like that, so search.fields has no such type.
 	bothKind = "both"
 	// mappingByteCost is the memory of one byte of a mapping while it is read.
@@ -90,6 +92,7 @@ type property struct {
 
 	DynamicTemplates []map[string]dynamicTemplate `json:"dynamic_templates"`
 	DateFormats      []string                     `json:"dynamic_date_formats"`
+	DateDetection    any                          `json:"date_detection"`
 	Source           struct {
 		Includes, Excludes names
 		Enabled            any
@@ -126,8 +129,8 @@ func badMapping(format string, args ...any) error {
 }
 
 // readMapping sets the fields of the template.
-func (r *reading) readMapping(memory *budget.Meter, text []byte) error {
-	if err := memory.Add(mappingByteCost * int64(len(text))); err != nil {
+func (r *reading) readMapping(q *request, text []byte) error {
+	if err := q.memory.Add(mappingByteCost * int64(len(text))); err != nil {
 		return err
 	}
 	root, members := &property{}, map[string]json.RawMessage{}
@@ -148,7 +151,10 @@ func (r *reading) readMapping(memory *budget.Meter, text []byte) error {
 	if len(root.Source.Includes)+len(root.Source.Excludes) > 0 || fmt.Sprint(root.Source.Enabled) == "false" {
 		return badMapping("[_source] cannot be filtered or disabled: Chronik stores and returns whole records")
 	}
-	m := mapper{reading: r}
+	m := mapper{reading: r, detectsDates: fmt.Sprint(root.DateDetection) != "false", noDates: keywordKind}
+	if q.level >= raftmeta.AvailabilityLevel {
+		m.noDates = noDatesKind
+	}
 	err := m.object("", root)
 	for _, named := range root.DynamicTemplates {
 		for name, t := range named {
@@ -168,6 +174,9 @@ func (r *reading) readMapping(memory *budget.Meter, text []byte) error {
 type mapper struct {
 	*reading
 	entries []entry
+
+	detectsDates bool
+	noDates      string // noDatesKind, if the cluster supports it
 }
 
 // add checks an entry with the parser of search.fields.
@@ -240,7 +249,7 @@ func (m *mapper) field(path string, p *property) error {
 	}
 	switch {
 	case p.Type == "flattened" || p.Type == "flat_object":
-		err = m.add(path+".*", keywordKind)
+		err = m.add(path+".*", m.noDates)
 	case kind != "" && (path != "@timestamp" || kind != "date"): // that is always a date
 		err = m.add(path, kind)
 	}
@@ -299,6 +308,7 @@ func (m *mapper) dynamicTemplate(name string, t dynamicTemplate) error {
 	case kind != keywordKind:
 		kind = textKind
 	}
+	takesDates := !m.detectsDates || len(t.Types) == 0 || slices.Contains(t.Types, "date") || slices.Contains(t.Types, "*")
 	add := func(kind string, paths, leaves []string) {
 		for _, leaf := range leaves {
 			paths = append(paths, leaf)
@@ -311,6 +321,8 @@ func (m *mapper) dynamicTemplate(name string, t dynamicTemplate) error {
 			case mapped || len(m.entries) > maxEntries:
 			case kind == textKind && !strings.Contains(path, "*"):
 				err = cmp.Or(err, m.add(path, bothKind))
+			case kind == keywordKind && takesDates && strings.Contains(path, "*"):
+				err = cmp.Or(err, m.add(path, m.noDates))
 			default:
 				err = cmp.Or(err, m.add(path, kind))
 			}

@@ -39,15 +39,15 @@ func merged(lists ...string) (all []entry) {
 	return all
 }
 
-// searchConfigs returns the topic configs that apply some entries at a feature level.
-func (q *request) searchConfigs(entries []entry, level uint16) (map[string]string, error) {
+// searchConfigs returns the topic configs that apply some entries.
+func (q *request) searchConfigs(entries []entry) (map[string]string, error) {
 	var named, patterns, other []entry
 	for _, e := range entries {
 		switch {
-		case e.kind == "" || e.isAlias() || strings.Contains(e.kind, "(") || e.name == schema.ValueField:
-			other = append(other, e)
-		case e.isPattern():
+		case e.isPattern() && e.kind != "":
 			patterns = append(patterns, e)
+		case e.kind == "" || strings.Contains(e.kind, "(") || e.name == schema.ValueField:
+			other = append(other, e)
 		default:
 			named = append(named, e)
 		}
@@ -59,7 +59,7 @@ func (q *request) searchConfigs(entries []entry, level uint16) (map[string]strin
 	if len(named) <= maxNamed && len(fields) <= maxFieldsBytes {
 		return map[string]string{schema.KeyFields: fields}, nil
 	}
-	if level < raftmeta.AvailabilityLevel {
+	if q.level < raftmeta.AvailabilityLevel {
 		return q.approximate(other, named, patterns)
 	}
 	var declared []entry
@@ -100,7 +100,7 @@ func needed(named, patterns []entry, few bool) (kept []entry) {
 
 func isKeyword(patterns []entry, name string) bool {
 	i := slices.IndexFunc(patterns, func(p entry) bool { return schema.Matches(p.name, name) })
-	return i >= 0 && patterns[i].kind == keywordKind
+	return i >= 0 && strings.HasPrefix(patterns[i].kind, keywordKind)
 }
 
 // putMapping adds fields to the search.fields of a topic. As in Elasticsearch, the type of a field cannot change.
@@ -113,7 +113,7 @@ func (h *handler) putMapping(ctx context.Context, q *request) (reply, error) {
 		return reply{}, err
 	}
 	r := &reading{}
-	if err := r.readMapping(q.memory, q.body); err != nil {
+	if err := r.readMapping(q, q.body); err != nil {
 		return reply{}, err
 	}
 	q.warnOfIgnored(r)
@@ -126,7 +126,7 @@ func (h *handler) putMapping(ctx context.Context, q *request) (reply, error) {
 		if !ok {
 			return reply{}, noIndex(q.index, "")
 		}
-		configs, err := q.changedConfigs(t, r.fields, h.Meta.Image().FeatureLevel())
+		configs, err := q.changedConfigs(t, r.fields)
 		if err != nil {
 			return reply{}, err
 		}
@@ -149,7 +149,7 @@ func mappingIn(configs map[string]string) string {
 	return configs[schema.KeyFields] + " " + configs[config.SearchMapping]
 }
 
-func (q *request) changedConfigs(t *raftmeta.Topic, fields string, level uint16) (map[string]string, error) {
+func (q *request) changedConfigs(t *raftmeta.Topic, fields string) (map[string]string, error) {
 	current, set := t.Config[schema.KeyFields]
 	if !set {
 		current = defaultFields
@@ -171,7 +171,7 @@ func (q *request) changedConfigs(t *raftmeta.Topic, fields string, level uint16)
 				e.name, was, kind)
 		}
 	}
-	configs, err := q.searchConfigs(merged(current, fields, current), level)
+	configs, err := q.searchConfigs(merged(current, fields, current))
 	if mappingIn(configs) == stored {
 		return nil, nil
 	}

@@ -98,6 +98,11 @@ func TestLargeMappingsKeepEveryType(t *testing.T) {
 	for range 2 {
 		w.expect("PUT /t/_mapping", `{"properties":{"added":{"type":"ip"}}}`, 200, "")
 	}
+	w.expect("PUT /u", `{"mappings":{"date_detection":false,"dynamic_templates":[{"s":{"match_mapping_type":"string",`+
+		`"mapping":{"type":"keyword"}}}]}}`, 200, "")
+	if got := w.fieldsOf("u"); got != "*:"+noDatesKind {
+		t.Errorf("strings as keywords: %s", got)
+	}
 	topic, _ := w.img.Topic("", "t")
 	config, err := schema.ParseConfig(topic.Config)
 	if size := len(mappingIn(topic.Config)); err != nil || size > 64<<10 || len(config.Fields) != 1 {

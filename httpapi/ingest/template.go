@@ -99,7 +99,7 @@ func (t *template) withComponents(img *raftmeta.Image, tenant string) (list []*t
 }
 
 // mappingOf returns the search configs of a topic that templates apply to, or nil if they have no mapping.
-func (q *request) mappingOf(templates []*template, level uint16) (map[string]string, error) {
+func (q *request) mappingOf(templates []*template) (map[string]string, error) {
 	lists, size := []string{defaultFields}, 0
 	for _, t := range templates {
 		lists, size = append(lists, t.fields), size+len(t.fields)
@@ -112,7 +112,7 @@ func (q *request) mappingOf(templates []*template, level uint16) (map[string]str
 	if err := q.memory.Add(entryByteCost * int64(size)); err != nil {
 		return nil, err
 	}
-	return q.searchConfigs(merged(lists...), level)
+	return q.searchConfigs(merged(lists...))
 }
 
 func matchesAny(patterns []string, name string) bool {
@@ -215,7 +215,7 @@ func (q *request) readTemplate() (*template, error) {
 		case "lifecycle.data_retention":
 			r.retention, err = age(path, value)
 		case "mappings":
-			return r.readMapping(q.memory, value)
+			return r.readMapping(q, value)
 		case "composed_of":
 			r.components, err = templateNames(path, value)
 		case "ignore_missing_component_templates":

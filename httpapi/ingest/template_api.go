@@ -112,7 +112,7 @@ func (k *kind) change(h *handler, ctx context.Context, q *request, e *audit.Entr
 			return invalid("[composed_of] names the component template [%s], which does not exist", name)
 		}
 	}
-	if _, err := q.mappingOf(t.withComponents(img, key.Tenant), img.FeatureLevel()); err != nil {
+	if _, err := q.mappingOf(t.withComponents(img, key.Tenant)); err != nil {
 		return err
 	}
 	values := t.values()

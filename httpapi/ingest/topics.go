@@ -89,11 +89,11 @@ func (h *handler) create(
 		Name: name, Partitions: admin.Default, ReplicationFactor: admin.Default,
 		Config: map[string]*string{"search.enable": new("true")},
 	}
-	if indexName != name && h.Meta.Image().FeatureLevel() >= raftmeta.AvailabilityLevel {
+	if indexName != name && q.level >= raftmeta.AvailabilityLevel {
 		t.Config[config.SearchIndexName] = &indexName
 	}
 	templates := append(applicable(h.Meta.Image(), q.who.Tenant, q.templates, indexName), own)
-	configs, err := q.mappingOf(templates, h.Meta.Image().FeatureLevel())
+	configs, err := q.mappingOf(templates)
 	if err != nil {
 		return nil, err
 	}

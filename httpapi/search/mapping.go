@@ -27,6 +27,9 @@ func fieldsOf(m *schema.Mapping) map[string]schema.Field {
 		}
 	}
 	for _, f := range m.Fields() {
+		if resolved, _ := m.Resolve(f.Path); resolved.Kind == schema.Dynamic && resolved.Path == f.Path {
+			f, _ = m.Summary(resolved)
+		}
 		if f.IsLearnedString() && m.IsKeyword(f.Path) {
 			f = schema.Field{Path: f.Path, Kind: schema.Keyword}
 		}

@@ -2,6 +2,7 @@ package exec
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 	"strconv"
 	"time"
@@ -134,6 +135,7 @@ func (c *compiler) aggField(p *aggPlan, name, path string, missing dsl.Value, ta
 		return c.dynamicAggField(p, name, missing, takes)
 	}
 	if p.known && c.part && !(takes(p.field.Kind) && p.field.DocValues()) {
+		c.mapping.leaveOut(fmt.Errorf("field [%s] of kind [%s] cannot be aggregated by [%s]", path, p.field.Kind, name))
 		p.known = false
 	}
 	switch {

@@ -2,6 +2,7 @@ package exec
 
 import (
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"unicode"
@@ -78,6 +79,9 @@ func (c *compiler) node(q dsl.Query) (node, error) {
 	n, err := c.leaf(leaf)
 	var misfit *misfitError
 	if (c.part || c.mapping.expanded[leaf.FieldName()]) && errors.As(err, &misfit) { // a pattern may cover several types
+		if misfit.mayMatch && !c.mapping.expanded[leaf.FieldName()] {
+			c.mapping.leaveOut(misfit.refusal)
+		}
 		return noneNode{}, nil
 	}
 	return n, err
@@ -168,7 +172,14 @@ func leniently(q dsl.Query) dsl.Query {
 }
 
 // misfitError means that a value does not fit its field.
-type misfitError struct{ refusal *dsl.Error }
+type misfitError struct {
+	refusal  *dsl.Error
+	mayMatch bool // the user may still mean some of the field's values, as with 192.168.* for an address
+}
+
+func unanswerable(format string, args ...any) error {
+	return &misfitError{&dsl.Error{Type: dsl.IllegalArgument, Reason: fmt.Sprintf(format, args...)}, true}
+}
 
 func (e *misfitError) Error() string { return e.refusal.Error() }
 func (e *misfitError) Unwrap() error { return e.refusal }
@@ -181,7 +192,7 @@ func misfit(err error) error {
 	if !errors.As(err, &known) {
 		known = &dsl.Error{Type: dsl.IllegalArgument, Reason: err.Error()}
 	}
-	return &misfitError{known}
+	return &misfitError{refusal: known}
 }
 
 // exists also matches the fields below an object.
@@ -203,7 +214,7 @@ func (c *compiler) exists(q dsl.Exists) node {
 	if len(mapped.fields) > 0 {
 		nodes = append(nodes, mapped)
 	}
-	if f, ok := c.mapping.mapping.Resolve(q.Field); ok && f.Words() { // an object with leaves that were not learned
+	if f, ok := c.mapping.mapping.Resolve(q.Field); ok && f.Kind == schema.Dynamic && f.Path == q.Field { // an object with leaves that were not learned
 		below := schema.Below(q.Field)
 		var inRecords node = fieldNode{below, existsNode{[]schema.Field{below}}}
 		if _, isLeaf := c.mapping.mapping.Field(q.Field); isLeaf { // the index decides this for most records
@@ -241,6 +252,9 @@ func (c *compiler) leaf(q dsl.Leaf) (node, error) {
 	path := q.FieldName()
 	if slices.Contains(notSearched, path) {
 		return nil, refusef(dsl.IllegalArgument, "field [%s] cannot be searched by a query", path)
+	}
+	if c.mapping.mapping.IsFlattened(path) { // Elasticsearch would search all its keys
+		return nil, unanswerable("field [%s] is an object: search one of its keys, or all of them with [%[1]s.*]", path)
 	}
 	f, ok := c.mapping.Field(path)
 	host, err := c.hostAndPort(path, q)
@@ -329,7 +343,7 @@ func notKnown(q dsl.Query) error { return refusef(dsl.ParsingException, "query %
 // spelled compiles a pattern on the terms of f. Patterns apply only to terms that are text.
 func spelled(f schema.Field, p pattern, err error) (node, error) {
 	if err == nil && !hasSpelling(f) {
-		err = misfit(refusef(dsl.IllegalArgument, "field [%s] of kind [%s] has no text for a pattern to match", f.Path, f.Kind))
+		err = unanswerable("field [%s] of kind [%s] has no text for a pattern to match", f.Path, f.Kind)
 	}
 	return patternNode{f, p}, err
 }

@@ -106,3 +106,33 @@ func TestValuesOfTwoTypesAreNotGrouped(t *testing.T) {
 		}
 	}
 }
+
+func TestStringsStayStrings(t *testing.T) {
+	m := mappingOf(t, map[string]string{
+		schema.KeyFields: "*,_value:text,l.*:keyword(dates=false),*:keyword(dates=false)", config.SearchMapping: config.PackMapping("m:text"),
+	})
+	chunks, learned := chunksBy(t, m, []string{
+		`{"l":{"b":"2026-01-02"},"m":1,"n":5}`, `{"l":{"b":"2026/01/02"},"n":10}`, `{"l":{"b":"11"}}`, `{"l":{"b":"95"}}`,
+	})
+	for query, want := range map[string]string{
+		`l.b:"2026-01-02"`: "[0]", `l.b:>=9`: "[3]", `l.\*:11`: "[2]", `_exists_:l`: "[0 1 2 3]", `n:>6`: "[1]", `m:boom`: "[]", `m:1`: "[0]",
+		`l:11`: "rejected: field [l] is an object: search one of its keys, or all of them with [l.*]",
+	} {
+		if got := outcomeOf(t, query, m.With(learned), chunks); got != want {
+			t.Errorf("%s: %s, want %s", query, got, want)
+		}
+	}
+}
+
+func TestTopicThatCannotAnswerIsNamed(t *testing.T) {
+	m := mappingOf(t, map[string]string{schema.KeyFields: "*,ip:ip,n:long,m:text"})
+	for body, want := range map[string]bool{
+		`{"query":{"prefix":{"ip":"192."}}}`: true, `{"query":{"query_string":{"query":"NOT n:5*"}}}`: true, `{"sort":["m"]}`: true,
+		`{"aggs":{"a":{"terms":{"field":"m"}}}}`: true, `{"query":{"term":{"n":"many"}}}`: false, `{"sort":["other"]}`: false,
+		`{"query":{"query_string":{"query":"192.*"}}}`: false,
+	} {
+		if plan, err := NewPartPlan(parse(t, body), "t", m, DefaultLimits()); err != nil || (plan.LeftOut() != nil) != want {
+			t.Errorf("%s: %v", body, err)
+		}
+	}
+}

@@ -1,6 +1,7 @@
 package exec
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 	"unicode/utf8"
@@ -18,7 +19,13 @@ type lookup struct {
 	expanded        map[string]bool // the paths that patterns other than * stand for
 	objects         []string        // the paths that Below was asked for
 	eventTime       *schema.Field   // the substitute for @timestamp in one chunk; may be nil
+	leftOut         error           // see Plan.LeftOut
 }
+
+func (l *lookup) leaveOut(why error) { l.leftOut = cmp.Or(l.leftOut, why) }
+
+// LeftOut returns why a plan of NewPartPlan ignores values that the search may be meant for, or nil.
+func (p *Plan) LeftOut() error { return p.program.asked.leftOut }
 
 // Field returns the field that a search of a name reads.
 func (l *lookup) Field(path string) (schema.Field, bool) {

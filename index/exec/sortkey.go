@@ -89,6 +89,7 @@ func (c *compiler) sort(s dsl.Sort) (sortKey, error) {
 	case !k.known:
 		return k, nil
 	case !k.field.DocValues() && c.part:
+		c.mapping.leaveOut(refusef(dsl.IllegalArgument, "field [%s] of kind [%s] cannot be sorted by", s.Field, k.field.Kind))
 		k.known = false
 		return k, nil
 	case !k.field.DocValues():

@@ -210,6 +210,9 @@ func (m *Mapping) Resolve(name string) (Field, bool) {
 			f.Path, f.View = path, keywordView
 		}
 	}
+	if m.ruleFor(f.Path).noDates {
+		f.View = keywordView
+	}
 	return f, !isReserved(f.Path)
 }
 
@@ -218,6 +221,9 @@ func (m *Mapping) Summary(f Field) (learned Field, ok bool) {
 	learned, ok = m.byPath[f.Path]
 	if f.View == keywordView && (learned.Kind == Date || learned.Mixed) {
 		learned.Kind, learned.Mixed = Keyword, learned.Mixed && learned.Kind != Date
+	}
+	if m.config.declarations.kind(f.Path) == Text && learned.Kind != Keyword { // it is a text, whatever its values are so far
+		learned.Kind, learned.Mixed = Keyword, true
 	}
 	return learned, ok && learned.learned()
 }

@@ -3,18 +3,21 @@ package schema
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 )
 
 // rule is an entry of search.fields that changes how a name is searched, but not what is indexed. So it takes no memory
-// in an index, and a change needs no rebuild. There are two forms:
+// in an index, and a change needs no rebuild. There are three forms:
 //
 //	labels.*:keyword          the strings of the unmapped fields that match are compared as a whole. With :text they are
 //	                          not. The first pattern that matches decides
+//	*:keyword(dates=false)    also those that are dates or numbers, as in PATH.keyword
 //	ip:alias(source.ip)       another name for a field
 type rule struct {
 	name    string // a pattern, unless target is set
 	keyword bool
+	noDates bool
 	target  string
 }
 
@@ -34,7 +37,8 @@ func parseRule(entry string) (r rule, isRule bool, err error) {
 	if !strings.Contains(r.name, "*") {
 		return r, false, nil
 	}
-	r.keyword = kind == Keyword.String()
+	r.noDates = kind == "keyword(dates=false)"
+	r.keyword = kind == Keyword.String() || r.noDates
 	if !r.keyword && kind != Text.String() || checkPath(strings.ReplaceAll(r.name, "*", "x")) != nil {
 		err = fmt.Errorf("field %q: a pattern is a path with *, and its type is keyword or text", r.name)
 	}
@@ -59,16 +63,25 @@ func (m *Mapping) IsKeyword(name string) bool {
 	return !words && m.matchesKeyword(name)
 }
 
-func (m *Mapping) matchesKeyword(path string) bool {
+func (m *Mapping) matchesKeyword(path string) bool { return m.ruleFor(path).keyword }
+
+// ruleFor returns the rule that decides how the strings of a path are compared.
+func (m *Mapping) ruleFor(path string) rule {
 	if kind := m.config.declarations.kind(path); kind != 0 {
-		return kind == Keyword
+		return rule{keyword: kind == Keyword}
 	}
 	for _, r := range m.config.rules {
 		if r.target == "" && matches(r.name, path) {
-			return r.keyword
+			return r
 		}
 	}
-	return false
+	return rule{}
+}
+
+// IsFlattened reports whether a pattern makes keywords of all fields below a path that has no values itself.
+func (m *Mapping) IsFlattened(path string) bool {
+	_, isLeaf := m.byPath[path]
+	return !isLeaf && slices.Contains(m.config.rules, rule{name: path + ".*", keyword: true, noDates: true})
 }
 
 // wordsOf returns the keyword field PATH if name is PATH.text, and no field has that name.
