@@ -32,6 +32,7 @@ type csvRecords struct {
 	source    *returnSpotter
 	warn      func(string)
 	keyColumn string
+	header    []string // as written
 	columns   []string
 	isColumn  map[string]bool
 }
@@ -142,7 +143,7 @@ func (c *csvRecords) next() (*kgo.Record, int, error) {
 			if err := c.readHeader(row); err != nil {
 				return nil, line, err
 			}
-		case len(c.columns) > 1 && slices.EqualFunc(trimCells(row), c.columns, func(a, b string) bool { return strings.TrimSpace(a) == b }):
+		case len(c.columns) > 1 && slices.EqualFunc(trimCells(row), c.header, func(a, b string) bool { return strings.TrimSpace(a) == b }):
 			// The header row is repeated, as in concatenated files.
 		default:
 			c.warnIfOdd(row)
@@ -186,8 +187,14 @@ func (c *csvRecords) readHeader(row []string) error {
 	if err := c.checkNames(row); err != nil {
 		return err
 	}
-	if len(row) > 1 && row[0] == "" && !slices.Contains(row, "index") {
-		row[0] = "index" // pandas and R write their row labels without a name
+	for _, name := range trimCells(row) {
+		c.header = append(c.header, strings.TrimSpace(name))
+	}
+	if len(row) > 1 && row[0] == "" { // pandas and R write their row labels without a name
+		row[0] = "index"
+		if slices.Contains(c.header, "index") {
+			row[0] = "level_0" // as pandas would name it
+		}
 	}
 	c.isColumn = map[string]bool{}
 	for i, name := range trimCells(row) {

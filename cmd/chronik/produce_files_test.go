@@ -34,9 +34,10 @@ func TestCompressedAndBinaryFiles(t *testing.T) {
 		gzipped("a\n") + gzipped("b\n"):                "a|b",
 		gzipped(gzipped(`[{"a":1}]`)):                  `{"a":1}`,
 		string(encoder.EncodeAll([]byte("a\nb"), nil)): "a|b",
-		"PK is a word\nPAR1 too":                       "PK is a word|PAR1 too",
-		gzipped(archive.String()):                      "error: the input is not text, but in the tar format",
-		sheet.String():                                 "error: the input is not text, but in the ZIP or Excel format",
+		"\x50\x2a\x4d\x18\x00\x00\x00\x00" + string(encoder.EncodeAll([]byte("a"), nil)): "a",
+		"PK is a word\nPAR1 too":  "PK is a word|PAR1 too",
+		gzipped(archive.String()): "error: the input is not text, but in the tar format",
+		sheet.String():            "error: the input is not text, but in the ZIP or Excel format",
 	} {
 		if got := valuesOfInput(&produceCmd{}, strings.NewReader(input)); !strings.HasPrefix(got, want) {
 			t.Errorf("%.30q: got %.100q, want %q", input, got, want)
@@ -75,6 +76,7 @@ func TestCSVHeaderRow(t *testing.T) {
 		"192.0.2.1,GET\n192.0.2.2,PUT\n":          refused,
 		"country,2025,2026\nPeru,1,2\n":           `{"country":"Peru","2025":1,"2026":2}`,
 		",name,total\n0,Anna,12.5\n1,Omar,99.0\n": `{"index":0,"name":"Anna","total":12.5}|`,
+		",index\n0,a\n,index\n1,b\n":              `{"level_0":0,"index":"a"}|{"level_0":1,"index":"b"}`,
 		",0,1\n0,a,b\n":                           `{"index":0,"0":"a","1":"b"}`,
 	} {
 		if got := valuesOfInput(&produceCmd{Input: "csv"}, strings.NewReader(input)); !strings.HasPrefix(got, want) {

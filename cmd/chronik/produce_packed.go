@@ -24,7 +24,8 @@ type binaryFormat struct {
 
 var binaryFormats = []binaryFormat{
 	{"gzip", 0, "\x1f\x8b\x08", func(r io.Reader) (io.Reader, error) { return gzip.NewReader(r) }},
-	{"zstd", 0, "\x28\xb5\x2f\xfd", func(r io.Reader) (io.Reader, error) { return zstd.NewReader(r, zstd.WithDecoderConcurrency(1)) }},
+	{"zstd", 0, "\x28\xb5\x2f\xfd", unpackZstd},
+	{"zstd", 1, "\x2a\x4d\x18", unpackZstd}, // a skippable frame, with which pzstd begins
 	{"bzip2", 4, "1AY&SY", func(r io.Reader) (io.Reader, error) { return bzip2.NewReader(r), nil }},
 	{"xz", 0, "\xfd7zXZ\x00", nil},
 	{"LZ4", 0, "\x04\x22\x4d\x18", nil},
@@ -37,6 +38,10 @@ var binaryFormats = []binaryFormat{
 	{"Avro", 0, "Obj\x01", nil},
 	{"SQLite", 0, "SQLite format 3\x00", nil},
 	{"PDF", 0, "%PDF-1.", nil},
+}
+
+func unpackZstd(r io.Reader) (io.Reader, error) {
+	return zstd.NewReader(r, zstd.WithDecoderConcurrency(1))
 }
 
 // maxPackings is how often an input may be compressed. Twice is a common accident.
