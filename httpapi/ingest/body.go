@@ -67,6 +67,8 @@ func (h *handler) readBody(w http.ResponseWriter, r *http.Request, e *endpoint, 
 		return nil
 	case errors.As(err, new(*failure)), errors.As(err, new(*budget.ExceededError)):
 		return err
+	case errors.Is(err, zstd.ErrWindowSizeExceeded):
+		return invalid("the window of a zstd body may have %d MiB: compress with level 19 or lower", zstdWindow>>20)
 	case errors.As(err, &timeout) && timeout.Timeout():
 		return unavailable("the body did not arrive within %v", transferTime)
 	}

@@ -41,6 +41,7 @@ func (h *handler) bulk(ctx context.Context, q *request) (reply, error) {
 	if err := d.reserveResponse(); err != nil {
 		return reply{}, err
 	}
+	d.allAgain = shipper.Retries(q.header, http.StatusServiceUnavailable) != shipper.Item
 	if err := h.deliver(ctx, d); err != nil {
 		return reply{}, err
 	}

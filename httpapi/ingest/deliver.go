@@ -39,6 +39,7 @@ const (
 
 // delivery holds the records of one request while they are written to topics.
 type delivery struct {
+	allAgain bool // the sender retries all items if one has failed for now
 	*request
 	items        []item
 	destinations map[string]*destination
@@ -132,10 +133,14 @@ func (h *handler) deliver(ctx context.Context, d *delivery) error {
 	if err != nil {
 		return err
 	}
+	left := runs
+	if d.allAgain {
+		left = h.produceDoubtful(ctx, d, runs)
+	}
 	var producing errgroup.Group
 	producing.SetLimit(concurrentPartitions)
-	for i, r := range runs {
-		if i == len(runs)-1 { // usually the only one
+	for i, r := range left {
+		if i == len(left)-1 { // usually the only one
 			h.produce(ctx, d, r)
 			break
 		}
@@ -292,6 +297,9 @@ func (h *handler) produce(ctx context.Context, d *delivery, r *run) {
 		var failed *failure
 		if errs[i] != nil {
 			failed = h.failureOf(errs[i])
+		}
+		if failed != nil && failed.retriable() {
+			h.failedLast(r).Store(true)
 		}
 		count := record.Batch(batch).Count()
 		for n, at := range rest[:count] {

@@ -27,6 +27,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/fresh"
 	"github.com/chronik-stream/chronik/internal/limits/budget"
 	"github.com/chronik-stream/chronik/internal/security/audit"
+	"github.com/chronik-stream/chronik/internal/shipper"
 	"github.com/chronik-stream/chronik/internal/tasks"
 	"github.com/chronik-stream/chronik/raftmeta"
 	"github.com/chronik-stream/chronik/rights"
@@ -90,6 +91,7 @@ type handler struct {
 	turns   [256]atomic.Uint32 // the next partition for records without a key, by the first byte of the topic id
 
 	rejections rejectionRates
+	failed     failedPartitions
 }
 
 // New returns the handler for the requests that Serves accepts. Requests end with life.
@@ -135,6 +137,8 @@ const (
 	// maxWait bounds how long a request waits for leaders, replicas and the metadata log. Most shippers give up after
 	// 30 s, and then send everything again.
 	maxWait = 20 * time.Second
+	// maxQuotaWait is for Fluent Bit, which has no timeout by default.
+	maxQuotaWait = 5 * time.Minute
 )
 
 func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
@@ -186,16 +190,37 @@ func (h *handler) serve(w http.ResponseWriter, r *http.Request, e *endpoint, q *
 	if err := h.readBody(w, r, e, q); err != nil {
 		return reply{}, err
 	}
-	ctx, cancel := context.WithTimeout(r.Context(), maxWait)
+	ctx, cancel := context.WithCancel(r.Context())
 	defer cancel()
 	defer context.AfterFunc(h.life, cancel)()
 	if r.Method != http.MethodDelete { // deleting works at every limit
-		if wait := q.producer.Throttle(ctx); wait > 0 {
-			return reply{}, overQuota(wait)
+		if err := q.awaitQuota(ctx); err != nil {
+			return reply{}, err
 		}
 	}
+	ctx, cancel = context.WithTimeout(ctx, maxWait)
+	defer cancel()
 	q.started = h.Now()
 	return e.serve(h, ctx, q)
+}
+
+// awaitQuota rejects a request that is far over its quota. A shipper that would then repeat or lose other lines waits instead.
+func (q *request) awaitQuota(ctx context.Context) error {
+	for left := maxQuotaWait; ; {
+		wait := q.producer.Throttle(ctx)
+		if wait == 0 {
+			return nil
+		}
+		left -= wait
+		if left < 0 || !shipper.RepeatsChunks(q.header) {
+			return overQuota(wait)
+		}
+		select {
+		case <-time.After(wait):
+		case <-ctx.Done():
+			return overQuota(wait)
+		}
+	}
 }
 
 // admit decides, before the body is read, whether a request may be made at all.

@@ -31,13 +31,12 @@ func (h *handler) logs(ctx context.Context, q *request) (_ reply, err error) {
 	if err := f.request(message); err != nil {
 		return reply{}, err
 	}
+	d.allAgain = true
 	if err := h.deliver(ctx, d); err != nil {
 		return reply{}, err
 	}
-	for i := range d.items {
-		if failed := d.items[i].failure; failed != nil && failed.retriable() {
-			return reply{}, failed
-		}
+	if failed := d.firstRetriable(); failed != nil {
+		return reply{}, failed
 	}
 	rejected, first := d.rejected()
 	if rejected > 0 && rejected == len(d.items) {

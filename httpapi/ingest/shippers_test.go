@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/klauspost/compress/zstd"
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/raftmeta"
@@ -21,6 +22,34 @@ func TestFluentBitNeverRepeatsStoredLines(t *testing.T) {
 		t.Errorf("a response of %d bytes, with the warning %q", r.Body.Len(), warning)
 	}
 	w.expect("POST /_bulk", bad, 400, "invalid_index_name_exception", agent...)
+}
+
+func TestRetriesOfWholeRequestsDoNotMultiplyOtherLines(t *testing.T) {
+	w, agent := newWorld(t), []string{"User-Agent", "Vector/0.50.0"}
+	w.expect("PUT /logs", `{"settings":{"number_of_shards":2}}`, 200, "")
+	var body string
+	for _, id := range []string{"a", "b", "c", "d", "e", "f"} {
+		body += `{"index":{"_id":"` + id + `"}}` + "\n{}\n"
+	}
+	w.failing = map[int32]error{1: kerr.NotEnoughReplicas}
+	w.expect("POST /logs/_bulk", body, 503, "", agent...)
+	once := len(w.values("logs", 0))
+	for range 5 {
+		w.expect("POST /logs/_bulk", body, 503, "", agent...)
+	}
+	w.failing = nil
+	w.expect("POST /logs/_bulk", body, 200, `"errors":false`, agent...)
+	if got := len(w.values("logs", 0)); once == 0 || got != 2*once || len(w.values("logs", 1)) != 6-once {
+		t.Errorf("the available partition has %d records for %d lines", got, once)
+	}
+}
+
+func TestFluentBitWaitsForItsQuota(t *testing.T) {
+	w := newWorld(t)
+	for agent, status := range map[string]int{"Fluent-Bit": 200, "Vector/0.50.0": 429} {
+		w.throttled = 3
+		w.expect("POST /t/v1/logs", protobufLine("a"), status, "", "User-Agent", agent, "Content-Type", protobufMedia)
+	}
 }
 
 func TestRejectionsAreLoggedForEachIndex(t *testing.T) {

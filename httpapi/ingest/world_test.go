@@ -27,6 +27,7 @@ import (
 
 // world is a handler in front of real metadata, and of partitions in memory. It implements Producer and Metadata itself.
 type world struct {
+	throttled int // how often Throttle will ask for a retry
 	*handler
 	t     testing.TB
 	img   *raftmeta.Image
@@ -88,10 +89,16 @@ func (w *world) Propose(_ context.Context, cmd raftmeta.Command) (raftmeta.Resul
 	return result, err
 }
 
-func (w *world) Throttle(context.Context) time.Duration { return 0 }
-func (w *world) Charge(int, time.Duration)              {}
-func (w *world) MayCreate(string) error                 { return nil }
-func (w *world) Rules(*raftmeta.Topic) record.Rules     { return w.rules }
+func (w *world) Throttle(context.Context) time.Duration {
+	if w.throttled == 0 {
+		return 0
+	}
+	w.throttled--
+	return time.Millisecond
+}
+func (w *world) Charge(int, time.Duration)          {}
+func (w *world) MayCreate(string) error             { return nil }
+func (w *world) Rules(*raftmeta.Topic) record.Rules { return w.rules }
 
 func (w *world) Topic(_ context.Context, name string) (*raftmeta.Topic, error) {
 	if t, ok := w.img.Topic("", name); ok {

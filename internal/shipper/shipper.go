@@ -34,7 +34,8 @@ type behavior struct {
 var shippers = []behavior{
 	// The outputs es and opensearch retry any status but 200, and a response of over 512,000 bytes. After "errors":true,
 	// opensearch retries the whole chunk, and es drops the failed lines if any line was stored. The output opentelemetry
-	// retries 429 and 502 to 504, and ignores a partial success.
+	// sends a chunk in requests of 1,000 lines. It retries all of them after 429 or 502 to 504 for the last one, and ignores
+	// the status of the others and a partial success.
 	{agent: "Fluent-Bit", retry: Request, wholeChunks: true},
 	{agent: "aws-fluent-bit-plugin", retry: Request, wholeChunks: true},
 	// It retries 429 and 5xx. After "errors":true it logs the first reason, and retries nothing.
@@ -66,7 +67,8 @@ func Retries(request http.Header, status int) Retry {
 	return behaviorOf(request).retry
 }
 
-// RepeatsChunks reports whether the sender may repeat the stored lines of a bulk request if the response lists its items.
+// RepeatsChunks reports whether the sender may repeat the stored lines of a chunk if a response lists items, or
+// rejects a part of the chunk.
 func RepeatsChunks(request http.Header) bool { return behaviorOf(request).wholeChunks }
 
 // Guard returns a writer that closes the connection in place of a status that the sender would not retry.
