@@ -10,14 +10,14 @@ import (
 	"github.com/chronik-stream/chronik/internal/config"
 )
 
-// unsearched warns of the topics that a pattern of a search matches, but that have no index. A Kafka producer creates such
+// unsearched warns of the topics that a search names or matches, but that have no index. A Kafka producer creates such
 // topics. The pattern * means all searchable topics, so it gets no warning.
 func (n *Node) unsearched(r index.Request, a *index.Answer) (warnings []string) {
 	patterns := r.Topics
 	if len(a.Search.Options.Indices) > 0 {
 		patterns = a.Search.Options.Indices
 	}
-	if !slices.ContainsFunc(patterns, isPattern) {
+	if !a.Search.Options.IgnoreUnavailable && !slices.ContainsFunc(patterns, isPattern) { // a name would have failed
 		return nil
 	}
 	var names []string
@@ -31,7 +31,7 @@ func (n *Node) unsearched(r index.Request, a *index.Answer) (warnings []string) 
 	}
 	slices.Sort(names)
 	return []string{fmt.Sprintf("the search leaves out topics that are not searchable: %.200s. Set their search.enable=true, "+
-		"or exclude them, as in %s,-%s", strings.Join(names, ", "), patterns[slices.IndexFunc(patterns, isPattern)], names[0])}
+		"or exclude them, as in %.200s,-%s", strings.Join(names, ", "), strings.Join(patterns, ","), names[0])}
 }
 
 func isPattern(name string) bool {
@@ -44,7 +44,7 @@ func selects(patterns []string, topic string) (selected bool) {
 		if excluded, is := strings.CutPrefix(pattern, "-"); is {
 			selected = selected && !schema.Matches(excluded, topic)
 		} else {
-			selected = selected || isPattern(pattern) && schema.Matches(pattern, topic)
+			selected = selected || pattern != "*" && schema.Matches(pattern, topic)
 		}
 	}
 	return selected

@@ -31,8 +31,9 @@ func (h *handler) answer(ctx context.Context, q *request, raw dsl.Raw, w *writer
 	memory := w.memory.Fork()
 	defer memory.Release()
 	found, err := h.Searcher.Search(ctx, index.Request{Who: q.who, Topics: q.topics, Raw: raw, Memory: memory})
-	if err == nil && q.grafana {
+	if err == nil && isGrafana(q.agent, raw.Form, found.Search.Options) {
 		err = checkForGrafana(found)
+		keysAsText(found.Aggs)
 	}
 	if err != nil {
 		return err
@@ -41,18 +42,6 @@ func (h *handler) answer(ctx context.Context, q *request, raw dsl.Raw, w *writer
 		return errResponseTooLarge
 	}
 	return w.memory.Err()
-}
-
-// checkForGrafana turns into an error what other clients read in _shards and _chronik. Grafana shows only errors, and cannot
-// send allow_partial_search_results. A warning can last for days, so it fails only a search that has found nothing.
-func checkForGrafana(found *index.Answer) error {
-	switch {
-	case found.Partial():
-		return &index.PartialError{Answer: found}
-	case len(found.Warnings) > 0 && found.Total == 0 && len(found.Hits) == 0:
-		return &refusal{status: http.StatusServiceUnavailable, kind: searchPhaseExecution, reason: "nothing was found, but " + found.Warnings[0]}
-	}
-	return nil
 }
 
 var errResponseTooLarge = &refusal{

@@ -109,7 +109,7 @@ type request struct {
 	accept   string // the header
 	method   string
 	host     string // the address that the client used
-	grafana  bool   // see checkForGrafana
+	agent    string // the User-Agent header
 	account  func() (Account, error)
 	memory   *budget.Meter // charged to the caller's tenant until the response is sent; nil before authentication
 	target
@@ -122,7 +122,7 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	form, formErr := formOf(to.values)
 	q := &request{
 		settings: h.settings(), now: began, accept: r.Header.Get("Accept"), method: r.Method, host: r.Host, target: to,
-		grafana: strings.HasPrefix(r.UserAgent(), "Grafana"),
+		agent: r.UserAgent(),
 	}
 	defer func() { q.memory.Release() }()
 	var answer reply

@@ -47,6 +47,8 @@ func TestZeroMeansNone(t *testing.T) {
 		step{"POST /logs-web/_bulk?refresh", lines, nil, 200, `"errors":false`},
 		step{"GET /logs-*/_count", "", nil, 200, "not searchable: logs-billing"},
 		grafana("logs-*", query("level:fatal"), "nothing was found, but"),
+		step{"POST /_msearch", ndjson(`{"index":"logs-billing","ignore_unavailable":true,"search_type":"query_then_fetch"}`, `{}`),
+			[]string{"User-Agent", "Go-http-client/1.1"}, 200, "nothing was found, but"},
 		grafana("logs-*", query("level:error"), `"_source":{"level":"error"`),
 		grafana("logs-*,-logs-billing", query("level:fatal"), `"status":200}]}`),
 		grafana("logs-web", query("level:(error"), `"status":200},{"error":`),
