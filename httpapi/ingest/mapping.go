@@ -308,6 +308,11 @@ func (m *mapper) dynamicTemplate(name string, t dynamicTemplate) error {
 	case kind != keywordKind:
 		kind = textKind
 	}
+	for sub, p := range t.Mapping.Fields {
+		if p == nil || kinds[p.Type] != sub || p.Analyzer != "" { // PATH.keyword and PATH.text exist anyway
+			return badMapping("dynamic template [%.100s]: the subfield [%.100s] is not supported; name it after its type, keyword or text", name, sub)
+		}
+	}
 	takesDates := !m.detectsDates || len(t.Types) == 0 || slices.Contains(t.Types, "date") || slices.Contains(t.Types, "*")
 	add := func(kind string, paths, leaves []string) {
 		for _, leaf := range leaves {

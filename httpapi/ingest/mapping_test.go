@@ -67,6 +67,7 @@ func TestMappingsThatWouldChangeResultsAreRejected(t *testing.T) {
 		w.expect("PUT /t/_mapping", `{"properties":{"a":`+field+`}}`, 400, reason)
 	}
 	w.expect("PUT /t/_mapping", `{"runtime":{"a":{"type":"long"}}}`, 400, "[runtime]")
+	w.expect("PUT /t/_mapping", `{"dynamic_templates":[{"s":{"match":"*","mapping":{"fields":{"raw":{"type":"keyword"}}}}}]}`, 400, "[raw]")
 	w.expect("PUT /t*/_mapping", `{}`, 400, "name one index")
 	w.expect("DELETE /t,u", "", 400, "name one index")
 	w.expect("DELETE /t", "", 200, "acknowledged")

@@ -50,7 +50,7 @@ func TestDeclaredFieldsAgreeWithNamedOnes(t *testing.T) {
 	templates := []string{
 		`{"query":{"term":{F:V}}}`, `{"query":{"terms":{F:[V,W]}}}`, `{"query":{"match":{F:V}}}`, `{"query":{"range":{F:{"gte":V,"lte":W}}}}`,
 		`{"query":{"range":{F:{"gt":V}}}}`, `{"query":{"prefix":{F:V}}}`, `{"query":{"wildcard":{F:"*e*"}}}`, `{"query":{"exists":{"field":F}}}`,
-		`{"query":{"term":{F:"10.0.0.0/8"}}}`, `{"sort":[{F:"desc"}]}`, `{"sort":[F],"size":2}`,
+		`{"query":{"match":{"b.text":"get"}}}`, `{"query":{"term":{F:"10.0.0.0/8"}}}`, `{"sort":[{F:"desc"}]}`, `{"sort":[F],"size":2}`,
 		`{"sort":[F],"search_after":[V]}`, `"get a"`, `*et\ a*`, `{"size":0,"aggs":{"a":{"terms":{"field":F,"size":99}}}}`,
 		`{"size":0,"aggs":{"a":{"value_count":{"field":F}},"c":{"cardinality":{"field":F}}}}`, `{"size":0,"aggs":{"a":{"stats":{"field":F}}}}`,
 		`{"size":0,"aggs":{"a":{"date_histogram":{"field":F,"calendar_interval":"year","min_doc_count":1}}}}`,
@@ -68,6 +68,7 @@ func TestDeclaredFieldsAgreeWithNamedOnes(t *testing.T) {
 			{config.SearchMapping: config.PackMapping("a:keyword,b:long")}, {schema.KeyFields: "_value:text,*,a:keyword"},
 		}).Draw(t, "config of the chunks"); other != nil {
 			chunks, _ = chunksBy(t, mappingOf(t, other), values)
+			learned = learned[:rapid.IntRange(0, len(learned)).Draw(t, "learned fields")]
 		}
 		for _, template := range templates {
 			body := strings.NewReplacer("F", `"`+name.Draw(t, "field")+`"`, "V", scalar.Draw(t, "v"), "W", scalar.Draw(t, "w")).Replace(template)

@@ -188,7 +188,7 @@ func TestWhatDoesNotFitIsLeftOutAndCounted(t *testing.T) {
 	long := strings.Repeat("k", MaxKeyword+1)
 	many := strings.Repeat(`"x",`, maxValues) + `"y","z"`
 	for value, want := range map[string]Skipped{
-		`{"n":1.5}`: {WrongType: 1}, `{"n":9223372036854775808}`: {WrongType: 1}, `{"n":true}`: {WrongType: 1},
+		`{"n":1e19}`: {WrongType: 1}, `{"n":9223372036854775808}`: {WrongType: 1}, `{"n":true}`: {WrongType: 1},
 		`{"n":[1,"2",3e2,"x",{}]}`: {WrongType: 1}, `{"x":1e999}`: {WrongType: 1}, `{"x":"NaN"}`: {WrongType: 1},
 		`{"ok":1}`: {WrongType: 1}, `{"ok":"true"}`: {}, `{"at":"2026-02-30"}`: {WrongType: 1}, `{"at":2026}`: {},
 		`{"src":"10.0.0.256"}`: {WrongType: 1}, `{"src":1}`: {WrongType: 1}, `{"src":"fe80::1%eth0"}`: {WrongType: 1},

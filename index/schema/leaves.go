@@ -155,7 +155,7 @@ func (b *Builder) addLeaf(plan int, kind leafKind, text []byte) {
 		b.addText(plan, text)
 		return
 	case Long:
-		if v, ok := parseWhole(string(text)); ok && kind != booleanLeaf {
+		if v, ok := parseTruncated(string(text)); ok && kind != booleanLeaf {
 			b.addDigits(plan, uint64(v)^signBit, wideDigits)
 			return
 		}
@@ -170,6 +170,9 @@ func (b *Builder) addLeaf(plan int, kind leafKind, text []byte) {
 			return
 		}
 	case Boolean:
+		if kind == stringLeaf && len(text) == 0 { // as Elasticsearch reads it
+			text = []byte("false")
+		}
 		if kind != numberLeaf && (string(text) == "true" || string(text) == "false") {
 			b.addText(plan, text)
 			return

@@ -92,6 +92,16 @@ func parseWhole(text string) (v int64, ok bool) {
 	return v, !clamped
 }
 
+// parseTruncated is like parseWhole, but drops a fraction, as Elasticsearch does when it indexes an integer field.
+func parseTruncated(text string) (v int64, ok bool) {
+	if v, ok := parseWhole(text); ok {
+		return v, true
+	}
+	d, ok := parseDecimal(text)
+	v, clamped := d.int64()
+	return v, ok && !clamped
+}
+
 // int64 returns the integer part, clamped to the range of an int64.
 func (d decimal) int64() (v int64, clamped bool) {
 	switch {

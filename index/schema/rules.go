@@ -88,6 +88,9 @@ func (m *Mapping) IsFlattened(path string) bool {
 func (m *Mapping) wordsOf(name string) (keyword Field, ok bool) {
 	path, cut := strings.CutSuffix(name, textSuffix)
 	keyword, known := m.byPath[path]
+	if declared, is := m.config.declared(path); is && !known { // a chunk with too many fields has not learned it
+		keyword, known = declared, true
+	}
 	if _, taken := m.byPath[name]; !cut || !known || taken || keyword.isKey() {
 		return keyword, false
 	}
