@@ -25,8 +25,8 @@ import (
 type origin struct{ commit, level string }
 
 var (
-	previous = origin{"87bed4a2", "5 False"} // 0.4
-	older    = origin{"eacab0f", "4 True"}   // 0.3
+	previous = origin{"87bed4a2", "5 True"} // 0.4
+	older    = origin{"eacab0f", "4 True"}  // 0.3
 )
 
 func scenario(t *testing.T, hosts int, run func(*operated, *testing.T)) {
@@ -243,7 +243,7 @@ func (o *operated) upgrade(t *testing.T, from origin) {
 		same(t, "version", sh(t, versions), sh(t, `chronik version`))
 		same(t, "feature level, and whether an upgrade is pending", status(t, ".featureLevel")+" "+status(t, pending), from.level)
 		change(t, `{upgrade: auto}`)
-		same(t, "the same with upgrade: auto", status(t, ".featureLevel")+" "+status(t, pending), "5 False")
+		same(t, "the same with upgrade: auto", status(t, ".featureLevel")+" "+status(t, pending), "6 False")
 		healthy(t, 3)
 	}, o.login...)
 	same(t, "containers that stopped", fmt.Sprint(o.cleanExits(t)), "3")
