@@ -570,6 +570,47 @@ browserTest("an on-call engineer narrows logs down by event time, and saves an a
   await see(page, "Headers are being indexed");
 });
 
+browserTest("the screen, its saved search and the CLI count the same records", "root", async (page) => {
+  let state = Number(process.env.CHRONIK_SEED ?? 1) % 2 ** 31 || 1;
+  const pick = (...choices) => {
+    state = (state * 48271) % (2 ** 31 - 1);
+    return choices[state % choices.length];
+  };
+  const terms = ["level:error", "level:wa", "host:web-1", "web-2", "lin", "k3", '"line 7"', "message:1*", "fail"];
+  const filters = ['["level","warn"]', '["level","error"]', '-["host","web-0"]', '["host","web-3"]'];
+  const clause = (depth) =>
+    depth > 0 && pick(true, false)
+      ? `(${clause(depth - 1)} ${pick("AND", "OR", "AND NOT")} ${clause(depth - 1)})`
+      : pick(...terms);
+  await indexed("oncall", 120); // the last test has changed its config
+  const counts = new Set();
+  for (let round = 0; round < 20; round++) {
+    const [first, second] = [clause(2), pick("", clause(1))];
+    const params = new URLSearchParams({ topic: "oncall", from: "-1h", q: second ? `${first} AND ${second}` : first });
+    for (const filter of new Set([pick("", ...filters), pick("", "", ...filters)]))
+      if (filter) params.append("f", filter);
+    await page.goto(`search?${params}`);
+    const total = page.locator(".total[aria-busy=false] b", { hasText: /^\d+ record/ });
+    const shown = Number.parseInt(await total.innerText(), 10);
+    await press(page, "Saved");
+    await press(page, "Save this search");
+    const query = await page.locator("input[name=query]").inputValue();
+    await fill(page, "Name", `agree-${round}`);
+    await fill(page, "Window", "1h");
+    await submit(page);
+    await see(page, `Saved the search agree-${round}`);
+    const saved = await eventually(async () => {
+      const { searches } = await api("searches");
+      const { count, error } = searches.find(({ name }) => name === `agree-${round}`).last_evaluation;
+      return count ?? assert.fail(error);
+    });
+    const counted = cli("search", "oncall", query, "--count", "--from=-1h", "--time-field=@timestamp");
+    assert.deepEqual([saved, Number(counted)], [shown, shown], `${params} was saved as ${query}`);
+    counts.add(shown);
+  }
+  assert.ok(counts.size > 3, `the only counts were ${[...counts]}`);
+});
+
 browserTest("the latest record of a key is marked, and values are shown as they were written", "root", async (page) => {
   cli("topic", "create", "switches", "-c", "search.enable=true");
   const values = ['{"value":"on"}', "on", '{"value":null}', null];

@@ -7,7 +7,10 @@ const cells = (page, table) => page.getByLabel(table, { exact: true }).locator("
 browserTest("a share group shows its members, start offsets and lag, and can be reset", "root", async (page) => {
   cli("group", "reset", "idle", "--share", "--topic", "jobs", "--to", "1", "--yes");
   await page.goto("groups");
-  await page.locator("tr", { hasText: /^workers/ }).getByText("Share", { exact: true }).waitFor();
+  await page
+    .locator("tr", { hasText: /^workers/ })
+    .getByText("Share", { exact: true })
+    .waitFor();
   await page.goto("groups/detail?name=workers");
   await see(page, "jobs: 0");
   await see(page, "Assignor: simple");
