@@ -359,6 +359,18 @@ browserTest("actions are in view on a phone, and dialogs start where the user ty
   await page.locator("dialog").waitFor({ state: "detached" });
 });
 
+browserTest("a broker is not safe to stop if that causes an outage", "root", async (page) => {
+  await page.route("**/api/cluster", async (route) => {
+    const response = await route.fetch();
+    const json = await response.json();
+    Object.assign(json.brokers[0], { needed: "", outage: "solo:0 has no other replica" });
+    await route.fulfill({ response, json });
+  });
+  await page.goto("cluster");
+  await see(page, "solo:0 has no other replica");
+  await page.unrouteAll({ behavior: "ignoreErrors" });
+});
+
 browserTest("an operator changes partitions, elects leaders and sees the members of a group", "root", async (page) => {
   const act = async (button, done, fields = {}) => {
     await press(page, button);
