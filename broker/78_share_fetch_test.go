@@ -359,6 +359,28 @@ func (n *testNode) histogramSum(name string) float64 {
 	return 0
 }
 
+func TestLostJobsOutliveARestart(t *testing.T) {
+	t.Parallel()
+	n := startNode(t, nil)
+	n.createTopic("t", 1)
+	n.write("t", "a", "b", "c", "d")
+	n.b.openQueue(t, "", "t")
+	w := n.worker("a", "t")
+	w.expect(1, "0-0/1")
+	w.ack(0, 0, ackReject)
+	n.deleteBefore("t", 3)
+	until(t, "the deleted records are not stored", func() bool { return n.b.queueState("", "t").Expired.Records == 2 })
+	n.stop()
+	n.start()
+	until(t, "the alert has ended", func() bool {
+		return strings.Contains(n.askAs(http.MethodGet, "/metrics", "", "").Body.String(), `chronik_share_group_losing_records{group="q",tenant=""} 1`)
+	})
+	w = n.worker("a", "t")
+	w.expect(1, "3-3/1")
+	w.ack(3, 3, ackReject)
+	n.expectConsole("GET group?name=q", "", http.StatusOK, `"discarded":2,"expired":2`)
+}
+
 func TestShareGroupWithoutConsumers(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, nil)

@@ -79,8 +79,11 @@ func (a *API) startOffsets(
 			if exists && denied == nil && topic.Has(number) {
 				at := lag.InShareGroup(img, who.tenant, asked.GroupID, raftmeta.TopicPartition{TopicID: topic.ID, Partition: number})
 				p.StartOffset, p.LeaderEpoch = at.Offset, topic.Partitions[number].LeaderEpoch
-				if owed := at.Owed(); owed > 0 {
-					p.UnknownTags.Set(lag.OwedTag, binary.BigEndian.AppendUint64(nil, uint64(owed)))
+				discarded, expired := at.Lost()
+				for tag, records := range map[uint32]int64{lag.OwedTag: at.Owed(), lag.DiscardedTag: discarded, lag.ExpiredTag: expired} {
+					if records > 0 {
+						p.UnknownTags.Set(tag, binary.BigEndian.AppendUint64(nil, uint64(records)))
+					}
 				}
 			}
 			t.Partitions = append(t.Partitions, p)

@@ -89,8 +89,8 @@ func exampleCommands() []Command {
 		},
 		&AlterConsumerGroup{CoordEpoch: 7, Tenant: "tenant", ID: "queue", Share: true},
 		&ResetShares{"tenant", "queue", ShareReset, []SharePosition{{TopicPartition{testID(4), 1}, 90}}},
-		&PutShare{6, Share{"tenant", "queue", TopicPartition{testID(4), 1}, 12, 90, epochs.History{{Epoch: 5, Start: 3}}, []ShareRange{{10, 20, 2, Rejected}}}},
-		(&PutShare{6, Share{"tenant", "queue", TopicPartition{testID(4), 1}, 12, 90, nil, []ShareRange{{10, 20, 2, 0}, {30, 31, 1, 0}}}}).Patch(
+		&PutShare{6, Share{"tenant", "queue", TopicPartition{testID(4), 1}, 12, 90, epochs.History{{Epoch: 5, Start: 3}}, []ShareRange{{10, 20, 2, Rejected}}, ShareLoss{}, ShareLoss{}}},
+		(&PutShare{6, Share{"tenant", "queue", TopicPartition{testID(4), 1}, 12, 90, nil, []ShareRange{{10, 20, 2, 0}, {30, 31, 1, 0}}, ShareLoss{}, ShareLoss{}}}).Patch(
 			[]ShareRange{{10, 20, 2, 0}, {25, 31, 0, 0}}),
 		&ElectCompared{testID(4), []LeaderChoice{{1, 6, 2, 301, true}}},
 	}, append(exampleTxnCommands(), exampleSchemaCommands()...)...)
@@ -170,6 +170,24 @@ func TestCommandBytes(t *testing.T) {
 		}
 	}
 	golden(t, "commands.golden", text.String())
+}
+
+func TestShareLossBytes(t *testing.T) {
+	put := &PutShare{Share: Share{Group: "queue", Discarded: ShareLoss{1, 2}, Expired: ShareLoss{3, 4}}}
+	for _, cmd := range []Command{put, put.Patch(nil)} {
+		b, err := appendCommand(nil, cmd)
+		if err != nil || !strings.HasSuffix(string(b), "\x02\x04\x06\x08") || cmd.(leveled).level() != AvailabilityLevel {
+			t.Fatalf("%T: %x %v", cmd, b, err)
+		}
+		got, err := decodeCommand(b)
+		if diff := cmp.Diff(cmd, got, cmp.AllowUnexported(PatchShare{})); err != nil || diff != "" {
+			t.Errorf("%T: %v %s", cmd, err, diff)
+		}
+		clear(b[len(b)-4:])
+		if _, err := decodeCommand(b); !errors.Is(err, ErrCorrupt) {
+			t.Errorf("%T with losses that are zero: %v", cmd, err)
+		}
+	}
 }
 
 func TestCommandsSurviveTheLog(t *testing.T) {

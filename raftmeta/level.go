@@ -33,7 +33,7 @@ const (
 	IntegrityLevel = 5
 	// AvailabilityLevel keeps a reassignment from raising a partition's effective min.insync.replicas before it completes,
 	// and from completing with fewer replicas in sync than before. A broker with a full disk also hands over its partitions.
-	// It brought PatchShare too.
+	// It brought PatchShare and ShareLoss too.
 	AvailabilityLevel = 6
 	// newestLevel is the last that this release knows.
 	newestLevel = AvailabilityLevel

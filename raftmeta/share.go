@@ -31,7 +31,17 @@ type Share struct {
 	// LeaderEpochs are the last epochs of the records below Next. They show whether the log still has those records.
 	LeaderEpochs epochs.History
 	Unfinished   []ShareRange // ascending, and below Next
+	// Discarded and Expired count the records that the group has given up since Epoch. They are zero below AvailabilityLevel.
+	Discarded, Expired ShareLoss
 }
+
+// ShareLoss counts records that were finished without an accept or a dead letter.
+type ShareLoss struct {
+	Records int64
+	LastMS  int64 // when the last one was lost, since the Unix epoch
+}
+
+func (s *Share) hasLosses() bool { return s.Discarded != ShareLoss{} || s.Expired != ShareLoss{} }
 
 // ShareRange is the unfinished records in [First, End).
 type ShareRange struct {
@@ -263,8 +273,14 @@ type PutShare struct {
 	Share       Share
 }
 
-func (*PutShare) kind() kind    { return kindPutShare }
-func (*PutShare) level() uint16 { return IntegrityLevel }
+func (*PutShare) kind() kind { return kindPutShare }
+
+func (x *PutShare) level() uint16 {
+	if x.Share.hasLosses() {
+		return AvailabilityLevel
+	}
+	return IntegrityLevel
+}
 
 func (x *PutShare) fields(c *coder) {
 	c.int32(&x.LeaderEpoch)
@@ -318,6 +334,25 @@ func (s *Share) valid() bool {
 }
 
 func (s *Share) fields(c *coder) {
+	s.progressFields(c)
+	s.lossFields(c)
+}
+
+// lossFields must come last. They are left out while they are zero, which is the encoding of release 0.4.
+func (s *Share) lossFields(c *coder) {
+	if !s.hasLosses() && (!c.decoding || len(c.buf) == 0) {
+		return
+	}
+	for _, loss := range [...]*ShareLoss{&s.Discarded, &s.Expired} {
+		c.int64(&loss.Records)
+		c.int64(&loss.LastMS)
+	}
+	if !s.hasLosses() {
+		c.corrupt("the losses of a share are zero")
+	}
+}
+
+func (s *Share) progressFields(c *coder) {
 	c.string(&s.Tenant, maxTenant)
 	c.name(&s.Group)
 	c.id(&s.TopicID)

@@ -38,9 +38,11 @@ func (*PatchShare) kind() kind    { return kindPatchShare }
 func (*PatchShare) level() uint16 { return AvailabilityLevel }
 
 func (x *PatchShare) fields(c *coder) {
-	x.put.fields(c)
+	c.int32(&x.put.LeaderEpoch)
+	x.put.Share.progressFields(c)
 	shareRangeFields(c, &x.removed)
 	c.int32(&x.total)
+	x.put.Share.lossFields(c)
 }
 
 // onto returns the equivalent PutShare for a state, which may be nil.

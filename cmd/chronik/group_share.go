@@ -23,6 +23,9 @@ type sharePosition struct {
 	groupPosition
 	Owed    int64    `json:"dead_letters_owed"`
 	Members []string `json:"members"`
+	// The records that the group has given up since its last reset.
+	Discarded int64 `json:"discarded,omitempty"`
+	Expired   int64 `json:"expired,omitempty"`
 }
 
 // findShareGroup returns nil if there is no share group of that name, or if the cluster cannot tell. Its error is that
@@ -39,7 +42,7 @@ func findShareGroup(ctx context.Context, adm *kadm.Client, name string) (*kadm.D
 }
 
 // sharePositions returns the positions of each group that its coordinator has described, and the first error. It does not
-// use kadm, which drops the tagged field with the owed dead letters.
+// use kadm, which drops the tagged fields with the owed dead letters and the lost records.
 func sharePositions(ctx context.Context, client *kgo.Client, groups ...string) (map[string][]sharePosition, error) {
 	req := kmsg.NewPtrDescribeShareGroupOffsetsRequest()
 	for _, name := range groups {
@@ -55,10 +58,11 @@ func sharePositions(ctx context.Context, client *kgo.Client, groups ...string) (
 		for _, t := range g.Topics {
 			for _, p := range t.Partitions {
 				err = cmp.Or(err, kerr.ErrorForCode(p.ErrorCode))
-				at := sharePosition{groupPosition{Topic: t.Topic, Partition: p.Partition, Offset: p.StartOffset, Lag: p.Lag}, 0, []string{}}
+				at := sharePosition{groupPosition{Topic: t.Topic, Partition: p.Partition, Offset: p.StartOffset, Lag: p.Lag}, 0, []string{}, 0, 0}
+				tagged := map[uint32]*int64{lag.OwedTag: &at.Owed, lag.DiscardedTag: &at.Discarded, lag.ExpiredTag: &at.Expired}
 				p.UnknownTags.Each(func(tag uint32, value []byte) {
-					if tag == lag.OwedTag && len(value) == 8 {
-						at.Owed = int64(binary.BigEndian.Uint64(value))
+					if tagged[tag] != nil && len(value) == 8 {
+						*tagged[tag] = int64(binary.BigEndian.Uint64(value))
 					}
 				})
 				positions = append(positions, at)
@@ -121,6 +125,10 @@ func (c *groupDescribeCmd) describeShare(ctx context.Context, a *app, client *kg
 		p.End = offsetOf(ends, p.Topic, p.Partition)
 		if p.lagIsUnknown() {
 			a.note("warning", fmt.Sprintf("the lag of %s:%d is unknown: it %s", a.inline(p.Topic), p.Partition, whyLagIsUnknown))
+		}
+		if p.Discarded+p.Expired > 0 {
+			a.note("warning", fmt.Sprintf("the group has lost %s of %s:%d: %d discarded without a dead letter topic, %d deleted before it had finished them",
+				counted(int(p.Discarded+p.Expired), "record"), a.inline(p.Topic), p.Partition, p.Discarded, p.Expired))
 		}
 		for _, m := range g.Members {
 			if m.Assignment.Lookup(p.Topic, p.Partition) {

@@ -101,6 +101,9 @@ func TestGroupCommandsCoverShareGroups(t *testing.T) {
 			t.Fatal("the dead letters are not discarded")
 		}
 	}
+	if r := command(t, "", with("group describe q")...); !strings.Contains(r.stderr, "lost 4 records of jobs:0: 4 discarded") {
+		t.Errorf("describe does not show the loss: %+v", r)
+	}
 	prints("Deleted group q", "group delete q")
 	fails(t, 1, "does not exist", with("group describe q")...)
 

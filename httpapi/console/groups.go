@@ -146,6 +146,9 @@ type offsetLine struct {
 	End         *int64 `json:"end"`
 	Lag         *int64 `json:"lag"`
 	Owed        int64  `json:"owed"` // dead letters of a share group that are not written yet
+	// The records that a share group has given up since its last reset.
+	Discarded int64 `json:"discarded,omitempty"`
+	Expired   int64 `json:"expired,omitempty"`
 }
 
 // maxOffsets bounds the offsets of a group that are shown, or reset at once.
@@ -201,6 +204,7 @@ func (c *Console) describeGroup(ctx context.Context, q *request) (any, error) {
 
 func offsetLineOf(t *raftmeta.Topic, o lag.Position, found survey.Tally) offsetLine {
 	line := offsetLine{Topic: t.Name, Partition: o.Partition, Committed: o.Offset, CommittedAt: o.CommittedAt, Owed: o.Owed()}
+	line.Discarded, line.Expired = o.Lost()
 	if f := found[survey.PartitionKey(t.Name, o.Partition)]; f.Partitions == 1 {
 		line.End = &f.End
 		if records := o.Lag(f.Start, f.End); records != lag.Unknown {

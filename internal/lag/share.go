@@ -8,6 +8,9 @@ import (
 // int64. It is left out if that is 0.
 const OwedTag = 10_000
 
+// DiscardedTag and ExpiredTag give the results of Position.Lost in the same way.
+const DiscardedTag, ExpiredTag = 10_001, 10_002
+
 // Bounds returns the log start offset and the high watermark of a partition, or false if its leader has not responded.
 type Bounds func(topic string, partition int32) (start, end int64, known bool)
 
@@ -26,4 +29,12 @@ func (p Position) Owed() int64 {
 		return 0
 	}
 	return p.share.Owed()
+}
+
+// Lost returns how many records a share group has given up since its last reset.
+func (p Position) Lost() (discarded, expired int64) {
+	if p.share == nil {
+		return 0, 0
+	}
+	return p.share.Discarded.Records, p.share.Expired.Records
 }

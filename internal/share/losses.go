@@ -11,19 +11,26 @@ import (
 // recentLoss is how long a lost record keeps an alert firing.
 const recentLoss = time.Hour
 
-// loss counts the records that a group has given up on this node since it started.
-type loss struct {
-	discarded, expired     int64
-	discardedAt, expiredAt time.Time
+// loss counts the records that a group has given up.
+type loss struct{ discarded, expired raftmeta.ShareLoss }
+
+func (l *loss) add(c counts, now time.Time) {
+	if c.discarded > 0 {
+		l.discarded = raftmeta.ShareLoss{Records: l.discarded.Records + c.discarded, LastMS: now.UnixMilli()}
+	}
+	if c.expired > 0 {
+		l.expired = raftmeta.ShareLoss{Records: l.expired.Records + c.expired, LastMS: now.UnixMilli()}
+	}
 }
 
 // isRecent reports whether the group needs attention. One that has got a dead letter topic meanwhile discards no more.
 func (l loss) isRecent(now time.Time, hasDeadLetterTopic bool) bool {
-	return now.Sub(l.expiredAt) < recentLoss || (now.Sub(l.discardedAt) < recentLoss && !hasDeadLetterTopic)
+	since := now.Add(-recentLoss).UnixMilli()
+	return l.expired.LastMS > since || (l.discarded.LastMS > since && !hasDeadLetterTopic)
 }
 
-// losses outlive the queues, so that a change of leader does not hide them. Those of deleted groups are dropped whenever
-// another group is added, so there are never more than there have been groups at one time.
+// losses are those on this node since it started. They outlive the queues, so that their counters never fall. Those of deleted
+// groups are dropped whenever another group is added, so there are never more than there have been groups at one time.
 type losses struct {
 	image func() *raftmeta.Image
 
@@ -32,23 +39,13 @@ type losses struct {
 }
 
 func (all *losses) add(g raftmeta.GroupKey, c counts, now time.Time) {
-	if c.discarded+c.expired == 0 {
-		return
-	}
 	all.mu.Lock()
 	defer all.mu.Unlock()
 	l, known := all.of[g]
 	if !known {
 		all.dropDeletedLocked()
 	}
-	if c.discarded > 0 {
-		l.discarded += c.discarded
-		l.discardedAt = now
-	}
-	if c.expired > 0 {
-		l.expired += c.expired
-		l.expiredAt = now
-	}
+	l.add(c, now)
 	all.of[g] = l
 }
 

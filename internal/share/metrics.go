@@ -59,7 +59,7 @@ var lostDesc = prometheus.NewDesc("chronik_share_group_lost_records_total",
 	[]string{"tenant", "group", "cause"}, nil)
 
 var losingDesc = prometheus.NewDesc("chronik_share_group_losing_records",
-	"1 if records of a share group have expired on this node within the last hour, or were discarded and it still has no dead letter topic.",
+	"1 if records of a share group have expired in a partition of this node within the last hour, or were discarded and it still has no dead letter topic.",
 	[]string{"tenant", "group"}, nil)
 
 // maxGroupLabel is the length to which the lag metrics cut a group id too.
@@ -96,16 +96,30 @@ func (c groupCollector) Collect(to chan<- prometheus.Metric) {
 
 func (c groupCollector) collectLosses(to chan<- prometheus.Metric) {
 	sums, losing := map[raftmeta.GroupKey]counts{}, map[raftmeta.GroupKey]float64{}
+	note := func(g raftmeta.GroupKey, l loss) {
+		if l != (loss{}) && l.isRecent(c.node.o.Now(), c.node.Config(g).DeadLetterTopic != "") {
+			losing[labelOf(g)] = 1
+		}
+	}
 	for g, l := range c.node.losses.snapshot() {
 		label := labelOf(g)
-		sums[label] = counts{discarded: sums[label].discarded + l.discarded, expired: sums[label].expired + l.expired}
-		if l.isRecent(c.node.o.Now(), c.node.Config(g).DeadLetterTopic != "") {
-			losing[label] = 1
+		sums[label] = counts{discarded: sums[label].discarded + l.discarded.Records, expired: sums[label].expired + l.expired.Records}
+		losing[label] = max(losing[label], 0) // the series stays after the hour
+		note(g, l)
+	}
+	img := c.node.o.Meta.Image()
+	for _, g := range c.node.groups() { // the stored losses include those under earlier leaders, and before a restart
+		for _, q := range c.node.queuesOf(g) {
+			if stored := img.Share(g.Tenant, g.ID, q.id); stored != nil {
+				note(g, loss{stored.Discarded, stored.Expired})
+			}
 		}
 	}
 	for g, sum := range sums {
 		to <- prometheus.MustNewConstMetric(lostDesc, prometheus.CounterValue, float64(sum.discarded), g.Tenant, g.ID, "discarded")
 		to <- prometheus.MustNewConstMetric(lostDesc, prometheus.CounterValue, float64(sum.expired), g.Tenant, g.ID, "expired")
-		to <- prometheus.MustNewConstMetric(losingDesc, prometheus.GaugeValue, losing[g], g.Tenant, g.ID)
+	}
+	for g, value := range losing {
+		to <- prometheus.MustNewConstMetric(losingDesc, prometheus.GaugeValue, value, g.Tenant, g.ID)
 	}
 }

@@ -49,7 +49,18 @@ type holder struct {
 	suspects atomic.Pointer[queue] // where it last got records that had to come alone; only Session uses it
 }
 
-type counts struct{ delivered, accepted, discarded, expired int64 }
+type counts struct {
+	delivered, accepted, discarded, expired int64
+	firstDiscarded                          int64 // the lowest offset, if any record was discarded
+}
+
+// discard counts records whose lowest offset is first.
+func (c *counts) discard(first, records int64) {
+	if records > 0 && (c.discarded == 0 || first < c.firstDiscarded) {
+		c.firstDiscarded = first
+	}
+	c.discarded += records
+}
 
 // policy is what the group's configs say about its records.
 type policy struct {
@@ -157,7 +168,7 @@ func (p *progress) fail(s *span, rejected bool, rules policy, now time.Time) (ke
 	case !rejected && s.failures < rules.deliveries:
 		s.until = rules.retryAt(s.failures, now)
 	case !rules.deadLetters:
-		p.counts.discarded += s.size()
+		p.counts.discard(s.first, s.size())
 		return false
 	case rejected:
 		s.owed = raftmeta.Rejected
@@ -334,7 +345,7 @@ func (p *progress) discardOwed() bool {
 	runs := make([]run, len(owed))
 	for i, s := range owed {
 		runs[i] = run{first: s.first, end: s.end}
-		p.counts.discarded += s.size()
+		p.counts.discard(s.first, s.size())
 	}
 	p.finish(runs)
 	return true

@@ -59,6 +59,8 @@ type queue struct {
 
 	diskFull bool // the last PutShare was rejected for lack of space, so no records are delivered
 
+	lost loss // since the state epoch began
+
 	fullLog    lograte.Gate
 	unlogged   counts // the losses since warnedLoss
 	warnedLoss time.Time
@@ -89,10 +91,11 @@ func (q *queue) load(stored *raftmeta.Share, log partition.Offsets) {
 	q.progress = load(stored, q.currentPolicy(), q.node.o.Now())
 	q.memory, _ = q.node.o.Records.Try(q.group.Tenant, 0)
 	q.epochs = stored.LeaderEpochs
+	q.lost = loss{stored.Discarded, stored.Expired}
 	if end := divergence(stored, log.End, q.host.Replica.History().EpochEnd); end < q.next {
 		from, owed := q.next, q.owed()
 		q.cut(end)
-		q.counts.discarded += owed - q.owed()
+		q.counts.discard(end, owed-q.owed())
 		q.warn("the log ends before the position of a share group, which continues at the end of the log", "from", from, "to", end,
 			"discarded_dead_letters", q.counts.discarded)
 		q.epochs = nil
@@ -142,7 +145,11 @@ func (q *queue) updateLocked() {
 	q.memory.Set(recordBytes * max(q.unfinished-freeRecords, 0))
 	q.warnOfLossesLocked()
 	q.node.metrics.add(q.counts)
-	q.node.losses.add(q.group, q.counts, q.node.o.Now())
+	if q.counts.discarded+q.counts.expired > 0 {
+		q.node.losses.add(q.group, q.counts, q.node.o.Now())
+		q.lost.add(q.counts, q.node.o.Now())
+		q.saveLocked()
+	}
 	q.counts = counts{}
 	if at := q.nextEvent(q.node.o.Now()); !at.IsZero() && (q.timerAt.IsZero() || at.Before(q.timerAt)) {
 		q.node.o.Deadlines.Stop(q.timer)
@@ -158,13 +165,16 @@ func (q *queue) updateLocked() {
 // calls it too, so the lines add up to all losses.
 func (q *queue) warnOfLossesLocked() {
 	q.unlogged.expired += q.counts.expired
-	q.unlogged.discarded += q.counts.discarded
+	q.unlogged.discard(q.counts.firstDiscarded, q.counts.discarded)
 	if q.unlogged == (counts{}) {
 		return
 	}
 	if now := q.node.o.Now(); now.Sub(q.warnedLoss) >= warnInterval || q.closed.Err() != nil {
-		q.warn("a share group has given up records: expired by retention, a deletion or compaction, or discarded without a dead letter topic",
-			"expired", q.unlogged.expired, "discarded", q.unlogged.discarded)
+		lost := []any{"expired", q.unlogged.expired, "discarded", q.unlogged.discarded}
+		if q.unlogged.discarded > 0 {
+			lost = append(lost, "first_discarded_offset", q.unlogged.firstDiscarded)
+		}
+		q.warn("a share group has given up records: expired by retention, a deletion or compaction, or discarded without a dead letter topic", lost...)
 		q.warnedLoss = now
 		q.unlogged = counts{}
 	}
@@ -432,8 +442,12 @@ func (q *queue) nextWrite() (*Commit, *raftmeta.PutShare) {
 		q.epochs = withEpoch(q.epochs, history.EpochAt(max(q.next-1, history.StartOffset())), q.savedNext)
 	}
 	q.savedNext = q.next
-	return commit, &raftmeta.PutShare{LeaderEpoch: q.leaderEpoch, Share: raftmeta.Share{
+	put := &raftmeta.PutShare{LeaderEpoch: q.leaderEpoch, Share: raftmeta.Share{
 		Tenant: q.group.Tenant, Group: q.group.ID, TopicPartition: q.id, Epoch: q.stateEpoch,
 		Next: q.next, LeaderEpochs: q.epochs, Unfinished: q.stored(),
 	}}
+	if q.node.o.Meta.Image().FeatureLevel() >= raftmeta.AvailabilityLevel {
+		put.Share.Discarded, put.Share.Expired = q.lost.discarded, q.lost.expired
+	}
+	return commit, put
 }

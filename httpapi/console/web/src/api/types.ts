@@ -236,6 +236,8 @@ export interface OffsetLine {
   committed_at: number;
   end: number | null;
   lag: number | null;
+  discarded?: number;
+  expired?: number;
   owed: number;
 }
 

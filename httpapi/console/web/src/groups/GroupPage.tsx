@@ -102,6 +102,8 @@ function Content({ group }: { group: GroupDetail }) {
   // A partition in which a share group has not started has an end, but no lag.
   const known = group.omitted === 0 && offsets.every((o) => o.end !== null);
   const owed = offsets.reduce((sum, o) => sum + o.owed, 0);
+  const discarded = offsets.reduce((sum, o) => sum + (o.discarded ?? 0), 0);
+  const expired = offsets.reduce((sum, o) => sum + (o.expired ?? 0), 0);
   const lag = known ? count(offsets.reduce((sum, o) => sum + (o.lag ?? 0), 0)) : unknown;
   const coordinator = group.coordinator < 0 ? "None" : `Broker ${group.coordinator}`;
   return (
@@ -111,6 +113,12 @@ function Content({ group }: { group: GroupDetail }) {
         <Notice tone="warn">
           The group has yet to write {plural(owed, "dead letter")}. Until then, it cannot be reset or deleted. If this
           lasts, the leaders' logs have the reason.
+        </Notice>
+      )}
+      {discarded + expired > 0 && (
+        <Notice tone="warn">
+          The group has lost {plural(discarded + expired, "job")} since it was created or reset: {count(discarded)}{" "}
+          discarded without a dead letter topic, and {count(expired)} deleted before it had finished them.
         </Notice>
       )}
       <Stats
