@@ -205,6 +205,17 @@ func TestPromotionMovesShareGroups(t *testing.T) {
 	until(t, "the group cannot be deleted", func() bool {
 		return len(errorsIn(s.raw().ask(&kmsg.DeleteGroupsRequest{Groups: []string{"q"}}, 2))) == 0
 	})
+	for _, part := range []string{"share group q restarts at its start offsets with lag 2,", "the configs of share group q are not copied"} {
+		s.command("/promote", `"topics":"t","dry_run":true`, http.StatusOK, part)
+	}
+	if s.b.queueState("", "t") != nil {
+		t.Error("the dry run has copied the group")
+	}
+	s.raw().ask(startAt("q", "t", 0, 2), 0)
+	for _, fields := range []string{`"topics":"t","dry_run":true`, `"topics":"t"`} {
+		s.command("/promote", fields, http.StatusConflict, "share group q has read t:0 up to offset 2 here, and starts at 1 at the source")
+	}
+	s.wantCode("delete the trial", &kmsg.DeleteGroupsRequest{Groups: []string{"q"}}, 2, nil)
 	promoted := s.askWeb(http.MethodPost, "/v1/mirrors/promote", `{"source":"old","topics":"t"}`)
 	for _, part := range []string{`"q"`, "share group q restarts at its start offsets with lag 2,"} {
 		if promoted.Code != http.StatusOK || !strings.Contains(promoted.Body.String(), part) {
@@ -291,6 +302,9 @@ func TestPromotionOfPartitionsWithoutOffsets(t *testing.T) {
 	s.command("/promote", `"topics":"t"`, http.StatusConflict, "group new is still committing")
 	pending.want(nil, pending.end(3, false))
 	pending.await("CompleteAbort")
+	s.command("/promote", `"topics":"t","dry_run":true`, http.StatusOK, "group g has no offset in t:1;")
+	s.command("/move-group", `"group":"g"`, http.StatusOK, "group g has no offset in t:1;")
+	s.wantCode("undo the move", &kmsg.DeleteGroupsRequest{Groups: []string{"g"}}, 2, nil)
 	s.command("/promote", `"topics":"t"`, http.StatusOK, `"g"`)
 }
 
@@ -451,6 +465,67 @@ func TestDryRunMakesTheChecksThatNeedNoStoppedClients(t *testing.T) {
 	s.source.createTopic("two", 1)
 	s.command("/promote", dryRun, http.StatusConflict, "two matches at the source, but is not mirrored")
 	s.awaitState("t", mirror.Copying)
+}
+
+func TestDryRunNamesTheClientsThatAreNoMembers(t *testing.T) {
+	t.Parallel()
+	s := newMirrorSite(t, 1)
+	s.mirrorWithGroup("t")
+	s.propose(&raftmeta.SetConfig{Type: raftmeta.BrokerResource, Change: raftmeta.ConfigChange{
+		Ops: []raftmeta.ConfigOp{{Key: "mirror.promote.quiet.ms", Value: "2000"}},
+	}})
+	s.b.host.CatchUp()
+	done := make(chan string, 1)
+	go func() {
+		done <- s.askWeb(http.MethodPost, "/v1/mirrors/promote", `{"source":"old","topics":"t","dry_run":true}`).Body.String()
+	}()
+	for offset, tick := int64(2), time.Tick(100*time.Millisecond); len(done) == 0; offset++ {
+		s.source.write("t", "more")
+		s.source.commitAt("g", "t", offset)
+		<-tick
+	}
+	got := <-done
+	for _, part := range []string{"for the cut-over: group g still commits offsets", "for the cut-over: t:0 has new records"} {
+		if !strings.Contains(got, part) {
+			t.Errorf("%s lacks %q", got, part)
+		}
+	}
+}
+
+func TestDryRunFailsDuringTheFirstCopy(t *testing.T) {
+	t.Parallel()
+	s := newMirrorSite(t, 1)
+	s.source.createTopic("t", 1)
+	for range 20 {
+		s.source.write("t", strings.Repeat("x", 500_000))
+	}
+	s.limitRate("100000")
+	s.add(`"topics":"t"`)
+	s.awaitState("t", mirror.Copying)
+	s.command("/promote", `"topics":"t","dry_run":true`, http.StatusConflict, "t:0 has not caught up")
+}
+
+func TestPromotionWarnsOfAGroupWhoseTopicWasCopiedAgain(t *testing.T) {
+	t.Parallel()
+	s := newMirrorSite(t, 1)
+	s.mirrorWithGroup("t")
+	s.command("/move-group", `"group":"g"`, http.StatusOK, `"t"`)
+	s.propose(&raftmeta.DeleteTopic{ID: s.topicID("t")})
+	s.add(`"topics":"t"`)
+	s.awaitCopy("t")
+	s.command("/promote", `"topics":"t","dry_run":true`, http.StatusOK, "group g exists here, and gets offsets from the source")
+}
+
+func TestAcceptingADivergenceNamesWhatIsMissing(t *testing.T) {
+	t.Parallel()
+	s := newMirrorSite(t, 1)
+	s.mirrorWithGroup("t")
+	s.setState("t", config.MirrorDiverged, "0")
+	s.b.host.CatchUp()
+	s.source.write("t", "new")
+	for _, part := range []string{"ends at offset 3 here and at 4 at the source", "lacks all that the source has received since", "group g in t:0 was not copied"} {
+		s.command("/promote", `"topics":"t","accept":["diverged"],"dry_run":true`, http.StatusOK, part)
+	}
 }
 
 func TestAcceptingADoubtLeavesTheOtherChecks(t *testing.T) {

@@ -177,7 +177,7 @@ type mirrorMoveGroupCmd struct {
 	Source string `arg:"" help:"Name of the source."`
 	Group  string `arg:"" help:"Consumer group, which must have no members in either cluster."`
 	mirrorFlags
-	Overwrite bool `help:"Replace the offsets that the group already has here." env:"-"`
+	Overwrite bool `help:"Replace the offsets that the group already has here by those that it has at the source." env:"-"`
 }
 
 func (c *mirrorMoveGroupCmd) Run(a *app) error {
@@ -191,8 +191,7 @@ func (c *mirrorMoveGroupCmd) Run(a *app) error {
 		out.add(o.Topic, o.Partition, o.Offset)
 	}
 	err := a.printEither(result, out)
-	a.note("note", "in a partition without an offset, consumers follow auto.offset.reset, and with latest they skip "+
-		"what was written since they stopped")
+	a.warnAll(result.Warnings)
 	if len(result.Kept) > 0 {
 		a.warnAll([]string{"the group keeps the offsets that it has here in " + named("topic", result.Kept)})
 	}
@@ -226,7 +225,11 @@ func (c *mirrorPromoteCmd) question() string {
 }
 
 func (c *mirrorPromoteCmd) Run(a *app) (err error) {
-	if !c.Force && !c.DryRun {
+	switch {
+	case c.Force:
+	case c.DryRun:
+		a.note("checking", "this watches the source for mirror.promote.quiet.ms, 10 s by default")
+	default:
 		a.note("checking", "the source must have no writes for mirror.promote.quiet.ms, 10 s by default")
 	}
 	var result mirror.PromoteResult

@@ -68,6 +68,15 @@ func TestMirrorCommands(t *testing.T) {
 	ok(t, "", "group", "reset", "billing", "--share", "--topic", "orders", "--to", "0")
 	fails(t, 1, "is a share group in this cluster", "mirror", "move-group", "old", "billing")
 	ok(t, "", "group", "delete", "billing")
+	ok(t, "", "group", "reset", "billing", "--topic", "orders", "--to", "0")
+	ok(t, "", "group", "reset", "trial", "--share", "--topic", "orders", "--to", "0")
+	deleted := command(t, "", "topic", "delete", "orders")
+	for _, group := range []string{"billing", "trial"} {
+		if deleted.code != 0 || !strings.Contains(deleted.stderr, "group "+group+" in mirror topic orders: 0 in partition 0.") {
+			t.Errorf("the deletion does not give the offsets of %s: %+v", group, deleted)
+		}
+	}
+	prints(`orders +1 +added`, "mirror", "add", "old", "ord.*", "-c", "search.enable=true")
 	prints(`orders +0 +2\n`, "mirror", "move-group", "old", "billing")
 	awaitMirrorStatus(t, `"high_watermark": 3`, "--json")
 	prints(`orders +old +1 +copying +0\n$`, "mirror", "status", "--check")

@@ -454,8 +454,11 @@ func (c *topicDeleteCmd) question() string {
 }
 
 func (c *topicDeleteCmd) Run(a *app) error {
-	return c.admin(a, func(ctx context.Context, adm *kadm.Client) error {
-		deleted, err := adm.DeleteTopics(ctx, c.Names...)
+	return c.inTime(a, func(ctx context.Context, client *kgo.Client) error {
+		looking, cancel := context.WithTimeout(ctx, c.Timeout/2) // a coordinator that is down must not prevent the deletion
+		defer cancel()
+		warnings := mirrorOffsetWarnings(looking, client, c.Names)
+		deleted, err := kadm.NewClient(client).DeleteTopics(ctx, c.Names...)
 		if err != nil {
 			return err
 		}
@@ -467,6 +470,7 @@ func (c *topicDeleteCmd) Run(a *app) error {
 				continue
 			}
 			done = append(done, r.Topic)
+			a.warnAll(warnings[r.Topic])
 		}
 		if a.json {
 			if err := a.printJSON(map[string]any{"deleted": done}); err != nil {

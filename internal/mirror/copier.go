@@ -76,6 +76,14 @@ func (c *copier) prepare() (err error) {
 	return err
 }
 
+// unprepared classifies an error of prepare. A replica takes its role a moment after the metadata has named it the leader.
+func unprepared(err error) error {
+	if errors.Is(err, partition.ErrNotLeader) || errors.Is(err, partition.ErrUnknownEpoch) {
+		return stop(Starting, err)
+	}
+	return stop(Paused, err)
+}
+
 // fail pauses the partition after an error, and has its log compared again.
 func (c *copier) fail(ctx context.Context, err error) {
 	if ctx.Err() != nil {
@@ -87,7 +95,7 @@ func (c *copier) fail(ctx context.Context, err error) {
 	c.pause = longer(c.pause)
 	c.retryAt = c.stream.node.o.Now().Add(c.pause)
 	state := stateOf(err)
-	if state != Paused {
+	if state != Paused && state != Starting {
 		c.stream.link.wake.send()
 	}
 	// Leaders move routinely on both sides, and the link logs when the source is down.

@@ -8,6 +8,7 @@ import (
 	"maps"
 	"reflect"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -29,6 +30,7 @@ type MoveResult struct {
 	Offsets     []MovedOffset `json:"offsets"`
 	Kept        []string      `json:"kept"`         // topics in which the group keeps the offsets that it has here
 	NotMirrored []string      `json:"not_mirrored"` // topics of the group, whose offsets were not copied
+	Warnings    []string      `json:"warnings,omitempty"`
 }
 
 // MovedOffset is a committed offset.
@@ -96,6 +98,7 @@ func (n *Node) MoveGroup(ctx context.Context, req MoveRequest) (MoveResult, erro
 	if again, err := r.stoppedGroup(ctx, req.Group); err != nil || !reflect.DeepEqual(again, committed) {
 		return result, errors.Join(reject("group %s is still committing offsets at the source: stop its consumers first", req.Group), err)
 	}
+	result.Warnings = warnOfUncommitted(n.o.Meta.Image(), req.Group, topics, committed)
 	var offsets []raftmeta.CommittedOffset
 	for _, t := range topics {
 		for _, o := range offsetsIn(t, committed) {
@@ -110,6 +113,24 @@ func (n *Node) MoveGroup(ctx context.Context, req MoveRequest) (MoveResult, erro
 		err = n.apply(ctx, topics[i], markMoved(moveHash(req.Group, nil), moveHash(req.Group, committed[topics[i].Name])))
 	}
 	return result, err
+}
+
+// warnOfUncommitted names the partitions in which a group will have no offset, of the topics in which it has some at the source.
+func warnOfUncommitted(img *raftmeta.Image, group string, topics []*raftmeta.Topic, committed groupOffsets) []string {
+	var names []string
+	for _, t := range topics {
+		for number := range int32(len(t.Partitions)) {
+			_, here := img.Offset(t.Tenant, group, t.ID, number)
+			if _, there := committed[t.Name][number]; !here && !there && committed[t.Name] != nil {
+				names = append(names, fmt.Sprintf("%s:%d", t.Name, number))
+			}
+		}
+	}
+	if names == nil {
+		return nil
+	}
+	return []string{fmt.Sprintf("group %s has no offset in %s; with auto.offset.reset=latest, its consumers skip what was written there "+
+		"since they stopped, unless you set one with `chronik group reset`", group, strings.Join(shorten(names), ", "))}
 }
 
 // checkMovable applies checkRetained to all offsets of a group in the topics.

@@ -102,15 +102,15 @@ func (p *promotion) promote(ctx context.Context, err error) error {
 	if err != nil {
 		return err
 	}
-	if p.req.DryRun {
-		p.Topics = namesOf(p.topics)
-		return nil
-	}
 	if err := p.copyOffsets(ctx); err != nil {
 		return err
 	}
 	if err := p.copyShares(ctx); err != nil {
 		return err
+	}
+	if p.req.DryRun {
+		p.Topics = namesOf(p.topics)
+		return nil
 	}
 	return p.detach(ctx)
 }
@@ -156,7 +156,7 @@ func (p *promotion) inspect(ctx context.Context) (err error) {
 	return nil
 }
 
-// copyOffsets commits the offsets of each group in the topics where it has none here.
+// copyOffsets commits the offsets of each group in the topics where it has none here. A dry run only gives the warnings.
 func (p *promotion) copyOffsets(ctx context.Context) error {
 	for _, group := range slices.Sorted(maps.Keys(p.groups.offsets)) {
 		var offsets []raftmeta.CommittedOffset
@@ -164,6 +164,15 @@ func (p *promotion) copyOffsets(ctx context.Context) error {
 			offsets = append(offsets, p.offsetsToCopy(group, i)...)
 		}
 		if len(offsets) == 0 {
+			continue
+		}
+		img := p.node.o.Meta.Image()
+		p.Warnings = append(p.Warnings, warnOfUncommitted(img, group, p.topics, p.groups.offsets[group])...)
+		if _, exists := img.Group(p.req.Tenant, group); exists { // it outlives the offsets in a deleted topic
+			p.Warnings = append(p.Warnings, "group "+group+" exists here, and gets offsets from the source; if it had read further here "+
+				"in a topic that you have copied again, set its offsets with `chronik group reset`")
+		}
+		if p.req.DryRun {
 			continue
 		}
 		switch err := p.node.commit(ctx, p.req.Tenant, group, offsets); {
@@ -186,11 +195,14 @@ func (p *promotion) offsetsToCopy(group string, topic int) (offsets []raftmeta.C
 			continue
 		}
 		_, moved := img.Offset(t.Tenant, group, t.ID, o.Partition)
+		end, _ := offsetOf(p.ends, t.Name, o.Partition)
 		switch part := p.status[topic].Partitions[o.Partition]; {
 		case moved:
 		case part.State == Diverged || part.HighWatermark < 0:
 			p.Warnings = append(p.Warnings, fmt.Sprintf("the offset of group %s in %s:%d was not copied, because of state %s",
 				group, t.Name, o.Partition, part.State))
+		case p.req.DryRun && o.Offset <= end: // the mirror will have reached it
+			offsets = append(offsets, o)
 		case o.Offset > part.HighWatermark: // new records will take the offsets in between
 			p.Warnings = append(p.Warnings, fmt.Sprintf("group %s gets offset %d in %s:%d, where the topic ends, instead of %d",
 				group, part.HighWatermark, t.Name, o.Partition, o.Offset))

@@ -63,7 +63,8 @@ func shorten(list []string) []string {
 	return append(list[:maxListed], fmt.Sprintf("and %d more", len(list)-maxListed))
 }
 
-// check rejects a cut-over that could lose or repeat records. It waits for mirror.promote.quiet.ms, unless waiting cannot help.
+// check rejects a cut-over that could lose or repeat records. It waits for mirror.promote.quiet.ms, unless waiting cannot help. A dry
+// run waits too, because a consumer that is no member shows only while its offsets advance.
 func (p *promotion) check(ctx context.Context) error {
 	_, names, err := p.remote.matching(ctx, p.req.Selection)
 	if _, none := errors.AsType[Rejection](err); err != nil && !none && !p.req.Force {
@@ -71,9 +72,10 @@ func (p *promotion) check(ctx context.Context) error {
 	}
 	found := append(p.obstacles(), p.unmirrored(names)...)
 	isFinal := func(o obstacle) bool {
-		return o.kind != passing && o.kind != draining && !slices.Contains(p.req.Accept, string(o.kind))
+		stop, _ := obstacles{o}.split(p.req)
+		return len(stop) > 0 && o.kind != passing && o.kind != draining
 	}
-	if !p.req.Force && !p.req.DryRun && !slices.ContainsFunc(found, isFinal) {
+	if !p.req.Force && !slices.ContainsFunc(found, isFinal) {
 		before := *p
 		if err := deadline.Sleep(ctx, p.node.quietTime()); err != nil {
 			return err
@@ -81,8 +83,11 @@ func (p *promotion) check(ctx context.Context) error {
 		if err := p.inspect(ctx); err != nil {
 			return err
 		}
-		found = append(p.activitySince(&before), p.obstacles()...)
+		found = append(p.obstacles(), p.activitySince(&before)...)
 	}
+	// The lists are cut, so those that need the operator come first.
+	waits := func(o obstacle) int { return slices.Index([]obstacleKind{passing, draining}, o.kind) }
+	slices.SortStableFunc(found, func(a, b obstacle) int { return cmp.Compare(waits(a), waits(b)) })
 	stop, warn := found.split(p.req)
 	p.Warnings = append(p.Warnings, warn...)
 	if len(stop) > 0 {
@@ -105,13 +110,9 @@ func (p *promotion) unmirrored(names []string) (list obstacles) {
 	return list
 }
 
-// activitySince lists the clients that have written to the source since an earlier inspection.
+// activitySince lists the clients that have written to the source since an earlier inspection. In a dry run, it adds the partitions
+// that still lack records of that time, for which the stopped producers would have to wait.
 func (p *promotion) activitySince(before *promotion) (list obstacles) {
-	for _, t := range p.topics {
-		for _, moved := range movedEnds(t, before.ends, p.ends) {
-			list.add(clients, "%s; stop its producers", moved)
-		}
-	}
 	for _, group := range slices.Sorted(maps.Keys(p.groups.offsets)) { // a consumer that assigns its partitions is not a member
 		changed := func(t *raftmeta.Topic) bool {
 			return !maps.Equal(before.groups.offsets[group][t.Name], p.groups.offsets[group][t.Name])
@@ -120,10 +121,21 @@ func (p *promotion) activitySince(before *promotion) (list obstacles) {
 			list.add(clients, "group %s still commits offsets at the source; stop its consumers", group)
 		}
 	}
+	for i, t := range p.topics {
+		for _, moved := range movedEnds(t, before.ends, p.ends) {
+			list.add(clients, "%s; stop its producers", moved)
+		}
+		for _, part := range p.status[i].Partitions {
+			if end, _ := offsetOf(before.ends, t.Name, part.Partition); p.req.DryRun && part.State == Copying && part.HighWatermark < end {
+				list.add(passing, "%s:%d has not caught up: it ends at offset %d here, and the source had reached %d when the check began",
+					t.Name, part.Partition, part.HighWatermark, end)
+			}
+		}
+	}
 	return list
 }
 
-// obstacles lists those that the last inspection shows. The ones that need the operator come first.
+// obstacles lists those that the last inspection shows.
 func (p *promotion) obstacles() (list obstacles) {
 	for i, t := range p.topics {
 		origin, err := p.found.origin(t)
@@ -160,8 +172,6 @@ func (p *promotion) obstacles() (list obstacles) {
 			list.add(clients, "group %s has members at the source that read %s; stop them", group, p.groups.reading[group][i])
 		}
 	}
-	waits := func(o obstacle) int { return slices.Index([]obstacleKind{passing, draining}, o.kind) }
-	slices.SortStableFunc(list, func(a, b obstacle) int { return cmp.Compare(waits(a), waits(b)) })
 	return list
 }
 
@@ -174,7 +184,7 @@ func (p *promotion) addPartitions(list *obstacles, s stored, t Topic) {
 		start, knowsStart := offsetOf(p.starts, t.Name, part.Partition)
 		switch end, known := offsetOf(p.ends, t.Name, part.Partition); {
 		case part.State == Diverged:
-			list.add("diverged", "%s is in state %s: %s", name, part.State, part.Detail)
+			list.add("diverged", "%s is in state %s, and ends at offset %d here and at %d at the source: %s", name, part.State, part.HighWatermark, end, part.Detail)
 		case part.State != Copying:
 			list.add(passing, "%s", strings.TrimSuffix(fmt.Sprintf("%s is in state %s: %s", name, part.State, part.Detail), ": "))
 		case s.unchecked[part.Partition]:

@@ -70,6 +70,11 @@ func (p *promotion) sharePositions(img *raftmeta.Image, group string) (positions
 			}
 			at := raftmeta.TopicPartition{TopicID: t.ID, Partition: int32(number)}
 			next := min(o.StartOffset, max(here.HighWatermark, 0)) // by force, the topic may end earlier
+			if s := img.Share(t.Tenant, group, at); s != nil && s.Next > next {
+				obstacles = append(obstacles, fmt.Sprintf("share group %s has read %s:%d up to offset %d here, and starts at %d at the source; delete the group "+
+					"at the source to keep its progress here, or delete it here to get those records again", group, t.Name, number, s.Next, next))
+				continue
+			}
 			positions = append(positions, raftmeta.SharePosition{TopicPartition: at, Next: next})
 		}
 	}
@@ -93,12 +98,15 @@ func (p *promotion) shareObstacles(group string) []string {
 	return obstacles
 }
 
-// copyShares restarts each share group of the source at its start offsets there. It replaces any progress here, which
-// can only be that of a trial, because no command moves a share group earlier.
+// copyShares restarts each share group of the source at its start offsets there. A dry run only gives the warnings.
 func (p *promotion) copyShares(ctx context.Context) error {
 	for _, group := range slices.Sorted(maps.Keys(p.groups.shares)) {
 		positions, _ := p.sharePositions(p.node.o.Meta.Image(), group) // obstacles reports the rest
 		if len(positions) == 0 {
+			continue
+		}
+		if p.req.DryRun {
+			p.warnOfShareGroup(group, positions)
 			continue
 		}
 		proposing, cancel := context.WithTimeout(ctx, proposalWait)
@@ -107,7 +115,7 @@ func (p *promotion) copyShares(ctx context.Context) error {
 		switch {
 		case err == nil:
 			p.Groups = append(p.Groups, group)
-			p.warnOfRepeats(group, positions)
+			p.warnOfShareGroup(group, positions)
 		case p.req.Force:
 			p.Warnings = append(p.Warnings, fmt.Sprintf("the start offsets of share group %s were not copied: %v", group, err))
 		default:
@@ -118,8 +126,11 @@ func (p *promotion) copyShares(ctx context.Context) error {
 	return nil
 }
 
-// warnOfRepeats warns if a share group continues before the end of a partition.
-func (p *promotion) warnOfRepeats(group string, positions []raftmeta.SharePosition) {
+// warnOfShareGroup warns if a share group has no configs here, or continues before the end of a partition.
+func (p *promotion) warnOfShareGroup(group string, positions []raftmeta.SharePosition) {
+	if len(p.node.o.Meta.Image().ConfigOf(raftmeta.ConfigKey{Type: raftmeta.GroupResource, Name: group, Tenant: p.req.Tenant})) == 0 {
+		p.Warnings = append(p.Warnings, "the configs of share group "+group+" are not copied; if it has any at the source, set them with `chronik group alter`")
+	}
 	topics, left := map[uuid.ID]Topic{}, int64(0)
 	for i, t := range p.topics {
 		topics[t.ID] = p.status[i]
@@ -129,6 +140,7 @@ func (p *promotion) warnOfRepeats(group string, positions []raftmeta.SharePositi
 	}
 	if left > 0 {
 		p.Warnings = append(p.Warnings, fmt.Sprintf("share group %s restarts at its start offsets with lag %d, "+
-			"which may include records that it has finished at the source", group, left))
+			"which may include records that it has finished at the source, even if its lag is 0 there; if it has finished them all, "+
+			"reset it to the end: at the source before the promotion, or here before its consumers start", group, left))
 	}
 }

@@ -129,8 +129,9 @@ func (n *Node) unknownPartitions(t *raftmeta.Topic, s stored) []Partition {
 		}
 		p.SkippedOffsets = n.skippedOffsets(t, s.skipped[number])
 		if s.diverged[number] {
-			p.State, p.Detail = Diverged, "the source has lost or replaced records that were copied from it, or the marker of their transaction; "+
-				"promote the topic with --accept diverged, or delete it here, with its group offsets and kept records, and add it again"
+			p.State, p.Detail = Diverged, "the source has lost or replaced records that were copied from it, or the marker of their transaction, "+
+				"and the copy lacks all that the source has received since; delete the topic here, with its group offsets and kept records, "+
+				"and add it again, or give up those records and promote it with --accept diverged"
 		}
 		list[number] = p
 	}

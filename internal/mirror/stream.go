@@ -132,7 +132,7 @@ func (s *stream) gather(ctx context.Context) (ready []*copier, wait time.Duratio
 			continue
 		}
 		if err := c.prepare(); err != nil {
-			c.fail(ctx, stop(Paused, err))
+			c.fail(ctx, unprepared(err))
 			wait = min(wait, firstRetry)
 			continue
 		}

@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/chronik-stream/chronik/partition"
 )
 
 func TestOnlyALastingThrottleStopsAStream(t *testing.T) {
@@ -19,6 +21,14 @@ func TestOnlyALastingThrottleStopsAStream(t *testing.T) {
 	}{{20, empty, nil}, {25, full, nil}, {50, empty, nil}, {56, empty, errThrottled}, {61, full, nil}} {
 		if err := s.checkThrottle(step.resp, start.Add(time.Duration(step.second)*time.Second)); !errors.Is(err, step.want) {
 			t.Errorf("after %d s: %v", step.second, err)
+		}
+	}
+}
+
+func TestAReplicaThatDoesNotLeadYetIsStarting(t *testing.T) {
+	for err, want := range map[error]State{partition.ErrNotLeader: Starting, partition.ErrUnknownEpoch: Starting, errors.New("read error"): Paused} {
+		if got := stateOf(unprepared(err)); got != want {
+			t.Errorf("%v leads to state %s, want %s", err, got, want)
 		}
 	}
 }
