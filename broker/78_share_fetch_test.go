@@ -53,9 +53,10 @@ func TestShareSessions(t *testing.T) {
 
 	whole := b.request(1, time.Second)
 	whole.ShareAcquireMode = 0
-	if got := b.acquired(b.ask(whole, 2)); got != "1-5/1" {
+	if got := b.acquired(b.ask(whole, 2)); got != "1-1/1" {
 		t.Errorf("batch_optimized has acquired %q", got)
 	}
+	b.expect(4, "2-5/1")
 	c.expect(1, "SHARE_SESSION_LIMIT_REACHED")
 	b.epoch = -1
 	b.ack(1, 2, ackAccept) // closes the session, which releases the rest
