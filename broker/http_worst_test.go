@@ -106,7 +106,7 @@ func worstWrites() map[string][]worstRequest {
 		"POST /{index}/v1/logs": nil, "POST /{index}/_doc/{id}": nil, "POST /{index}/_create/{id}": nil,
 		"POST /{index}/{type}": nil, "PUT /{index}": nil, "GET /_data_stream": nil, "GET /_data_stream/{name}": nil,
 		"PUT /_data_stream/{name}": nil, "GET /_index_template": nil, "GET /_template": nil, "PUT /_template/{name}": nil,
-		"GET /_ilm/policy": nil, "PUT /_ilm/policy/{name}": nil, "GET /_license": nil, "GET /_xpack": nil,
+		"GET /_cat/templates/{name}": nil, "GET /_ilm/policy": nil, "PUT /_ilm/policy/{name}": nil, "GET /_license": nil, "GET /_xpack": nil,
 	}
 }
 

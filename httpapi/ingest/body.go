@@ -89,7 +89,8 @@ func decompressed(r *http.Request, q *request) (in io.Reader, expected int, err 
 	case "deflate":
 		in, err = zlib.NewReader(r.Body)
 	case "zstd":
-		if err = q.memory.Add(2 * zstdWindow); err == nil { // with a concurrency of 1, the decoder needs no Close
+		err = q.memory.Add(2 * zstdWindow)
+		if err == nil { // with a concurrency of 1, the decoder needs no Close
 			in, err = zstd.NewReader(r.Body, zstd.WithDecoderConcurrency(1), zstd.WithDecoderLowmem(true), zstd.WithDecoderMaxWindow(zstdWindow))
 		}
 	default:

@@ -222,6 +222,8 @@ func (m *mapper) field(path string, p *property) error {
 	}
 	if p.Type == "date_nanos" {
 		_ = m.ignore("the digits of date_nanos below a millisecond")
+	} else if p.Type == "version" {
+		_ = m.ignore("the order of the type version, whose values are compared as text")
 	} else if strings.HasSuffix(p.Type, "_range") {
 		_ = m.ignore("the type " + p.Type + ", whose values are searched as what they are")
 	}

@@ -16,7 +16,7 @@ const rejectionInterval = 30 * time.Second
 // rejectionRates is indexed by a hash, which bounds both the memory and the lines of the log.
 type rejectionRates [256]lograte.Gate
 
-// rejected returns the number of items that have failed for good, and the first failure.
+// rejected returns the number of items whose failure is permanent, and the first failure.
 func (d *delivery) rejected() (count int, first *failure) {
 	for i := range d.items {
 		if f := d.items[i].failure; f != nil && !f.retriable() {

@@ -50,6 +50,7 @@ var endpoints = []endpoint{
 	{"template", "/_component_template/{name}", manages, false, components.serve},
 	{"template", "/_template", reads, false, legacyTemplates.serve},
 	{"template", "/_template/{name}", manages, false, legacyTemplates.serve},
+	{"template", "/_cat/templates/{name}", reads, false, (*handler).catTemplates},
 	{"policy", "/_ilm/policy", reads, false, policies.serve},
 	{"policy", "/_ilm/policy/{name}", manages, false, policies.serve},
 	{handshake, "/_license", reads, false, (*handler).license},

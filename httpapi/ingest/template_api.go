@@ -2,6 +2,7 @@ package ingest
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
@@ -155,11 +156,37 @@ func (k *kind) missing(name string) error {
 	return fail(http.StatusNotFound, "resource_not_found_exception", "%s [%s] not found", k.noun, name)
 }
 
-// get is open to every writer, because shippers look for their template before they send anything.
-func (k *kind) get(h *handler, q *request) (reply, error) {
+// maySeeTemplates allows every writer, because shippers look for their template before they send anything.
+func (q *request) maySeeTemplates() error {
 	if !q.mayWriteSome() && !q.may.Has(auth.Create, auth.Cluster, auth.TheCluster) &&
 		!q.may.May(auth.Describe, auth.Cluster, auth.TheCluster) {
-		return reply{}, forbidden("not authorized: this needs WRITE on a topic, or CREATE or DESCRIBE on the cluster")
+		return forbidden("not authorized: this needs WRITE on a topic, or CREATE or DESCRIBE on the cluster")
+	}
+	return nil
+}
+
+// catTemplates lists the names of the matching templates, as JSON. Filebeat 7 does not connect without it.
+func (h *handler) catTemplates(_ context.Context, q *request) (reply, error) {
+	if err := q.maySeeTemplates(); err != nil {
+		return reply{}, err
+	}
+	patterns, err := q.names()
+	if err := errors.Join(err, q.accept("local", "format", "v")); err != nil {
+		return reply{}, err
+	}
+	rows, img := []object{}, h.Meta.Image()
+	for _, name := range slices.Concat(legacyTemplates.names(img, q.who.Tenant), indexTemplates.names(img, q.who.Tenant)) {
+		if matchesAny(patterns, name) {
+			rows = append(rows, object{"name": name})
+		}
+	}
+	body, err := json.Marshal(rows)
+	return reply{status: http.StatusOK, body: body}, err
+}
+
+func (k *kind) get(h *handler, q *request) (reply, error) {
+	if err := q.maySeeTemplates(); err != nil {
+		return reply{}, err
 	}
 	patterns, err := q.names()
 	if err := errors.Join(err, q.accept("local")); err != nil {

@@ -42,6 +42,7 @@ var javaCalls = []javaCall{
 	{"GET /_index_template/i", "", "indices.GetIndexTemplateResponse", ""},
 	{"PUT /_template/l", `{"index_patterns":"l*","mappings":` + javaMapping + `}`, "indices.PutTemplateResponse", ""},
 	{"GET /_template/l", "", "indices.GetTemplateResponse", ""},
+	{"GET /_cat/templates/l?format=json", "", "cat.TemplatesResponse", ""},
 	{"PUT /t", "", "indices.CreateIndexResponse", ""},
 	{"PUT /t/_mapping", `{"properties":{"n":{"type":"long"}}}`, "indices.PutMappingResponse", ""},
 	{"PUT /_data_stream/s", "", "indices.CreateDataStreamResponse", ""},

@@ -94,7 +94,9 @@ func filebeat7() []step {
 	const template = `{"index_patterns":["filebeat-7.14.0-*"],"order":1,"mappings":{"properties":{"network":{"type":"ip_range"}}}}`
 	item := ndjson(`{"create":{"_index":"filebeat-7.14.0"}}`, `{"message":"replayed by filebeat7"}`)
 	return []step{
+		{"GET /_cat/templates/filebeat-7.14.0", "", nil, 200, "[]"},
 		{"PUT /_template/filebeat-7.14.0", template, fromBeats, 200, ""},
+		{"GET /_cat/templates/filebeat-7.14.0", "", nil, 200, "filebeat-7.14.0"},
 		{"GET /_alias/filebeat-7.14.0", "", nil, 404, ""},
 		{"HEAD /filebeat-7.14.0", "", nil, 404, ""},
 		{"PUT /%3Cfilebeat-7.14.0-%7Bnow%2Fd%7D-000001%3E", `{"aliases":{"filebeat-7.14.0":{"is_write_index":true}}}`, fromBeats, 200, ""},
