@@ -104,3 +104,11 @@ func TestExportsOfKcatAndRpk(t *testing.T) {
 		}
 	}
 }
+
+func TestExportWithoutValuesIsNoTombstone(t *testing.T) {
+	for _, instead := range []string{`"value_size":3`, `"payload":null,"payload_error":"invalid"`} {
+		if _, is, err := parseForeign([]byte(`{"topic":"t","offset":7,"ts":1,"key":"k",` + instead + `}`)); !is || err == nil {
+			t.Errorf("%s was read as a record", instead)
+		}
+	}
+}

@@ -21,6 +21,11 @@ type foreignRecord struct {
 	TS, Timestamp       *int64
 	Key, Payload, Value *string
 	Headers             json.RawMessage
+
+	// These stand in for a value that the tool has not printed.
+	ValueSize    *int64  `json:"value_size"`
+	PayloadError *string `json:"payload_error"`
+	KeyError     *string `json:"key_error"`
 }
 
 // numericTime is a quick test that spares Chronik's own lines a second parse.
@@ -34,6 +39,9 @@ func parseForeign(line []byte) (_ *kgo.Record, is bool, _ error) {
 	}
 	if !utf8.Valid(line) {
 		return nil, true, errors.New("the record is binary, which kcat -J cannot print exactly: copy it with `consume --json`")
+	}
+	if f.ValueSize != nil || f.PayloadError != nil || f.KeyError != nil {
+		return nil, true, errors.New("the line lacks the record's key or value: export it without --meta-only, and without decoding")
 	}
 	r := &kgo.Record{Partition: f.Partition, Key: bytesOf(f.Key), Value: bytesOf(cmp.Or(f.Payload, f.Value))}
 	if ms := *cmp.Or(f.TS, f.Timestamp); ms >= 0 {

@@ -68,7 +68,8 @@ func unpacked(r io.Reader) (io.Reader, error) {
 				"To store the file as one record, add --input whole", format.name)
 		}
 		var err error
-		if r, err = format.unpack(in); err != nil {
+		r, err = format.unpack(in)
+		if err != nil {
 			return nil, fmt.Errorf("the %s input is corrupt: %w", format.name, err)
 		}
 	}
@@ -78,7 +79,7 @@ func unpacked(r io.Reader) (io.Reader, error) {
 // extension returns that of a file in lower case, without the one that compression has added.
 func extension(file string) string {
 	file = strings.ToLower(file)
-	for _, packed := range []string{".gz", ".zst", ".bz2"} {
+	for _, packed := range []string{".gz", ".zst", ".zstd", ".bz2"} {
 		file = strings.TrimSuffix(file, packed)
 	}
 	return filepath.Ext(file)
