@@ -80,7 +80,8 @@ func dependsOnOperator(query string) bool {
 	isConjunction := func(term string) bool { return slices.Contains([]string{"AND", "OR", "&&", "||"}, term) }
 	previous := "" // the last term that is not excluded, unless a conjunction has followed it
 	for i, term := range terms {
-		switch term = strings.TrimLeft(term, "("); {
+		term = strings.TrimLeft(term, "(")
+		switch {
 		case isConjunction(term):
 			previous = ""
 		case term == "" || term == ")" || term == "NOT" || strings.HasSuffix(term, ":"):
@@ -111,6 +112,7 @@ const recordTime = "_timestamp"
 // waits until the records that exist when it arrives are searchable.
 func (c *searchCmd) values(a *app, now time.Time) (url.Values, error) {
 	values := url.Values{"wait": {"hw"}}
+	values.Set("timeout", fmt.Sprint(max(1, (c.Timeout*9/10).Milliseconds()), "ms")) // leaves time for the response
 	if c.Query != "" {
 		values.Set("q", c.Query)
 	}

@@ -60,8 +60,9 @@ func (r *foundRecord) timeOf(field string) *time.Time {
 
 // foundAnswer is the part of a search response that the CLI uses.
 type foundAnswer struct {
-	Count  int64 `json:"count"` // of _count
-	Shards struct {
+	TimedOut bool  `json:"timed_out"`
+	Count    int64 `json:"count"` // of _count
+	Shards   struct {
 		Failures []struct {
 			Shard  int32  `json:"shard"`
 			Index  string `json:"index"`
@@ -121,6 +122,9 @@ func (f *httpFlags) search(ctx context.Context, wait time.Duration, topic, endpo
 	path := fmt.Sprintf("/%s/%s?%s", url.PathEscape(literalTopic(topic)), endpoint, values.Encode())
 	if err := f.send(ctx, wait, http.MethodPost, path, body, &found); err != nil {
 		return nil, err
+	}
+	if found.TimedOut {
+		return nil, errors.New("the search did not finish in time: narrow it with --from, or raise --timeout")
 	}
 	return &found, nil
 }

@@ -58,6 +58,9 @@ func (h *handler) count(ctx context.Context, q *request) (reply, error) {
 	w := &writer{memory: q.memory}
 	w.open('{')
 	w.key("count").int(found.Total)
+	if found.TimedOut {
+		w.key("timed_out").bool(true)
+	}
 	w.shards(found.Shards)
 	w.chronik(found)
 	w.close('}')
