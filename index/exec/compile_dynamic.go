@@ -267,7 +267,7 @@ func (d *dynamicCompiler) rangeOf(q dsl.Range) (node, error) {
 		return textNode{field: f, pattern: intervalPattern(interval), noNumbers: numeric}
 	}
 	if addresses, err := (schema.Field{Kind: schema.IP}).Range(low, high); err == nil && f.Words() {
-		return constantNode{textNode{field: f, pattern: addressPattern{addresses}, noLong: true}}, d.checkRange(low, high, notDates, numeric)
+		return constantNode{textNode{field: f, pattern: addressPattern{interval: addresses}, noLong: true}}, d.checkRange(low, high, notDates, numeric)
 	}
 	var nodes []node
 	switch {

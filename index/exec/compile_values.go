@@ -85,7 +85,7 @@ func (c *compiler) wholeValue(f schema.Field, q dsl.Query, words node) (node, er
 	case isNetwork:
 		n.pattern = addresses
 		if standard && !strings.Contains(text, ":") { // an IPv4 address is one word
-			n.candidates = patternNode{f, addresses}
+			n.candidates = patternNode{f, addressPattern{addresses.interval, sharedOctets(text)}}
 		}
 	case c.isPunctuation(f, q):
 		n.pattern = equalPattern(text)
@@ -249,6 +249,16 @@ func (c *compiler) rangeOfAnyField(q dsl.Range) (node, error) {
 // addressPattern is the strings that are addresses in an interval of schema.IPTerm.
 type addressPattern struct {
 	interval schema.Interval
+	prefix   string // of all strings that are worth testing
+}
+
+// sharedOctets returns how all addresses of an IPv4 network begin: 10.112. for 10.112.0.0/20.
+func sharedOctets(network string) string {
+	p, err := netip.ParsePrefix(network)
+	if err != nil || !p.Addr().Is4() {
+		return ""
+	}
+	return strings.Join(strings.SplitAfter(p.Addr().String(), ".")[:p.Bits()/8], "")
 }
 
 func networkOf(text string) (p addressPattern, ok bool) {
@@ -268,8 +278,8 @@ func (p addressPattern) score(term string) float64 {
 	return oneIf(err == nil && p.interval.Contains([]byte(schema.IPTerm(a))))
 }
 
-func (addressPattern) anchored() bool { return false }
-func (addressPattern) start() string  { return "" }
+func (addressPattern) anchored() bool  { return false }
+func (p addressPattern) start() string { return p.prefix }
 
 func (addressPattern) candidates(r index.IndexReader, field string) (index.FieldDict, error) {
 	return r.FieldDict(field)
