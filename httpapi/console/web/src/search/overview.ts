@@ -50,10 +50,11 @@ export function bucketValue({ key, key_as_string }: Terms["buckets"][number]): S
   return key_as_string === "true" || key_as_string === "false" ? key_as_string === "true" : (key_as_string ?? key);
 }
 
-/** A range without a start is that of the matching records. */
+/** A range without a start is that of the matching records. One with only a fixed start ends at the last of them. */
 async function boundsOf(asked: Search, body: object, signal: AbortSignal): Promise<[number, number] | undefined> {
   const [from, to] = [timeOf(asked.from), timeOf(asked.to)];
-  if (from !== undefined) return [from, Math.max((to ?? Date.now()) - 1, from)];
+  if (from !== undefined && (to !== undefined || asked.from.startsWith("-")))
+    return [from, Math.max((to ?? Date.now()) - 1, from)];
   const [first, last] = await Promise.all(
     ["asc", "desc"].map(async (order) => {
       const { hits } = await search(
@@ -64,7 +65,7 @@ async function boundsOf(asked: Search, body: object, signal: AbortSignal): Promi
       return sortedTime(hits.hits[0]?.sort);
     }),
   );
-  return first !== undefined && last !== undefined && last >= first ? [first, last] : undefined;
+  return first !== undefined && last !== undefined && last >= first ? [from ?? first, last] : undefined;
 }
 
 export async function loadOverview(
