@@ -124,7 +124,8 @@ func TestGeneratedMappingsAgainstOpenSearch(t *testing.T) {
 			}
 		}
 	}
-	if t.Logf("compared %d searches of one index, and %d of two", compared[false], compared[true]); compared[false] < 600 || compared[true] < 150 {
+	t.Logf("compared %d searches of one index, and %d of two", compared[false], compared[true])
+	if compared[false] < 600 || compared[true] < 150 {
 		t.Error("too many searches were rejected")
 	}
 }
