@@ -103,7 +103,7 @@ func TestNewConfigsNeedTheFeatureLevel(t *testing.T) {
 					t.Errorf("%s config %s is new, so it needs the option since or fixedBefore: %v", kind, key.Name, err)
 				}
 			}
-			w.elsewhere(&raftmeta.RaiseFeatureLevel{Level: raftmeta.IntegrityLevel})
+			w.elsewhere(&raftmeta.RaiseFeatureLevel{Level: key.Level})
 			if err := errors.Join(attempts()...); errors.Is(err, errNewConfig) {
 				t.Errorf("after the upgrade: %v", err)
 			}
