@@ -206,10 +206,28 @@ func (p *Plan) Prune(c Info) bool {
 		return true
 	}
 	from, to := p.visible(&c)
-	if from >= to {
+	if from >= to || p.pagedPast(c) {
 		return true
 	}
 	return excludes(p.program.query, &c) && !anyAgg(p.search.Aggs, wantsZeros) && !untypedAggs(p.program.aggs)
+}
+
+// pagedPast reports whether a search that counts nothing has passed all records of a chunk with its earlier pages.
+func (p *Plan) pagedPast(c Info) bool {
+	s, after := p.search, p.program.after
+	if after == nil || len(s.Aggs) > 0 || s.TrackTotalHits == nil || *s.TrackTotalHits != 0 {
+		return false
+	}
+	k := p.program.sorts[0]
+	first, last, timed := c.span(k.field)
+	if !timed || c.Untimed || first > last {
+		return false
+	}
+	if k.desc {
+		last = first
+	}
+	worst := k.appendTerm(nil, timeTerm(k.field, last))
+	return compareKeys(worst, after[:min(len(worst), len(after))]) < 0
 }
 
 // excludes reports whether no record of the chunk matches n.

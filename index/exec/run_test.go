@@ -197,6 +197,9 @@ func TestSearchAfterPages(t *testing.T) {
 		_, all := search(t, s, w.mapping, w.chunks...)
 		var paged []int64
 		page := *s
+		if d.Chance(50) { // then it skips the chunks of earlier pages
+			page.TrackTotalHits = new(0)
+		}
 		for page.Size = 7; ; {
 			_, found := search(t, &page, w.mapping, w.chunks...)
 			paged = append(paged, offsets(found)...)
@@ -216,6 +219,23 @@ func TestSearchAfterPages(t *testing.T) {
 			t.Fatalf("%s: %v, not %v", show(s), paged, offsets(all))
 		}
 	})
+}
+
+func TestLaterPagesSkipTheChunksOfEarlierOnes(t *testing.T) {
+	m, chunks := layout{size: 2}.open(t, slices.Repeat([]string{"{}"}, 6))
+	for order, want := range map[string][]bool{"desc": {false, false, true}, "asc": {true, false, false}} {
+		s := parse(t, fmt.Sprintf(`{"track_total_hits":false,"sort":[{"_timestamp":%q},"_offset"],"search_after":[%d,0]}`, order, recordTime+2))
+		plan, err := NewPlan(s, "t", m, DefaultLimits())
+		if err != nil {
+			t.Fatal(err)
+		}
+		for i, c := range chunks {
+			c.MinTimestamp, c.MaxTimestamp = recordTime+2*int64(i), recordTime+2*int64(i)+1
+			if got := plan.Prune(c.Info); got != want[i] {
+				t.Errorf("%s: chunk %d is skipped: %t", order, i, got)
+			}
+		}
+	}
 }
 
 // asValue is a sort value as a client sends it back.

@@ -236,9 +236,9 @@ export interface OffsetLine {
   committed_at: number;
   end: number | null;
   lag: number | null;
+  owed: number;
   discarded?: number;
   expired?: number;
-  owed: number;
 }
 
 export interface LagHistory {
@@ -287,6 +287,8 @@ export interface Broker {
   coordinators: number;
   needed: string;
   outage?: string;
+  outage_ends?: boolean;
+  drain_blocked?: string;
   immovable: number;
   listeners?: Record<string, string>;
 }

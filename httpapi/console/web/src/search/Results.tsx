@@ -127,7 +127,7 @@ export function Results({ search, fields, tailing }: { search: Search; fields?: 
   const needsHeaders = unknown.some((name) => name.startsWith("_header."));
   const latest = useLatest(keyOf(answered), feed.rows);
   const error = feed.error ?? (overview.loading ? undefined : overview.error);
-  const empty = first !== undefined && feed.rows.length === 0 && !error;
+  const empty = first !== undefined && feed.rows.length === 0 && !error && failures.length === 0;
   const hint = empty ? hintOf(answered.text, fields?.types ?? new Map(), unknown) : undefined;
   // The count and the rows come from two requests. Show the count only if both are for this search.
   const counted = overview.data?.total;

@@ -44,7 +44,8 @@ export class Hits implements Source {
 
   async page(signal: AbortSignal) {
     const max_offset = this.asked.snapshot ?? this.first?._chronik.snapshot;
-    const response = await this.find({ query: this.query, search_after: this.after, max_offset }, this.size, signal);
+    const later = this.after && { search_after: this.after, track_total_hits: false };
+    const response = await this.find({ query: this.query, ...later, max_offset }, this.size, signal);
     const { hits } = response.hits;
     if (!this.first) for (const { id, end } of partitionsOf(response._chronik.snapshot)) this.seen.set(id, end);
     this.first ??= response;
