@@ -28,10 +28,10 @@ func TestSearchAPIDeletesNothingThatItReportsAsMissing(t *testing.T) {
 		}
 	}
 
-	// The topic has the name of the write alias, so the index's own name is missing.
+	// The topic has the name of the write alias, and never rolls over. A job that deletes old indexes must not delete it.
 	n.expectWeb("", "PUT /logs-000001", `{"aliases":{"logs":{"is_write_index":true}}}`, http.StatusOK, "")
-	n.expectWeb("", "HEAD /logs-000001", "", http.StatusNotFound, "")
-	n.expectWeb("", "DELETE /logs-000001", "", http.StatusNotFound, "")
+	n.expectWeb("", "HEAD /logs-000001", "", http.StatusOK, "")
+	n.expectWeb("", "DELETE /logs-000001", "", http.StatusBadRequest, "DELETE /logs")
 	n.expectWeb("", "HEAD /logs", "", http.StatusOK, "")
 	n.expectWeb("", "DELETE /_data_stream/logs", "", http.StatusOK, "acknowledged")
 	n.expectWeb("", "HEAD /logs", "", http.StatusNotFound, "")

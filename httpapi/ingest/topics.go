@@ -158,9 +158,13 @@ func (h *handler) changer(q *request, parameters ...string) (topicChanger, error
 }
 
 func (h *handler) deleteIndex(ctx context.Context, q *request) (reply, error) {
+	asked := q.index
 	changer, err := h.changer(q)
 	if err != nil {
 		return reply{}, err
+	}
+	if asked != q.index { // a job that deletes old indexes would take its name for that of one which has rolled over
+		return reply{}, invalid("index [%s] is the write index of [%s], and has its newest records too; to delete all, use DELETE /%[2]s", asked, q.index)
 	}
 	if len(bytes.TrimSpace(q.body)) > 0 { // the client probably meant to delete by a query
 		return reply{}, invalid("DELETE of an index takes no body: it deletes all records, and nothing was deleted")
