@@ -17,6 +17,7 @@ import (
 
 	"github.com/chronik-stream/chronik/auth"
 	"github.com/chronik-stream/chronik/httpapi/console"
+	"github.com/chronik-stream/chronik/internal/limits/budget"
 	"github.com/chronik-stream/chronik/internal/testkit/testutil"
 	"github.com/chronik-stream/chronik/kafkaapi"
 	"github.com/chronik-stream/chronik/raftmeta"
@@ -187,7 +188,10 @@ func TestConsoleScansReturnEachRecordOnce(t *testing.T) {
 
 func TestConsoleScansGoOnAfterABatchThatIsTooLarge(t *testing.T) {
 	t.Parallel()
-	n := startNode(t, nil)
+	n := &testNode{t: t, dir: t.TempDir()}
+	n.options.process = budget.OfProcess()
+	n.options.process.MemoryBytes = 1 << 30 // enough to accept the batch, but not to show it
+	n.start()
 	n.createTopic("t", 1)
 	client, err := kgo.NewClient(kgo.SeedBrokers(n.addr), kgo.ProducerBatchCompression(kgo.ZstdCompression()),
 		kgo.ProducerBatchMaxBytes(90<<20))

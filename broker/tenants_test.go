@@ -241,7 +241,7 @@ func testWebOfTenant(t *testing.T, who *testNode, foreign func(who *testNode, wh
 		}
 		for _, name := range []string{"there", "*", "simple", who.canary()} {
 			w := who.askWeb(method, fill(name), "")
-			if path != "/metrics" || who.tenant != "" { // these show operators all tenants
+			if who.tenant != "" || !slices.Contains([]string{"/metrics", "/v1/cluster", "/console/api/cluster"}, path) { // these show operators all tenants
 				foreign(who, pattern, w.Body.Bytes())
 			}
 			if isForSuperUsers(path) && who.tenant != "" && w.Code != http.StatusForbidden {
