@@ -114,6 +114,7 @@ func (v *visit) addShard(shard *follow.Shard, plan *exec.Plan, mapping *schema.M
 	info.LogStart = shard.Partition().Replica.Offsets().Start
 	current := mapping.String()
 	var omitted []chunk.Range
+	var stale, remapped chunk.Range // cover the chunks that cannot answer until they are rebuilt
 	start, missing, cover := info.LogStart, view.Missing, shard.Cover(view)
 	if cover != nil {
 		missing, v.tiered = cover.Missing, true
@@ -148,11 +149,17 @@ func (v *visit) addShard(shard *follow.Shard, plan *exec.Plan, mapping *schema.M
 		f.Skipped = false
 		v.pieces = append(v.pieces, piece{plan: plan, info: info, part: part, from: shard, of: len(v.parts), fixed: cover != nil})
 		if part.StaleSchemas {
-			f.fail(staleSchemas, part.Base, part.End-1)
+			stale = stale.Cover(chunk.Range{From: part.Base, End: part.End})
 		}
 		if part.Mapping.String() != current && !plan.Reads(part.Mapping) {
-			f.fail(earlierConfig, part.Base, part.End-1)
+			remapped = remapped.Cover(chunk.Range{From: part.Base, End: part.End})
 		}
+	}
+	if stale.From < stale.End {
+		f.fail(staleSchemas, stale.From, stale.End-1)
+	}
+	if remapped.From < remapped.End {
+		f.fail(earlierConfig, remapped.From, remapped.End-1)
 	}
 	info.MinTimestamp, info.MaxTimestamp, info.Untimed = 0, math.MaxInt64, true // nothing is known about the missing records
 	info.EventTimes, info.LogStart = schema.TimeSpan{}, start

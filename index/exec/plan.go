@@ -241,6 +241,9 @@ func excludes(n node, c *Info) bool {
 	case fieldNode:
 		return n.field.IsEventTime() && excluded(n.node)
 	case ownNode:
+		if r, is := n.node.(rangeNode); is && n.field.Path == offsetField {
+			return r.interval.Lo > schema.LongTerm(c.End-1) || r.interval.End != "" && r.interval.End <= schema.LongTerm(c.Base)
+		}
 		return n.field.Path == partitionField && !n.matches(dsl.Place{ID: dsl.ID{Partition: c.Partition}})
 	case idsNode:
 		offsets := n.offsets[c.Partition]

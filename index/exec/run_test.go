@@ -150,8 +150,12 @@ func TestChunksArePruned(t *testing.T) {
 		`{"query":{"ids":{"values":["3-99","2-150"]}}}`:                                                                                true,
 		`{"query":{"ids":{"values":["3-99","3-150"]}}}`:                                                                                false,
 		`{"query":{"term":{"no.such.field":"x"}}}`:                                                                                     false,
-		`{"max_offset":{"3":100}}`: true,
-		`{"max_offset":{"3":101}}`: false,
+		`{"query":{"range":{"_offset":{"gte":200}}}}`:                                                                                  true,
+		`{"query":{"range":{"_offset":{"gte":199}}}}`:                                                                                  false,
+		`{"query":{"range":{"_offset":{"lt":100}}}}`:                                                                                   true,
+		`{"query":{"range":{"_offset":{"lte":100}}}}`:                                                                                  false,
+		`{"max_offset":{"3":100}}`:                                                                                                     true,
+		`{"max_offset":{"3":101}}`:                                                                                                     false,
 	} {
 		plan, err := NewPlan(parse(t, body), "t", m, DefaultLimits())
 		if err != nil {
