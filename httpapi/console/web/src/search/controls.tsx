@@ -9,6 +9,7 @@ import { Cancel, closeDialog, Dialog, Form, Input, openDialog, Select, type Valu
 import { Icon } from "../ui/Icon";
 import { Picker } from "../ui/Picker";
 import type { Fields } from "./fields";
+import { usersStart } from "./firstRange";
 import { encodeFilter, eventTime, type Filter, type Search, timeOf } from "./state";
 
 export const allTopics = "*";
@@ -18,7 +19,7 @@ export function TopicButton({ search: { topic, text, from, to } }: { search: Sea
   const choice = (name: string, label: string, note: string): Choice => ({
     label,
     note,
-    choose: () => navigate(href("search", { topic: name, q: text, from, to })),
+    choose: () => navigate(href("search", { topic: name, q: text, from: usersStart(from), to })),
   });
   const find = async (match: string, signal: AbortSignal) => {
     if (isPattern(match)) return [choice(match, match, "all searchable topics that match")];

@@ -34,6 +34,11 @@ async function firstRange(asked: Search, signal: AbortSignal): Promise<string> {
   return from;
 }
 
+let lastChosen = "";
+
+/** Returns the start of a range if the user has set it. One that the console has chosen suits only its own topic. */
+export const usersStart = (from: string) => (from === lastChosen ? "" : from);
+
 /**
  * Puts that range into the URL, unless the URL already asks for something. It returns the start that it chose, which is
  * empty if it chose none, and undefined until it has decided.
@@ -47,6 +52,7 @@ export function useFirstRange(asked: Search): string | undefined {
     if (signal.aborted) return;
     const now = new URLSearchParams(location.search);
     if (from && !now.has("from") && !now.has("to")) replaceParams({ from });
+    lastChosen = from;
     setChosen(from);
   }, []);
   return chosen;
