@@ -276,7 +276,8 @@ func docCounts(part any) any {
 	case map[string]any:
 		counts := map[string]any{}
 		for name, value := range part {
-			if _, isObject := value.(map[string]any); name != "values" && (isObject || name == "buckets" || name == "key" || name == "doc_count") {
+			_, isObject := value.(map[string]any)
+			if name != "values" && name != "meta" && (isObject || name == "buckets" || name == "key" || name == "doc_count") {
 				counts[name] = docCounts(value)
 			}
 		}
