@@ -231,19 +231,19 @@ func rejectWithoutTopic(s *site) {
 // oweDeadLetters rejects records of the topic in a share group whose dead letter topic does not exist.
 func (s *site) oweDeadLetters() {
 	s.run("chronik group alter workers --set errors.deadletterqueue.topic.name=dlq.$TOPIC")
-	s.rejectRecords()
+	s.rejectRecords("workers")
 }
 
 func rejectWithoutConfig(s *site) {
 	s.create("1,2,3", "")
 	s.produce(3)
-	s.rejectRecords()
+	s.rejectRecords("workers")
 }
 
-func (s *site) rejectRecords() {
+func (s *site) rejectRecords(group string) {
 	s.vars["DEAD_LETTER_TOPIC"] = "dlq." + topic
-	s.run("chronik group reset workers --share --topic $TOPIC --to earliest --yes")
-	worker, err := kgo.NewClient(kgo.SeedBrokers(s.Bootstrap()...), kgo.ShareGroup("workers"), kgo.ConsumeTopics(topic))
+	s.run("chronik group reset " + group + " --share --topic $TOPIC --to earliest --yes")
+	worker, err := kgo.NewClient(kgo.SeedBrokers(s.Bootstrap()...), kgo.ShareGroup(group), kgo.ConsumeTopics(topic))
 	must(s.t, err)
 	defer worker.Close()
 	fetches := worker.PollFetches(s.bounded())

@@ -20,7 +20,8 @@ func TestQueries(t *testing.T) {
 	s.run("chronik topic create $TOPIC --partitions 3 --replication-factor 3 -c search.enable=true")
 	s.load(20)
 	s.mirror()
-	s.oweDeadLetters() // only a group that owes some has a series
+	s.oweDeadLetters()          // only a group that owes some has a series
+	s.rejectRecords("careless") // and so for lost jobs
 	s.repeat(time.Second, func(context.Context) {
 		_, _ = s.try("chronik search $TOPIC; chronik consume $TOPIC --group billing -n 100") // if they never work, series are missing
 	})

@@ -89,4 +89,5 @@ var knownOfQueues = []knownDifference{
 	{`^ShareAcknowledge.*a record below the start offset: .*Kafka no error, Chronik INVALID_RECORD_STATE`,
 		"the record may be a dead letter by now, so an accept of it is not confirmed"},
 	{`^ShareFetch.*across two batches: .*AcquiredRecords\[( #2\]: Kafka has it|\]\.LastOffset: Kafka 2, Chronik 3)`, "Chronik lists the same records as one range"},
+	{`^ShareFetch.*fewer records than a batch: .*LastOffset`, "a member acquires no more records than it has asked for"},
 }

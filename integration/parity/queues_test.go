@@ -318,9 +318,10 @@ func askForRecordLimits(q *shareGroup) {
 	q.produce("f", "g", "h")
 	q.produce("i", "j")
 	q.produce("k")
-	q.fetch("a whole batch", "a", atMost(1, batchOptimized))
 	q.fetch("fewer bytes than a batch", "a", func(r *kmsg.ShareFetchRequest) { r.MaxBytes = 1 })
-	q.fetch("the last batch", "a")
+	q.fetch("the other batches", "a")
+	q.produce("l", "m")
+	q.fetch("fewer records than a batch", "a", atMost(1, batchOptimized))
 	q.fetch("an unknown mode", "a", briefly, atMost(1, 7))
 }
 
