@@ -207,6 +207,8 @@ const (
 	maxTimeSpans = 4096
 	// docsPerTimeSpan is how many documents get their keys in the time that finding a span takes.
 	docsPerTimeSpan = 32
+	// freeTimeSpans are found before that ratio is known.
+	freeTimeSpans = 16
 )
 
 func (c *timeClasses) classify(docs, classes []uint32) (bool, error) {
@@ -245,7 +247,7 @@ func (c *timeClasses) spanOf(ordinal uint32) (timeSpan, error) {
 	if at < len(c.spans) && c.spans[at].has(ordinal) {
 		return c.spans[at], nil
 	}
-	if c.count >= maxTimeSpans && int(c.count) > c.docs/docsPerTimeSpan {
+	if c.count >= freeTimeSpans && int(c.count) > c.docs/docsPerTimeSpan {
 		return timeSpan{class: noClass}, nil
 	}
 	bucket, err := c.bucketOf(ordinal)
