@@ -56,7 +56,9 @@ func generateTyped(t *testing.T, random *rand.Rand, ourURL, theirURL, name strin
 
 // typedSearches returns searches of a field, with values of its type.
 func typedSearches(random *rand.Rand, field int, kind string) (bodies []string) {
-	values := slices.DeleteFunc(slices.Clone(spellings[kind]), func(v string) bool { return v == `""` && kind != "keyword" })
+	values := slices.DeleteFunc(slices.Clone(spellings[kind]), func(v string) bool {
+		return v == `""` && kind != "keyword" || v == "1e3" // OpenSearch would compare a keyword with Java's 1000.0
+	})
 	templates := []string{
 		`"query":{"term":{F:V}}`, `"query":{"terms":{F:[V,W]}}`, `"query":{"exists":{"field":F}}`,
 		`"aggs":{"a":{"terms":{"field":F,"size":99,"order":{"_key":"asc"}}}}`, `"aggs":{"a":{"cardinality":{"field":F}}}`,
