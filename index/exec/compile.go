@@ -79,7 +79,8 @@ func (c *compiler) node(q dsl.Query) (node, error) {
 	n, err := c.leaf(leaf)
 	var misfit *misfitError
 	if (c.part || c.mapping.expanded[leaf.FieldName()]) && errors.As(err, &misfit) { // a pattern may cover several types
-		if misfit.mayMatch && !c.mapping.expanded[leaf.FieldName()] {
+		_, isRange := leaf.(dsl.Range) // its other bound may fit
+		if (misfit.mayMatch || isRange) && !c.mapping.expanded[leaf.FieldName()] {
 			c.mapping.leaveOut(misfit.refusal)
 		}
 		return noneNode{}, nil

@@ -130,7 +130,8 @@ func TestTopicThatCannotAnswerIsNamed(t *testing.T) {
 	for body, want := range map[string]bool{
 		`{"query":{"prefix":{"ip":"192."}}}`: true, `{"query":{"query_string":{"query":"NOT n:5*"}}}`: true, `{"sort":["m"]}`: true,
 		`{"aggs":{"a":{"terms":{"field":"m"}}}}`: true, `{"query":{"term":{"n":"many"}}}`: false, `{"sort":["other"]}`: false,
-		`{"query":{"query_string":{"query":"192.*"}}}`: false,
+		`{"query":{"range":{"n":{"gt":1,"lt":"many"}}}}`: true,
+		`{"query":{"query_string":{"query":"192.*"}}}`:   false,
 	} {
 		if plan, err := NewPartPlan(parse(t, body), "t", m, DefaultLimits()); err != nil || (plan.LeftOut() != nil) != want {
 			t.Errorf("%s: %v", body, err)
