@@ -118,7 +118,8 @@ func TestIndexBehindAWriteAlias(t *testing.T) {
 	if topic, _ := w.img.Topic("", "app"); topic.Config[config.SearchIndexName] != index || w.fieldsOf("app") != "a:ip" {
 		t.Errorf("configs: %v", topic.Config)
 	}
-	w.expect("DELETE /"+index, "", 200, "")
+	w.expect("DELETE /"+index, "", 400, "use DELETE /app")
+	w.expect("DELETE /app", "", 200, "")
 	if n := w.img.TopicCount(); n != 0 {
 		t.Errorf("%d topics are left", n)
 	}
