@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -246,6 +247,9 @@ func (c *screenClient) post(path, body string, into any) error {
 	return json.Unmarshal(text, into)
 }
 
+// errorBound is an estimate that depends on the order in which chunks finish.
+var errorBound = regexp.MustCompile(`doc_count_error_upper_bound:\S+`)
+
 // note adds an answer to the visit, and returns the times of its hits. Without aggregations, the total is a lower bound
 // that depends on the order in which chunks finish.
 func (c *screenClient) note(a storeAnswer) (times []int64) {
@@ -257,7 +261,7 @@ func (c *screenClient) note(a storeAnswer) (times []int64) {
 		a.Hits.Total = nil
 	}
 	c.incomplete = c.incomplete || a.TimedOut || a.Shards.Failed > 0
-	c.exact += fmt.Sprintln(a.Hits, a.Aggregations)
+	c.exact += errorBound.ReplaceAllString(fmt.Sprintln(a.Hits, a.Aggregations), "")
 	c.counts += fmt.Sprintln(times, docCounts(a.Aggregations))
 	return times
 }
