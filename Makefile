@@ -33,7 +33,7 @@ LONG := TestVirtual(Random|Retention|Restarts|Stall|Blackout|Return|Ready|Recove
 LONG := $(LONG)|TestCleaner(Crash|AgainstModel)|TestCrashOfTheJournal|TestBombsStayInTheirCap|TestWorstRequestsStayWithinTheBudget
 LONG := $(LONG)|TestEveryBitOfASegmentFlipped|TestLargestNumbersAnywhereInASegment
 LONG := $(LONG)|TestLargestObjectsSurviveASnapshot|TestSnapshotWithAGroupOfOver256MiBOpens|TestWorstHTTPRequests
-LONG := $(LONG)|TestVirtualDeletionRemovesTheBytes|TestCompatible.*SchemasReadTheData
+LONG := $(LONG)|TestVirtualDeletionRemovesTheBytes|TestMirrorStaysBounded|TestCompatible.*SchemasReadTheData
 # `make test` leaves the LONG tests to test-long, and these to test-race.
 SLOW := TestVirtual(ClientsLeaveAPartitionedBroker|LookupsAroundAPartition|InterruptedBootstrap|PartLost|SharedQuota)
 SLOW := $(SLOW)|TestATenantCannotFillTheDiskWithMetadata
