@@ -72,7 +72,7 @@ func drillOperations(t *testing.T) {
 	s.run("chronik cluster config delete follower.replication.throttled.rate")
 	w.during("remove a node", func() {
 		must(t, s.Node(4).Stop(s.bounded()))
-		s.run("chronik cluster remove 4")
+		s.run("until chronik cluster remove 4; do sleep 1; done") // it must be fenced first
 		s.awaitWell()
 	})
 	w.during("full disk", func() { s.fillAndFree(full) })
