@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/chronik-stream/chronik/index/schema"
+	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
@@ -29,7 +30,7 @@ const (
 	bothKind = "both"
 	// mappingByteCost is the memory of one byte of a mapping while it is read.
 	mappingByteCost = 40
-	maxEntries      = 20_000
+	maxEntries      = config.MaxMappingFields
 )
 
 func (e entry) isPattern() bool { return strings.Contains(e.name, "*") }

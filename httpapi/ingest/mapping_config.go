@@ -75,6 +75,9 @@ func (q *request) searchConfigs(entries []entry) (map[string]string, error) {
 	if len(fields) > maxFieldsBytes {
 		return nil, errLargeMapping
 	}
+	if len(declared) > maxEntries { // each PUT _mapping adds to the stored fields
+		return nil, badMapping("a mapping may have %d fields: remove unused ones", maxEntries)
+	}
 	return map[string]string{
 		schema.KeyFields: fields, config.SearchMapping: config.PackMapping(formatEntries(declared)), schema.KeyMaxFields: "1000",
 	}, nil

@@ -121,6 +121,19 @@ func TestLargeMappingsKeepEveryType(t *testing.T) {
 	}
 }
 
+func TestAddedFieldsCountTowardsTheLimit(t *testing.T) {
+	w := newWorld(t)
+	if _, err := w.Propose(t.Context(), &raftmeta.RaiseFeatureLevel{Level: raftmeta.AvailabilityLevel}); err != nil {
+		t.Fatal(err)
+	}
+	fields := make([]string, 20_000)
+	for i := range fields {
+		fields[i] = fmt.Sprintf(`"f%d":{"type":"long"}`, i)
+	}
+	w.expect("PUT /t", `{"mappings":{"properties":{`+strings.Join(fields, ",")+`}}}`, 200, "")
+	w.expect("PUT /t/_mapping", `{"properties":{"added":{"type":"ip"}}}`, 400, "may have 20000 fields")
+}
+
 func TestLargeMappingsAreApproximatedDuringAnUpgrade(t *testing.T) {
 	body, kindOf, nameOf := largeMapping()
 	w := newWorld(t)

@@ -1,9 +1,11 @@
 package config
 
 import (
+	"bytes"
 	"compress/flate"
 	"encoding/base64"
 	"errors"
+	"fmt"
 	"io"
 	"strings"
 )
@@ -13,7 +15,11 @@ import (
 // 32,767 bytes.
 const SearchMapping = "search.mapping"
 
-const maxMappingBytes = 4 << 20
+const (
+	// MaxMappingFields bounds the memory of a parsed mapping, which the size of the compressed value does not.
+	MaxMappingFields = 20_000
+	maxMappingBytes  = 4 << 20
+)
 
 // PackMapping turns a list of path:type into a value of SearchMapping.
 func PackMapping(fields string) string {
@@ -34,6 +40,9 @@ func UnpackMapping(packed string) (string, error) {
 	fields, err := io.ReadAll(io.LimitReader(r, maxMappingBytes+1))
 	if err != nil || len(fields) > maxMappingBytes {
 		return "", errors.New("not a compressed mapping of up to 4 MiB: change it with PUT /TOPIC/_mapping, or delete it")
+	}
+	if bytes.Count(fields, []byte(",")) >= MaxMappingFields {
+		return "", fmt.Errorf("a mapping may have %d fields: remove unused ones", MaxMappingFields)
 	}
 	return string(fields), nil
 }
