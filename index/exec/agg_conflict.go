@@ -1,8 +1,6 @@
 package exec
 
 import (
-	"slices"
-
 	"github.com/chronik-stream/chronik/index/dsl"
 	"github.com/chronik-stream/chronik/index/schema"
 )
@@ -48,7 +46,7 @@ func groupings(aggs []aggPlan) (all []*aggPlan) {
 		for _, source := range a.sources {
 			all = append(all, groupings([]aggPlan{source.aggPlan})...)
 		}
-		all = slices.Concat(all, groupings(a.subs))
+		all = append(all, groupings(a.subs)...)
 	}
 	return all
 }
