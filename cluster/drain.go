@@ -145,8 +145,8 @@ func (d *drainRound) lacksRoom(key partitionKey, broker int32) bool {
 }
 
 // drained returns a partition's new replicas, or nil. It replaces one draining broker at a time, and puts the replacement
-// last so that an existing replica becomes the leader. If there is no replacement, the draining broker moves to the end, and
-// so stops leading. A replacement without room is better than none: it reports that, and copies once it has room.
+// last so that an existing replica becomes the leader. Without a replacement, the draining broker moves to the end of the
+// list, and so stops leading. A broker with a full disk can be the replacement: it reports that, and copies once it has space.
 func (d *drainRound) drained(key partitionKey, p *raftmeta.Partition) []int32 {
 	at := slices.IndexFunc(p.Replicas, d.drains)
 	if at < 0 {

@@ -108,7 +108,7 @@ func (c *clusterBrokersCmd) Run(a *app) error {
 		return err
 	}
 	if state.Controller < 0 {
-		a.note("warning", "there is no controller, so a broker that is down may be listed as active; see `chronik status`")
+		a.note("warning", "the cluster has no active controller, so a broker that is down may be listed as active; see `chronik status`")
 	}
 	if a.json {
 		return a.printJSON(map[string]any{"controller": state.Controller, "brokers": state.Brokers})

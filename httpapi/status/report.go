@@ -128,7 +128,7 @@ func (s *Node) report() health.Report {
 func (s *Node) PeerReport(context.Context, []byte) ([]byte, error) { return json.Marshal(s.report()) }
 
 // allReports asks all nodes. It asks the fenced ones too, because a node whose directory has failed is fenced and knows why.
-// But it does not wait long for them, and their silence is no news.
+// It waits only briefly for a fenced node, and does not report a missing response as another problem.
 func (s *Node) allReports() health.Nodes {
 	peers := s.peers(cluster.MethodReport)
 	active, all := peers.Others(), []int32{}

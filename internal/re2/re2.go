@@ -1,5 +1,5 @@
 // Package re2 compiles the regular expressions of clients. A short text can compile into a huge program, such as a{1000}
-// repeated, so its length is no limit.
+// repeated, so limiting the length of the text does not limit memory.
 package re2
 
 import (
