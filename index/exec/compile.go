@@ -78,7 +78,7 @@ func (c *compiler) node(q dsl.Query) (node, error) {
 	}
 	n, err := c.leaf(leaf)
 	var misfit *misfitError
-	if (c.part || c.mapping.expanded[leaf.FieldName()]) && errors.As(err, &misfit) { // a pattern may cover several types
+	if c.coversSeveralTypes(leaf) && errors.As(err, &misfit) {
 		_, isRange := leaf.(dsl.Range) // its other bound may fit
 		if (misfit.mayMatch || isRange) && !c.mapping.expanded[leaf.FieldName()] {
 			c.mapping.leaveOut(misfit.refusal)
@@ -86,6 +86,11 @@ func (c *compiler) node(q dsl.Query) (node, error) {
 		return noneNode{}, nil
 	}
 	return n, err
+}
+
+// coversSeveralTypes reports whether q is also asked of other topics or fields, where a value may fit that does not fit here.
+func (c *compiler) coversSeveralTypes(q dsl.Leaf) bool {
+	return c.part || c.mapping.expanded[q.FieldName()]
 }
 
 // around compiles a query and applies wrap to the result.
@@ -416,6 +421,9 @@ func (c *compiler) terms(f schema.Field, q dsl.Terms) (node, error) {
 			return nil, err
 		}
 		n, err := c.exact(f, v.Text)
+		if _, is := errors.AsType[*misfitError](err); is && c.coversSeveralTypes(q) {
+			continue // the other values may match
+		}
 		if err != nil {
 			return nil, err
 		}

@@ -138,3 +138,24 @@ func TestTopicThatCannotAnswerIsNamed(t *testing.T) {
 		}
 	}
 }
+
+// One of several topics ignores the values of a terms query that do not fit its field, and still finds the others.
+func TestTermsOfSeveralTypes(t *testing.T) {
+	for kind, value := range map[string]string{
+		"long": `7`, "double": `7.5`, "date": `1768435200000`, "boolean": `true`, "ip": `"10.0.0.1"`,
+	} {
+		m := mappingOf(t, map[string]string{schema.KeyFields: "*,f:" + kind})
+		chunks, _ := chunksBy(t, m, []string{`{"f":` + value + `}`})
+		s := parse(t, `{"query":{"terms":{"f":["many",`+value+`,"few"]}}}`)
+		if _, err := NewPlan(s, "t", m, DefaultLimits()); err == nil {
+			t.Errorf("%s: a search of this topic alone was accepted", kind)
+		}
+		plan, err := NewPartPlan(s, "t", m, DefaultLimits())
+		if err != nil {
+			t.Fatal(err)
+		}
+		if found, err := plan.Run(t.Context(), chunks[0], NewStatistics(), nil); err != nil || len(offsets(found)) != 1 {
+			t.Errorf("%s: %+v, %v", kind, found, err)
+		}
+	}
+}
