@@ -21,7 +21,9 @@ func TestDeadLettersAreDiscardedOnAFullDisk(t *testing.T) {
 	testutil.Must(t, fleet.MountSmall(dir, size))
 	t.Cleanup(func() { testutil.Must(t, fleet.Unmount(dir)) })
 	s := startSite(t, dir)
-	s.administer("topic create jobs --partitions 1")
+	// With more replicas, the leader would hand over to a node that has not noticed the shared disk yet, and the
+	// acknowledgments would fail.
+	s.administer("topic create jobs --partitions 1 --replication-factor 1")
 	s.administer("group alter workers -c share.auto.offset.reset=earliest -c errors.deadletterqueue.topic.name=dlq.missing")
 	s.produce("jobs", jobs("job", 100)...)
 	worker := s.client(kgo.ShareGroup("workers"), kgo.ConsumeTopics("jobs"))
