@@ -84,6 +84,11 @@ func readValid(t *testing.T, l *Log, verified int64) (size int) {
 			from = verified
 			continue
 		}
+		if s := l.list()[0]; errors.Is(err, ErrCorrupt) && s.checked == indexBad && len(s.damages()) == 0 {
+			// Without its index, a read walks from the start and meets the corruption there. A node then scrubs the segment.
+			must(t, l.scrub(t.Context(), s.base, nil))
+			v, err = l.Read(from, l.EndOffset(), 1000, true)
+		}
 		must(t, err)
 		data, err := v.Bytes(nil)
 		v.Release()
