@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"runtime"
 	"slices"
 	"strings"
@@ -31,7 +32,7 @@ var drills = map[string]drill{
 	"ChronikDirectoryFailed":      {fault: turnReadOnly, shows: `read-only file system`, byHand: func(s *site) { must(s.t, fleet.Unmount(s.replica())) }},
 	"ChronikDiskFull":             {diskBytes: smallDisk, fault: fillDisk, shows: `(?s) (9\d|100)%.*orders-0`},
 	"ChronikDiskFillsUp":          {diskBytes: smallDisk, fault: fillSlowly, shows: `(?s) [6-9]\d%.*orders-0`},
-	"ChronikPartitionDamaged":     {fault: damageSegment, shows: `a segment is corrupt.*orders-0`},
+	"ChronikPartitionDamaged":     {fault: damageSegment, shows: `a segment is corrupt.*orders-0`, byHand: readNextOffset},
 	"ChronikRecordsMissing":       {fault: loseReplica, shows: `"topic": "orders"`},
 	"ChronikNodeNotSettled":       {fault: forgetThrottle, shows: `(?s)not in sync yet: 1.*throttled.rate=1000 `},
 	"ChronikSearchBehind":         {fault: starveIndex, shows: `search.cpu.percent=1 `},
@@ -112,9 +113,13 @@ func damageSegment(s *site) {
 	defer segment.Close()
 	_, err = segment.Write(make([]byte, 512))
 	must(s.t, err)
-	s.vars["LOG"], s.vars["GROUP"], s.vars["OFFSET"], s.vars["AGE"] = s.victim.Process().Log(), "billing", "1000", "1s"
+	s.vars["LOG"], s.vars["GROUP"] = s.victim.Process().Log(), "billing"
 	s.client.AddConsumeTopics(topic)
 	s.repeat(time.Second, func(ctx context.Context) { s.client.PollFetches(ctx) })
+}
+
+func readNextOffset(s *site) {
+	s.vars["OFFSET"] = regexp.MustCompile(`next_offset=(\d+)`).FindStringSubmatch(s.run(`grep next_offset "$LOG"`))[1]
 }
 
 func loseReplica(s *site) {

@@ -12,20 +12,24 @@ import (
 type damage struct {
 	pos, next int64 // half-open range of file positions, on batch boundaries
 	err       error // a CorruptError
+	endOffset int64 // the range has no record at or above it
 }
 
-// Damaged returns the first corruption that a scrub has found in the log, or nil. The log keeps serving its other
-// batches. Its owner should Repair it, or else let another replica take over and call SetAside (replication.md 14.5).
+// Damaged returns the first corruption that a scrub has found in records that are not deleted, or nil. The log keeps
+// serving its other batches. Its owner should Repair it, or else let another replica take over and call SetAside
+// (replication.md 14.5).
 func (l *Log) Damaged() error {
 	if !l.damaged.Load() {
 		return nil
 	}
 	for _, s := range l.list() {
-		if found := s.damages(); len(found) > 0 {
-			return found[0].err
+		for _, d := range s.damages() {
+			if d.endOffset > l.start.Load() {
+				return d.err
+			}
 		}
 	}
-	return nil // retention has taken it since
+	return nil
 }
 
 // condemn hides the corrupt ranges of s from readers. It does nothing and returns false if the log was truncated, or s

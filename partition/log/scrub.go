@@ -134,7 +134,7 @@ func (l *Log) scrub(ctx context.Context, base int64, budget *rate.Limiter) error
 	l.dir.metrics.damaged.Inc()
 	for _, d := range found {
 		l.dir.logger.Error("a segment is corrupt on the disk; the corrupt bytes are not served until they are repaired from another replica",
-			"log", l.id.String(), "segment", base, "from", d.pos, "to", d.next, "err", d.err)
+			"log", l.id.String(), "segment", base, "from", d.pos, "to", d.next, "next_offset", d.endOffset, "err", d.err)
 	}
 	l.notify()
 	return nil
@@ -189,7 +189,7 @@ func (r *reading) run(ctx context.Context, budget *rate.Limiter) (found []damage
 		switch {
 		case err == nil:
 			if err := r.seg.checkEpoch(b.header, pos, &r.epochs, r.start); err != nil {
-				found = append(found, damage{pos, next, err})
+				found = append(found, damage{pos: pos, next: next, err: err})
 			}
 			r.end, r.lastEpoch = b.header.NextOffset(), b.header.LeaderEpoch()
 		case errors.Is(err, ErrCorrupt), errors.Is(err, syscall.EIO):
@@ -211,9 +211,25 @@ func (r *reading) run(ctx context.Context, budget *rate.Limiter) (found []damage
 	}
 	if r.end > r.next {
 		err := fmt.Errorf("%w: ends at offset %d, the next segment begins at %d", record.ErrCorrupt, r.end, r.next)
-		found = append(found, damage{before, r.walker.end, r.seg.corrupt(before, err)})
+		found = append(found, damage{pos: before, next: r.walker.end, err: r.seg.corrupt(before, err)})
+	}
+	for i := range found {
+		found[i].endOffset = r.offsetAt(found[i].next)
 	}
 	return found, nil
+}
+
+// offsetAt returns the first offset of the batch at pos, or the end of the segment if there is no valid batch.
+func (r *reading) offsetAt(pos int64) int64 {
+	b, err := r.walker.at(pos)
+	if err != nil {
+		return r.next
+	}
+	base := b.header.BaseOffset() // verify overwrites the header
+	if r.walker.verify(b) != nil {
+		return r.next
+	}
+	return min(base, r.next)
 }
 
 // extent returns the corrupt range for a batch at pos that failed its check. before is the position of the previous
@@ -221,19 +237,19 @@ func (r *reading) run(ctx context.Context, budget *rate.Limiter) (found []damage
 func (r *reading) extent(before, pos int64, cause error) damage {
 	w := r.walker
 	if b, err := w.at(pos); err == nil && w.verify(b) == nil { // its CRC is valid, so either it or its predecessor has a wrong offset
-		return damage{before, b.next(), cause}
+		return damage{pos: before, next: b.next(), err: cause}
 	}
 	if header, err := w.bytes(pos, record.HeaderSize); err == nil {
 		next := pos + int64(record.Batch(header).Size())
 		if next == w.end || next > pos && next < w.end && r.isBatch(next) {
-			return damage{pos, next, cause}
+			return damage{pos: pos, next: next, err: cause}
 		}
 	}
 	next, err := r.seg.offsets.beyond(pos) // its length is unreliable, so use the index to find a later batch
 	if err != nil || next <= pos || next > w.end {
 		next = w.end
 	}
-	return damage{pos, next, cause}
+	return damage{pos: pos, next: next, err: cause}
 }
 
 func (r *reading) isBatch(pos int64) bool {

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/vfs"
+	"github.com/chronik-stream/chronik/wire/record"
 )
 
 // damagedWorld has a log with several closed segments. Tests corrupt the first one.
@@ -114,6 +115,26 @@ func TestCorruptionGoesWithItsSegment(t *testing.T) {
 	}
 }
 
+// Corruption counts until its last record is deleted, even if the segment stays. The records after it are readable.
+func TestCorruptionGoesWithItsRecords(t *testing.T) {
+	w, name := damagedWorld(t)
+	flip(t, w.m, name, record.HeaderSize+1, 1)
+	must(t, w.d.Scrub(t.Context()))
+	next := w.batches[0].next
+	must(t, w.l.DeleteBefore(next-1))
+	if w.l.Damaged() == nil {
+		t.Fatal("not reported while one of its records is left")
+	}
+	must(t, w.l.DeleteBefore(next))
+	if err := w.l.Damaged(); err != nil || len(w.l.list()[0].damages()) == 0 {
+		t.Errorf("%v, with %d corrupt ranges in the first segment", err, len(w.l.list()[0].damages()))
+	}
+	w.batches = w.batches[1:]
+	if n := w.readAround(t); n > 0 {
+		t.Errorf("%d batches are unreadable", n)
+	}
+}
+
 // TestScrubOfWhatIsCutMeanwhile checks that a segment that is truncated or replaced during a scrub is not reported as
 // corrupt.
 func TestScrubOfWhatIsCutMeanwhile(t *testing.T) {
@@ -132,7 +153,7 @@ func TestScrubOfWhatIsCutMeanwhile(t *testing.T) {
 			must(t, change(w.l))
 			found, err := r.run(t.Context(), nil)
 			must(t, err)
-			if w.l.condemn(r.seg, append(found, damage{0, 1, ErrCorrupt}), r.generation) {
+			if w.l.condemn(r.seg, append(found, damage{next: 1, err: ErrCorrupt}), r.generation) {
 				t.Error("it counts")
 			}
 			r.walker.done()
