@@ -10,6 +10,7 @@ OTHER_FAULTS ?= $(FAILOVERS)
 CYCLES  ?= 1000
 CLUSTERS ?= 1
 SEEDS   ?= 10000
+PREVIOUS ?= $(CURDIR)/.cache/87bed4a2/chronik
 
 # Every build but the race detector's has the same flags, so that build, lint, the tests and dist share one cache. The linker
 # drops the debug information anyway, and generating it takes a sixth of the compile time.
@@ -204,9 +205,9 @@ corruption: # Corrupt each region of each kind of file on one of three nodes; th
 			$(TEST) -tags mutant -count=1 -failfast -run '^TestCorruption$$' ./broker | grep '^--- FAIL' || { echo "not caught: $$m"; exit 1; }; \
 	done
 
-drills: clients # Make the fault of each alert, see it fire in Prometheus, follow its runbook, see it end (needs root)
+drills: clients $(PREVIOUS) # Make the fault of each alert, see it fire in Prometheus, follow its runbook, see it end (needs root)
 	@hash curl jq openssl unshare
-	$(TEST) -count=1 -v -timeout 45m -parallel 2 -exec 'unshare --mount' ./integration/drills
+	CHRONIK_PREVIOUS=$(PREVIOUS) $(TEST) -count=1 -v -timeout 45m -parallel 2 -exec 'unshare --mount' ./integration/drills
 
 exactly-once: clients # Transactions of all stock clients in every setting; Kafka Streams and Kafka Connect, killed while they work
 	$(TEST) -count=1 -v -timeout 20m -run '^Test(Transaction|ExactlyOnce)' ./integration
@@ -224,7 +225,6 @@ bucket-test: # Back up and tier to real S3 servers, SeaweedFS and rclone, which 
 	$(TEST) -count=1 -v -timeout 20m -skip '^Test(TieredFigures|ReplayDownloadsOnce)$$' ./integration/backup
 
 .PHONY: store-upgrade-test
-PREVIOUS ?= $(CURDIR)/.cache/87bed4a2/chronik
 store-upgrade-test: build $(PREVIOUS) # Share an object store between this build and PREVIOUS, the binary of the release before
 	CHRONIK_PREVIOUS=$(PREVIOUS) $(SUITE) -v -run '^TestStoreOfThePreviousRelease$$' ./integration/backup
 

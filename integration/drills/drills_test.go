@@ -24,6 +24,7 @@ func TestDrills(t *testing.T) {
 	testutil.SkipUnlessFull(t, "drills")
 	buggy := buildWithBug(t) // build now, or the compiler would starve other drills
 	t.Run("operations", drillOperations)
+	t.Run("upgrade", drillUpgrade)
 	for name, d := range drills {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

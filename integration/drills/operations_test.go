@@ -28,7 +28,7 @@ const (
 )
 
 // drillOperations does what docs/operate/operations.md describes to four nodes with default configs, while a producer with acks=all
-// writes to every partition. It logs the producer's longest pause in each operation. integration/rolling covers upgrades.
+// writes to every partition. It logs the producer's longest pause in each operation.
 func drillOperations(t *testing.T) {
 	t.Parallel()
 	s := &site{t: t, dir: t.TempDir(), vars: map[string]string{}}
@@ -84,6 +84,16 @@ func drillOperations(t *testing.T) {
 			s.awaitWell()
 		}
 	})
+	w.during("move a node", func() {
+		n := s.Node(3)
+		s.run("chronik cluster may-stop --wait 3")
+		must(t, n.Stop(s.bounded()))
+		must(t, os.Rename(n.DataDir, n.DataDir+"-moved"))
+		n.DataDir += "-moved"
+		must(t, n.Readdress("127.0.0.33"))
+		must(t, n.Start(s.bounded()))
+		s.awaitWell()
+	})
 	w.during("elect and transfer", func() { s.run("chronik cluster elect", "chronik cluster transfer-leadership") })
 	w.during("add a node", func() {
 		must(t, s.Node(4).Wipe())
@@ -91,6 +101,36 @@ func drillOperations(t *testing.T) {
 		s.awaitWell()
 	})
 	copying("rebalance", "chronik cluster rebalance --throttle "+copyRate)
+	w.verify()
+}
+
+// drillUpgrade rolls three nodes from the previous release to this one under the same producer, and raises the feature level.
+func drillUpgrade(t *testing.T) {
+	t.Parallel()
+	previous := os.Getenv("CHRONIK_PREVIOUS")
+	if previous == "" {
+		t.Fatal("CHRONIK_PREVIOUS must name the binary of the previous release: run make drills")
+	}
+	s := &site{t: t, dir: t.TempDir(), vars: map[string]string{}}
+	var err error
+	s.Fleet, err = fleet.New(fleet.Options{Binary: previous, Dir: s.dir, Direct: true})
+	must(t, err)
+	t.Cleanup(func() { must(t, s.Close()) })
+	must(t, s.Start(s.bounded()))
+	s.vars["CHRONIK_BOOTSTRAP_SERVER"], s.vars["CHRONIK_HTTP"] = s.Node(1).Kafka, "http://"+s.Node(1).HTTP
+	s.run("chronik topic create orders -p 1", "chronik cluster reassign orders --replicas 1,2,3 --wait")
+	w := startWriter(s, "orders")
+	w.during("replace the binaries", func() {
+		for _, n := range s.Nodes() {
+			s.run(fmt.Sprint("chronik cluster may-stop --wait ", n.ID))
+			must(t, n.Stop(s.bounded()))
+			n.Binary = binary
+			must(t, n.Start(s.bounded()))
+			s.run("until chronik status --check; do sleep 1; done")
+		}
+	})
+	w.during("raise the feature level", func() { s.run("chronik cluster upgrade") })
+	s.awaitWell()
 	w.verify()
 }
 

@@ -55,7 +55,7 @@ func New(o Options) (*Fleet, error) {
 }
 
 func (f *Fleet) newNode(id int32) (*Node, error) {
-	n := &Node{ID: id, IP: fmt.Sprintf("127.0.0.%d", id), fleet: f, dir: filepath.Join(f.options.Dir, fmt.Sprintf("node-%d", id))}
+	n := &Node{ID: id, Binary: f.options.Binary, fleet: f, dir: filepath.Join(f.options.Dir, fmt.Sprintf("node-%d", id))}
 	n.DataDir = filepath.Join(n.dir, "data")
 	if f.options.DataDir != nil {
 		n.DataDir = f.options.DataDir(id)
@@ -63,22 +63,7 @@ func (f *Fleet) newNode(id int32) (*Node, error) {
 	if err := os.MkdirAll(n.dir, 0o755); err != nil {
 		return nil, err
 	}
-	for _, address := range []*string{&n.Kafka, &n.Peer, &n.Gossip, &n.HTTP} {
-		var err error
-		*address, err = FreeAddress(n.IP)
-		if err != nil {
-			return nil, err
-		}
-	}
-	n.peerAdvertise = n.Peer
-	if f.links != nil {
-		var err error
-		n.peerAdvertise, err = f.links.add(id, n.IP, n.Peer)
-		if err != nil {
-			return nil, err
-		}
-	}
-	return n, nil
+	return n, n.Readdress(fmt.Sprintf("127.0.0.%d", id))
 }
 
 // Start starts all stopped nodes and waits until they are ready. It starts them together, because a new cluster serves

@@ -16,8 +16,9 @@ import (
 // Node is a member of the fleet: its addresses, its data directory, and its current process, if any.
 type Node struct {
 	ID      int32
-	IP      string // 127.0.0.ID
+	IP      string // 127.0.0.ID at first
 	DataDir string
+	Binary  string // of the next start
 
 	Kafka, Peer, Gossip, HTTP string // host:port on which the process listens
 
@@ -86,7 +87,7 @@ func (n *Node) spec() *Spec {
 		flags = append(flags, *n.flags...)
 	}
 	return &Spec{
-		Program: []string{o.Binary}, DataDir: n.DataDir, Kafka: n.Kafka, Peer: n.Peer, Gossip: n.Gossip, HTTP: n.HTTP,
+		Program: []string{n.Binary}, DataDir: n.DataDir, Kafka: n.Kafka, Peer: n.Peer, Gossip: n.Gossip, HTTP: n.HTTP,
 		Settings: o.Settings, Flags: flags,
 	}
 }
@@ -190,6 +191,22 @@ func (n *Node) Wipe() error {
 	}
 	for _, e := range entries {
 		err = errors.Join(err, os.RemoveAll(filepath.Join(n.DataDir, e.Name())))
+	}
+	return err
+}
+
+// Readdress gives a stopped node new addresses on ip, as on another machine.
+func (n *Node) Readdress(ip string) (err error) {
+	n.IP = ip
+	for _, address := range []*string{&n.Kafka, &n.Peer, &n.Gossip, &n.HTTP} {
+		*address, err = FreeAddress(ip)
+		if err != nil {
+			return err
+		}
+	}
+	n.peerAdvertise = n.Peer
+	if links := n.fleet.links; links != nil {
+		n.peerAdvertise, err = links.add(n.ID, ip, n.Peer)
 	}
 	return err
 }
