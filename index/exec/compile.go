@@ -396,6 +396,9 @@ func (c *compiler) exact(f schema.Field, text string) (node, error) {
 
 // date matches the documents with a time in the period that text names, such as a whole day.
 func (c *compiler) date(f schema.Field, text string) (node, error) {
+	if v := (dsl.Value{Kind: dsl.String, Text: text}); f.IsEventTime() && isUnixSeconds(v) {
+		return c.rangeOf(f, dsl.Range{Field: f.Path, GTE: v, LTE: v})
+	}
 	low, high, err := dsl.DateSpan(dsl.Value{Kind: dsl.String, Text: text}, c.search.Now)
 	if ms, is := schema.ParseTime(text); err != nil && is { // as a logger writes it
 		low, high, err = ms, ms, nil
@@ -448,6 +451,9 @@ func (c *compiler) terms(f schema.Field, q dsl.Terms) (node, error) {
 func (c *compiler) rangeOf(f schema.Field, q dsl.Range) (node, error) {
 	var interval schema.Interval
 	if f.Kind == schema.Date || f.Kind == schema.Timestamp {
+		if q.Field == "@timestamp" && q.Format == "" && slices.ContainsFunc([]dsl.Value{q.GT, q.GTE, q.LT, q.LTE}, isUnixSeconds) {
+			q.Format = "strict_date_optional_time||epoch_second"
+		}
 		low, high, err := withISODates(q).Dates(c.search.Now)
 		if err != nil {
 			return nil, misfit(err)
@@ -465,6 +471,13 @@ func (c *compiler) rangeOf(f schema.Field, q dsl.Range) (node, error) {
 		return noneNode{}, nil
 	}
 	return rangeNode{f, interval}, nil
+}
+
+// isUnixSeconds reports whether v is a number with ten digits. In a record's @timestamp that is seconds, so it is in a
+// query too. As milliseconds it would be a time in early 1970.
+func isUnixSeconds(v dsl.Value) bool {
+	whole, fraction, _ := strings.Cut(v.Text, ".")
+	return len(whole) == 10 && isDigits(whole+fraction)
 }
 
 func rangeBound(f schema.Field, open, closed dsl.Value, fold bool) *schema.Bound {

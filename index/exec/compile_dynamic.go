@@ -128,10 +128,19 @@ func (d *dynamicCompiler) typed(text string) (scalar, dates node) {
 	if ms, is := schema.ParseTime(text); err != nil && is {
 		low, high, err = ms, ms, nil
 	}
-	if err == nil {
+	switch {
+	case err == nil && scalar == nil:
+		dates = d.between(low, high)
+	case err == nil:
 		dates = rangeNode{d.field, d.field.DateRange(low, high)}
 	}
 	return scalar, dates
+}
+
+// between matches the dates from first to last, and the numbers that are such times in ms.
+func (d *dynamicCompiler) between(first, last int64) node {
+	numbers, quoted, _ := schema.NumberRanges(millisBound(first), millisBound(last))
+	return anyOf(rangeNode{d.field, d.field.DateRange(first, last)}, rangeNode{d.field, numbers}, rangeNode{d.field, quoted})
 }
 
 // mayBeDate is false for numbers that are neither a year nor a time in ms. Ids and counts then need no date clause,
@@ -281,8 +290,7 @@ func (d *dynamicCompiler) rangeOf(q dsl.Range) (node, error) {
 			nodes = append(nodes, rangeNode{f, f.DateRange(first, last)})
 		}
 	case notDates == nil:
-		numbers, quoted, _ = schema.NumberRanges(millisBound(first), millisBound(last))
-		nodes = []node{rangeNode{f, f.DateRange(first, last)}, rangeNode{f, numbers}, rangeNode{f, quoted}}
+		nodes = []node{d.between(first, last)}
 	default:
 		nodes = []node{asText()}
 	}

@@ -159,3 +159,22 @@ func TestTermsOfSeveralTypes(t *testing.T) {
 		}
 	}
 }
+
+// A query reads a Unix time as the index does, whichever way the record has written it.
+func TestUnixTimesInQueries(t *testing.T) {
+	m := mappingOf(t, nil)
+	chunks, learned := chunksBy(t, m, []string{
+		`{"@timestamp":1769860800,"at":1769860800000,"id":1769860800000}`,
+		`{"@timestamp":"2026-01-31T12:00:00.5Z","at":"2026-01-31T12:00:00Z","id":2026}`,
+		`{"@timestamp":1769860801000,"at":"1769860800000"}`, `{"@timestamp":"2026-02-01","at":1769990400000}`,
+	})
+	for query, want := range map[string]string{
+		`@timestamp:[1769860000 TO 1769860800]`: "[0 1]", `@timestamp:>1769860800`: "[2 3]", `@timestamp:1769860800`: "[0 1]",
+		`@timestamp:[1769860800.5 TO "2026-01-31"]`: "[1 2]", `@timestamp:<=1769860800000`: "[0]",
+		`at:2026-01-31`: "[0 1 2]", `at:["2026-01-31" TO "2026-01-31"]`: "[0 1 2]", `id:2026`: "[1]",
+	} {
+		if got := outcomeOf(t, query, m.With(learned), chunks); got != want {
+			t.Errorf("%s: %s, want %s", query, got, want)
+		}
+	}
+}
