@@ -28,6 +28,8 @@ const (
 	noDatesKind = "keyword(dates=false)"
 	// bothKind is a text with the subfield keyword. An unmapped field is like that, so search.fields has no such type.
 	bothKind = "both"
+	// leafPrefix starts a pattern for the last name of a path. It needs feature level 6.
+	leafPrefix = "**."
 	// mappingByteCost is the memory of one byte of a mapping while it is read.
 	mappingByteCost = 40
 	maxEntries      = config.MaxMappingFields
@@ -75,10 +77,13 @@ var analyzers = map[string]string{
 	"russian": "ru", "sorani": "ckb", "spanish": "es", "swedish": "sv", "turkish": "tr",
 }
 
-// knownDateFormat matches the formats of dates that the index recognizes by itself.
+// knownDateFormat matches the formats whose dates schema.ParseTime always reads.
 var knownDateFormat = regexp.MustCompile(`^((strict_)?(date_optional_time(_nanos)?|date(_time(_no_millis)?)?|` +
 	`date_hour_minute_second(_millis|_fraction)?|year_month(_day)?)|dateOptionalTime|epoch_millis|dd/MMM/yyyy:HH:mm:ss Z|` +
-	`(yyyy|uuuu)[-/]MM[-/]dd(( |'T')HH:mm:ss([.,]S+)?( ?[XZx]+|'Z')?)?)$`)
+	`(yyyy|uuuu)-MM-dd(( |'T')` + clockFormat + `(X{1,3}|x{1,3}|Z{1,3}|ZZZZZ|'Z')?| ` + clockFormat + ` (Z{1,3}|xxx?))?|` +
+	`(yyyy|uuuu)/MM/dd( ` + clockFormat + `( (Z{1,3}|xx))?)?)$`)
+
+const clockFormat = `HH:mm:ss([.,]S{1,9})?`
 
 // property is a field of a mapping, or its root.
 type property struct {
@@ -154,7 +159,7 @@ func (r *reading) readMapping(q *request, text []byte) error {
 	}
 	m := mapper{reading: r, detectsDates: fmt.Sprint(root.DateDetection) != "false", noDates: keywordKind}
 	if q.level >= raftmeta.AvailabilityLevel {
-		m.noDates = noDatesKind
+		m.noDates, m.matchesLeaves = noDatesKind, true
 	}
 	err := m.object("", root)
 	for _, named := range root.DynamicTemplates {
@@ -176,8 +181,10 @@ type mapper struct {
 	*reading
 	entries []entry
 
-	detectsDates bool
-	noDates      string // noDatesKind, if the cluster supports it
+	detectsDates  bool
+	noDates       string // noDatesKind, if the cluster supports it
+	matchesLeaves bool   // the cluster supports leafPrefix
+	excludes      bool   // an earlier dynamic template has excluded some names, which were assumed to stay texts
 }
 
 // add checks an entry with the parser of search.fields.
@@ -310,7 +317,11 @@ func (m *mapper) dynamicTemplate(name string, t dynamicTemplate) error {
 			"match and path_match", name)
 	case kind != keywordKind:
 		kind = textKind
+	case m.excludes:
+		return badMapping("dynamic template [%.100s] is not supported after one with [unmatch] or [path_unmatch]; "+
+			"put a template for the excluded names first instead", name)
 	}
+	m.excludes = m.excludes || len(t.Unmatch)+len(t.PathUnmatch) > 0
 	for sub, p := range t.Mapping.Fields {
 		if p == nil || kinds[p.Type] != sub || p.Analyzer != "" { // PATH.keyword and PATH.text exist anyway
 			return badMapping("dynamic template [%.100s]: the subfield [%.100s] is not supported; name it after its type, keyword or text", name, sub)
@@ -319,9 +330,13 @@ func (m *mapper) dynamicTemplate(name string, t dynamicTemplate) error {
 	takesDates := !m.detectsDates || len(t.Types) == 0 || slices.Contains(t.Types, "date") || slices.Contains(t.Types, "*")
 	add := func(kind string, paths, leaves []string) {
 		for _, leaf := range leaves {
-			paths = append(paths, leaf)
-			if !strings.HasPrefix(leaf, "*") {
-				paths = append(paths, "*."+leaf)
+			switch {
+			case m.matchesLeaves && strings.LastIndex(leaf, "*") > 0: // that * must not match a dot
+				paths = append(paths, leafPrefix+leaf)
+			case strings.HasPrefix(leaf, "*"):
+				paths = append(paths, leaf)
+			default:
+				paths = append(paths, leaf, "*."+leaf)
 			}
 		}
 		for _, path := range paths {
@@ -364,7 +379,9 @@ func describeMapping(fields string) object {
 				}
 			}
 		}
-		if e.isPattern() {
+		if leaf, is := strings.CutPrefix(e.name, leafPrefix); is {
+			templates = append(templates, object{e.name: object{"match": leaf, "match_mapping_type": "string", "mapping": field}})
+		} else if e.isPattern() {
 			templates = append(templates, object{e.name: object{"path_match": e.name, "match_mapping_type": "string", "mapping": field}})
 		} else {
 			properties[e.name] = field

@@ -102,7 +102,7 @@ func needed(named, patterns []entry, few bool) (kept []entry) {
 }
 
 func isKeyword(patterns []entry, name string) bool {
-	i := slices.IndexFunc(patterns, func(p entry) bool { return schema.Matches(p.name, name) })
+	i := slices.IndexFunc(patterns, func(p entry) bool { return schema.RuleMatches(p.name, name) })
 	return i >= 0 && strings.HasPrefix(patterns[i].kind, keywordKind)
 }
 

@@ -75,6 +75,72 @@ func TestMappingsThatWouldChangeResultsAreRejected(t *testing.T) {
 	w.expect("DELETE /t?ignore_unavailable=true", "", 200, "")
 }
 
+// A format is accepted only if the index reads its dates, in UTC and in other zones.
+func TestAcceptedDateFormatsAreRead(t *testing.T) {
+	zones := map[string][]string{
+		"": {""}, "'Z'": {"Z"}, "X": {"Z", "+01"}, "XX": {"Z", "+0100"}, "XXX": {"Z", "+01:00"}, "x": {"+01"}, "xx": {"+0100"},
+		"xxx": {"+01:00"}, "Z": {"+0100"}, "ZZZZ": {"GMT+01:00"}, "ZZZZZ": {"Z", "+01:00"},
+	}
+	example := strings.NewReplacer("yyyy", "2026", "MM", "01", "dd", "31", "'T'", "T", "HH:mm:ss", "12:30:45", "SSS", "123")
+	accepted := 0
+	for _, day := range []string{"yyyy-MM-dd ", "yyyy-MM-dd'T'", "yyyy/MM/dd ", "yyyy/MM/dd'T'", "yyyy-MM/dd "} {
+		for _, clock := range []string{"HH:mm:ss", "HH:mm:ss ", "HH:mm:ss.SSS", "HH:mm:ss,SSS "} {
+			for zone, offsets := range zones {
+				format := strings.TrimSpace(day + clock + zone)
+				if checkDateFormat("at", format) != nil {
+					continue
+				}
+				accepted++
+				for _, offset := range offsets {
+					text := strings.TrimSpace(example.Replace(day+clock) + offset)
+					if _, ok := schema.ParseTime(text); !ok {
+						t.Errorf("%s is accepted, but %s is not read as a date", format, text)
+					}
+				}
+			}
+		}
+	}
+	if accepted < 50 {
+		t.Errorf("only %d formats are accepted", accepted)
+	}
+}
+
+// A dynamic template decides for the fields that it would decide for in Elasticsearch, or it is rejected.
+func TestDynamicTemplatesCoverTheirFields(t *testing.T) {
+	w := newWorld(t)
+	if _, err := w.Propose(t.Context(), &raftmeta.RaiseFeatureLevel{Level: raftmeta.AvailabilityLevel}); err != nil {
+		t.Fatal(err)
+	}
+	const allKeywords = `{"all":{"match_mapping_type":"string","mapping":{"type":"keyword"}}}`
+	w.expect("PUT /leaf", `{"mappings":{"properties":{"kept":{"type":"text","fields":{"keyword":{"type":"keyword"}}}},`+
+		`"dynamic_templates":[{"k":{"match":["k*","*id*"],"mapping":{"type":"keyword"}}}]}}`, 200, "")
+	w.expect("PUT /_template/low", `{"index_patterns":"legacy","mappings":{"dynamic_templates":[`+allKeywords+`]}}`, 200, "")
+	w.expect("PUT /_template/high", `{"index_patterns":"legacy","order":1,"mappings":{"dynamic_templates":[`+
+		`{"m":{"match":"msg*","mapping":{"type":"text"}}}]}}`, 200, "")
+	w.expect("POST /legacy/_doc", "{}", 201, "")
+	for name, keywords := range map[string]map[string]bool{
+		"leaf":   {"kind": true, "a.kind": true, "a.idea": true, "kubernetes.msg": false, "a.kube.msg": false, "video.title": false, "kept": false},
+		"legacy": {"msg": false, "a.msg_1": false, "msg.level": true, "other": true},
+	} {
+		topic, _ := w.img.Topic("", name)
+		config, err := schema.ParseConfig(topic.Config)
+		if err != nil {
+			t.Fatal(err)
+		}
+		m := schema.NewMapping(config)
+		for path, want := range keywords {
+			if f, _ := m.Resolve(path); (f.Kind == schema.Dynamic && m.IsKeyword(path)) != want {
+				t.Errorf("with %s, whether %s is a keyword should be %t", w.fieldsOf(name), path, want)
+			}
+		}
+	}
+	for _, kind := range []string{"text", "keyword"} {
+		first := `{"mappings":{"dynamic_templates":[{"x":{"match":"a*","unmatch":"*_id","mapping":{"type":"` + kind + `"}}}`
+		w.expect("PUT /after-"+kind, first+","+allKeywords+"]}}", 400, "[unmatch]")
+		w.expect("PUT /alone-"+kind, first+"]}}", 200, "")
+	}
+}
+
 // largeMapping has as many fields as that of Filebeat.
 func largeMapping() (body string, kindOf, nameOf func(int) string) {
 	properties := object{"message": object{"type": "text"}, "source.ip": object{"type": "ip"}}

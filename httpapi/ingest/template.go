@@ -101,6 +101,11 @@ func (t *template) withComponents(img *raftmeta.Image, tenant string) (list []*t
 // mappingOf returns the search configs of a topic that templates apply to, or nil if they have no mapping.
 func (q *request) mappingOf(templates []*template) (map[string]string, error) {
 	lists, size := []string{defaultFields}, 0
+	for _, t := range slices.Backward(templates) {
+		if t.legacy && len(templates) > 1 { // the dynamic templates of a higher order are tried first
+			lists, size = append(lists, t.fields), size+len(t.fields)
+		}
+	}
 	for _, t := range templates {
 		lists, size = append(lists, t.fields), size+len(t.fields)
 	}

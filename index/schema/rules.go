@@ -11,7 +11,7 @@ import (
 // in an index, and a change needs no rebuild. There are three forms:
 //
 //	labels.*:keyword          the strings of the unmapped fields that match are compared as a whole. With :text they are
-//	                          not. The first pattern that matches decides
+//	                          not. The first pattern that matches decides. See RuleMatches
 //	*:keyword(dates=false)    also those that are dates or numbers, as in PATH.keyword
 //	ip:alias(source.ip)       another name for a field
 type rule struct {
@@ -71,11 +71,20 @@ func (m *Mapping) ruleFor(path string) rule {
 		return rule{keyword: kind == Keyword}
 	}
 	for _, r := range m.config.rules {
-		if r.target == "" && matches(r.name, path) {
+		if r.target == "" && RuleMatches(r.name, path) {
 			return r
 		}
 	}
 	return rule{}
+}
+
+// RuleMatches reports whether a pattern of search.fields matches a path. One that starts with **. is compared with the
+// last name of the path, at any depth.
+func RuleMatches(pattern, path string) bool {
+	if leaf, is := strings.CutPrefix(pattern, "**."); is {
+		return matches(leaf, path[strings.LastIndexByte(path, '.')+1:])
+	}
+	return matches(pattern, path)
 }
 
 // IsFlattened reports whether a pattern makes keywords of all fields below a path that has no values itself.
