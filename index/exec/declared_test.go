@@ -178,3 +178,11 @@ func TestUnixTimesInQueries(t *testing.T) {
 		}
 	}
 }
+
+func TestKeywordOfATextIsKnown(t *testing.T) {
+	m := mappingOf(t, map[string]string{schema.KeyFields: "*,m:text,m.raw:alias(m.keyword)"})
+	plan, err := NewPlan(parse(t, `{"query":{"query_string":{"query":"m.keyword:a m.raw:a n.keyword:a"}}}`), "t", m, DefaultLimits())
+	if err != nil || !slices.Equal(plan.Unknown(), []string{"n.keyword"}) {
+		t.Errorf("%v, %v", plan.Unknown(), err)
+	}
+}

@@ -146,6 +146,9 @@ func (p *Plan) Unknown() []string {
 	var names []string
 	for _, name := range p.program.asked.names {
 		_, known := p.mapping.Field(name)
+		if f, ok := p.mapping.Resolve(name); ok && !known { // the keyword of a text, which the records have
+			_, known = p.mapping.Field(f.Path)
+		}
 		isObject := slices.Contains(p.program.asked.objects, name) && len(p.mapping.Expand(name+".*")) > 0
 		if !known && !isDigits(name) && !isObject { // digits are more likely the hour of a time
 			names = append(names, name)
