@@ -35,6 +35,7 @@ type csvRecords struct {
 	header    []string // as written
 	columns   []string
 	isColumn  map[string]bool
+	hasData   bool // a row has become a record
 }
 
 // newCSVRecords guesses the delimiter if that is empty.
@@ -53,10 +54,13 @@ func newCSVRecords(r io.Reader, keyColumn, delimiter string, noQuotes bool) *csv
 	}
 	// Spaces belong to their cell, unless the header row is written like "id, name".
 	header, _, _ := bytes.Cut(bytes.TrimSpace(sample), []byte("\n"))
+	header = quotedCell.ReplaceAll(header, nil)
 	c.rows.FieldsPerRecord = -1
 	c.rows.TrimLeadingSpace = !unicode.IsSpace(c.rows.Comma) && bytes.Contains(header, []byte(string(c.rows.Comma)+" "))
 	return c
 }
+
+var quotedCell = regexp.MustCompile(`"[^"]*"`)
 
 // returnSpotter notices carriage returns, which csv.Reader silently removes from the line breaks inside cells.
 type returnSpotter struct {
@@ -95,6 +99,9 @@ func guessDelimiter(sample []byte) rune {
 		score := len(header)
 		if _, err := rows.Read(); err == nil {
 			score += csvSample
+		}
+		if len(header) > 1 && header[0] == "" { // pandas starts with the delimiter
+			score++
 		}
 		if len(header) > 1 && score > most {
 			best, most = delimiter, score
@@ -145,7 +152,11 @@ func (c *csvRecords) next() (*kgo.Record, int, error) {
 			}
 		case len(c.columns) > 1 && slices.EqualFunc(trimCells(row), c.header, func(a, b string) bool { return strings.TrimSpace(a) == b }):
 			// The header row is repeated, as in concatenated files.
+		case !c.hasData && c.header[0] == "" && row[0] == "" && !c.anyHeader:
+			return nil, line, errors.New("this is a second header row, as pandas writes for columns with several levels. " +
+				"Give each column one name, or add --header-row if this row is data")
 		default:
+			c.hasData = true
 			c.warnIfOdd(row)
 			record, err := c.record(row)
 			return record, line, err
@@ -238,7 +249,7 @@ func (c *csvRecords) checkNames(row []string) error {
 }
 
 // plainNumber matches the cells that become JSON numbers. 007, +1, 1,5 and 12e3, which may be a hash, stay text.
-var plainNumber = regexp.MustCompile(`^-?(0|[1-9]\d*)(\.\d+)?([eE][+-]\d\d?)?$`)
+var plainNumber = regexp.MustCompile(`^-?(0|[1-9]\d*)(\.\d+)?([eE][+-][12]?\d\d?)?$`)
 
 func (c *csvRecords) record(row []string) (*kgo.Record, error) {
 	if n := len(trimCells(row)); n > len(c.columns) {

@@ -157,6 +157,8 @@ func (l *ledger) add(line int, value []byte) func(*kgo.Record, error) {
 // exportedRecord matches the start of what consume --json, search --json, the console's export, kcat -J and rpk write.
 var exportedRecord = regexp.MustCompile(`^\{"topic":"[\w.-]+",("partition":\d+,"offset":\d+,|.*"timestamp":\d+,"partition":\d+,"offset":\d+\}$)`)
 
+var joinedObjects = regexp.MustCompile(`^\{".*\}\s*\{"`)
+
 // oddity describes content that suggests a wrong file encoding or --input. The bytes are still stored unchanged,
 // because they may be intended.
 func oddity(line int, value []byte) string {
@@ -169,6 +171,8 @@ func oddity(line int, value []byte) string {
 		return fmt.Sprintf("Line %d looks like the start of an indented JSON object, but each line is stored as a record. `jq -c` prints one object on each line.", line)
 	case line == 1 && jsonStart.Match(value) && !json.Valid(value):
 		return "Line 1 starts as a JSON array but is not valid JSON, so it is stored as one record."
+	case line == 1 && joinedObjects.Match(value) && !json.Valid(value):
+		return "Line 1 has several JSON objects, and is stored as one record. `jq -c` prints one object on each line."
 	case !utf8.Valid(value) || bytes.IndexByte(value, 0) >= 0:
 		return fmt.Sprintf("Line %d is not UTF-8 text, and its bytes are stored as they are. To store text, save or convert it as UTF-8 first.", line)
 	case bytes.IndexByte(value, '\r') >= 0:

@@ -123,7 +123,8 @@ func TestCSVAsItIsSaved(t *testing.T) {
 	for text, want := range map[string]string{
 		"Preis, netto;Menge\n1,5;3\n": `{"Preis, netto":"1,5","Menge":3}`, "a, b\tc\nx, y\tz\n": `{"a, b":"x, y","c":"z"}`,
 		"word\nfoo|\nword\n": `{"word":"foo|"}{"word":"word"}`, "a,b\n x,y\n": `{"a":" x","b":"y"}`, "a, b\nx, \"y\"\n": `{"a":"x","b":"y"}`,
-		"a,b;c,d\n1,2;3,4\n": `{"a":1,"b;c":"2;3","d":4}`,
+		"a,b;c,d\n1,2;3,4\n": `{"a":1,"b;c":"2;3","d":4}`, "\"a, b\",c\n1, x\n": `{"a, b":1,"c":" x"}`,
+		",a|b\n0,x|y\n,1e-120\n": `{"index":0,"a|b":"x|y"}{"index":null,"a|b":1e-120}`,
 	} {
 		if got, err := read(text); got != want || err != nil {
 			t.Errorf("%q: %s, %v", text, got, err)
@@ -131,6 +132,7 @@ func TestCSVAsItIsSaved(t *testing.T) {
 	}
 	for text, message := range map[string]string{
 		"a,a\n1,2\n": "two columns", "a,,b\n": "no name", "Report\na,b\n": "first row", "a\nZ\xfcrich\n": "UTF-8", "a\n\"open\n": "quote",
+		",ms,n\n,mean,sum\nsvc,,\na,1,2\n": "second header row",
 	} {
 		if _, err := read(text); err == nil || !strings.Contains(err.Error(), message) {
 			t.Errorf("%q: %v, want %q", text, err, message)
@@ -149,6 +151,7 @@ func TestCommandsSayWhatTheyDoNotKeep(t *testing.T) {
 		{"a,b\n1,2\nb,a\n2,1\n", "produce t --input csv", "another header row"},
 		{"a,b\n1\n2,3,4", "produce t --input csv", "fewer cells"},
 		{"a\tb\n\"x\t1\ny\"\t2\n", "produce t --input csv", "joined several lines"},
+		{`{"a":1}{"a":2}`, "produce t", "several JSON objects"},
 		{`{"key":"k"}`, "produce t --input json", "became tombstones"},
 		{`{"key":"k","partition":0}` + "\n" + `{"key":"k","partition":1}`, "produce t --input json", "placed by their partition numbers"},
 		{`{"key":"k","timestamp":"2263-01-01T00:00:00Z"}`, "produce t --input json", "after 2262"},
