@@ -193,9 +193,7 @@ func (n *Node) create(
 	for _, p := range t.Partitions {
 		cmd.Assignments = append(cmd.Assignments, p.Replicas)
 	}
-	ctx, cancel := context.WithTimeout(ctx, proposalWait)
-	defer cancel()
-	if _, err := n.o.Meta.Propose(ctx, cmd); err != nil {
+	if err := n.propose(ctx, cmd); err != nil {
 		return err
 	}
 	n.o.Logger.Info("mirror topic created", "source", req.Source, "tenant", req.Tenant, "topic", t.Name, "partitions", len(t.Partitions))

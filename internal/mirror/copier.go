@@ -44,6 +44,7 @@ type copier struct {
 	current    time.Time // when it last had caught up; zero after an error
 	hadRoom    bool      // the current response is far below its size limit
 	emptySince time.Time // see checkWithheld
+	served     int64     // the number of the stream's last response that had records for it
 
 	// unchanged is the partition's part of the last response that had one, without records. A session omits it until it changes.
 	unchanged *kmsg.FetchResponseTopicPartition

@@ -234,8 +234,12 @@ const proposalWait = 10 * time.Second
 
 // apply changes the configs of a mirror topic, unless it has been promoted meanwhile.
 func (n *Node) apply(ctx context.Context, t *raftmeta.Topic, ops transition) error {
+	return n.propose(ctx, &raftmeta.SetTopicConfig{ID: t.ID, Change: storedIn(t).guarded(ops)})
+}
+
+func (n *Node) propose(ctx context.Context, cmd raftmeta.Command) error {
 	ctx, cancel := context.WithTimeout(ctx, proposalWait)
 	defer cancel()
-	_, err := n.o.Meta.Propose(ctx, &raftmeta.SetTopicConfig{ID: t.ID, Change: storedIn(t).guarded(ops)})
+	_, err := n.o.Meta.Propose(ctx, cmd)
 	return err
 }

@@ -109,9 +109,7 @@ func (p *promotion) copyShares(ctx context.Context) error {
 			p.warnOfShareGroup(group, positions)
 			continue
 		}
-		proposing, cancel := context.WithTimeout(ctx, proposalWait)
-		_, err := p.node.o.Meta.Propose(proposing, &raftmeta.ResetShares{Tenant: p.req.Tenant, Group: group, Step: raftmeta.ShareReset, Positions: positions})
-		cancel()
+		err := p.node.propose(ctx, &raftmeta.ResetShares{Tenant: p.req.Tenant, Group: group, Step: raftmeta.ShareReset, Positions: positions})
 		switch {
 		case err == nil:
 			p.Groups = append(p.Groups, group)

@@ -55,6 +55,8 @@ type stream struct {
 	buf     []byte
 	served  time.Time // the last response that was not empty
 
+	responses int64 // counts them, for copier.served
+
 	configs   map[string]sourceConfigs // read after the last response
 	unpacking *budget.Meter            // for the batches of one response
 	check     check
@@ -175,7 +177,7 @@ func (s *stream) fetch(ctx context.Context, ready []*copier, wait time.Duration)
 	if err != nil {
 		return err
 	}
-	served := map[*copier]bool{}
+	s.responses++
 	for _, c := range ready {
 		p := results.of(c)
 		if p != nil {
@@ -193,10 +195,13 @@ func (s *stream) fetch(ctx context.Context, ready []*copier, wait time.Duration)
 		}
 		s.stalled = s.stalled || bytes == 0 && p.HighWatermark > c.from
 		if len(p.RecordBatches) > 0 {
-			served[c] = true
+			c.served = s.responses
 		}
 	}
-	s.rotate(served)
+	slices.SortStableFunc(s.copiers, func(a, b *copier) int { return cmp.Compare(a.served, b.served) })
+	if bytes == 0 || cap(s.buf) > 2*maxFetchBytes {
+		s.buf = nil
+	}
 	if c := s.check.of; s.check.isReading(s.node.o.Now()) {
 		// Under a rate limit, a piece delays the next fetch by at most an eighth of a second.
 		if err := c.readForCheck(ctx, min(max(size, largest), checkBytes, s.node.maxRate()/8)); err != nil {
@@ -239,20 +244,6 @@ func (s *stream) pollTime(wait time.Duration, largestBatch int64) time.Duration 
 		return busyWait // run waits instead, without so much memory
 	}
 	return wait
-}
-
-func (s *stream) rotate(served map[*copier]bool) {
-	var last []*copier
-	s.copiers = slices.DeleteFunc(s.copiers, func(c *copier) bool {
-		if served[c] {
-			last = append(last, c)
-		}
-		return served[c]
-	})
-	s.copiers = append(s.copiers, last...)
-	if len(last) == 0 || cap(s.buf) > 2*maxFetchBytes {
-		s.buf = nil
-	}
 }
 
 // resultKey has the topic's name or its id, depending on the version of the response.
