@@ -95,14 +95,16 @@ func TestTopicRecreatedDuringAFetch(t *testing.T) {
 	l.create(l.name, 1)
 	l.write(l.kafka.cluster, l.name, records("old", 1, 10))
 	l.add()
-	copied := l.read(l.kafka.cluster, l.name, uncommitted)
 	armed.Store(true)
+	l.write(l.kafka.cluster, l.name, records("old", 1, 10)) // in a fetch session, only the request after new records names the topic
+	copied := l.read(l.kafka.cluster, l.name, uncommitted)
 	l.eventually(func() error { return differs("a fetch is held", true, held.Load()) })
 	_, err := l.kafka.admin.DeleteTopic(l.ctx, l.name)
 	l.must(err)
 	l.create(l.name, 1)
-	l.write(l.kafka.cluster, l.name, records("new", 1, 10))
-	l.write(l.kafka.cluster, l.name, records("new", 1, 10))
+	for range 3 {
+		l.write(l.kafka.cluster, l.name, records("new", 1, 10))
+	}
 	held.Store(false)
 	close(recreated)
 	l.checkStopped("source-gone", copied)
