@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"sync/atomic"
 	"syscall"
 	"time"
@@ -213,23 +214,25 @@ func (r *reading) run(ctx context.Context, budget *rate.Limiter) (found []damage
 		err := fmt.Errorf("%w: ends at offset %d, the next segment begins at %d", record.ErrCorrupt, r.end, r.next)
 		found = append(found, damage{pos: before, next: r.walker.end, err: r.seg.corrupt(before, err)})
 	}
-	for i := range found {
-		found[i].endOffset = r.offsetAt(found[i].next)
+	end := r.next
+	for i := range slices.Backward(found) { // a range that touches the next one ends where that does
+		end = r.offsetAt(found[i].next, end)
+		found[i].endOffset = end
 	}
 	return found, nil
 }
 
-// offsetAt returns the first offset of the batch at pos, or the end of the segment if there is no valid batch.
-func (r *reading) offsetAt(pos int64) int64 {
+// offsetAt returns the first offset of the batch at pos, or limit if there is no valid batch.
+func (r *reading) offsetAt(pos, limit int64) int64 {
 	b, err := r.walker.at(pos)
 	if err != nil {
-		return r.next
+		return limit
 	}
 	base := b.header.BaseOffset() // verify overwrites the header
 	if r.walker.verify(b) != nil {
-		return r.next
+		return limit
 	}
-	return min(base, r.next)
+	return min(base, limit)
 }
 
 // extent returns the corrupt range for a batch at pos that failed its check. before is the position of the previous

@@ -135,6 +135,21 @@ func TestCorruptionGoesWithItsRecords(t *testing.T) {
 	}
 }
 
+// The offset that an operator is told to go on from is that of the first good batch, also after several corrupt ranges.
+func TestTouchingCorruptRangesEndTogether(t *testing.T) {
+	w, name := damagedWorld(t)
+	first := w.l.list()[0]
+	indexed, err := first.offsets.beyond(0)
+	must(t, err)
+	flip(t, w.m, name, 8, 0x40) // the length, so the range extends to the first indexed batch
+	flip(t, w.m, name, indexed+record.HeaderSize+1, 1)
+	must(t, w.d.Scrub(t.Context()))
+	found := first.damages()
+	if len(found) != 2 || found[0].endOffset != found[1].endOffset || found[1].endOffset >= w.l.list()[1].base {
+		t.Errorf("%+v, in a segment that ends at offset %d", found, w.l.list()[1].base)
+	}
+}
+
 // TestScrubOfWhatIsCutMeanwhile checks that a segment that is truncated or replaced during a scrub is not reported as
 // corrupt.
 func TestScrubOfWhatIsCutMeanwhile(t *testing.T) {
