@@ -140,7 +140,7 @@ func (s *replicaSet) damaged() []Key {
 	defer s.mu.RUnlock()
 	list := slices.Collect(maps.Keys(s.failed))
 	for key, h := range s.byKey {
-		if s.failed[key] == nil && h.Replica.Log().Damaged() != nil {
+		if s.failed[key] == nil && h.Replica.Log().HasCorruptRecords() {
 			list = append(list, key)
 		}
 	}

@@ -17,7 +17,7 @@ func (n *Node) damageOf(t *raftmeta.Topic, s stored, h *hosting.Partition, lost 
 		}
 	}
 	switch {
-	case h.Replica.Log().Damaged() != nil:
+	case h.Replica.Log().HasCorruptRecords():
 		return "a segment is corrupt", len(t.Partitions[h.Key.Number].Replicas) == 1
 	case s.damaged[h.Key.Number]:
 		return "records were found missing or corrupt earlier", true

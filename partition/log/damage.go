@@ -15,21 +15,27 @@ type damage struct {
 	endOffset int64 // the range has no record at or above it
 }
 
-// Damaged returns the first corruption that a scrub has found in records that are not deleted, or nil. The log keeps
-// serving its other batches. Its owner should Repair it, or else let another replica take over and call SetAside
-// (replication.md 14.5).
-func (l *Log) Damaged() error {
+// Damaged returns the first corruption that a scrub has found in the log, or nil. The log keeps serving its other
+// batches. Its owner should Repair it, or else let another replica take over and call SetAside (replication.md 14.5).
+// That also applies to deleted records, because a corrupt segment is not compacted.
+func (l *Log) Damaged() error { return l.damageFrom(0) }
+
+// HasCorruptRecords is like Damaged, but ignores deleted records, which no consumer can miss.
+func (l *Log) HasCorruptRecords() bool { return l.damageFrom(l.start.Load()+1) != nil }
+
+// damageFrom returns the first corruption whose end offset is at least end.
+func (l *Log) damageFrom(end int64) error {
 	if !l.damaged.Load() {
 		return nil
 	}
 	for _, s := range l.list() {
 		for _, d := range s.damages() {
-			if d.endOffset > l.start.Load() {
+			if d.endOffset >= end {
 				return d.err
 			}
 		}
 	}
-	return nil
+	return nil // retention has taken it since
 }
 
 // condemn hides the corrupt ranges of s from readers. It does nothing and returns false if the log was truncated, or s

@@ -122,12 +122,12 @@ func TestCorruptionGoesWithItsRecords(t *testing.T) {
 	must(t, w.d.Scrub(t.Context()))
 	next := w.batches[0].next
 	must(t, w.l.DeleteBefore(next-1))
-	if w.l.Damaged() == nil {
+	if !w.l.HasCorruptRecords() {
 		t.Fatal("not reported while one of its records is left")
 	}
 	must(t, w.l.DeleteBefore(next))
-	if err := w.l.Damaged(); err != nil || len(w.l.list()[0].damages()) == 0 {
-		t.Errorf("%v, with %d corrupt ranges in the first segment", err, len(w.l.list()[0].damages()))
+	if w.l.HasCorruptRecords() || w.l.Damaged() == nil {
+		t.Errorf("corrupt records: %t; the segment's corruption: %v", w.l.HasCorruptRecords(), w.l.Damaged())
 	}
 	w.batches = w.batches[1:]
 	if n := w.readAround(t); n > 0 {
