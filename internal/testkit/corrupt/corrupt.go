@@ -17,7 +17,7 @@ type Fault struct {
 	File string // relative to the data directory
 	Kind string // of the file, as docs/internals/format/README.md names it
 	What string
-	// Noticed means that a checksum covers the change, so a node that starts must name the file.
+	// Noticed means that a checksum or the metadata covers the change, so a node that starts must name the file.
 	Noticed bool
 	// Mapped means that the change can crash a process that has the file mapped into memory.
 	Mapped bool

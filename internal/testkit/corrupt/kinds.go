@@ -54,7 +54,7 @@ var kinds = []kind{
 	{name: ".kafka_cleanshutdown", path: `log/\.kafka_cleanshutdown`, regions: text},
 	{name: "commit-journal-", path: `log/commit-journal-[01]`, regions: fields(0, "magic", 0, "CRC", 4, "sequence", 15, "oldest", 23, "size", 27, "topic id", 28, "position", 63, "batch", 75)},
 
-	{name: "partition.metadata", path: partitionDir + `partition\.metadata`, regions: text},
+	{name: "partition.metadata", path: partitionDir + `partition\.metadata`, regions: comparedText},
 	{name: "purged-offset", path: partitionDir + `purged-offset`, regions: summedText, lastEntry: lastLine},
 	{name: "leader-epoch-checkpoint", path: partitionDir + `leader-epoch-checkpoint`, regions: summedText, lastEntry: lastLine},
 	{name: "txnindex-checkpoint", path: partitionDir + `txnindex-checkpoint`, regions: text, lastEntry: lastLine},
@@ -107,6 +107,15 @@ func text(content []byte) (regions []region) {
 		if i < most || i >= len(words)-most {
 			regions = append(regions, region{name: fmt.Sprint("word ", i), at: []int{w[0]}, mask: 1})
 		}
+	}
+	return regions
+}
+
+// comparedText is text without a checksum, of which a node knows every word from its metadata.
+func comparedText(content []byte) []region {
+	regions := text(content)
+	for i := range regions {
+		regions[i].summed = true
 	}
 	return regions
 }
