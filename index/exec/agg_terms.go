@@ -175,10 +175,11 @@ func (r *run) scalarKind(p *aggPlan) (kind schema.Kind, err error) {
 		if schema.Kind(key[0]) == schema.Keyword {
 			return nil
 		}
+		kind = schema.Kind(key[0]) // the record's other values may still be visited
 		return errFound
 	})
 	if err == errFound {
-		return schema.Kind(key[0]), nil
+		return kind, nil
 	}
 	return 0, err
 }

@@ -186,3 +186,27 @@ func TestKeywordOfATextIsKnown(t *testing.T) {
 		t.Errorf("%v, %v", plan.Unknown(), err)
 	}
 }
+
+// The type of a field that is not indexed comes from its records, where a number may stand beside strings.
+func TestQuotedMissingInAFieldThatIsNotIndexed(t *testing.T) {
+	values := []string{`{"a":1}`, `{"n":[404,"200","x"]}`}
+	const body = `{"size":0,"query":{"term":{"a":1}},"aggs":{"t":{"terms":{"field":"n","missing":"500"}}}}`
+	var outcomes []string
+	for _, most := range []string{"1", "9"} {
+		m := mappingOf(t, map[string]string{schema.KeyMaxFields: most})
+		chunks, learned := chunksBy(t, m, values)
+		s := parse(t, body)
+		_, found, err := trySearch(s, m.With(learned), chunks...)
+		if err != nil {
+			t.Fatal(err)
+		}
+		aggs, err := Aggregations(s, DefaultLimits(), found)
+		if err != nil {
+			t.Fatal(err)
+		}
+		outcomes = append(outcomes, fmt.Sprintf("%#v", aggs[0].Buckets[0].Key))
+	}
+	if !slices.Equal(outcomes, []string{"500", "500"}) {
+		t.Errorf("the keys without and with an index: %v", outcomes)
+	}
+}
