@@ -4,7 +4,9 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
+	"time"
 	"unicode"
 
 	"github.com/chronik-stream/chronik/index/dsl"
@@ -451,8 +453,8 @@ func (c *compiler) terms(f schema.Field, q dsl.Terms) (node, error) {
 func (c *compiler) rangeOf(f schema.Field, q dsl.Range) (node, error) {
 	var interval schema.Interval
 	if f.Kind == schema.Date || f.Kind == schema.Timestamp {
-		if q.Field == "@timestamp" && q.Format == "" && slices.ContainsFunc([]dsl.Value{q.GT, q.GTE, q.LT, q.LTE}, isUnixSeconds) {
-			q.Format = "strict_date_optional_time||epoch_second"
+		if q.Field == "@timestamp" && q.Format == "" {
+			q = withSecondsAsMillis(q)
 		}
 		low, high, err := withISODates(q).Dates(c.search.Now)
 		if err != nil {
@@ -471,6 +473,19 @@ func (c *compiler) rangeOf(f schema.Field, q dsl.Range) (node, error) {
 		return noneNode{}, nil
 	}
 	return rangeNode{f, interval}, nil
+}
+
+// withSecondsAsMillis rewrites each bound that is in seconds. The other bound may be in another unit or format.
+func withSecondsAsMillis(q dsl.Range) dsl.Range {
+	for _, v := range []*dsl.Value{&q.GT, &q.GTE, &q.LT, &q.LTE} {
+		if !isUnixSeconds(*v) {
+			continue
+		}
+		if ms, err := dsl.ParseDate(*v, "epoch_second", "", v == &q.GT || v == &q.LTE, time.Time{}); err == nil {
+			v.Text = strconv.FormatInt(ms, 10)
+		}
+	}
+	return q
 }
 
 // isUnixSeconds reports whether v is a number with ten digits. In a record's @timestamp that is seconds, so it is in a

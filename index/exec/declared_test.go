@@ -171,6 +171,7 @@ func TestUnixTimesInQueries(t *testing.T) {
 	for query, want := range map[string]string{
 		`@timestamp:[1769860000 TO 1769860800]`: "[0 1]", `@timestamp:>1769860800`: "[2 3]", `@timestamp:1769860800`: "[0 1]",
 		`@timestamp:[1769860800.5 TO "2026-01-31"]`: "[1 2]", `@timestamp:<=1769860800000`: "[0]",
+		`@timestamp:[1000000000 TO 1769860800000]`: "[0]", `@timestamp:[1769860801000 TO 9999999999]`: "[2 3]",
 		`at:2026-01-31`: "[0 1 2]", `at:["2026-01-31" TO "2026-01-31"]`: "[0 1 2]", `id:2026`: "[1]",
 	} {
 		if got := outcomeOf(t, query, m.With(learned), chunks); got != want {
