@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/chronik-stream/chronik/internal/deadline"
 	"github.com/chronik-stream/chronik/partition/log"
 )
 
@@ -55,32 +56,11 @@ type Fetcher struct {
 	assigned map[*Replica]*followed
 	cancel   context.CancelFunc // of the fetch in flight, or nil
 
-	changed   atomic.Bool // the partitions to fetch may differ from those last gathered
-	armed     atomic.Bool // interrupt is about to be called
-	interrupt *time.Timer // calls interruptForMore
-	news      signal      // there may be something new to fetch
-	durable   signal      // more of a log is durable
-}
-
-// signal is a Waker for which one goroutine waits.
-type signal chan struct{}
-
-func (s signal) Wake() {
-	select {
-	case s <- struct{}{}:
-	default:
-	}
-}
-
-// wait returns after a Wake, after the timeout, or when ctx ends.
-func (s signal) wait(ctx context.Context, timeout time.Duration) {
-	timer := time.NewTimer(timeout)
-	defer timer.Stop()
-	select {
-	case <-ctx.Done():
-	case <-timer.C:
-	case <-s:
-	}
+	changed   atomic.Bool     // the partitions to fetch may differ from those last gathered
+	armed     atomic.Bool     // interrupt is about to be called
+	interrupt *time.Timer     // calls interruptForMore
+	news      deadline.Signal // there may be something new to fetch
+	durable   deadline.Signal // more of a log is durable
 }
 
 // followed is one partition of a fetcher.
@@ -94,7 +74,7 @@ type followed struct {
 
 // NewFetcher makes a fetcher, which works while Run runs.
 func NewFetcher(source Source, logger *slog.Logger) *Fetcher {
-	f := &Fetcher{source: source, logger: logger, assigned: map[*Replica]*followed{}, news: make(signal, 1), durable: make(signal, 1)}
+	f := &Fetcher{source: source, logger: logger, assigned: map[*Replica]*followed{}, news: make(deadline.Signal, 1), durable: make(deadline.Signal, 1)}
 	f.interrupt = time.AfterFunc(time.Hour, f.interruptForMore)
 	f.interrupt.Stop()
 	return f
@@ -143,14 +123,14 @@ func (f *Fetcher) Run(ctx context.Context) {
 			gathered = now
 		}
 		if len(wants) == 0 {
-			f.news.wait(ctx, retryAt.Sub(now))
+			f.news.Wait(ctx, retryAt.Sub(now))
 			continue
 		}
 		got, cut, err := f.fetch(ctx, wants, retryAt.Sub(now))
 		if err != nil {
 			if !cut {
 				f.logger.Debug("a fetch from a leader has failed", "partitions", len(wants), "err", err)
-				f.news.wait(ctx, retrySource)
+				f.news.Wait(ctx, retrySource)
 			}
 			continue
 		}
@@ -296,7 +276,7 @@ func (f *Fetcher) waitDurable(ctx context.Context, wants []Want, got []Got) {
 	for i := range got {
 		r := wants[got[i].Index].Replica
 		for len(got[i].Batches) > 0 && r.waitDurable(f.durable) && ctx.Err() == nil {
-			f.durable.wait(ctx, time.Second)
+			f.durable.Wait(ctx, time.Second)
 		}
 	}
 }

@@ -97,7 +97,7 @@ func (c *copier) fail(ctx context.Context, err error) {
 	c.retryAt = c.stream.node.o.Now().Add(c.pause)
 	state := stateOf(err)
 	if state != Paused && state != Starting {
-		c.stream.link.wake.send()
+		c.stream.link.wake.Wake()
 	}
 	// Leaders move routinely on both sides, and the link logs when the source is down.
 	routine := state == Unreachable || errors.Is(err, partition.ErrNotLeader) ||
@@ -316,7 +316,7 @@ type appendAck struct {
 
 func (a *appendAck) Acked(log.Appended, error) {
 	a.c.unacked.Add(-a.bytes)
-	a.c.stream.acked.send()
+	a.c.stream.acked.Wake()
 }
 
 // followCompaction takes the source's configs before records are appended, if it now compacts less than this cluster. The

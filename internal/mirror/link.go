@@ -39,7 +39,7 @@ type link struct {
 	node   *Node
 	cancel context.CancelFunc
 	done   chan struct{}
-	wake   signal
+	wake   deadline.Signal
 	topics atomic.Pointer[[]*raftmeta.Topic]
 
 	// Only run uses these.
@@ -59,28 +59,8 @@ type route struct {
 	floor         int64 // the source's log start offset when the topic was added
 }
 
-// signal wakes one goroutine.
-type signal chan struct{}
-
-func (s signal) send() {
-	select {
-	case s <- struct{}{}:
-	default:
-	}
-}
-
-func (s signal) wait(ctx context.Context, timeout time.Duration) {
-	timer := time.NewTimer(timeout)
-	defer timer.Stop()
-	select {
-	case <-ctx.Done():
-	case <-timer.C:
-	case <-s:
-	}
-}
-
 func newLink(n *Node, key linkKey, topics []*raftmeta.Topic, cancel context.CancelFunc) *link {
-	l := &link{linkKey: key, node: n, cancel: cancel, done: make(chan struct{}), wake: make(signal, 1), stopStreams: func() {}}
+	l := &link{linkKey: key, node: n, cancel: cancel, done: make(chan struct{}), wake: make(deadline.Signal, 1), stopStreams: func() {}}
 	l.sessions = map[int32]*session{}
 	l.topics.Store(&topics)
 	return l
@@ -89,7 +69,7 @@ func newLink(n *Node, key linkKey, topics []*raftmeta.Topic, cancel context.Canc
 // assign replaces the link's topics. The image has a new Topic after each change.
 func (l *link) assign(topics []*raftmeta.Topic) {
 	if old := l.topics.Swap(&topics); !slices.Equal(*old, topics) {
-		l.wake.send()
+		l.wake.Wake()
 	}
 }
 
@@ -112,7 +92,7 @@ func (l *link) run(ctx context.Context) {
 		if !complete {
 			wait = min(wait, time.Second)
 		}
-		l.wake.wait(ctx, wait)
+		l.wake.Wait(ctx, wait)
 		pause = firstRetry
 	}
 }

@@ -49,7 +49,7 @@ type stream struct {
 	broker  kmsg.Requestor
 	session *session
 	copiers []*copier // one that has received records moves to the end, so that none starves without a session
-	acked   signal
+	acked   deadline.Signal
 	size    int64 // of the next fetch
 	stalled bool  // see remoteWait
 	buf     []byte
@@ -64,7 +64,7 @@ type stream struct {
 
 func newStream(l *link, broker int32) *stream {
 	return &stream{
-		link: l, node: l.node, remote: l.remote, broker: l.remote.Broker(int(broker)), acked: make(signal, 1), served: l.node.o.Now(),
+		link: l, node: l.node, remote: l.remote, broker: l.remote.Broker(int(broker)), acked: make(deadline.Signal, 1), served: l.node.o.Now(),
 		unpacking: l.node.o.Memory.Meter(l.tenant), session: l.sessions[broker],
 	}
 }
@@ -84,7 +84,7 @@ func (s *stream) run(ctx context.Context) {
 	for s.node.rate.Wait(ctx, 0, s.node.maxRate) == nil && ctx.Err() == nil {
 		ready, wait := s.gather(ctx)
 		if len(ready) == 0 {
-			s.acked.wait(ctx, wait)
+			s.acked.Wait(ctx, wait)
 			continue
 		}
 		err := s.fetch(ctx, ready, wait)
@@ -98,7 +98,7 @@ func (s *stream) run(ctx context.Context) {
 		}
 		switch {
 		case s.size == 0 && largestBatch(ready) > maxFetchBytes:
-			s.acked.wait(ctx, firstRetry)
+			s.acked.Wait(ctx, firstRetry)
 		case s.size >= minFetchBytes || s.check.isReading(s.node.o.Now()):
 		case s.session.id == 0 && time.Duration(len(ready))*sessionlessWait > configsWait:
 			_ = deadline.Sleep(ctx, min(time.Duration(len(ready))*sessionlessWait, fetchWait)) // the loop checks ctx
