@@ -4,10 +4,10 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"maps"
 	"slices"
 
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -53,17 +53,22 @@ func (n *Node) Add(ctx context.Context, req AddRequest) (AddResult, error) {
 		return result, err
 	}
 	defer r.Close()
-	found, names, err := r.matching(ctx, req.Selection)
+	found, err := r.matching(ctx, req.Selection)
 	if err != nil {
 		return result, err
 	}
+	names := slices.Sorted(maps.Keys(found.topics))
+	if len(names) == 0 {
+		return result, reject("the regular expression '%s' matches no whole topic name at source %s, of those that its user may describe",
+			req.Topics, req.Source)
+	}
 	configs := readConfigs(ctx, r, names, followedConfigs)
-	starts := r.starts(ctx, names)
+	starts, _ := found.list(ctx, r, logStart) // create notices those that are absent
 	for _, name := range names {
-		a := Addition{Name: name, Partitions: len(found.topics[name].Partitions), Result: "added"}
+		a := Addition{Name: name, Partitions: found.partitions(name), Result: "added"}
 		if t, exists := n.o.Meta.Image().Topic(req.Tenant, name); exists {
 			a.Result, a.Reason = outcomeFor(t, found, req.Keep)
-		} else if err := n.create(ctx, req, found.clusterID, found.topics[name], configs[name], starts); err != nil {
+		} else if err := n.create(ctx, req, found.clusterID, found.topics[name], configs[name], starts[name]); err != nil {
 			a.Result, a.Reason = "failed", err.Error()
 		}
 		result.Topics = append(result.Topics, a)
@@ -110,40 +115,30 @@ func checkLocalConfigs(configs map[string]string, keep bool) error {
 	return nil
 }
 
-// matching returns the source's metadata, and the sorted names of its selected topics.
-func (r remote) matching(ctx context.Context, s Selection) (found catalog, names []string, err error) {
+// matching returns the metadata of the source's selected topics.
+func (r remote) matching(ctx context.Context, s Selection) (catalog, error) {
 	pattern, err := s.pattern()
-	if err == nil {
-		found, err = r.describe(ctx, nil)
-	}
 	if err != nil {
-		return found, nil, err
+		return catalog{}, err
 	}
-	for name, t := range found.topics {
-		if pattern.MatchString(name) && !t.IsInternal && !admin.IsInternal(name) {
-			names = append(names, name)
-		}
-	}
-	if len(names) == 0 {
-		return found, nil, reject("the regular expression '%s' matches no whole topic name at source %s, whose user may describe %d topics",
-			s.Topics, s.Source, len(found.topics))
-	}
-	slices.Sort(names)
-	return found, names, nil
+	found, err := r.describe(ctx, nil)
+	maps.DeleteFunc(found.topics, func(name string, t kmsg.MetadataResponseTopic) bool {
+		return !pattern.MatchString(name) || t.IsInternal || admin.IsInternal(name)
+	})
+	return found, err
 }
 
 // outcomeFor returns the result and the reason for a topic that exists. It has failed unless it is what the request asks for, or was
 // until its promotion.
 func outcomeFor(t *raftmeta.Topic, found catalog, keep bool) (result, reason string) {
 	s := storedIn(t)
-	_, err := found.origin(t)
 	switch {
 	case s.source == "" && s.clusterID == found.clusterID:
 		return "skipped", "it has been promoted here, and no longer follows its source"
 	case s.source == "":
 		return "failed", "a topic of this name exists here, and is not a mirror; delete it, or use a narrower pattern. " +
 			"If a client has created it, stop that client first"
-	case err != nil:
+	case found.checkOrigin(t) != nil:
 		return "failed", "a mirror of a topic with another cluster id or topic id has this name; check the source's address, or delete that mirror"
 	case keep && !s.keep:
 		return "failed", "it is already mirrored without --keep, so it deletes what the source deletes; delete it here, and add it again"
@@ -153,8 +148,8 @@ func outcomeFor(t *raftmeta.Topic, found catalog, keep bool) (result, reason str
 
 // create validates and places a topic in a dry run, and then creates it together with its state.
 func (n *Node) create(
-	ctx context.Context, req AddRequest, clusterID string, origin *kmsg.MetadataResponseTopic, source sourceConfigs,
-	starts kadm.ListedOffsets,
+	ctx context.Context, req AddRequest, clusterID string, origin kmsg.MetadataResponseTopic, source sourceConfigs,
+	starts map[int32]int64,
 ) error {
 	if err := cmp.Or(kerr.ErrorForCode(origin.ErrorCode), source.err); err != nil {
 		return err
@@ -163,9 +158,8 @@ func (n *Node) create(
 	if id.IsZero() {
 		return errors.New("the source has no topic ids, which need Kafka 2.8 or later and the same inter.broker.protocol.version")
 	}
-	firstStarts, err := offsetsOf(starts, text(origin.Topic), len(origin.Partitions))
-	if err != nil {
-		return err
+	if len(starts) < len(origin.Partitions) {
+		return fmt.Errorf("the source lists the offsets of only %d partitions; the others may have no leader", len(starts))
 	}
 	want := admin.NewTopic{
 		Name: text(origin.Topic), Partitions: len(origin.Partitions), ReplicationFactor: cmp.Or(req.ReplicationFactor, admin.Default),
@@ -187,7 +181,7 @@ func (n *Node) create(
 	if err != nil {
 		return err
 	}
-	state := stored{source: req.Source, clusterID: clusterID, topicID: id, keep: req.Keep, starts: firstStarts}
+	state := stored{source: req.Source, clusterID: clusterID, topicID: id, keep: req.Keep, starts: starts}
 	change := raftmeta.ConfigChange{Ops: state.create(n.o.Now())}
 	cmd := &raftmeta.CreateTopic{ID: t.ID, Tenant: req.Tenant, Name: t.Name, Config: change.Applied(t.Config)}
 	for _, p := range t.Partitions {

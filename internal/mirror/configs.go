@@ -38,13 +38,11 @@ func readConfigs(ctx context.Context, r kmsg.Requestor, names, keys []string) ma
 	if len(names) == 0 {
 		return all
 	}
-	ctx, cancel := context.WithTimeout(ctx, requestWait)
-	defer cancel()
 	req := kmsg.NewPtrDescribeConfigsRequest()
 	for _, name := range names {
 		req.Resources = append(req.Resources, kmsg.DescribeConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: name, ConfigNames: keys})
 	}
-	resp, err := req.RequestWith(ctx, r)
+	resp, err := req.RequestWith(ctx, timed{r})
 	for _, name := range names {
 		all[name] = sourceConfigs{err: errors.Join(errors.New("the source did not describe the topic's configs"), err)}
 	}
@@ -93,13 +91,12 @@ func (n *Node) syncInterval() time.Duration {
 // because it is connected anyway.
 func (n *Node) sync(ctx context.Context, r remote, found catalog, topics []*raftmeta.Topic) {
 	topics = slices.DeleteFunc(slices.Clone(topics), func(t *raftmeta.Topic) bool {
-		_, err := found.origin(t)
-		return err != nil || t.Partitions[0].Leader != n.o.NodeID
+		return found.checkOrigin(t) != nil || t.Partitions[0].Leader != n.o.NodeID
 	})
 	configs := readConfigs(ctx, r, namesOf(topics), followedConfigs)
 	for _, t := range topics {
 		problem := ""
-		if err := errors.Join(n.addPartitions(ctx, t, len(found.topics[t.Name].Partitions)), n.takeConfigs(ctx, r, t, configs[t.Name])); err != nil {
+		if err := errors.Join(n.addPartitions(ctx, t, found.partitions(t.Name)), n.takeConfigs(ctx, r, t, configs[t.Name])); err != nil {
 			problem = fmt.Sprintf("%.400s", err)
 		}
 		p := n.progressOf(leadershipOf(t, 0))
@@ -143,7 +140,7 @@ func (n *Node) takeConfigs(ctx context.Context, r remote, t *raftmeta.Topic, sou
 	}
 	found, err := r.describe(ctx, []string{t.Name}) // to know that the configs are not those of a new topic
 	if err == nil {
-		_, err = found.origin(t)
+		err = found.checkOrigin(t)
 	}
 	if err != nil {
 		return err

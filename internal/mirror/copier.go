@@ -153,21 +153,23 @@ func errorOf(p *kmsg.FetchResponseTopicPartition) error {
 	return err
 }
 
-// outOfRange finds out whether the source's log begins after the fetch offset, or ends before it.
+// outOfRange finds out whether the source's log begins after the fetch offset, or ends before it. The response does not say.
 func (c *copier) outOfRange(ctx context.Context) error {
-	start, err := c.stream.listOffset(ctx, c, earliest)
+	leader := kmsg.MetadataResponseTopicPartition{Partition: c.led.Number, LeaderEpoch: c.epoch}
+	only := catalog{topics: map[string]kmsg.MetadataResponseTopic{c.topic: {Partitions: []kmsg.MetadataResponseTopicPartition{leader}}}}
+	starts, err := only.list(ctx, c.stream.broker, logStart)
 	if err != nil {
 		return err
 	}
-	if start <= c.from {
-		end, err := c.stream.listOffset(ctx, c, latest)
-		if err != nil || end >= c.from { // as when its tiered storage lacks a segment
-			return errors.Join(fmt.Errorf("the source does not serve offset %d", c.from), err)
-		}
-		return stop(Diverged, fmt.Errorf("the source's log ends before offset %d, which was copied from it", c.offsets.End-1))
+	if start := starts[c.topic][c.led.Number]; start > c.from {
+		c.verified, c.last, c.probing, c.skipTo = true, nil, false, start // nothing is left to compare
+		return nil
 	}
-	c.verified, c.last, c.probing, c.skipTo = true, nil, false, start // nothing is left to compare
-	return nil
+	ends, err := only.list(ctx, c.stream.broker, highWatermark)
+	if end, known := ends[c.topic][c.led.Number]; !known || end >= c.from { // as when its tiered storage lacks a segment
+		return errors.Join(fmt.Errorf("the source does not serve offset %d", c.from), err)
+	}
+	return stop(Diverged, fmt.Errorf("the source's log ends before offset %d, which was copied from it", c.offsets.End-1))
 }
 
 func (c *copier) copy(ctx context.Context, t *raftmeta.Topic, p *kmsg.FetchResponseTopicPartition, sent time.Time) error {

@@ -65,7 +65,7 @@ func (n *Node) MoveGroup(ctx context.Context, req MoveRequest) (MoveResult, erro
 		return result, err
 	}
 	for _, t := range topics { // the source silently omits the offsets in a topic that its user may not describe
-		if _, err := found.origin(t); err != nil && (committed[t.Name] != nil || stateOf(err) == Permission) {
+		if err := found.checkOrigin(t); err != nil && (committed[t.Name] != nil || stateOf(err) == Permission) {
 			return result, reject("topic %s: %v", t.Name, err)
 		}
 		if err := checkNoTrial(n.o.Meta.Image(), t, req.Group, committed); err != nil {
@@ -89,7 +89,7 @@ func (n *Node) MoveGroup(ctx context.Context, req MoveRequest) (MoveResult, erro
 	if err := n.awaitOffsets(ctx, topics, committed); err != nil {
 		return result, err
 	}
-	if err := n.checkMovable(ctx, r, req.Group, topics, committed); err != nil {
+	if err := n.checkMovable(ctx, r, found, req.Group, topics, committed); err != nil {
 		return result, err
 	}
 	if err := deadline.Sleep(ctx, quietUntil.Sub(n.o.Now())); err != nil {
@@ -134,9 +134,9 @@ func warnOfUncommitted(img *raftmeta.Image, group string, topics []*raftmeta.Top
 }
 
 // checkMovable applies checkRetained to all offsets of a group in the topics.
-func (n *Node) checkMovable(ctx context.Context, r remote, group string, topics []*raftmeta.Topic, committed groupOffsets) error {
+func (n *Node) checkMovable(ctx context.Context, r remote, found catalog, group string, topics []*raftmeta.Topic, committed groupOffsets) error {
 	status := n.Describe(ctx, topics)
-	starts := r.starts(ctx, namesOf(topics)) // afterward, because the starts here follow them
+	starts, _ := found.list(ctx, r, logStart) // afterward, because the starts here follow them
 	for i, t := range topics {
 		for _, o := range offsetsIn(t, committed) {
 			if err := checkRetained(group, status[i], o.Partition, o.Offset, starts); err != nil {

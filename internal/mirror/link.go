@@ -155,8 +155,8 @@ type unrouted struct {
 func (l *link) plan(topics []*raftmeta.Topic, found catalog) (routes map[leadership]route, stopped []unrouted) {
 	routes = map[leadership]route{}
 	for _, t := range topics {
-		origin, err := found.origin(t)
-		if err != nil {
+		origin := found.topics[t.Name]
+		if err := found.checkOrigin(t); err != nil {
 			stopped = append(stopped, unrouted{t, l.node.ledPartitions(t), err})
 			continue
 		}

@@ -1,97 +1,86 @@
 package mirror
 
 import (
+	"cmp"
 	"context"
-	"errors"
-	"fmt"
 
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
-const (
-	latest, earliest = -1, -2 // timestamps of ListOffsets
-	// debuggingReplica is the replica id with which ListOffsets returns the log end offset, and needs no further permission.
-	debuggingReplica = -2
+// listing says which offset a ListOffsets request asks for.
+type listing struct {
+	timestamp int64
+	replicaID int32
+	isolation int8
+}
+
+var (
+	logStart      = listing{timestamp: -2, replicaID: -1}
+	highWatermark = listing{timestamp: -1, replicaID: -1}
+	lastStable    = listing{timestamp: -1, replicaID: -1, isolation: 1}
+	logEnd        = listing{timestamp: -1, replicaID: -2} // Kafka's debugging replica, which needs no further permission
 )
 
-func offsetOf(listed kadm.ListedOffsets, topic string, number int32) (int64, bool) {
-	o, ok := listed.Lookup(topic, number)
-	return o.Offset, ok && o.Err == nil && o.Offset >= 0
-}
+// partitionOffsets has an offset for each topic and partition. Those that the source has not listed are absent.
+type partitionOffsets map[string]map[int32]int64
 
-// offsetsOf returns the offsets of a topic's partitions, and fails if one is unknown.
-func offsetsOf(listed kadm.ListedOffsets, topic string, partitions int) (map[int32]int64, error) {
-	offsets := map[int32]int64{}
-	for number := range int32(partitions) {
-		offset, known := offsetOf(listed, topic, number)
-		if !known {
-			return nil, fmt.Errorf("the source does not list the offsets of partition %d, which may have no leader", number)
+// list asks for an offset of each partition, from its leader in the epoch that c shows. The error says why some are absent.
+func (c catalog) list(ctx context.Context, r kmsg.Requestor, which listing) (partitionOffsets, error) {
+	offsets := partitionOffsets{}
+	req := kmsg.ListOffsetsRequest{ReplicaID: which.replicaID, IsolationLevel: which.isolation, TimeoutMillis: int32(requestWait.Milliseconds())}
+	for name, t := range c.topics {
+		offsets[name] = map[int32]int64{}
+		asked := kmsg.ListOffsetsRequestTopic{Topic: name}
+		for _, p := range t.Partitions {
+			asked.Partitions = append(asked.Partitions,
+				kmsg.ListOffsetsRequestTopicPartition{Partition: p.Partition, CurrentLeaderEpoch: p.LeaderEpoch, Timestamp: which.timestamp})
 		}
-		offsets[number] = offset
+		req.Topics = append(req.Topics, asked)
 	}
-	return offsets, nil
-}
-
-// starts returns the source's log start offsets. Those that it does not list are unknown to offsetOf.
-func (r remote) starts(ctx context.Context, names []string) kadm.ListedOffsets {
-	ctx, cancel := context.WithTimeout(ctx, requestWait)
-	defer cancel()
-	starts, _ := kadm.NewClient(r.Client).ListStartOffsets(ctx, names...)
-	return starts
-}
-
-// ends returns the source's log end offsets, and metadata that shows which topics they belong to.
-func (r remote) ends(ctx context.Context, topics []*raftmeta.Topic) (kadm.ListedOffsets, catalog, error) {
-	bounded, cancel := context.WithTimeout(ctx, requestWait)
-	defer cancel()
-	ends, listError := kadm.NewClient(r.Client).ListEndOffsets(bounded, namesOf(topics)...)
-	if len(ends) > 0 { // the partitions that failed are missing, or have their own error
-		ends, listError = r.raiseToLogEnds(bounded, ends)
-	}
-	found, err := r.describe(ctx, namesOf(topics))
-	return ends, found, errors.Join(listError, err)
-}
-
-// raiseToLogEnds adds the records above the high watermarks, which do not advance while a follower is down, or while too
-// few replicas are in sync. Producers with acks=1 go on meanwhile. Followers respond to this request too, so only the high
-// watermarks show that the client knows the leaders.
-func (r remote) raiseToLogEnds(ctx context.Context, watermarks kadm.ListedOffsets) (kadm.ListedOffsets, error) {
-	req, ends := kmsg.NewPtrListOffsetsRequest(), kadm.ListedOffsets{}
-	req.ReplicaID = debuggingReplica
-	for topic, partitions := range watermarks {
-		asked := kmsg.ListOffsetsRequestTopic{Topic: topic}
-		for number := range partitions {
-			if _, known := offsetOf(watermarks, topic, number); known {
-				p := kmsg.NewListOffsetsRequestTopicPartition()
-				p.Partition, p.Timestamp = number, latest
-				asked.Partitions = append(asked.Partitions, p)
-			}
-		}
-		req.Topics, ends[topic] = append(req.Topics, asked), map[int32]kadm.ListedOffset{}
-	}
-	resp, err := req.RequestWith(ctx, r)
-	if err != nil {
+	resp, err := req.RequestWith(ctx, timed{r})
+	if resp == nil { // with an error, it still has what the other brokers have listed
 		return nil, err
 	}
 	for _, t := range resp.Topics {
 		for _, p := range t.Partitions {
-			if o, asked := watermarks.Lookup(t.Topic, p.Partition); asked {
-				o.Offset, o.Err = max(o.Offset, p.Offset), kerr.ErrorForCode(p.ErrorCode)
-				ends[t.Topic][p.Partition] = o
+			err = cmp.Or(err, kerr.ErrorForCode(p.ErrorCode))
+			if p.ErrorCode == 0 && p.Offset >= 0 && offsets[t.Topic] != nil {
+				offsets[t.Topic][p.Partition] = p.Offset
 			}
 		}
 	}
-	return ends, nil
+	return offsets, err
 }
 
-// checkRetained rejects an offset of a group if it would skip records here that the source still has.
-func checkRetained(group string, t Topic, number int32, offset int64, starts kadm.ListedOffsets) error {
-	start, _ := offsetOf(starts, t.Name, number) // if it is unknown, the source may have them
-	if from := max(offset, start); int(number) < len(t.Partitions) && from < t.Partitions[number].LogStartOffset {
+// ends returns the source's log end offsets, and later metadata that shows which topics they belong to. The high watermarks would
+// not do: they stop while a follower is down, or while too few replicas are in sync, and producers with acks=1 go on. But
+// followers list their log ends too, so only a high watermark shows that the client knows the leader.
+func (r remote) ends(ctx context.Context, topics []*raftmeta.Topic) (partitionOffsets, catalog, error) {
+	found, err := r.describe(ctx, namesOf(topics))
+	if err != nil {
+		return nil, found, err
+	}
+	ends, _ := found.list(ctx, r, highWatermark)
+	logEnds, _ := found.list(ctx, r, logEnd)
+	for name, partitions := range ends {
+		for number, watermark := range partitions {
+			end, known := logEnds[name][number]
+			partitions[number] = max(watermark, end)
+			if !known {
+				delete(partitions, number)
+			}
+		}
+	}
+	found, err = r.describe(ctx, namesOf(topics))
+	return ends, found, err
+}
+
+// checkRetained rejects an offset of a group if it would skip records here that the source still has, or may have.
+func checkRetained(group string, t Topic, number int32, offset int64, starts partitionOffsets) error {
+	if from := max(offset, starts[t.Name][number]); int(number) < len(t.Partitions) && from < t.Partitions[number].LogStartOffset {
 		return reject("group %s has not read offsets %d to %d of %s:%d, which were deleted here; let it read them at the source, "+
 			"reset it there, or copy the topic again", group, from, t.Partitions[number].LogStartOffset-1, t.Name, number)
 	}

@@ -8,8 +8,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kadm"
-
 	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/raftmeta"
 )
@@ -132,8 +130,8 @@ type promotion struct {
 	groups   sourceGroups
 	unstable []string // groups
 	configs  map[string]sourceConfigs
-	ends     kadm.ListedOffsets
-	starts   kadm.ListedOffsets
+	ends     partitionOffsets
+	starts   partitionOffsets
 	status   []Topic // in the order of topics
 }
 
@@ -152,7 +150,7 @@ func (p *promotion) inspect(ctx context.Context) (err error) {
 		return reject("cannot read the end offsets at the source: %v", err)
 	}
 	p.status = p.node.Describe(ctx, p.topics)
-	p.starts = p.remote.starts(ctx, namesOf(p.topics)) // afterward, because the starts here follow them
+	p.starts, _ = p.found.list(ctx, p.remote, logStart) // afterward, because the starts here follow them
 	return nil
 }
 
@@ -191,17 +189,16 @@ func (p *promotion) copyOffsets(ctx context.Context) error {
 func (p *promotion) offsetsToCopy(group string, topic int) (offsets []raftmeta.CommittedOffset) {
 	t, img := p.topics[topic], p.node.o.Meta.Image()
 	for _, o := range offsetsIn(t, p.groups.offsets[group]) {
-		if _, err := p.found.origin(t); err != nil || !t.Has(o.Partition) { // with an error, they belong to another topic
+		if p.found.checkOrigin(t) != nil || !t.Has(o.Partition) { // with an error, they belong to another topic
 			continue
 		}
 		_, moved := img.Offset(t.Tenant, group, t.ID, o.Partition)
-		end, _ := offsetOf(p.ends, t.Name, o.Partition)
 		switch part := p.status[topic].Partitions[o.Partition]; {
 		case moved:
 		case part.State == Diverged || part.HighWatermark < 0:
 			p.Warnings = append(p.Warnings, fmt.Sprintf("the offset of group %s in %s:%d was not copied, because of state %s",
 				group, t.Name, o.Partition, part.State))
-		case p.req.DryRun && o.Offset <= end: // the mirror will have reached it
+		case p.req.DryRun && o.Offset <= p.ends[t.Name][o.Partition]: // the mirror will have reached it
 			offsets = append(offsets, o)
 		case o.Offset > part.HighWatermark: // new records will take the offsets in between
 			p.Warnings = append(p.Warnings, fmt.Sprintf("group %s gets offset %d in %s:%d, where the topic ends, instead of %d",
@@ -217,8 +214,8 @@ func (p *promotion) offsetsToCopy(group string, topic int) (offsets []raftmeta.C
 
 // compareConfigs adds the settings in which a topic will differ from its source.
 func (p *promotion) compareConfigs(t *raftmeta.Topic) {
-	origin, err := p.found.origin(t)
-	if err != nil || len(origin.Partitions) == 0 {
+	origin := p.found.topics[t.Name]
+	if p.found.checkOrigin(t) != nil || len(origin.Partitions) == 0 {
 		return
 	}
 	keep := storedIn(t).keep
@@ -240,10 +237,7 @@ func (p *promotion) compareConfigs(t *raftmeta.Topic) {
 
 func (p *promotion) warnOfTopic(i int) {
 	t := p.topics[i]
-	beginsLater := func(part Partition) bool {
-		start, _ := offsetOf(p.starts, t.Name, part.Partition)
-		return part.LogStartOffset > start
-	}
+	beginsLater := func(part Partition) bool { return part.LogStartOffset > p.starts[t.Name][part.Partition] }
 	if !p.req.Force && p.status != nil && p.status[i].has(beginsLater) {
 		p.Warnings = append(p.Warnings, t.Name+" lacks old records that the source still has, because its own retention has deleted them")
 	}
@@ -261,8 +255,7 @@ func (p *promotion) warnOfTopic(i int) {
 func (p *promotion) holdsRetention(i int) bool {
 	t := p.topics[i]
 	c := config.ResolveTopic(t.Config, p.node.o.Settings.Layers()).Topic()
-	_, err := p.found.origin(t)
-	stopped := err != nil || p.status == nil || p.status[i].State.Stopped()
+	stopped := p.found.checkOrigin(t) != nil || p.status == nil || p.status[i].State.Stopped()
 	return stopped && !storedIn(t).keep && c.CleanupDelete && (c.Retention >= 0 || c.RetentionBytes >= 0)
 }
 
@@ -271,8 +264,7 @@ func (p *promotion) detach(ctx context.Context) error {
 	for i, t := range p.topics {
 		ops := markCopied()
 		if !p.req.Force {
-			ends, _ := offsetsOf(p.ends, t.Name, len(t.Partitions)) // check has found them all
-			ops = storedIn(t).promote(ends, slices.Sorted(maps.Values(p.groups.hashes(t.Name))))
+			ops = storedIn(t).promote(p.ends[t.Name], slices.Sorted(maps.Values(p.groups.hashes(t.Name))))
 			if err := p.node.takeConfigs(ctx, p.remote, t, p.configs[t.Name]); err != nil {
 				p.Warnings = append(p.Warnings, fmt.Sprintf("%s keeps its configs: %v", t.Name, err))
 			}

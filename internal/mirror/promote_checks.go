@@ -3,13 +3,10 @@ package mirror
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
 	"strings"
-
-	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/chronik-stream/chronik/internal/deadline"
 	"github.com/chronik-stream/chronik/raftmeta"
@@ -66,11 +63,11 @@ func shorten(list []string) []string {
 // check rejects a cut-over that could lose or repeat records. It waits for mirror.promote.quiet.ms, unless waiting cannot help. A dry
 // run waits too, because a consumer that is no member shows only while its offsets advance.
 func (p *promotion) check(ctx context.Context) error {
-	_, names, err := p.remote.matching(ctx, p.req.Selection)
-	if _, none := errors.AsType[Rejection](err); err != nil && !none && !p.req.Force {
+	matching, err := p.remote.matching(ctx, p.req.Selection)
+	if err != nil && !p.req.Force {
 		return err
 	}
-	found := append(p.obstacles(), p.unmirrored(names)...)
+	found := append(p.obstacles(), p.unmirrored(slices.Sorted(maps.Keys(matching.topics)))...)
 	isFinal := func(o obstacle) bool {
 		stop, _ := obstacles{o}.split(p.req)
 		return len(stop) > 0 && o.kind != passing && o.kind != draining
@@ -122,11 +119,11 @@ func (p *promotion) activitySince(before *promotion) (list obstacles) {
 		}
 	}
 	for i, t := range p.topics {
-		for _, moved := range movedEnds(t, before.ends, p.ends) {
+		for _, moved := range p.found.movedEnds(t, before.ends[t.Name], p.ends[t.Name]) {
 			list.add(clients, "%s; stop its producers", moved)
 		}
 		for _, part := range p.status[i].Partitions {
-			if end, _ := offsetOf(before.ends, t.Name, part.Partition); p.req.DryRun && part.State == Copying && part.HighWatermark < end {
+			if end := before.ends[t.Name][part.Partition]; p.req.DryRun && part.State == Copying && part.HighWatermark < end {
 				list.add(passing, "%s:%d has not caught up: it ends at offset %d here, and the source had reached %d when the check began",
 					t.Name, part.Partition, part.HighWatermark, end)
 			}
@@ -138,14 +135,13 @@ func (p *promotion) activitySince(before *promotion) (list obstacles) {
 // obstacles lists those that the last inspection shows.
 func (p *promotion) obstacles() (list obstacles) {
 	for i, t := range p.topics {
-		origin, err := p.found.origin(t)
-		switch err := errors.Join(err, p.configs[t.Name].err); {
+		switch err := cmp.Or(p.found.checkOrigin(t), p.configs[t.Name].err); {
 		case err != nil:
 			list.add(lasting, "%s: %v", t.Name, strings.Split(err.Error(), "\n")[0])
 			continue
-		case len(origin.Partitions) != len(t.Partitions):
+		case p.found.partitions(t.Name) != len(t.Partitions):
 			list.add(lasting, "%s has %d partitions at the source, and %d here; retry when `chronik mirror status` shows the new ones",
-				t.Name, len(origin.Partitions), len(t.Partitions))
+				t.Name, p.found.partitions(t.Name), len(t.Partitions))
 		}
 		if p.status[i].Stale {
 			list.add("stale", "%s is stale: it may keep records that the source has deleted; delete it here and add it again, or add --accept stale", t.Name)
@@ -181,8 +177,8 @@ func (p *promotion) addPartitions(list *obstacles, s stored, t Topic) {
 		if part.Damage != "" {
 			list.add("damaged", "%s is damaged here: %s; unless a replica repairs it, delete the topic and add it again, or add --accept damaged", name, part.Damage)
 		}
-		start, knowsStart := offsetOf(p.starts, t.Name, part.Partition)
-		switch end, known := offsetOf(p.ends, t.Name, part.Partition); {
+		start, knowsStart := p.starts[t.Name][part.Partition]
+		switch end, known := p.ends[t.Name][part.Partition]; {
 		case part.State == Diverged:
 			list.add("diverged", "%s is in state %s, and ends at offset %d here and at %d at the source: %s", name, part.State, part.HighWatermark, end, part.Detail)
 		case part.State != Copying:
@@ -241,22 +237,20 @@ func (p *promotion) compareOffsets(t *raftmeta.Topic, group string, committed gr
 	img := p.node.o.Meta.Image()
 	for _, o := range offsetsIn(t, committed) {
 		here, moved := img.Offset(t.Tenant, group, t.ID, o.Partition)
-		end, _ := offsetOf(p.ends, t.Name, o.Partition)
-		missing, lower = missing || !moved, lower || moved && here.Offset < min(o.Offset, end)
+		missing, lower = missing || !moved, lower || moved && here.Offset < min(o.Offset, p.ends[t.Name][o.Partition])
 		higher = higher || moved && here.Offset > o.Offset
 	}
 	return missing, lower, higher
 }
 
 // movedEnds describes the partitions of a topic whose end at the source has changed.
-func movedEnds(t *raftmeta.Topic, before, after kadm.ListedOffsets) (list []string) {
-	for number := range int32(max(len(t.Partitions), len(after[t.Name]))) {
-		was, _ := offsetOf(before, t.Name, number)
-		switch is, known := offsetOf(after, t.Name, number); {
+func (c catalog) movedEnds(t *raftmeta.Topic, before, after map[int32]int64) (list []string) {
+	for number := range int32(max(len(t.Partitions), c.partitions(t.Name))) {
+		switch end, known := after[number]; {
 		case !known:
 			list = append(list, fmt.Sprintf("%s:%d: the source does not list its end offset, so it may have new records", t.Name, number))
-		case is != was:
-			list = append(list, fmt.Sprintf("%s:%d has new records at the source, from offset %d to %d", t.Name, number, was, is-1))
+		case end != before[number]:
+			list = append(list, fmt.Sprintf("%s:%d has new records at the source, from offset %d to %d", t.Name, number, before[number], end-1))
 		}
 	}
 	return list

@@ -41,30 +41,16 @@ func (p *promotion) finish(ctx context.Context, earlier []*raftmeta.Topic) {
 			p.Warnings = append(p.Warnings, t.Name+" was promoted earlier, and is no longer checked for late writes at the source")
 		}
 	} else {
-		pending = slices.Concat(earlier, p.topics)
-		p.recallEnds(earlier)
+		pending = p.node.current(slices.Concat(earlier, p.topics)) // the promotion has stored the offsets that its checks saw
 		p.LateWrites = append(p.LateWrites, p.lateWrites(ctx, pending)...)
 		p.LateCommits = append(p.LateCommits, p.lateCommits(ctx, pending)...)
 	}
 	if len(p.LateWrites)+len(p.LateCommits) > 0 {
 		return
 	}
-	for _, t := range p.node.current(pending) {
+	for _, t := range pending {
 		if err := p.node.apply(ctx, t, markCopied()); err != nil {
 			p.Warnings = append(p.Warnings, fmt.Sprintf("the next promotion that matches %s will check it again: %v", t.Name, err))
-		}
-	}
-}
-
-// recallEnds adds the ends that topics had at the source when an earlier command promoted them.
-func (p *promotion) recallEnds(earlier []*raftmeta.Topic) {
-	if p.ends == nil {
-		p.ends = kadm.ListedOffsets{}
-	}
-	for _, t := range earlier {
-		p.ends[t.Name] = map[int32]kadm.ListedOffset{}
-		for number, end := range storedIn(t).promotedEnds {
-			p.ends[t.Name][number] = kadm.ListedOffset{Offset: end}
 		}
 	}
 }
@@ -75,11 +61,11 @@ func (p *promotion) lateWrites(ctx context.Context, topics []*raftmeta.Topic) (l
 		return []string{fmt.Sprintf("the source's end offsets are unknown, so it may have new records; repeat the command: %v", err)}
 	}
 	for _, t := range topics {
-		if _, err := found.origin(t); err != nil {
+		if err := found.checkOrigin(t); err != nil {
 			list = append(list, fmt.Sprintf("%s cannot be checked for new records: %v", t.Name, err))
 			continue
 		}
-		list = append(list, movedEnds(t, p.ends, after)...)
+		list = append(list, found.movedEnds(t, storedIn(t).promotedEnds, after[t.Name])...)
 	}
 	return list
 }
@@ -92,7 +78,7 @@ func (p *promotion) lateCommits(ctx context.Context, topics []*raftmeta.Topic) (
 	case after.hidden != "" && !p.req.VisibleGroupsOnly:
 		list = append(list, after.hidden)
 	}
-	for _, t := range p.node.current(topics) { // the promotion has stored the offsets that the checks saw
+	for _, t := range topics {
 		checked, hashes := storedIn(t).moved, after.hashes(t.Name)
 		for _, group := range slices.Sorted(maps.Keys(hashes)) {
 			if !slices.Contains(checked, hashes[group]) {

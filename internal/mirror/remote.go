@@ -1,7 +1,6 @@
 package mirror
 
 import (
-	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -138,16 +137,24 @@ func (n *Node) open(name string) (remote, error) {
 	return r, nil
 }
 
+// timed gives each request the timeout requestWait.
+type timed struct{ kmsg.Requestor }
+
+// Request implements kmsg.Requestor.
+func (t timed) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
+	ctx, cancel := context.WithTimeout(ctx, requestWait)
+	defer cancel()
+	return t.Requestor.Request(ctx, req)
+}
+
 // catalog is the source's metadata.
 type catalog struct {
 	clusterID string
-	topics    map[string]*kmsg.MetadataResponseTopic
+	topics    map[string]kmsg.MetadataResponseTopic
 }
 
 // describe requests the metadata of some topics, or with nil of all. It never creates a topic.
 func (r remote) describe(ctx context.Context, names []string) (catalog, error) {
-	ctx, cancel := context.WithTimeout(ctx, requestWait)
-	defer cancel()
 	req := kmsg.NewPtrMetadataRequest()
 	if names != nil {
 		req.Topics = make([]kmsg.MetadataRequestTopic, len(names))
@@ -155,37 +162,39 @@ func (r remote) describe(ctx context.Context, names []string) (catalog, error) {
 	for i := range names {
 		req.Topics[i].Topic = &names[i]
 	}
-	resp, err := req.RequestWith(ctx, r)
+	resp, err := req.RequestWith(ctx, timed{r})
 	if err != nil {
 		return catalog{}, err
 	}
-	c := catalog{text(resp.ClusterID), map[string]*kmsg.MetadataResponseTopic{}}
-	for i := range resp.Topics {
-		c.topics[text(resp.Topics[i].Topic)] = &resp.Topics[i]
+	c := catalog{text(resp.ClusterID), map[string]kmsg.MetadataResponseTopic{}}
+	for _, t := range resp.Topics {
+		c.topics[text(t.Topic)] = t
 	}
 	return c, nil
 }
 
-// origin returns the topic that t was copied from, or why the source does not show it.
-func (c catalog) origin(t *raftmeta.Topic) (*kmsg.MetadataResponseTopic, error) {
-	found := cmp.Or(c.topics[t.Name], &kmsg.MetadataResponseTopic{ErrorCode: kerr.UnknownTopicOrPartition.Code})
+// checkOrigin fails unless the source shows the topic that t was copied from.
+func (c catalog) checkOrigin(t *raftmeta.Topic) error {
+	found, listed := c.topics[t.Name]
 	switch s, err := storedIn(t), kerr.ErrorForCode(found.ErrorCode); {
 	case s.err != nil:
-		return nil, stop(Paused, s.err)
+		return stop(Paused, s.err)
 	case c.clusterID != s.clusterID:
-		return nil, stop(SourceGone, fmt.Errorf("the source's address leads to cluster %s, but the topic was copied from cluster %s",
+		return stop(SourceGone, fmt.Errorf("the source's address leads to cluster %s, but the topic was copied from cluster %s",
 			c.clusterID, s.clusterID))
-	case errors.Is(err, kerr.UnknownTopicOrPartition):
-		return nil, stop(SourceGone, errors.New("the topic was deleted at the source"))
+	case !listed || errors.Is(err, kerr.UnknownTopicOrPartition):
+		return stop(SourceGone, errors.New("the topic was deleted at the source"))
 	case errors.Is(err, kerr.TopicAuthorizationFailed):
-		return nil, stop(Permission, errors.New("the source's user needs the permission Describe on the topic"))
-	case err != nil:
-		return nil, err
-	case found.TopicID != s.topicID:
-		return nil, stop(SourceGone, errors.New("the topic was deleted at the source and created again"))
+		return stop(Permission, errors.New("the source's user needs the permission Describe on the topic"))
+	case err == nil && found.TopicID != s.topicID:
+		return stop(SourceGone, errors.New("the topic was deleted at the source and created again"))
+	default:
+		return err
 	}
-	return found, nil
 }
+
+// partitions returns how many a topic has.
+func (c catalog) partitions(name string) int { return len(c.topics[name].Partitions) }
 
 func namesOf(topics []*raftmeta.Topic) []string {
 	names := make([]string, len(topics))

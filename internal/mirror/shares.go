@@ -46,7 +46,7 @@ func (all *sourceGroups) addShareGroups(ctx context.Context, adm *kadm.Client, l
 func (p *promotion) sharePositions(img *raftmeta.Image, group string) (positions []raftmeta.SharePosition, obstacles []string) {
 	for i, t := range p.topics {
 		listed := p.groups.shares[group][t.Name]
-		if _, err := p.found.origin(t); err != nil {
+		if p.found.checkOrigin(t) != nil {
 			continue // the offsets belong to another topic
 		}
 		if len(listed) == 0 {
@@ -58,8 +58,8 @@ func (p *promotion) sharePositions(img *raftmeta.Image, group string) (positions
 		for number, here := range p.status[i].Partitions {
 			o, ok := listed[int32(number)]
 			if !ok || o.Err != nil || o.StartOffset < 0 {
-				start, known := offsetOf(p.starts, t.Name, int32(number))
-				o.StartOffset = max(start, 0)
+				start, known := p.starts[t.Name][int32(number)]
+				o.StartOffset = start
 				if !known || start < here.HighWatermark {
 					obstacles = append(obstacles, fmt.Sprintf("share group %s has no start offset in %s:%d at the source; "+
 						"set one there with kafka-share-groups.sh --reset-offsets", group, t.Name, number))

@@ -16,9 +16,9 @@ import (
 func TestShareGroupWithoutSomeStartOffsets(t *testing.T) {
 	p := promotion{
 		topics: []*raftmeta.Topic{{Name: "t", Config: map[string]string{config.MirrorTopicID: uuid.ID{}.String()}}},
-		found:  catalog{topics: map[string]*kmsg.MetadataResponseTopic{"t": {}}},
+		found:  catalog{topics: map[string]kmsg.MetadataResponseTopic{"t": {}}},
 		status: []Topic{{Partitions: []Partition{{HighWatermark: 9}, {HighWatermark: 9}, {HighWatermark: 9}, {HighWatermark: 9}}}},
-		starts: kadm.ListedOffsets{"t": {1: {Offset: 9}, 2: {Offset: 3}, 3: {Offset: 4}}},
+		starts: partitionOffsets{"t": {1: 9, 2: 3, 3: 4}},
 		groups: sourceGroups{shares: map[string]kadm.ShareOffsets{"q": {"t": {0: {StartOffset: 5}, 1: {StartOffset: -1}, 2: {StartOffset: -1}}}}},
 	}
 	positions, unknown := p.sharePositions(raftmeta.NewImage(), "q")

@@ -57,7 +57,7 @@ func (r remote) checkCoordinators(ctx context.Context) (hidden string, _ error) 
 	if err != nil {
 		return "", err
 	}
-	t := cmp.Or(found.topics[offsetsTopic], &kmsg.MetadataResponseTopic{})
+	t := found.topics[offsetsTopic]
 	if t.ErrorCode == kerr.TopicAuthorizationFailed.Code {
 		return "the source may hide groups whose coordinator is down, because its user lacks the permission Describe on " + offsetsTopic, nil
 	}
@@ -75,8 +75,6 @@ const maxOffsetsAsked = 100_000
 // unstable returns those of the groups whose offsets in the topics an open transaction may still change. The request names the
 // partitions, because Kafka otherwise omits one whose first offset is pending. A group counts too if the source does not tell.
 func (r remote) unstable(ctx context.Context, groups []string, topics []*raftmeta.Topic) (unstable []string) {
-	ctx, cancel := context.WithTimeout(ctx, requestWait)
-	defer cancel()
 	asked, partitions := kmsg.NewOffsetFetchRequestGroup(), 1
 	for _, t := range topics {
 		all := kmsg.OffsetFetchRequestGroupTopic{Topic: t.Name, TopicID: storedIn(t).topicID}
@@ -91,7 +89,7 @@ func (r remote) unstable(ctx context.Context, groups []string, topics []*raftmet
 		for _, asked.Group = range some {
 			req.Groups = append(req.Groups, asked)
 		}
-		resp, err := req.RequestWith(ctx, r)
+		resp, err := req.RequestWith(ctx, timed{r})
 		if err != nil {
 			unstable = append(unstable, some...)
 			continue
@@ -114,21 +112,20 @@ func isPending(t kmsg.OffsetFetchResponseGroupTopic) bool {
 // mayBeInTransactions drops the groups whose partition of offsetsTopic is known to have no open transaction. That is nearly
 // all of them, so the requests of unstable do not grow with the groups.
 func (r remote) mayBeInTransactions(ctx context.Context, groups []string) []string {
-	adm := kadm.NewClient(r.Client)
-	ends, err := adm.ListEndOffsets(ctx, offsetsTopic)
-	stable, _ := adm.ListCommittedOffsets(ctx, offsetsTopic) // those that are missing are unknown to offsetOf
-	if err != nil || len(ends[offsetsTopic]) == 0 {
+	found, err := r.describe(ctx, []string{offsetsTopic})
+	if err != nil || found.partitions(offsetsTopic) == 0 {
 		return groups
 	}
+	ends, _ := found.list(ctx, r, highWatermark)
+	stableEnds, _ := found.list(ctx, r, lastStable)
 	return slices.DeleteFunc(slices.Clone(groups), func(group string) bool {
 		var hash int32 // Java's String.hashCode
 		for _, unit := range utf16.Encode([]rune(group)) {
 			hash = 31*hash + int32(unit)
 		}
-		number := max(hash, -hash, 0) % int32(len(ends[offsetsTopic]))
-		end, knowsEnd := offsetOf(ends, offsetsTopic, number)
-		lastStable, knowsStable := offsetOf(stable, offsetsTopic, number)
-		return knowsEnd && knowsStable && lastStable >= end
+		number := max(hash, -hash, 0) % int32(found.partitions(offsetsTopic))
+		end, known := ends[offsetsTopic][number]
+		return known && stableEnds[offsetsTopic][number] >= end
 	})
 }
 

@@ -64,7 +64,7 @@ func TestMalformedStateIsAnError(t *testing.T) {
 		"mirror.source.topic.id":      {"x"},
 	} {
 		for _, value := range values {
-			if _, err := (catalog{}).origin(topicWith(map[string]string{key: value})); stateOf(err) != Paused {
+			if err := (catalog{}).checkOrigin(topicWith(map[string]string{key: value})); stateOf(err) != Paused {
 				t.Errorf("%s=%s: %v", key, value, err)
 			}
 		}

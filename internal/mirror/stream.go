@@ -294,11 +294,11 @@ func (s *stream) confirmation(ctx context.Context, version int16, names []string
 	if version < firstFetchWithIDs && len(names) > 0 {
 		found, err = s.remote.describe(ctx, names)
 	}
-	return func(t *raftmeta.Topic) (err error) {
+	return func(t *raftmeta.Topic) error {
 		if _, named := slices.BinarySearch(names, t.Name); named && version < firstFetchWithIDs {
-			_, err = found.origin(t)
+			return found.checkOrigin(t)
 		}
-		return err
+		return nil
 	}, err
 }
 
@@ -337,24 +337,4 @@ func (s *stream) reread(ctx context.Context, c *copier, from, size int64) (fetch
 		err = fmt.Errorf("the source sends nothing at offset %d", from)
 	}
 	return got, err
-}
-
-// listOffset asks for one end of the source's log, which a response with OFFSET_OUT_OF_RANGE does not carry.
-func (s *stream) listOffset(ctx context.Context, c *copier, which int64) (int64, error) {
-	ctx, cancel := context.WithTimeout(ctx, requestWait)
-	defer cancel()
-	p := kmsg.NewListOffsetsRequestTopicPartition()
-	p.Partition, p.CurrentLeaderEpoch, p.Timestamp = c.led.Number, c.epoch, which
-	req := kmsg.NewPtrListOffsetsRequest()
-	req.ReplicaID = -1
-	req.Topics = []kmsg.ListOffsetsRequestTopic{{Topic: c.topic, Partitions: []kmsg.ListOffsetsRequestTopicPartition{p}}}
-	resp, err := req.RequestWith(ctx, s.broker)
-	if err != nil {
-		return 0, err
-	}
-	if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
-		return 0, errors.New("the source did not list the partition's offset")
-	}
-	result := resp.Topics[0].Partitions[0]
-	return result.Offset, kerr.ErrorForCode(result.ErrorCode)
 }
