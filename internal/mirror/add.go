@@ -42,7 +42,7 @@ type Addition struct {
 // Add resolves the pattern once. It skips the topics that are mirrored already, so it can be repeated.
 func (n *Node) Add(ctx context.Context, req AddRequest) (AddResult, error) {
 	result := AddResult{Warnings: []string{}}
-	if err := n.begin(ctx, req.Selection); err != nil {
+	if _, _, err := n.begin(ctx, req.Selection); err != nil {
 		return result, err
 	}
 	if err := checkLocalConfigs(req.Configs, req.Keep); err != nil {
@@ -79,24 +79,6 @@ func (n *Node) Add(ctx context.Context, req AddRequest) (AddResult, error) {
 		result.Warnings = append(result.Warnings, "the topics start with the source's retention.ms; to keep records longer, raise it with `chronik topic alter`")
 	}
 	return result, nil
-}
-
-// begin makes the checks that all commands share, on current metadata.
-func (n *Node) begin(ctx context.Context, s Selection) error {
-	if s.Source == "" || s.Topics == "" {
-		return reject("a source and a topic pattern are required")
-	}
-	ctx, cancel := context.WithTimeout(ctx, proposalWait)
-	defer cancel()
-	if err := n.o.Meta.CatchUp(ctx); err != nil {
-		return err
-	}
-	img := n.o.Meta.Image()
-	if img.FeatureLevel() < raftmeta.IntegrityLevel {
-		return reject("mirror topics need feature level %d: upgrade all nodes, then run `chronik cluster upgrade`", raftmeta.IntegrityLevel)
-	}
-	_, err := s.find(img)
-	return err
 }
 
 func checkLocalConfigs(configs map[string]string, keep bool) error {

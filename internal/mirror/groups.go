@@ -46,8 +46,9 @@ const catchUpWait = 15 * time.Second
 // MoveGroup commits a group's offsets here, once the records before them have been copied. The group must have no
 // members in either cluster.
 func (n *Node) MoveGroup(ctx context.Context, req MoveRequest) (MoveResult, error) {
-	result, all := MoveResult{Kept: []string{}, NotMirrored: []string{}}, Selection{req.Tenant, req.Source, ".*"}
-	if err := n.begin(ctx, all); err != nil {
+	result := MoveResult{Kept: []string{}, NotMirrored: []string{}}
+	topics, _, err := n.begin(ctx, Selection{req.Tenant, req.Source, ".*"})
+	if err != nil {
 		return result, err
 	}
 	r, err := n.open(req.Source)
@@ -59,7 +60,6 @@ func (n *Node) MoveGroup(ctx context.Context, req MoveRequest) (MoveResult, erro
 	if err != nil {
 		return result, err
 	}
-	topics, _ := all.find(n.o.Meta.Image()) // begin has checked it
 	found, err := r.describe(ctx, namesOf(topics))
 	if err != nil {
 		return result, err

@@ -17,6 +17,7 @@
 package mirror
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -195,31 +196,45 @@ func (s Selection) pattern() (*regexp.Regexp, error) {
 	return pattern, nil
 }
 
-// find returns the selected topics by name. An empty Source or Topics selects all.
-func (s Selection) find(img *raftmeta.Image) ([]*raftmeta.Topic, error) {
-	return s.findBy(func(in stored) string { return in.source }, img)
-}
-
-// findBy is like find, with a function that returns the source of a topic.
-func (s Selection) findBy(sourceOf func(stored) string, img *raftmeta.Image) (topics []*raftmeta.Topic, _ error) {
+// find returns the selected mirror topics, and the promoted ones that are still to be checked for late writes, by name. An empty
+// Source or Topics selects all mirror topics.
+func (s Selection) find(img *raftmeta.Image) (mirrors, promoted []*raftmeta.Topic, _ error) {
 	pattern, err := s.pattern()
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	if _, ok := img.Tenant(s.Tenant); !ok && s.Tenant != "" {
-		return nil, reject("tenant %s does not exist", s.Tenant)
+		return nil, nil, reject("tenant %s does not exist", s.Tenant)
 	}
-	for t := range img.Topics(s.Tenant) {
-		if !config.IsCopied(t.Config) {
+	for _, t := range slices.SortedFunc(img.Topics(s.Tenant), func(a, b *raftmeta.Topic) int { return strings.Compare(a.Name, b.Name) }) {
+		if !config.IsCopied(t.Config) || (s.Topics != "" && !pattern.MatchString(t.Name)) {
 			continue
 		}
-		from := sourceOf(storedIn(t))
-		if from != "" && (s.Source == "" || s.Source == from) && (s.Topics == "" || pattern.MatchString(t.Name)) {
-			topics = append(topics, t)
+		switch in := storedIn(t); {
+		case in.source != "" && cmp.Or(s.Source, in.source) == in.source:
+			mirrors = append(mirrors, t)
+		case in.promotedFrom != "" && in.promotedFrom == s.Source:
+			promoted = append(promoted, t)
 		}
 	}
-	slices.SortFunc(topics, func(a, b *raftmeta.Topic) int { return strings.Compare(a.Name, b.Name) })
-	return topics, nil
+	return mirrors, promoted, nil
+}
+
+// begin makes the checks that all commands share, on current metadata, and returns what Selection.find does.
+func (n *Node) begin(ctx context.Context, s Selection) (mirrors, promoted []*raftmeta.Topic, _ error) {
+	if s.Source == "" || s.Topics == "" {
+		return nil, nil, reject("a source and a topic pattern are required")
+	}
+	ctx, cancel := context.WithTimeout(ctx, proposalWait)
+	defer cancel()
+	if err := n.o.Meta.CatchUp(ctx); err != nil {
+		return nil, nil, err
+	}
+	img := n.o.Meta.Image()
+	if img.FeatureLevel() < raftmeta.IntegrityLevel {
+		return nil, nil, reject("mirror topics need feature level %d: upgrade all nodes, then run `chronik cluster upgrade`", raftmeta.IntegrityLevel)
+	}
+	return s.find(img)
 }
 
 // Rejection is the error of a command that cannot be carried out as things are.

@@ -46,33 +46,37 @@ type Difference struct {
 // Promote copies the offsets of groups that have none here, and then removes the mirror state from each topic. It can be
 // repeated after a crash at any step, and then also checks the source of the topics that are promoted already.
 func (n *Node) Promote(ctx context.Context, req PromoteRequest) (PromoteResult, error) {
-	p := &promotion{node: n, req: req}
-	p.PromoteResult = PromoteResult{[]string{}, []string{}, []string{}, []string{}, []string{}, []Difference{}}
 	if slices.ContainsFunc(req.Accept, func(name string) bool { return !slices.Contains(doubts, obstacleKind(name)) }) {
-		return p.PromoteResult, reject("only these can be accepted: %v", doubts)
+		return PromoteResult{}, reject("only these can be accepted: %v", doubts)
 	}
-	if err := n.begin(ctx, req.Selection); err != nil {
-		return p.PromoteResult, err
+	mirrors, earlier, err := n.begin(ctx, req.Selection)
+	if err != nil {
+		return PromoteResult{}, err
 	}
-	p.topics, _ = req.find(n.o.Meta.Image()) // begin has checked it
-	earlier, _ := req.findBy(func(s stored) string { return s.promotedFrom }, n.o.Meta.Image())
-	if len(p.topics)+len(earlier) == 0 {
-		return p.PromoteResult, reject("no mirror topic of source %s matches '%s'; unless one of the two is misspelled, the topics have been promoted already", req.Source, req.Topics)
+	if len(mirrors)+len(earlier) == 0 {
+		return PromoteResult{}, reject("no mirror topic of source %s matches '%s'; unless one of the two is misspelled, "+
+			"the topics have been promoted already", req.Source, req.Topics)
 	}
 	r, err := n.open(req.Source)
-	if err == nil {
+	switch {
+	case err == nil:
 		defer r.Close()
-		p.remote = r
+	case !req.Force:
+		return PromoteResult{}, err
 	}
-	if len(p.topics) > 0 {
-		err = p.promote(ctx, err)
-	} else if req.Force {
-		err = nil
+	p := &promotion{
+		node: n, req: req, remote: r, topics: mirrors,
+		PromoteResult: PromoteResult{[]string{}, []string{}, []string{}, []string{}, []string{}, []Difference{}},
 	}
-	if err == nil && !req.DryRun {
+	if len(mirrors) > 0 {
+		if err := p.promote(ctx, err); err != nil {
+			return p.PromoteResult, err
+		}
+	}
+	if !req.DryRun {
 		p.finish(ctx, earlier)
 	}
-	return p.PromoteResult, err
+	return p.PromoteResult, nil
 }
 
 // promote makes p.topics writable. err is that of the connection to the source.
@@ -82,10 +86,14 @@ func (p *promotion) promote(ctx context.Context, err error) error {
 	}
 	switch {
 	case err == nil:
-		err = p.check(ctx)
+		if err := p.check(ctx); err != nil {
+			return err
+		}
 	case p.req.Force:
 		p.Warnings = append(p.Warnings, fmt.Sprintf("the lag is unknown, and no group's offsets were copied: %v", err))
-		err = nil
+		p.groups = sourceGroups{}
+	default:
+		return err
 	}
 	if p.groups.hidden != "" && p.req.VisibleGroupsOnly {
 		p.Warnings = append(p.Warnings, "only the visible groups were checked and copied: "+p.groups.hidden)
@@ -96,9 +104,6 @@ func (p *promotion) promote(ctx context.Context, err error) error {
 	for i, t := range p.topics {
 		p.compareConfigs(t)
 		p.warnOfTopic(i)
-	}
-	if err != nil {
-		return err
 	}
 	if err := p.copyOffsets(ctx); err != nil {
 		return err
@@ -139,14 +144,12 @@ func (p *promotion) inspect(ctx context.Context) (err error) {
 	p.topics = p.node.current(p.topics)
 	p.groups, err = p.remote.groups(ctx)
 	if err != nil {
-		p.groups = sourceGroups{}
 		return reject("cannot read the groups at the source: %v", err)
 	}
 	p.unstable = p.remote.unstable(ctx, slices.Sorted(maps.Keys(p.groups.offsets)), p.topics)
 	p.configs = readConfigs(ctx, p.remote, namesOf(p.topics), nil)
 	p.ends, p.found, err = p.remote.ends(ctx, p.topics)
 	if err != nil {
-		p.groups = sourceGroups{}
 		return reject("cannot read the end offsets at the source: %v", err)
 	}
 	p.status = p.node.Describe(ctx, p.topics)

@@ -12,12 +12,6 @@ import (
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
-// An obstacle speaks against a promotion.
-type obstacle struct {
-	kind obstacleKind
-	text string
-}
-
 // obstacleKind says what removes an obstacle. The doubts are kinds too, which the operator can accept one by one.
 type obstacleKind string
 
@@ -31,22 +25,28 @@ const (
 // The doubts that PromoteRequest.Accept can name.
 var doubts = []obstacleKind{"stale", "damaged", "diverged"}
 
-type obstacles []obstacle
+// needOperator are the kinds that waiting does not remove. Lists of obstacles are cut, so these come first.
+var needOperator = slices.Concat([]obstacleKind{lasting}, doubts, []obstacleKind{clients})
 
-func (o *obstacles) add(kind obstacleKind, format string, args ...any) {
-	*o = append(*o, obstacle{kind, fmt.Sprintf(format, args...)})
+// obstacles describes what speaks against a promotion.
+type obstacles map[obstacleKind][]string
+
+func (o obstacles) add(kind obstacleKind, format string, args ...any) {
+	o[kind] = append(o[kind], fmt.Sprintf(format, args...))
 }
 
-// split returns the texts of those that stop the command, and of those that it only warns of.
-func (o obstacles) split(req PromoteRequest) (stop, warn []string) {
-	for _, one := range o {
-		switch {
-		case req.Force || slices.Contains(req.Accept, string(one.kind)):
-			warn = append(warn, "ignored: "+one.text)
-		case req.DryRun && (one.kind == clients || one.kind == draining):
-			warn = append(warn, "for the cut-over: "+one.text)
-		default:
-			stop = append(stop, one.text)
+// split returns the obstacles of some kinds that stop the command, and those that it only warns of.
+func (o obstacles) split(req PromoteRequest, kinds []obstacleKind) (stop, warn []string) {
+	for _, kind := range kinds {
+		for _, text := range o[kind] {
+			switch {
+			case req.Force || slices.Contains(req.Accept, string(kind)):
+				warn = append(warn, "ignored: "+text)
+			case req.DryRun && (kind == clients || kind == draining):
+				warn = append(warn, "for the cut-over: "+text)
+			default:
+				stop = append(stop, text)
+			}
 		}
 	}
 	return shorten(stop), shorten(warn)
@@ -67,12 +67,8 @@ func (p *promotion) check(ctx context.Context) error {
 	if err != nil && !p.req.Force {
 		return err
 	}
-	found := append(p.obstacles(), p.unmirrored(slices.Sorted(maps.Keys(matching.topics)))...)
-	isFinal := func(o obstacle) bool {
-		stop, _ := obstacles{o}.split(p.req)
-		return len(stop) > 0 && o.kind != passing && o.kind != draining
-	}
-	if !p.req.Force && !slices.ContainsFunc(found, isFinal) {
+	found := p.obstacles(matching)
+	if stop, _ := found.split(p.req, needOperator); len(stop) == 0 && !p.req.Force {
 		before := *p
 		if err := deadline.Sleep(ctx, p.node.quietTime()); err != nil {
 			return err
@@ -80,12 +76,10 @@ func (p *promotion) check(ctx context.Context) error {
 		if err := p.inspect(ctx); err != nil {
 			return err
 		}
-		found = append(p.obstacles(), p.activitySince(&before)...)
+		found = p.obstacles(matching)
+		p.addActivity(found, &before)
 	}
-	// The lists are cut, so those that need the operator come first.
-	waits := func(o obstacle) int { return slices.Index([]obstacleKind{passing, draining}, o.kind) }
-	slices.SortStableFunc(found, func(a, b obstacle) int { return cmp.Compare(waits(a), waits(b)) })
-	stop, warn := found.split(p.req)
+	stop, warn := found.split(p.req, slices.Concat(needOperator, []obstacleKind{passing, draining}))
 	p.Warnings = append(p.Warnings, warn...)
 	if len(stop) > 0 {
 		return reject("the cut-over is not safe, so nothing was promoted:\n  %s", strings.Join(stop, "\n  "))
@@ -93,9 +87,9 @@ func (p *promotion) check(ctx context.Context) error {
 	return nil
 }
 
-// unmirrored lists the selected topics of the source that have no copy here.
-func (p *promotion) unmirrored(names []string) (list obstacles) {
-	for _, name := range names {
+// addUnmirrored adds the selected topics of the source that have no copy here.
+func (p *promotion) addUnmirrored(list obstacles, matching catalog) {
+	for _, name := range slices.Sorted(maps.Keys(matching.topics)) {
 		switch t, exists := p.node.o.Meta.Image().Topic(p.req.Tenant, name); {
 		case !exists:
 			list.add(lasting, "%s matches at the source, but is not mirrored; add it, or use a narrower pattern", name)
@@ -104,12 +98,11 @@ func (p *promotion) unmirrored(names []string) (list obstacles) {
 				"delete it here and add it, or use a narrower pattern", name)
 		}
 	}
-	return list
 }
 
-// activitySince lists the clients that have written to the source since an earlier inspection. In a dry run, it adds the partitions
+// addActivity adds the clients that have written to the source since an earlier inspection. In a dry run, it adds the partitions
 // that still lack records of that time, for which the stopped producers would have to wait.
-func (p *promotion) activitySince(before *promotion) (list obstacles) {
+func (p *promotion) addActivity(list obstacles, before *promotion) {
 	for _, group := range slices.Sorted(maps.Keys(p.groups.offsets)) { // a consumer that assigns its partitions is not a member
 		changed := func(t *raftmeta.Topic) bool {
 			return !maps.Equal(before.groups.offsets[group][t.Name], p.groups.offsets[group][t.Name])
@@ -129,11 +122,12 @@ func (p *promotion) activitySince(before *promotion) (list obstacles) {
 			}
 		}
 	}
-	return list
 }
 
-// obstacles lists those that the last inspection shows.
-func (p *promotion) obstacles() (list obstacles) {
+// obstacles returns those that the last inspection shows.
+func (p *promotion) obstacles(matching catalog) obstacles {
+	list := obstacles{}
+	p.addUnmirrored(list, matching)
 	for i, t := range p.topics {
 		switch err := cmp.Or(p.found.checkOrigin(t), p.configs[t.Name].err); {
 		case err != nil:
@@ -146,32 +140,24 @@ func (p *promotion) obstacles() (list obstacles) {
 		if p.status[i].Stale {
 			list.add("stale", "%s is stale: it may keep records that the source has deleted; delete it here and add it again, or add --accept stale", t.Name)
 		}
-		p.addPartitions(&list, storedIn(t), p.status[i])
+		p.addPartitions(list, storedIn(t), p.status[i])
 	}
 	if p.groups.hidden != "" && !p.req.VisibleGroupsOnly {
 		list.add(lasting, "%s; grant Describe on the cluster, on all groups and on the topic %s, "+
 			"or add --visible-groups-only if the user may describe every group that reads these topics", p.groups.hidden, offsetsTopic)
 	}
-	texts := p.unusableOffsets()
-	for _, group := range slices.Sorted(maps.Keys(p.groups.shares)) {
-		texts = append(texts, p.shareObstacles(group)...)
-	}
-	for _, text := range texts {
-		list.add(lasting, "%s", text)
-	}
+	p.addUnusableOffsets(list)
+	p.addUnusableShares(list)
 	for _, group := range p.unstable {
 		list.add(draining, "group %s is still committing offsets at the source, perhaps in an open transaction", group)
 	}
-	names := namesOf(p.topics)
-	for _, group := range slices.Sorted(maps.Keys(p.groups.reading)) {
-		if i := slices.IndexFunc(p.groups.reading[group], func(name string) bool { return slices.Contains(names, name) }); i >= 0 {
-			list.add(clients, "group %s has members at the source that read %s; stop them", group, p.groups.reading[group][i])
-		}
+	for _, readers := range p.groups.readersOf(namesOf(p.topics)) {
+		list.add(clients, "%s; stop them", readers)
 	}
 	return list
 }
 
-func (p *promotion) addPartitions(list *obstacles, s stored, t Topic) {
+func (p *promotion) addPartitions(list obstacles, s stored, t Topic) {
 	for _, part := range t.Partitions {
 		name := fmt.Sprintf("%s:%d", t.Name, part.Partition)
 		if part.Damage != "" {
@@ -199,37 +185,36 @@ func (p *promotion) addPartitions(list *obstacles, s stored, t Topic) {
 	}
 }
 
-// unusableOffsets describes the groups that would not continue here where they stopped at the source.
-func (p *promotion) unusableOffsets() (list []string) {
+// addUnusableOffsets adds the groups that would not continue here where they stopped at the source.
+func (p *promotion) addUnusableOffsets(list obstacles) {
 	img := p.node.o.Meta.Image()
 	for _, group := range slices.Sorted(maps.Keys(p.groups.offsets)) {
 		for i, t := range p.topics {
 			for _, o := range offsetsIn(t, p.groups.offsets[group]) {
 				_, moved := img.Offset(t.Tenant, group, t.ID, o.Partition)
 				if err := checkRetained(group, p.status[i], o.Partition, o.Offset, p.starts); err != nil && !moved {
-					list = append(list, err.Error())
+					list.add(lasting, "%v", err)
 				}
 			}
 			here, exists := img.Group(t.Tenant, group)
 			trial := checkNoTrial(img, t, group, p.groups.offsets[group])
 			switch missing, lower, higher := p.compareOffsets(t, group, p.groups.offsets[group]); {
 			case trial != nil:
-				list = append(list, trial.Error())
+				list.add(lasting, "%v", trial)
 			case higher && !wasMoved(t, group, p.groups.offsets[group][t.Name]): // as after a trial
-				list = append(list, fmt.Sprintf("group %s has higher offsets in %s here, and its last ones at the source were not moved; "+
-					"copy them with `chronik mirror move-group --overwrite`, or delete the group in one cluster", group, t.Name))
+				list.add(lasting, "group %s has higher offsets in %s here, and its last ones at the source were not moved; "+
+					"copy them with `chronik mirror move-group --overwrite`, or delete the group in one cluster", group, t.Name)
 			case lower:
-				list = append(list, fmt.Sprintf("group %s has lower offsets in %s here than at the source; "+
-					"copy them again with `chronik mirror move-group --overwrite`, or delete the group in one cluster", group, t.Name))
+				list.add(lasting, "group %s has lower offsets in %s here than at the source; "+
+					"copy them again with `chronik mirror move-group --overwrite`, or delete the group in one cluster", group, t.Name)
 			case missing && here.IsShare():
-				list = append(list, fmt.Sprintf("group %s is a share group here, but not at the source; delete it in one cluster", group))
+				list.add(lasting, "group %s is a share group here, but not at the source; delete it in one cluster", group)
 			case missing && exists && here.HasMembers():
-				list = append(list, fmt.Sprintf("group %s has members here, so its offsets in %s cannot be copied; "+
-					"stop them, or delete these offsets at the source", group, t.Name))
+				list.add(lasting, "group %s has members here, so its offsets in %s cannot be copied; "+
+					"stop them, or delete these offsets at the source", group, t.Name)
 			}
 		}
 	}
-	return list
 }
 
 // compareOffsets reports whether any of a group's offsets at the source is missing here, lower here, or higher here.

@@ -86,12 +86,5 @@ func (p *promotion) lateCommits(ctx context.Context, topics []*raftmeta.Topic) (
 			}
 		}
 	}
-	for _, group := range slices.Sorted(maps.Keys(after.reading)) {
-		for _, t := range topics {
-			if slices.Contains(after.reading[group], t.Name) {
-				list = append(list, fmt.Sprintf("group %s has members at the source that read %s", group, t.Name))
-			}
-		}
-	}
-	return list
+	return append(list, after.readersOf(namesOf(topics))...)
 }

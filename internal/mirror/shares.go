@@ -9,7 +9,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"github.com/chronik-stream/chronik/internal/uuid"
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
@@ -40,10 +39,10 @@ func (all *sourceGroups) addShareGroups(ctx context.Context, adm *kadm.Client, l
 	return nil
 }
 
-// sharePositions returns where a share group of the source must continue here, and why it cannot. A source
-// shows no start offset for a partition in which the group has acknowledged nothing. The group may then be at either
+// sharePositions returns where a share group of the source must continue here and its lag from there, and adds why it cannot.
+// A source shows no start offset for a partition in which the group has acknowledged nothing. The group may then be at either
 // end, and the position is the one that skips nothing.
-func (p *promotion) sharePositions(img *raftmeta.Image, group string) (positions []raftmeta.SharePosition, obstacles []string) {
+func (p *promotion) sharePositions(img *raftmeta.Image, group string, list obstacles) (positions []raftmeta.SharePosition, lag int64) {
 	for i, t := range p.topics {
 		listed := p.groups.shares[group][t.Name]
 		if p.found.checkOrigin(t) != nil {
@@ -51,7 +50,7 @@ func (p *promotion) sharePositions(img *raftmeta.Image, group string) (positions
 		}
 		if len(listed) == 0 {
 			if img.Share(t.Tenant, group, raftmeta.TopicPartition{TopicID: t.ID}) != nil {
-				obstacles = append(obstacles, fmt.Sprintf("share group %s has read %s here, but not at the source; delete the group in one cluster", group, t.Name))
+				list.add(lasting, "share group %s has read %s here, but not at the source; delete the group in one cluster", group, t.Name)
 			}
 			continue
 		}
@@ -61,59 +60,58 @@ func (p *promotion) sharePositions(img *raftmeta.Image, group string) (positions
 				start, known := p.starts[t.Name][int32(number)]
 				o.StartOffset = start
 				if !known || start < here.HighWatermark {
-					obstacles = append(obstacles, fmt.Sprintf("share group %s has no start offset in %s:%d at the source; "+
-						"set one there with kafka-share-groups.sh --reset-offsets", group, t.Name, number))
+					list.add(lasting, "share group %s has no start offset in %s:%d at the source; "+
+						"set one there with kafka-share-groups.sh --reset-offsets", group, t.Name, number)
 				}
 			}
 			if err := checkRetained(group, p.status[i], int32(number), o.StartOffset, p.starts); err != nil {
-				obstacles = append(obstacles, err.Error())
+				list.add(lasting, "%v", err)
 			}
 			at := raftmeta.TopicPartition{TopicID: t.ID, Partition: int32(number)}
 			next := min(o.StartOffset, max(here.HighWatermark, 0)) // by force, the topic may end earlier
 			if s := img.Share(t.Tenant, group, at); s != nil && s.Next > next {
-				obstacles = append(obstacles, fmt.Sprintf("share group %s has read %s:%d up to offset %d here, and starts at %d at the source; delete the group "+
-					"at the source to keep its progress here, or delete it here to get those records again", group, t.Name, number, s.Next, next))
+				list.add(lasting, "share group %s has read %s:%d up to offset %d here, and starts at %d at the source; delete the group "+
+					"at the source to keep its progress here, or delete it here to get those records again", group, t.Name, number, s.Next, next)
 				continue
 			}
 			positions = append(positions, raftmeta.SharePosition{TopicPartition: at, Next: next})
+			lag += max(here.HighWatermark-next, 0)
 		}
 	}
-	return positions, obstacles
+	return positions, lag
 }
 
-// shareObstacles says why a share group would not continue here where it stopped at the source.
-func (p *promotion) shareObstacles(group string) []string {
-	img, tenant := p.node.o.Meta.Image(), p.topics[0].Tenant
-	positions, obstacles := p.sharePositions(img, group)
-	here, exists := img.Group(tenant, group)
-	if !exists || len(positions) == 0 {
-		return obstacles
+// addUnusableShares adds the share groups that would not continue here where they stopped at the source.
+func (p *promotion) addUnusableShares(list obstacles) {
+	img := p.node.o.Meta.Image()
+	for _, group := range slices.Sorted(maps.Keys(p.groups.shares)) {
+		positions, _ := p.sharePositions(img, group, list)
+		here, exists := img.Group(p.req.Tenant, group)
+		owes := slices.ContainsFunc(slices.Collect(img.Shares(p.req.Tenant, group)), func(s *raftmeta.Share) bool { return s.Owed() > 0 })
+		if exists && len(positions) > 0 && (!here.IsShare() || here.HasMembers() || owes) {
+			list.add(lasting, "the start offsets of share group %s cannot be copied while the group of that name here "+
+				"has members, owes dead letters or is of another type; "+
+				"stop its consumers here, repair its dead letter topic, or delete it in one cluster", group)
+		}
 	}
-	owes := slices.ContainsFunc(slices.Collect(img.Shares(tenant, group)), func(s *raftmeta.Share) bool { return s.Owed() > 0 })
-	if !here.IsShare() || here.HasMembers() || owes {
-		obstacles = append(obstacles, fmt.Sprintf("the start offsets of share group %s cannot be copied while the group of that name here "+
-			"has members, owes dead letters or is of another type; "+
-			"stop its consumers here, repair its dead letter topic, or delete it in one cluster", group))
-	}
-	return obstacles
 }
 
 // copyShares restarts each share group of the source at its start offsets there. A dry run only gives the warnings.
 func (p *promotion) copyShares(ctx context.Context) error {
 	for _, group := range slices.Sorted(maps.Keys(p.groups.shares)) {
-		positions, _ := p.sharePositions(p.node.o.Meta.Image(), group) // obstacles reports the rest
+		positions, lag := p.sharePositions(p.node.o.Meta.Image(), group, obstacles{}) // check has reported those
 		if len(positions) == 0 {
 			continue
 		}
 		if p.req.DryRun {
-			p.warnOfShareGroup(group, positions)
+			p.warnOfShareGroup(group, lag)
 			continue
 		}
 		err := p.node.propose(ctx, &raftmeta.ResetShares{Tenant: p.req.Tenant, Group: group, Step: raftmeta.ShareReset, Positions: positions})
 		switch {
 		case err == nil:
 			p.Groups = append(p.Groups, group)
-			p.warnOfShareGroup(group, positions)
+			p.warnOfShareGroup(group, lag)
 		case p.req.Force:
 			p.Warnings = append(p.Warnings, fmt.Sprintf("the start offsets of share group %s were not copied: %v", group, err))
 		default:
@@ -125,20 +123,13 @@ func (p *promotion) copyShares(ctx context.Context) error {
 }
 
 // warnOfShareGroup warns if a share group has no configs here, or continues before the end of a partition.
-func (p *promotion) warnOfShareGroup(group string, positions []raftmeta.SharePosition) {
+func (p *promotion) warnOfShareGroup(group string, lag int64) {
 	if len(p.node.o.Meta.Image().ConfigOf(raftmeta.ConfigKey{Type: raftmeta.GroupResource, Name: group, Tenant: p.req.Tenant})) == 0 {
 		p.Warnings = append(p.Warnings, "the configs of share group "+group+" are not copied; if it has any at the source, set them with `chronik group alter`")
 	}
-	topics, left := map[uuid.ID]Topic{}, int64(0)
-	for i, t := range p.topics {
-		topics[t.ID] = p.status[i]
-	}
-	for _, at := range positions {
-		left += max(topics[at.TopicID].Partitions[at.Partition].HighWatermark-at.Next, 0)
-	}
-	if left > 0 {
+	if lag > 0 {
 		p.Warnings = append(p.Warnings, fmt.Sprintf("share group %s restarts at its start offsets with lag %d, "+
 			"which may include records that it has finished at the source, even if its lag is 0 there; if it has finished them all, "+
-			"reset it to the end: at the source before the promotion, or here before its consumers start", group, left))
+			"reset it to the end: at the source before the promotion, or here before its consumers start", group, lag))
 	}
 }

@@ -21,7 +21,12 @@ func TestShareGroupWithoutSomeStartOffsets(t *testing.T) {
 		starts: partitionOffsets{"t": {1: 9, 2: 3, 3: 4}},
 		groups: sourceGroups{shares: map[string]kadm.ShareOffsets{"q": {"t": {0: {StartOffset: 5}, 1: {StartOffset: -1}, 2: {StartOffset: -1}}}}},
 	}
-	positions, unknown := p.sharePositions(raftmeta.NewImage(), "q")
+	found := obstacles{}
+	positions, lag := p.sharePositions(raftmeta.NewImage(), "q", found)
+	if lag != 4+0+6+5 {
+		t.Errorf("the lag is %d", lag)
+	}
+	unknown := found[lasting]
 	for i, want := range []int64{5, 9, 3, 4} {
 		if positions[i].Next != want {
 			t.Errorf("partition %d continues at %d, want %d", i, positions[i].Next, want)

@@ -197,6 +197,16 @@ func (all *sourceGroups) addReader(g kadm.ListedGroup, subscribed []string, with
 	}
 }
 
+// readersOf describes the groups that have members, and read any of the topics.
+func (all *sourceGroups) readersOf(topics []string) (list []string) {
+	for _, group := range slices.Sorted(maps.Keys(all.reading)) {
+		if i := slices.IndexFunc(all.reading[group], func(name string) bool { return slices.Contains(topics, name) }); i >= 0 {
+			list = append(list, fmt.Sprintf("group %s has members at the source that read %s", group, all.reading[group][i]))
+		}
+	}
+	return list
+}
+
 // describeVisible leaves out the groups that the source denies, as it does if a member reads a topic that the user may not
 // describe. kadm drops all results then, so this halves the list until it has found those groups.
 func describeVisible[M ~map[string]V, V any](ctx context.Context, names []string, describe func(context.Context, ...string) (M, error)) (M, error) {

@@ -56,7 +56,7 @@ type Partition struct {
 
 // Status describes the selected mirror topics.
 func (n *Node) Status(ctx context.Context, s Selection) (Status, error) {
-	topics, err := s.find(n.o.Meta.Image())
+	topics, _, err := s.find(n.o.Meta.Image())
 	return Status{n.Describe(ctx, topics)}, err
 }
 
