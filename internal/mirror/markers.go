@@ -27,9 +27,7 @@ func (c *copier) lostTransactions(ctx context.Context, got fetched) (lost []log.
 	}
 	open := c.host.Replica.Log().OpenTransactions()
 	slices.SortFunc(open, func(a, b log.ProducerInfo) int { return cmp.Compare(a.TxnStartOffset, b.TxnStartOffset) })
-	if before, found := got.beforeGap(end); found {
-		lost = withoutBatchIn(slices.Clone(open), before)
-	}
+	lost = slices.DeleteFunc(slices.Clone(open), func(p log.ProducerInfo) bool { return got.room(p, end) == 0 })
 	compacted := min(got.start, got.firstOffset()) <= end
 	if compacted {
 		lost, err = c.withoutRecordsAtSource(ctx, lost, got.start)
@@ -62,48 +60,33 @@ func (c *copier) withoutRecordsAtSource(ctx context.Context, open []log.Producer
 		if err != nil {
 			return nil, err
 		}
-		copied := slices.DeleteFunc(got.batches, func(b record.Batch) bool { return b.BaseOffset() >= c.offsets.End })
-		open, from = withoutBatchIn(open, copied), got.next
+		for _, b := range got.batches {
+			open = slices.DeleteFunc(open, func(p log.ProducerInfo) bool {
+				return b.ProducerID() == p.ID && p.TxnStartOffset <= b.BaseOffset() && b.BaseOffset() < c.offsets.End
+			})
+		}
+		from = got.next
 	}
 	return open, nil
 }
 
-// withoutBatchIn removes the transactions that have a batch in a list.
-func withoutBatchIn(open []log.ProducerInfo, list []record.Batch) []log.ProducerInfo {
-	return slices.DeleteFunc(open, func(p log.ProducerInfo) bool {
-		return slices.ContainsFunc(list, func(b record.Batch) bool { return b.ProducerID() == p.ID && b.BaseOffset() >= p.TxnStartOffset })
-	})
-}
-
-// beforeGap returns the batches before the first offset from end on that belongs to no batch, if there is one.
-func (f fetched) beforeGap(end int64) (_ []record.Batch, found bool) {
-	for i, b := range f.batches {
-		if b.BaseOffset() > end {
-			return f.batches[:i], true
+// room counts the offsets from end on that belong to no batch, up to the next batch of a producer. Its abort marker needs one.
+func (f fetched) room(p log.ProducerInfo, end int64) (free int64) {
+	for _, b := range f.batches {
+		free += b.BaseOffset() - end
+		if b.ProducerID() == p.ID {
+			return free
 		}
 		end = b.NextOffset()
 	}
-	return f.batches, end < f.next
+	return free + f.next - end
 }
 
-// arrange sorts transactions by their producer's next batch. It reports whether the gaps from end on then have an offset for
-// each before that batch.
+// arrange sorts transactions by their producer's next batch, and reports whether there is room for all their abort markers.
 func (f fetched) arrange(lost []log.ProducerInfo, end int64) bool {
-	free, room := int64(0), map[int64]int64{} // the free offsets so far, and before each producer's next batch
-	for _, b := range f.batches {
-		free, end = free+b.BaseOffset()-end, b.NextOffset()
-		if _, seen := room[b.ProducerID()]; !seen {
-			room[b.ProducerID()] = free
-		}
-	}
-	for _, p := range lost {
-		if _, seen := room[p.ID]; !seen {
-			room[p.ID] = free + f.next - end
-		}
-	}
-	slices.SortStableFunc(lost, func(a, b log.ProducerInfo) int { return cmp.Compare(room[a.ID], room[b.ID]) })
+	slices.SortStableFunc(lost, func(a, b log.ProducerInfo) int { return cmp.Compare(f.room(a, end), f.room(b, end)) })
 	for i, p := range lost {
-		if room[p.ID] <= int64(i) {
+		if f.room(p, end) <= int64(i) {
 			return false
 		}
 	}
