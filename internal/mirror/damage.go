@@ -30,18 +30,13 @@ func (n *Node) damageOf(t *raftmeta.Topic, s stored, h *hosting.Partition, lost 
 // noteDamage stores lasting damage in the topics' configs. A node forgets it in a restart, and a new replica or a restored
 // cluster never learns of it.
 func (n *Node) noteDamage(ctx context.Context, topics []*raftmeta.Topic) {
-	lost := n.o.Host.Lost()
 	for _, t := range topics {
-		s := storedIn(t)
-		for _, number := range n.ledPartitions(t) {
-			h := n.o.Host.Get(leadershipOf(t, number).Key)
-			if h == nil || s.damaged[int32(number)] {
+		led, _ := n.describeLed(t)
+		for _, p := range led.Partitions {
+			if !p.lastingDamage || storedIn(t).damaged[p.Partition] {
 				continue
 			}
-			if _, lasting := n.damageOf(t, s, h, lost); !lasting {
-				continue
-			}
-			if err := n.apply(ctx, t, markDamaged(int32(number))); err != nil {
+			if err := n.apply(ctx, t, markDamaged(p.Partition)); err != nil {
 				n.o.Logger.Debug("failed to note that a mirror topic is damaged; will retry", "topic", t.Name, "err", err)
 				return
 			}

@@ -11,8 +11,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
-
 	"github.com/chronik-stream/chronik/internal/deadline"
 	"github.com/chronik-stream/chronik/internal/uuid"
 	"github.com/chronik-stream/chronik/raftmeta"
@@ -60,8 +58,10 @@ type route struct {
 }
 
 func newLink(n *Node, key linkKey, topics []*raftmeta.Topic, cancel context.CancelFunc) *link {
-	l := &link{linkKey: key, node: n, cancel: cancel, done: make(chan struct{}), wake: make(deadline.Signal, 1), stopStreams: func() {}}
-	l.sessions = map[int32]*session{}
+	l := &link{
+		linkKey: key, node: n, cancel: cancel, done: make(chan struct{}), wake: make(deadline.Signal, 1),
+		sessions: map[int32]*session{}, stopStreams: func() {},
+	}
 	l.topics.Store(&topics)
 	return l
 }
@@ -83,7 +83,7 @@ func (l *link) run(ctx context.Context) {
 		if err != nil && ctx.Err() == nil {
 			l.disconnect()
 			for _, t := range topics {
-				l.fail(t, l.node.ledPartitions(t), err)
+				l.failUnrouted(t, err)
 			}
 			pause = longer(pause)
 			continue
@@ -122,18 +122,18 @@ func (l *link) refresh(ctx context.Context, topics []*raftmeta.Topic) (complete 
 	if err != nil {
 		return false, err
 	}
-	routes, stopped := l.plan(topics, found)
-	if !maps.Equal(routes, l.routes) {
+	if routes := l.plan(topics, found); !maps.Equal(routes, l.routes) {
 		l.restart(ctx, routes)
 	}
-	for _, s := range stopped { // only now, because the old streams still reported on these partitions
-		l.fail(s.topic, s.numbers, s.err)
+	unrouted := 0
+	for _, t := range topics { // only now, because the old streams still reported on these partitions
+		unrouted += l.failUnrouted(t, cmp.Or(found.checkOrigin(t), errNoLeader))
 	}
 	if now := l.node.o.Now(); now.Sub(l.synced) >= l.node.syncInterval() {
 		l.synced = now
 		l.node.sync(ctx, l.remote, found, topics)
 	}
-	return len(stopped) == 0, nil
+	return unrouted == 0, nil
 }
 
 func (l *link) isCopying() bool {
@@ -145,42 +145,25 @@ func (l *link) isCopying() bool {
 	return false
 }
 
-// unrouted lists partitions that cannot be fetched.
-type unrouted struct {
-	topic   *raftmeta.Topic
-	numbers []int
-	err     error
-}
+var errNoLeader = errors.New("the partition has no leader at the source")
 
-func (l *link) plan(topics []*raftmeta.Topic, found catalog) (routes map[leadership]route, stopped []unrouted) {
-	routes = map[leadership]route{}
+// plan returns a route for each partition that can be fetched.
+func (l *link) plan(topics []*raftmeta.Topic, found catalog) map[leadership]route {
+	routes := map[leadership]route{}
 	for _, t := range topics {
-		origin := found.topics[t.Name]
-		if err := found.checkOrigin(t); err != nil {
-			stopped = append(stopped, unrouted{t, l.node.ledPartitions(t), err})
-			continue
-		}
-		leaders := map[int]*kmsg.MetadataResponseTopicPartition{}
-		for i, p := range origin.Partitions {
-			leaders[int(p.Partition)] = &origin.Partitions[i]
-		}
-		s := storedIn(t)
-		offline := unrouted{topic: t, err: errors.New("the partition has no leader at the source")}
-		for _, number := range l.node.ledPartitions(t) {
-			l.node.progressOf(leadershipOf(t, number)).update(func(r *report) { r.sourcePartitions = len(origin.Partitions) })
-			switch p := leaders[number]; {
-			case s.diverged[int32(number)]:
-			case p == nil || p.Leader < 0:
-				offline.numbers = append(offline.numbers, number)
-			default:
-				routes[leadershipOf(t, number)] = route{t.Name, origin.TopicID, p.Leader, p.LeaderEpoch, s.starts[int32(number)]}
+		s, isOrigin := storedIn(t), found.checkOrigin(t) == nil
+		for _, p := range found.topics[t.Name].Partitions {
+			if !isOrigin || !t.Has(p.Partition) || t.Partitions[p.Partition].Leader != l.node.o.NodeID {
+				continue
+			}
+			led := leadershipOf(t, p.Partition)
+			l.node.progressOf(led).update(func(r *report) { r.sourcePartitions = found.partitions(t.Name) })
+			if p.Leader >= 0 && !s.diverged[p.Partition] {
+				routes[led] = route{t.Name, s.topicID, p.Leader, p.LeaderEpoch, s.starts[p.Partition]}
 			}
 		}
-		if offline.numbers != nil {
-			stopped = append(stopped, offline)
-		}
 	}
-	return routes, stopped
+	return routes
 }
 
 func (l *link) restart(ctx context.Context, routes map[leadership]route) {
@@ -213,17 +196,24 @@ func (l *link) disconnect() {
 	l.remote, l.routes = remote{}, nil
 }
 
-// fail stops some partitions of a topic, and logs that once.
-func (l *link) fail(t *raftmeta.Topic, numbers []int, err error) {
-	changed, diverged := 0, storedIn(t).diverged
-	for _, number := range numbers {
-		if !diverged[int32(number)] && l.node.progressOf(leadershipOf(t, number)).fail(err) {
-			changed++
+// failUnrouted stops the partitions of a topic that need a route and have none. It logs that once, and returns their number.
+func (l *link) failUnrouted(t *raftmeta.Topic, err error) (unrouted int) {
+	var changed []int32
+	diverged := storedIn(t).diverged
+	for _, number := range l.node.ledPartitions(t) {
+		led := leadershipOf(t, number)
+		if _, routed := l.routes[led]; routed || diverged[number] {
+			continue
+		}
+		unrouted++
+		if l.node.progressOf(led).fail(err) {
+			changed = append(changed, number)
 		}
 	}
-	if changed > 0 {
-		l.logStop(t.Name, fmt.Sprint(numbers), err)
+	if changed != nil {
+		l.logStop(t.Name, fmt.Sprint(changed), err)
 	}
+	return unrouted
 }
 
 func (l *link) logStop(topic, partitions string, err error) {

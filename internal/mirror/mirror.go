@@ -82,8 +82,8 @@ type leadership struct {
 	epoch int32
 }
 
-func leadershipOf(t *raftmeta.Topic, number int) leadership {
-	return leadership{hosting.Key{Topic: t.ID, Number: int32(number)}, t.Partitions[number].LeaderEpoch}
+func leadershipOf(t *raftmeta.Topic, number int32) leadership {
+	return leadership{hosting.Key{Topic: t.ID, Number: number}, t.Partitions[number].LeaderEpoch}
 }
 
 // New returns a Node, and registers its metrics. Commands stop waiting for a source when life ends.
@@ -159,11 +159,11 @@ func (n *Node) track(img *raftmeta.Image) map[linkKey][]*raftmeta.Topic {
 }
 
 // ledPartitions returns the partitions that this node leads, if t is a mirror topic.
-func (n *Node) ledPartitions(t *raftmeta.Topic) (numbers []int) {
+func (n *Node) ledPartitions(t *raftmeta.Topic) (numbers []int32) {
 	if !config.IsMirror(t.Config) {
 		return nil
 	}
-	for number := range t.Partitions {
+	for number := range int32(len(t.Partitions)) {
 		if t.Partitions[number].Leader == n.o.NodeID {
 			numbers = append(numbers, number)
 		}

@@ -52,6 +52,8 @@ type Partition struct {
 	HiddenForMS int64 `json:"hidden_for_ms"`
 	// Damage describes the records that were copied, and that the leader knows it cannot read.
 	Damage string `json:"damage,omitempty"`
+
+	lastingDamage bool // known only on the leader; see damageOf
 }
 
 // Status describes the selected mirror topics.
@@ -153,7 +155,7 @@ func (n *Node) describeLed(t *raftmeta.Topic) (part Topic, current time.Time) {
 			if offsets, err := h.Replica.LeaderOffsets(led.epoch); err == nil {
 				p.LogStartOffset, p.HighWatermark = offsets.Start, offsets.HighWatermark
 				p.OpenTransactions = len(h.Replica.Log().OpenTransactions())
-				p.Damage, _ = n.damageOf(t, s, h, lost)
+				p.Damage, p.lastingDamage = n.damageOf(t, s, h, lost)
 			}
 		}
 		if p.State != Diverged && p.HighWatermark >= 0 {
