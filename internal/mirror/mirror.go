@@ -35,6 +35,7 @@ import (
 	"github.com/chronik-stream/chronik/groups"
 	"github.com/chronik-stream/chronik/hosting"
 	"github.com/chronik-stream/chronik/internal/config"
+	"github.com/chronik-stream/chronik/internal/fanout"
 	"github.com/chronik-stream/chronik/internal/limits/budget"
 	"github.com/chronik-stream/chronik/internal/limits/rate"
 	"github.com/chronik-stream/chronik/internal/re2"
@@ -69,6 +70,7 @@ type Node struct {
 	o       Options
 	life    context.Context
 	started time.Time
+	peers   fanout.Peers
 	rate    rate.Bucket
 	metrics *metrics
 
@@ -88,7 +90,7 @@ func leadershipOf(t *raftmeta.Topic, number int32) leadership {
 
 // New returns a Node, and registers its metrics. Commands stop waiting for a source when life ends.
 func New(life context.Context, o Options) *Node {
-	n := &Node{o: o, life: life, started: o.Now()}
+	n := &Node{o: o, life: life, started: o.Now(), peers: fanout.New(o.NodeID, o.Meta.Image, o.Call, cluster.MethodMirror)}
 	n.metrics = newMetrics(n)
 	return n
 }

@@ -5,12 +5,10 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/chronik-stream/chronik/cluster"
 	"github.com/chronik-stream/chronik/groups"
 	"github.com/chronik-stream/chronik/internal/fanout"
 	"github.com/chronik-stream/chronik/internal/uuid"
@@ -80,18 +78,18 @@ func (n *Node) ask(ctx context.Context, broker int32, req *peerRequest) (resp pe
 	if broker == n.o.NodeID {
 		return n.handle(ctx, req)
 	}
-	if b, ok := n.o.Meta.Image().Broker(broker); !ok || b.State == raftmeta.Fenced {
+	if !slices.Contains(n.peers.Others(), broker) {
 		return resp, fmt.Errorf("broker %d is not available", broker)
 	}
-	return fanout.JSON[peerResponse](ctx, fanout.New(n.o.NodeID, n.o.Meta.Image, n.o.Call, cluster.MethodMirror).Send, broker, req)
+	return fanout.JSON[peerResponse](ctx, n.peers.Send, broker, req)
 }
 
 // askAll passes take the responses that arrive within statusWait, one at a time.
-func (n *Node) askAll(ctx context.Context, asks map[int32]*peerRequest, take func(broker int32, resp peerResponse)) {
+func (n *Node) askAll(ctx context.Context, brokers []int32, req *peerRequest, take func(broker int32, resp peerResponse)) {
 	ctx, cancel := context.WithTimeout(ctx, statusWait)
 	defer cancel()
-	ask := func(ctx context.Context, broker int32) (peerResponse, error) { return n.ask(ctx, broker, asks[broker]) }
-	fanout.Ask(ctx, slices.Collect(maps.Keys(asks)), ask, take)
+	ask := func(ctx context.Context, broker int32) (peerResponse, error) { return n.ask(ctx, broker, req) }
+	fanout.Ask(ctx, brokers, ask, take)
 }
 
 var errHasMembers = errors.New("the group has members in this cluster")

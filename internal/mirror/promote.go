@@ -281,10 +281,6 @@ func (p *promotion) detach(ctx context.Context) error {
 		p.Topics = append(p.Topics, t.Name)
 		p.node.o.Logger.Info("mirror topic promoted", "tenant", t.Tenant, "topic", t.Name, "force", p.req.Force)
 	}
-	asks := map[int32]*peerRequest{}
-	for b := range p.node.o.Meta.Image().Brokers() {
-		asks[b.ID] = &peerRequest{CatchUp: true}
-	}
-	p.node.askAll(ctx, asks, func(int32, peerResponse) {})
+	p.node.askAll(ctx, append(p.node.peers.Others(), p.node.o.NodeID), &peerRequest{CatchUp: true}, func(int32, peerResponse) {})
 	return nil
 }

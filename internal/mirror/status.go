@@ -1,12 +1,12 @@
 package mirror
 
 import (
-	"cmp"
 	"context"
 	"fmt"
+	"maps"
+	"slices"
 	"time"
 
-	"github.com/chronik-stream/chronik/internal/uuid"
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
@@ -71,23 +71,21 @@ const (
 
 // Describe asks the leaders of mirror topics for their status, which it returns in the same order.
 func (n *Node) Describe(ctx context.Context, topics []*raftmeta.Topic) []Topic {
-	list, asks := make([]Topic, len(topics)), map[int32]*peerRequest{}
-	positions := map[uuid.ID]int{}
+	list, req, leaders := make([]Topic, len(topics)), &peerRequest{}, map[int32]bool{}
 	for i, t := range topics {
-		positions[t.ID] = i
 		s := storedIn(t)
-		list[i] = Topic{Name: t.Name, Source: s.source, Keep: s.keep, Stale: s.stale != "", StaleReason: s.stale, Unchecked: len(s.unchecked)}
-		list[i].Partitions = n.unknownPartitions(t, s)
+		list[i] = Topic{
+			Name: t.Name, Source: s.source, Keep: s.keep, Stale: s.stale != "", StaleReason: s.stale, Unchecked: len(s.unchecked),
+			Partitions: n.unknownPartitions(t, s),
+		}
+		req.Describe = append(req.Describe, t.ID)
 		for _, p := range t.Partitions {
-			asks[p.Leader] = cmp.Or(asks[p.Leader], &peerRequest{})
-			if ask := asks[p.Leader]; len(ask.Describe) == 0 || ask.Describe[len(ask.Describe)-1] != t.ID {
-				ask.Describe = append(ask.Describe, t.ID)
-			}
+			leaders[p.Leader] = true
 		}
 	}
-	n.askAll(ctx, asks, func(leader int32, resp peerResponse) {
-		for id, part := range resp.Topics {
-			t := &list[positions[id]]
+	n.askAll(ctx, slices.Collect(maps.Keys(leaders)), req, func(leader int32, resp peerResponse) {
+		for i, id := range req.Describe {
+			t, part := &list[i], resp.Topics[id]
 			t.SyncError, t.SourcePartitions = t.SyncError+part.SyncError, max(t.SourcePartitions, part.SourcePartitions)
 			for _, p := range part.Partitions {
 				if int(p.Partition) < len(t.Partitions) && t.Partitions[p.Partition].Leader == leader {
