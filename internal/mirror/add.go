@@ -147,13 +147,13 @@ func (n *Node) create(
 		Name: text(origin.Topic), Partitions: len(origin.Partitions), ReplicationFactor: cmp.Or(req.ReplicationFactor, admin.Default),
 		Config: map[string]*string{},
 	}
-	if req.Keep {
-		delete(source.values, "retention.bytes") // the source's limit would silently cut a longer retention.ms short
-	}
-	for _, configs := range []map[string]string{source.values, source.initial, req.Configs} {
-		for name, value := range configs {
+	for name, value := range source.values {
+		if source.isInherited(name, req.Keep) {
 			want.Config[name] = &value
 		}
+	}
+	for name, value := range req.Configs {
+		want.Config[name] = &value
 	}
 	plan, err := n.o.Admin.NewBatch(req.Tenant, true, nil).PlanTopic(ctx, want)
 	if err != nil {

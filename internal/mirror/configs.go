@@ -17,12 +17,10 @@ import (
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
-// sourceConfigs are the configs of a topic that a mirror takes from it, or why they are unknown.
+// sourceConfigs are the configs that were read of a topic, or why they are unknown.
 type sourceConfigs struct {
-	values  map[string]string
-	initial map[string]string // taken only when the topic is added
-	all     map[string]string // every config that was read
-	err     error
+	values map[string]string
+	err    error
 }
 
 // The configs to ask a source for. All of them would be ten times the traffic.
@@ -60,7 +58,6 @@ func configsOf(resource *kmsg.DescribeConfigsResponseResource) sourceConfigs {
 		err = stop(Permission, errors.New("the source's user needs the permission DescribeConfigs on the topic"))
 	}
 	all := map[string]string{}
-	taken := sourceConfigs{map[string]string{}, map[string]string{}, all, err}
 	for _, c := range resource.Configs {
 		if c.Value != nil {
 			all[c.Name] = *c.Value
@@ -72,15 +69,16 @@ func configsOf(resource *kmsg.DescribeConfigsResponseResource) sourceConfigs {
 			all[name] = older
 		}
 	}
-	for name, value := range all {
-		switch {
-		case follows(name, false):
-			taken.values[name] = value
-		case (name == "segment.ms" || name == "segment.bytes") && strings.Contains(all["cleanup.policy"], "compact"):
-			taken.initial[name] = value // only closed segments are compacted
-		}
+	return sourceConfigs{all, err}
+}
+
+// isInherited reports whether a new mirror topic starts with this config of its source.
+func (c sourceConfigs) isInherited(name string, keep bool) bool {
+	if name == "segment.ms" || name == "segment.bytes" { // only closed segments are compacted
+		return strings.Contains(c.values["cleanup.policy"], "compact")
 	}
-	return taken
+	// With keep, the source's size limit would silently cut a longer retention.ms short.
+	return follows(name, false) && !(keep && name == "retention.bytes")
 }
 
 func (n *Node) syncInterval() time.Duration {

@@ -1,6 +1,7 @@
 package mirror
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"errors"
@@ -116,7 +117,7 @@ func (n *Node) MoveGroup(ctx context.Context, req MoveRequest) (MoveResult, erro
 }
 
 // warnOfUncommitted names the partitions in which a group will have no offset, of the topics in which it has some at the source.
-func warnOfUncommitted(img *raftmeta.Image, group string, topics []*raftmeta.Topic, committed groupOffsets) []string {
+func warnOfUncommitted(img *raftmeta.Image, group string, topics []*raftmeta.Topic, committed kadm.Offsets) []string {
 	var names []string
 	for _, t := range topics {
 		for number := range int32(len(t.Partitions)) {
@@ -134,7 +135,7 @@ func warnOfUncommitted(img *raftmeta.Image, group string, topics []*raftmeta.Top
 }
 
 // checkMovable applies checkRetained to all offsets of a group in the topics.
-func (n *Node) checkMovable(ctx context.Context, r remote, found catalog, group string, topics []*raftmeta.Topic, committed groupOffsets) error {
+func (n *Node) checkMovable(ctx context.Context, r remote, found catalog, group string, topics []*raftmeta.Topic, committed kadm.Offsets) error {
 	status := n.Describe(ctx, topics)
 	starts, _ := found.list(ctx, r, logStart) // afterward, because the starts here follow them
 	for i, t := range topics {
@@ -163,7 +164,7 @@ func wasMoved(t *raftmeta.Topic, group string, offsets map[int32]kadm.Offset) bo
 
 // checkNoTrial rejects a group that has not moved yet, but has an offset here in a partition where it has none at the
 // source. No copy would replace that offset, so the group would skip the records before it.
-func checkNoTrial(img *raftmeta.Image, t *raftmeta.Topic, group string, committed groupOffsets) error {
+func checkNoTrial(img *raftmeta.Image, t *raftmeta.Topic, group string, committed kadm.Offsets) error {
 	for number := range int32(len(t.Partitions)) {
 		_, here := img.Offset(t.Tenant, group, t.ID, number)
 		if _, there := committed[t.Name][number]; here && !there {
@@ -178,7 +179,7 @@ func checkNoTrial(img *raftmeta.Image, t *raftmeta.Topic, group string, committe
 	return nil
 }
 
-func wasMovedInAny(img *raftmeta.Image, tenant, group string, committed groupOffsets) bool {
+func wasMovedInAny(img *raftmeta.Image, tenant, group string, committed kadm.Offsets) bool {
 	for name := range committed {
 		if t, ok := img.Topic(tenant, name); ok && wasMoved(t, group, nil) {
 			return true
@@ -189,7 +190,7 @@ func wasMovedInAny(img *raftmeta.Image, tenant, group string, committed groupOff
 
 // unmoved drops the topics in which the group has other offsets here, as it does after it has moved with some topics and
 // read on. It is an error if no topic is left.
-func unmoved(img *raftmeta.Image, req MoveRequest, topics []*raftmeta.Topic, committed groupOffsets) (_ []*raftmeta.Topic, kept []string, _ error) {
+func unmoved(img *raftmeta.Image, req MoveRequest, topics []*raftmeta.Topic, committed kadm.Offsets) (_ []*raftmeta.Topic, kept []string, _ error) {
 	kept = []string{}
 	var conflict error
 	topics = slices.DeleteFunc(topics, func(t *raftmeta.Topic) bool {
@@ -212,28 +213,15 @@ func unmoved(img *raftmeta.Image, req MoveRequest, topics []*raftmeta.Topic, com
 	return topics, kept, nil
 }
 
-// groupOffsets are a group's offsets at the source, by topic and partition.
-type groupOffsets map[string]map[int32]kadm.Offset
-
-func validOffsets(responses kadm.OffsetResponses) (groupOffsets, error) {
-	offsets := groupOffsets{}
-	for _, o := range responses.Sorted() {
-		if o.Err != nil {
-			return nil, fmt.Errorf("%s:%d: %w", o.Topic, o.Partition, o.Err)
-		}
-		if o.At < 0 {
-			continue
-		}
-		if offsets[o.Topic] == nil {
-			offsets[o.Topic] = map[int32]kadm.Offset{}
-		}
-		offsets[o.Topic][o.Partition] = o.Offset
-	}
-	return offsets, nil
+// validOffsets returns the offsets that a group has committed, from the result of a request for them.
+func validOffsets(responses kadm.OffsetResponses, err error) (kadm.Offsets, error) {
+	offsets := responses.Offsets()
+	offsets.DeleteFunc(func(o kadm.Offset) bool { return o.At < 0 })
+	return offsets, cmp.Or(err, responses.Error())
 }
 
 // offsetsIn converts offsets for a commit here. It drops their leader epochs, which belong to the other cluster.
-func offsetsIn(t *raftmeta.Topic, committed groupOffsets) (offsets []raftmeta.CommittedOffset) {
+func offsetsIn(t *raftmeta.Topic, committed kadm.Offsets) (offsets []raftmeta.CommittedOffset) {
 	for _, number := range slices.Sorted(maps.Keys(committed[t.Name])) {
 		o := committed[t.Name][number]
 		offsets = append(offsets, raftmeta.CommittedOffset{TopicID: t.ID, Partition: number, Offset: o.At, LeaderEpoch: -1, Metadata: o.Metadata})
@@ -245,7 +233,7 @@ func offsetsIn(t *raftmeta.Topic, committed groupOffsets) (offsets []raftmeta.Co
 func isActive(g kadm.ListedGroup) bool { return g.State != "Empty" && g.State != "Dead" }
 
 // stoppedGroup returns the offsets of a group that has no members, after any transaction on them has ended.
-func (r remote) stoppedGroup(ctx context.Context, group string) (groupOffsets, error) {
+func (r remote) stoppedGroup(ctx context.Context, group string) (kadm.Offsets, error) {
 	ctx, cancel := context.WithTimeout(ctx, requestWait)
 	defer cancel()
 	adm := kadm.NewClient(r.Client)
@@ -264,11 +252,7 @@ func (r remote) stoppedGroup(ctx context.Context, group string) (groupOffsets, e
 		return nil, reject("group %s has members at the source (state %s): stop them first. "+
 			"A member that did not leave counts until its session times out", group, g.State)
 	}
-	responses, err := adm.FetchOffsets(kadm.RequireStable(ctx), group)
-	var offsets groupOffsets
-	if err == nil {
-		offsets, err = validOffsets(responses)
-	}
+	offsets, err := validOffsets(adm.FetchOffsets(kadm.RequireStable(ctx), group))
 	if err != nil {
 		return nil, reject("cannot read the offsets of group %s at the source, where a transaction may still be committing them: %v", group, err)
 	}
@@ -276,7 +260,7 @@ func (r remote) stoppedGroup(ctx context.Context, group string) (groupOffsets, e
 }
 
 // awaitOffsets waits until the high watermarks have reached the offsets, in logs that are known to match the source's.
-func (n *Node) awaitOffsets(ctx context.Context, topics []*raftmeta.Topic, committed groupOffsets) error {
+func (n *Node) awaitOffsets(ctx context.Context, topics []*raftmeta.Topic, committed kadm.Offsets) error {
 	giveUp := n.o.Now().Add(catchUpWait)
 	for {
 		final, err := firstUnreached(n.Describe(ctx, n.current(topics)), committed)
@@ -287,7 +271,7 @@ func (n *Node) awaitOffsets(ctx context.Context, topics []*raftmeta.Topic, commi
 }
 
 // firstUnreached returns an error for an offset that cannot be committed yet, or with final, that never can.
-func firstUnreached(topics []Topic, committed groupOffsets) (final bool, _ error) {
+func firstUnreached(topics []Topic, committed kadm.Offsets) (final bool, _ error) {
 	for _, t := range topics {
 		for number, o := range committed[t.Name] {
 			if number < 0 || int(number) >= len(t.Partitions) {

@@ -224,7 +224,7 @@ func (p *promotion) compareConfigs(t *raftmeta.Topic) {
 	keep := storedIn(t).keep
 	all := []Difference{{"replication factor", fmt.Sprint(len(origin.Partitions[0].Replicas)), fmt.Sprint(t.ReplicationFactor()), nil}}
 	for _, v := range config.ResolveTopic(t.Config, p.node.o.Settings.Layers()).Values() {
-		if there, known := p.configs[t.Name].all[v.Name]; known && !follows(v.Name, keep) {
+		if there, known := p.configs[t.Name].values[v.Name]; known && !follows(v.Name, keep) {
 			all = append(all, Difference{v.Name, there, v.Value, nil})
 		}
 	}

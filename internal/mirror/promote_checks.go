@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/twmb/franz-go/pkg/kadm"
+
 	"github.com/chronik-stream/chronik/internal/deadline"
 	"github.com/chronik-stream/chronik/raftmeta"
 )
@@ -218,7 +220,7 @@ func (p *promotion) addUnusableOffsets(list obstacles) {
 }
 
 // compareOffsets reports whether any of a group's offsets at the source is missing here, lower here, or higher here.
-func (p *promotion) compareOffsets(t *raftmeta.Topic, group string, committed groupOffsets) (missing, lower, higher bool) {
+func (p *promotion) compareOffsets(t *raftmeta.Topic, group string, committed kadm.Offsets) (missing, lower, higher bool) {
 	img := p.node.o.Meta.Image()
 	for _, o := range offsetsIn(t, committed) {
 		here, moved := img.Offset(t.Tenant, group, t.ID, o.Partition)

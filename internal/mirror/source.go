@@ -170,15 +170,14 @@ func (r sourceReader) mechanisms(f *sourceFile) ([]sasl.Mechanism, error) {
 	if login.Pass == "" {
 		return nil, errors.New("the first line of password-file is empty")
 	}
-	switch strings.ToUpper(f.Mechanism) {
-	case "":
-		return []sasl.Mechanism{login.AsSha512Mechanism(), login.AsSha256Mechanism()}, nil
-	case "SCRAM-SHA-256":
-		return []sasl.Mechanism{login.AsSha256Mechanism()}, nil
-	case "SCRAM-SHA-512":
-		return []sasl.Mechanism{login.AsSha512Mechanism()}, nil
-	case "PLAIN":
-		return []sasl.Mechanism{plain.Auth{User: login.User, Pass: login.Pass}.AsMechanism()}, nil
+	byName := map[string][]sasl.Mechanism{
+		"":              {login.AsSha512Mechanism(), login.AsSha256Mechanism()},
+		"SCRAM-SHA-256": {login.AsSha256Mechanism()},
+		"SCRAM-SHA-512": {login.AsSha512Mechanism()},
+		"PLAIN":         {plain.Auth{User: login.User, Pass: login.Pass}.AsMechanism()},
+	}
+	if list := byName[strings.ToUpper(f.Mechanism)]; list != nil {
+		return list, nil
 	}
 	return nil, errors.New("sasl-mechanism must be SCRAM-SHA-256, SCRAM-SHA-512 or PLAIN")
 }

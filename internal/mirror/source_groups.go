@@ -20,7 +20,7 @@ import (
 
 // sourceGroups is what the source shows of its consumer groups.
 type sourceGroups struct {
-	offsets map[string]groupOffsets
+	offsets map[string]kadm.Offsets
 	reading map[string][]string          // the topics of each group that has members
 	hidden  string                       // why these may not be all groups, or ""
 	shares  map[string]kadm.ShareOffsets // the start offsets of share groups, which are not in offsets
@@ -133,7 +133,7 @@ func (r remote) groups(ctx context.Context) (sourceGroups, error) {
 	ctx, cancel := context.WithTimeout(ctx, requestWait)
 	defer cancel()
 	adm := kadm.NewClient(r.Client)
-	all := sourceGroups{offsets: map[string]groupOffsets{}, reading: map[string][]string{}, hidden: r.whyUnlisted(ctx), shares: map[string]kadm.ShareOffsets{}}
+	all := sourceGroups{offsets: map[string]kadm.Offsets{}, reading: map[string][]string{}, hidden: r.whyUnlisted(ctx), shares: map[string]kadm.ShareOffsets{}}
 	hidden, err := r.checkCoordinators(ctx)
 	if err != nil {
 		return all, err
@@ -166,8 +166,8 @@ func (all *sourceGroups) addOtherGroups(ctx context.Context, adm *kadm.Client, l
 			all.denied = append(all.denied, name)
 			continue
 		}
-		all.offsets[name], err = validOffsets(fetched.Fetched)
-		if err := errors.Join(fetched.Err, err); err != nil {
+		all.offsets[name], err = validOffsets(fetched.Fetched, fetched.Err)
+		if err != nil {
 			return fmt.Errorf("the offsets of group %s: %w", name, err)
 		}
 		if isActive(listed[name]) {
