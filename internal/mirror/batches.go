@@ -237,27 +237,20 @@ func (w *writer) flush() {
 	w.buf, w.base = w.buf[:0], w.end
 }
 
-// lastHeader returns the header of the last batch with records, or nil if none is near the end of the log.
-func lastHeader(l *log.Log) (record.Batch, error) {
+// lastRecordsEnd returns where the last batch with records ends, or 0 if none is near the end of the log.
+func lastRecordsEnd(l *log.Log) (int64, error) {
 	const maxEmpty = 16
-	header := make(record.Batch, record.HeaderSize)
-	for limit, empty := l.EndOffset(), 0; limit > l.StartOffset() && empty < maxEmpty; empty++ {
-		view, err := l.Read(limit-1, limit, 1, true)
-		if err != nil || view.Size() == 0 {
-			return nil, err
+	for end, empty := l.EndOffset(), 0; end > l.StartOffset() && empty < maxEmpty; empty++ {
+		b, err := batchAt(l, end-1)
+		if err != nil || len(b) == 0 {
+			return 0, err
 		}
-		part := view.Ranges()[0]
-		_, err = part.File.ReadAt(header, part.Off)
-		view.Release()
-		if err != nil {
-			return nil, err
+		if b.Count() > 0 {
+			return b.NextOffset(), nil
 		}
-		if header.Count() > 0 {
-			return header, nil
-		}
-		limit = header.BaseOffset()
+		end = b.BaseOffset()
 	}
-	return nil, nil
+	return 0, nil
 }
 
 // batchAt returns the batch that ends at an offset, or nil if retention or compaction has removed it.

@@ -16,7 +16,6 @@ import (
 	"github.com/chronik-stream/chronik/partition"
 	"github.com/chronik-stream/chronik/partition/log"
 	"github.com/chronik-stream/chronik/raftmeta"
-	"github.com/chronik-stream/chronik/wire/record"
 )
 
 const (
@@ -34,17 +33,14 @@ type copier struct {
 	*progress
 	unacked atomic.Int64
 
-	verified bool         // the source's log is known to continue this one
-	last     record.Batch // until then: the header of the last batch with records, to compare
-	probing  bool         // the source showed nothing at that batch, so the next fetch asks whether its log reaches ours
-	skipTo   int64        // the source has deleted what is before this offset
-	retryAt  time.Time
-	pause    time.Duration
+	continuity
+	retryAt time.Time
+	pause   time.Duration
 
 	current    time.Time // when it last had caught up; zero after an error
 	hadRoom    bool      // the current response is far below its size limit
 	emptySince time.Time // see checkWithheld
-	served     int64     // the number of the stream's last response that had records for it
+	served     time.Time // when the last fetch that had records for it was sent
 
 	// unchanged is the partition's part of the last response that had one, without records. A session omits it until it changes.
 	unchanged *kmsg.FetchResponseTopicPartition
@@ -59,6 +55,14 @@ type copier struct {
 	from    int64
 }
 
+// continuity is what a copier has found out, since its last error, about how the source's log continues the copy.
+type continuity struct {
+	verified bool  // it does
+	lastEnd  int64 // until then: where the last batch with records ends, which is compared
+	probing  bool  // the source showed nothing at that batch, so the next fetch asks whether its log reaches ours
+	skipTo   int64 // the source has deleted what is before this offset
+}
+
 // prepare chooses the offset to fetch from.
 func (c *copier) prepare() (err error) {
 	c.host = c.stream.node.o.Host.Get(c.led.Key)
@@ -66,13 +70,13 @@ func (c *copier) prepare() (err error) {
 		return partition.ErrNotLeader
 	}
 	c.offsets, err = c.host.Replica.LeaderOffsets(c.led.epoch)
-	if err == nil && !c.verified && c.last == nil {
-		c.last, err = lastHeader(c.host.Replica.Log())
-		c.verified = err == nil && c.last == nil
+	if err == nil && !c.verified && c.lastEnd == 0 {
+		c.lastEnd, err = lastRecordsEnd(c.host.Replica.Log())
+		c.verified = err == nil && c.lastEnd == 0
 	}
 	c.from = max(c.offsets.End, c.skipTo)
-	if c.last != nil && !c.probing {
-		c.from = c.last.LastOffset()
+	if !c.verified && !c.probing {
+		c.from = c.lastEnd - 1
 	}
 	return err
 }
@@ -90,7 +94,7 @@ func (c *copier) fail(ctx context.Context, err error) {
 	if ctx.Err() != nil {
 		return
 	}
-	c.verified, c.last, c.probing, c.skipTo = false, nil, false, 0
+	c.continuity = continuity{}
 	c.current = time.Time{}
 	c.endCheck()
 	c.pause = longer(c.pause)
@@ -117,25 +121,17 @@ func (c *copier) take(ctx context.Context, p *kmsg.FetchResponseTopicPartition, 
 		c.here = t
 		c.stored = storedIn(t)
 	}
-	// A divergence is final, also before the link has dropped the partition: the source may have deleted its evidence.
-	last := c.snapshot()
-	if c.stored.diverged[c.led.Number] {
-		return stop(Diverged, errors.New(last.detail))
-	}
-	err := confirm(t)
-	if last.state == Diverged { // storing that has failed
+	isStored := c.stored.diverged[c.led.Number]
+	err := cmp.Or(confirm(t), errorOf(p))
+	switch last := c.snapshot(); {
+	case isStored || last.state == Diverged: // that is final, also before the link drops the partition, or if storing it has failed
 		err = stop(Diverged, errors.New(last.detail))
-	}
-	if err == nil {
-		err = errorOf(p)
-	}
-	switch {
 	case errors.Is(err, kerr.OffsetOutOfRange):
 		err = c.outOfRange(ctx)
 	case err == nil:
 		err = c.copy(ctx, t, p, sent)
 	}
-	if stateOf(err) == Diverged { // durably, because the source may delete the batch that shows it
+	if stateOf(err) == Diverged && !isStored { // durably, because the source may delete the batch that shows it
 		return errors.Join(err, c.stream.node.apply(ctx, t, markDiverged(c.led.Number)))
 	}
 	return err
@@ -162,7 +158,7 @@ func (c *copier) outOfRange(ctx context.Context) error {
 		return err
 	}
 	if start := starts[c.topic][c.led.Number]; start > c.from {
-		c.verified, c.last, c.probing, c.skipTo = true, nil, false, start // nothing is left to compare
+		c.continuity = continuity{verified: true, skipTo: start} // nothing is left to compare
 		return nil
 	}
 	ends, err := only.list(ctx, c.stream.broker, highWatermark)
@@ -239,15 +235,13 @@ func (c *copier) verify(got fetched) error {
 		c.probing = !c.probing && got.end < c.offsets.End
 		return nil
 	}
-	ours, err := batchAt(c.host.Replica.Log(), c.last.LastOffset())
+	ours, err := batchAt(c.host.Replica.Log(), c.lastEnd-1)
 	if err != nil {
 		return stop(Paused, err)
 	}
-	if err := compare(ours, got.batches, c.stream.unpacking); err != nil {
-		return err
-	}
-	c.verified, c.last = true, nil
-	return nil
+	err = compare(ours, got.batches, c.stream.unpacking)
+	c.verified = err == nil
+	return err
 }
 
 // append adds what the response has beyond the end of the log.

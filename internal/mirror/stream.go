@@ -55,8 +55,6 @@ type stream struct {
 	buf     []byte
 	served  time.Time // the last response that was not empty
 
-	responses int64 // counts them, for copier.served
-
 	configs   map[string]sourceConfigs // read after the last response
 	unpacking *budget.Meter            // for the batches of one response
 	check     check
@@ -177,7 +175,6 @@ func (s *stream) fetch(ctx context.Context, ready []*copier, wait time.Duration)
 	if err != nil {
 		return err
 	}
-	s.responses++
 	for _, c := range ready {
 		p := results.of(c)
 		if p != nil {
@@ -195,10 +192,10 @@ func (s *stream) fetch(ctx context.Context, ready []*copier, wait time.Duration)
 		}
 		s.stalled = s.stalled || bytes == 0 && p.HighWatermark > c.from
 		if len(p.RecordBatches) > 0 {
-			c.served = s.responses
+			c.served = sent
 		}
 	}
-	slices.SortStableFunc(s.copiers, func(a, b *copier) int { return cmp.Compare(a.served, b.served) })
+	slices.SortStableFunc(s.copiers, func(a, b *copier) int { return a.served.Compare(b.served) })
 	if bytes == 0 || cap(s.buf) > 2*maxFetchBytes {
 		s.buf = nil
 	}
