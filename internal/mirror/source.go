@@ -98,12 +98,7 @@ func (r sourceReader) read(path string) ([]byte, error) {
 	if !filepath.IsAbs(path) {
 		path = filepath.Join(r.dir, path)
 	}
-	file, err := textfile.OpenRegular(path)
-	if err != nil {
-		return nil, err
-	}
-	defer file.Close()
-	text, err := textfile.ReadAll(file)
+	text, err := textfile.ReadRegular(path)
 	r.digest.Write(text)
 	return text, err
 }

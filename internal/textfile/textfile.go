@@ -11,17 +11,17 @@ import (
 )
 
 // Read reads a whole file as NewReader does.
-func Read(path string) ([]byte, error) {
-	file, err := os.Open(path)
+func Read(path string) ([]byte, error) { return read(path, os.Open) }
+
+// ReadRegular is Read with OpenRegular.
+func ReadRegular(path string) ([]byte, error) { return read(path, OpenRegular) }
+
+func read(path string, open func(string) (*os.File, error)) ([]byte, error) {
+	file, err := open(path)
 	if err != nil {
 		return nil, err
 	}
 	defer file.Close()
-	return ReadAll(file)
-}
-
-// ReadAll is Read for a file that is open.
-func ReadAll(file *os.File) ([]byte, error) {
 	text, err := io.ReadAll(NewReader(file))
 	if errors.Is(err, ErrNotUTF16) { // the others name the file
 		err = fmt.Errorf("%s: %w", file.Name(), err)

@@ -192,12 +192,7 @@ func (p *Port) read() (f finding, err error) {
 }
 
 func readPEM(path string) ([]byte, error) {
-	file, err := textfile.OpenRegular(path)
-	if err != nil {
-		return nil, err
-	}
-	defer file.Close()
-	text, err := textfile.ReadAll(file)
+	text, err := textfile.ReadRegular(path)
 	return textfile.PEM(text), err
 }
 
