@@ -1,7 +1,6 @@
 package mirror
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -29,9 +28,18 @@ type sourceGroups struct {
 	undescribed []string // groups whose members show no topics: in a rebalance, in a streams group, or without a permission
 }
 
-// whyUnlisted returns why ListGroups may omit groups, or "". It silently omits those that the user may not describe,
-// unless the user may describe the cluster.
-func (r remote) whyUnlisted(ctx context.Context) string {
+// whyUnlisted returns why ListGroups may omit groups, or "". It silently omits those that the user may not describe, unless the
+// user may describe the cluster. It also omits those without a coordinator, which is an error if that shows.
+func (r remote) whyUnlisted(ctx context.Context) (string, error) {
+	found, err := r.describe(ctx, []string{offsetsTopic})
+	if err != nil {
+		return "", err
+	}
+	for _, p := range found.topics[offsetsTopic].Partitions {
+		if p.Leader < 0 {
+			return "", fmt.Errorf("%s:%d has no leader, so some groups have no coordinator; start the source's brokers", offsetsTopic, p.Partition)
+		}
+	}
 	req := kmsg.NewPtrDescribeClusterRequest()
 	req.IncludeClusterAuthorizedOperations = true
 	resp, err := req.RequestWith(ctx, r)
@@ -40,34 +48,17 @@ func (r remote) whyUnlisted(ctx context.Context) string {
 	}
 	switch {
 	case err != nil:
-		return fmt.Sprintf("the source does not say whether it lists all groups: %v", err)
+		return fmt.Sprintf("the source does not say whether it lists all groups: %v", err), nil
 	case resp.ClusterAuthorizedOperations&(1<<kmsg.ACLOperationDescribe) == 0:
-		return "the source may hide groups, because its user lacks the permission Describe on the cluster"
+		return "the source may hide groups, because its user lacks the permission Describe on the cluster", nil
+	case found.topics[offsetsTopic].ErrorCode == kerr.TopicAuthorizationFailed.Code:
+		return "the source may hide groups whose coordinator is down, because its user lacks the permission Describe on " + offsetsTopic, nil
 	}
-	return ""
+	return "", nil
 }
 
 // offsetsTopic is where Kafka stores groups. Its partitions' leaders are the coordinators.
 const offsetsTopic = "__consumer_offsets"
-
-// checkCoordinators fails if some groups have no coordinator, because ListGroups silently omits those. It returns why it
-// cannot tell, or "".
-func (r remote) checkCoordinators(ctx context.Context) (hidden string, _ error) {
-	found, err := r.describe(ctx, []string{offsetsTopic})
-	if err != nil {
-		return "", err
-	}
-	t := found.topics[offsetsTopic]
-	if t.ErrorCode == kerr.TopicAuthorizationFailed.Code {
-		return "the source may hide groups whose coordinator is down, because its user lacks the permission Describe on " + offsetsTopic, nil
-	}
-	for _, p := range t.Partitions {
-		if p.Leader < 0 {
-			return "", fmt.Errorf("%s:%d has no leader, so some groups have no coordinator; start the source's brokers", offsetsTopic, p.Partition)
-		}
-	}
-	return "", nil
-}
 
 // maxOffsetsAsked limits the groups times partitions of one request, whose response has an entry for each.
 const maxOffsetsAsked = 100_000
@@ -133,16 +124,15 @@ func (r remote) groups(ctx context.Context) (sourceGroups, error) {
 	ctx, cancel := context.WithTimeout(ctx, requestWait)
 	defer cancel()
 	adm := kadm.NewClient(r.Client)
-	all := sourceGroups{offsets: map[string]kadm.Offsets{}, reading: map[string][]string{}, hidden: r.whyUnlisted(ctx), shares: map[string]kadm.ShareOffsets{}}
-	hidden, err := r.checkCoordinators(ctx)
+	hidden, err := r.whyUnlisted(ctx)
 	if err != nil {
-		return all, err
+		return sourceGroups{}, err
 	}
-	all.hidden = cmp.Or(all.hidden, hidden)
 	listed, err := adm.ListGroups(ctx)
 	if err != nil {
-		return all, err
+		return sourceGroups{}, err
 	}
+	all := sourceGroups{offsets: map[string]kadm.Offsets{}, reading: map[string][]string{}, hidden: hidden, shares: map[string]kadm.ShareOffsets{}}
 	shares := maps.Clone(listed)
 	maps.DeleteFunc(shares, func(_ string, g kadm.ListedGroup) bool { return g.ProtocolType != raftmeta.ShareProtocolType })
 	maps.DeleteFunc(listed, func(_ string, g kadm.ListedGroup) bool { return g.ProtocolType == raftmeta.ShareProtocolType })
