@@ -41,7 +41,6 @@ type check struct {
 	next, until int64            // the source has been read up to next
 	readAt      time.Time        // when the last piece arrived
 	retryAt     time.Time        // after the source has failed to send a piece
-	again       bool             // a new gap has appeared, so the partition needs another check
 	removed     map[uint64]int64 // by the hash of a key: the last offset of the batch with its last record, which the source lacks
 	memory      budget.Reservation
 }
@@ -50,10 +49,8 @@ func (k *check) isReading(now time.Time) bool {
 	return k.of != nil && k.next < k.until && !now.Before(k.retryAt)
 }
 
-func (c *copier) isChecking() bool { return c.stream.check.of == c }
-
 func (c *copier) endCheck() {
-	if c.isChecking() {
+	if c.stream.check.of == c {
 		c.stream.check.memory.Release()
 		c.stream.check = check{}
 	}
@@ -66,7 +63,7 @@ func (c *copier) noteGap(ctx context.Context, t *raftmeta.Topic) error {
 	if err == nil && c.stream.node.o.Now().Sub(c.current) < min(source.DeleteRetention, tolerableLag) {
 		return nil
 	}
-	c.stream.check.again = c.stream.check.again || c.isChecking()
+	c.endCheck() // it does not cover this gap
 	if c.stored.unchecked[c.led.Number] {
 		return nil
 	}
@@ -152,20 +149,13 @@ func (k *check) conclude(l *log.Log, sourceStart int64, memory *budget.Meter) (r
 	return "", err
 }
 
-// completeCheck stores the outcome. The topic is stale if there is a reason.
-func (c *copier) completeCheck(ctx context.Context, t *raftmeta.Topic, reason string) (err error) {
-	again := c.isChecking() && c.stream.check.again
+// completeCheck stores the outcome. The topic is stale if there is a reason, and the next response then ends the check.
+func (c *copier) completeCheck(ctx context.Context, t *raftmeta.Topic, reason string) error {
 	c.endCheck()
-	switch {
-	case reason != "": // the next response ends the check
-		err = c.markStale(ctx, t, reason)
-	case !again:
-		err = c.stream.node.apply(ctx, t, c.stored.markChecked(c.led.Number))
+	if reason != "" {
+		return c.markStale(ctx, t, reason)
 	}
-	if err != nil {
-		return stop(Paused, err)
-	}
-	return nil
+	return c.stream.node.apply(ctx, t, c.stored.markChecked(c.led.Number))
 }
 
 func (c *copier) markStale(ctx context.Context, t *raftmeta.Topic, reason string) error {

@@ -274,10 +274,10 @@ func (c *copier) append(ctx context.Context, t *raftmeta.Topic, got fetched) err
 	if err == nil && deleted > max(end, c.floor) {
 		err = c.noteSkip(ctx, t, max(end, c.floor), deleted)
 	}
-	if err != nil {
-		return stop(Paused, err)
+	if err == nil {
+		err = c.followCompaction(ctx, t)
 	}
-	if err := c.followCompaction(ctx, t); err != nil {
+	if err != nil {
 		return err
 	}
 	w := writer{buf: c.stream.buf[:0], base: end, end: end, put: c.put, lost: lost}

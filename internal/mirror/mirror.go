@@ -254,9 +254,12 @@ func (n *Node) apply(ctx context.Context, t *raftmeta.Topic, ops transition) err
 	return n.propose(ctx, &raftmeta.SetTopicConfig{ID: t.ID, Change: storedIn(t).guarded(ops)})
 }
 
+// propose commits a command. A failure is this cluster's, so it pauses a partition.
 func (n *Node) propose(ctx context.Context, cmd raftmeta.Command) error {
 	ctx, cancel := context.WithTimeout(ctx, proposalWait)
 	defer cancel()
-	_, err := n.o.Meta.Propose(ctx, cmd)
-	return err
+	if _, err := n.o.Meta.Propose(ctx, cmd); err != nil {
+		return stop(Paused, err)
+	}
+	return nil
 }
