@@ -46,8 +46,7 @@ const catchUpWait = 15 * time.Second
 
 // MoveGroup commits a group's offsets here, once the records before them have been copied. The group must have no
 // members in either cluster.
-func (n *Node) MoveGroup(ctx context.Context, req MoveRequest) (MoveResult, error) {
-	result := MoveResult{Kept: []string{}, NotMirrored: []string{}}
+func (n *Node) MoveGroup(ctx context.Context, req MoveRequest) (result MoveResult, _ error) {
 	topics, _, err := n.begin(ctx, Selection{req.Tenant, req.Source, ".*"})
 	if err != nil {
 		return result, err
@@ -87,11 +86,20 @@ func (n *Node) MoveGroup(ctx context.Context, req MoveRequest) (MoveResult, erro
 		return result, err
 	}
 	quietUntil := n.o.Now().Add(n.quietTime()) // a consumer that assigns its partitions is not a member, but it commits
-	if err := n.awaitOffsets(ctx, topics, committed); err != nil {
+	status, err := n.awaitOffsets(ctx, topics, committed)
+	if err != nil {
 		return result, err
 	}
-	if err := n.checkMovable(ctx, r, found, req.Group, topics, committed); err != nil {
-		return result, err
+	starts, _ := found.list(ctx, r, logStart) // afterward, because the starts here follow them
+	var offsets []raftmeta.CommittedOffset
+	for i, t := range topics {
+		for _, o := range offsetsIn(t, committed) {
+			if err := checkRetained(req.Group, status[i], o.Partition, o.Offset, starts); err != nil {
+				return result, err
+			}
+			offsets = append(offsets, o)
+			result.Offsets = append(result.Offsets, MovedOffset{t.Name, o.Partition, o.Offset})
+		}
 	}
 	if err := deadline.Sleep(ctx, quietUntil.Sub(n.o.Now())); err != nil {
 		return result, err
@@ -100,12 +108,6 @@ func (n *Node) MoveGroup(ctx context.Context, req MoveRequest) (MoveResult, erro
 		return result, errors.Join(reject("group %s is still committing offsets at the source: stop its consumers first", req.Group), err)
 	}
 	result.Warnings = warnOfUncommitted(n.o.Meta.Image(), req.Group, topics, committed)
-	var offsets []raftmeta.CommittedOffset
-	for _, t := range topics {
-		for _, o := range offsetsIn(t, committed) {
-			offsets, result.Offsets = append(offsets, o), append(result.Offsets, MovedOffset{t.Name, o.Partition, o.Offset})
-		}
-	}
 	err = n.commit(ctx, req.Tenant, req.Group, offsets)
 	if errors.Is(err, errHasMembers) {
 		err = reject("group %s has members in this cluster: stop them first", req.Group)
@@ -132,20 +134,6 @@ func warnOfUncommitted(img *raftmeta.Image, group string, topics []*raftmeta.Top
 	}
 	return []string{fmt.Sprintf("group %s has no offset in %s; with auto.offset.reset=latest, its consumers skip what was written there "+
 		"since they stopped, unless you set one with `chronik group reset`", group, strings.Join(shorten(names), ", "))}
-}
-
-// checkMovable applies checkRetained to all offsets of a group in the topics.
-func (n *Node) checkMovable(ctx context.Context, r remote, found catalog, group string, topics []*raftmeta.Topic, committed kadm.Offsets) error {
-	status := n.Describe(ctx, topics)
-	starts, _ := found.list(ctx, r, logStart) // afterward, because the starts here follow them
-	for i, t := range topics {
-		for _, o := range offsetsIn(t, committed) {
-			if err := checkRetained(group, status[i], o.Partition, o.Offset, starts); err != nil {
-				return err
-			}
-		}
-	}
-	return nil
 }
 
 // moveHash stands for a group and its offsets in stored.moved, because an id can be long and have commas.
@@ -259,13 +247,15 @@ func (r remote) stoppedGroup(ctx context.Context, group string) (kadm.Offsets, e
 	return offsets, nil
 }
 
-// awaitOffsets waits until the high watermarks have reached the offsets, in logs that are known to match the source's.
-func (n *Node) awaitOffsets(ctx context.Context, topics []*raftmeta.Topic, committed kadm.Offsets) error {
+// awaitOffsets waits until the high watermarks have reached the offsets, in logs that are known to match the source's. It
+// returns the status that showed it.
+func (n *Node) awaitOffsets(ctx context.Context, topics []*raftmeta.Topic, committed kadm.Offsets) ([]Topic, error) {
 	giveUp := n.o.Now().Add(catchUpWait)
 	for {
-		final, err := firstUnreached(n.Describe(ctx, n.current(topics)), committed)
+		status := n.Describe(ctx, n.current(topics))
+		final, err := firstUnreached(status, committed)
 		if err == nil || final || n.o.Now().After(giveUp) || deadline.Sleep(ctx, firstRetry) != nil {
-			return err
+			return status, err
 		}
 	}
 }

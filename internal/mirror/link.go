@@ -42,7 +42,6 @@ type link struct {
 
 	// Only run uses these.
 	remote      remote // without a client while it is not connected
-	digest      string // see source
 	routes      map[leadership]route
 	sessions    map[int32]*session // by broker. A new stream closes the old one's, which would otherwise hold a slot at the source
 	stopStreams func()
@@ -104,13 +103,12 @@ func (l *link) refresh(ctx context.Context, topics []*raftmeta.Topic) (complete 
 	if err != nil {
 		return false, err
 	}
-	if l.remote.Client == nil || s.digest != l.digest {
+	if s.digest != l.remote.digest {
 		l.disconnect()
 		l.remote, err = s.connect(ctx, l.node, l.tenant)
 		if err != nil {
 			return false, err
 		}
-		l.digest = s.digest
 	}
 	if l.remote.starved.Swap(false) && !l.isCopying() { // or each link could hold some connections, and none enough
 		return false, stop(Paused, errStarved)

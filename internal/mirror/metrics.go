@@ -63,15 +63,12 @@ func (m *metrics) Collect(out chan<- prometheus.Metric) {
 		if part.Lag >= 0 {
 			values[lagGauge] = float64(part.Lag)
 		}
-		if part.SyncError != "" || s.stale != "" {
+		if part.SyncError != "" || s.stale != "" || part.has(isDamaged) {
 			values[inconsistentGauge] = 1
 		}
 		for _, p := range part.Partitions {
 			if p.State.Stopped() {
 				values[stoppedGauge]++
-			}
-			if p.Damage != "" {
-				values[inconsistentGauge] = 1
 			}
 		}
 		for d, value := range values {

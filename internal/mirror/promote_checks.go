@@ -8,8 +8,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/twmb/franz-go/pkg/kadm"
-
 	"github.com/chronik-stream/chronik/internal/deadline"
 	"github.com/chronik-stream/chronik/raftmeta"
 )
@@ -192,15 +190,18 @@ func (p *promotion) addUnusableOffsets(list obstacles) {
 	img := p.node.o.Meta.Image()
 	for _, group := range slices.Sorted(maps.Keys(p.groups.offsets)) {
 		for i, t := range p.topics {
+			var missing, lower, higher bool // what some of its offsets are here
 			for _, o := range offsetsIn(t, p.groups.offsets[group]) {
-				_, moved := img.Offset(t.Tenant, group, t.ID, o.Partition)
+				here, moved := img.Offset(t.Tenant, group, t.ID, o.Partition)
+				missing = missing || !moved
+				lower = lower || (moved && here.Offset < min(o.Offset, p.ends[t.Name][o.Partition]))
+				higher = higher || (moved && here.Offset > o.Offset)
 				if err := checkRetained(group, p.status[i], o.Partition, o.Offset, p.starts); err != nil && !moved {
 					list.add(lasting, "%v", err)
 				}
 			}
 			here, exists := img.Group(t.Tenant, group)
-			trial := checkNoTrial(img, t, group, p.groups.offsets[group])
-			switch missing, lower, higher := p.compareOffsets(t, group, p.groups.offsets[group]); {
+			switch trial := checkNoTrial(img, t, group, p.groups.offsets[group]); {
 			case trial != nil:
 				list.add(lasting, "%v", trial)
 			case higher && !wasMoved(t, group, p.groups.offsets[group][t.Name]): // as after a trial
@@ -217,17 +218,6 @@ func (p *promotion) addUnusableOffsets(list obstacles) {
 			}
 		}
 	}
-}
-
-// compareOffsets reports whether any of a group's offsets at the source is missing here, lower here, or higher here.
-func (p *promotion) compareOffsets(t *raftmeta.Topic, group string, committed kadm.Offsets) (missing, lower, higher bool) {
-	img := p.node.o.Meta.Image()
-	for _, o := range offsetsIn(t, committed) {
-		here, moved := img.Offset(t.Tenant, group, t.ID, o.Partition)
-		missing, lower = missing || !moved, lower || moved && here.Offset < min(o.Offset, p.ends[t.Name][o.Partition])
-		higher = higher || moved && here.Offset > o.Offset
-	}
-	return missing, lower, higher
 }
 
 // movedEnds describes the partitions of a topic whose end at the source has changed.

@@ -21,6 +21,7 @@ import (
 // remote is a client of a source.
 type remote struct {
 	*kgo.Client
+	digest  string       // of the source's files when it connected
 	starved *atomic.Bool // the budget has denied it a connection
 }
 
@@ -30,7 +31,7 @@ func (s *source) connect(life context.Context, n *Node, tenant string) (_ remote
 		starved := new(atomic.Bool)
 		client, err := s.try(life, mechanism, s.dialer(n, tenant, starved))
 		if err == nil {
-			return remote{client, starved}, nil
+			return remote{client, s.digest, starved}, nil
 		}
 		if failure == nil || !errors.Is(err, kerr.UnsupportedSaslMechanism) {
 			failure = err

@@ -219,8 +219,5 @@ func describeVisible[M ~map[string]V, V any](ctx context.Context, names []string
 }
 
 func isDenied(err error) bool {
-	if shards, ok := errors.AsType[*kadm.ShardErrors](err); ok {
-		return slices.ContainsFunc(shards.Errs, func(e kadm.ShardError) bool { return isDenied(e.Err) })
-	}
 	return errors.Is(err, kerr.GroupAuthorizationFailed) || errors.Is(err, kerr.TopicAuthorizationFailed)
 }

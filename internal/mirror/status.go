@@ -126,8 +126,8 @@ func (n *Node) unknownPartitions(t *raftmeta.Topic, s stored) []Partition {
 		p := Partition{
 			Partition: number, Leader: t.Partitions[number].Leader, LogStartOffset: -1, HighWatermark: -1, SourceHighWatermark: -1, Lag: -1,
 			State: Unknown, Detail: "the partition has no leader in this cluster that responds; see `chronik status`",
+			SkippedOffsets: n.skippedOffsets(t, s.skipped[number]),
 		}
-		p.SkippedOffsets = n.skippedOffsets(t, s.skipped[number])
 		if s.diverged[number] {
 			p.State, p.Detail = Diverged, "the source has lost or replaced records that were copied from it, or the marker of their transaction, "+
 				"and the copy lacks all that the source has received since; delete the topic here, with its group offsets and kept records, "+

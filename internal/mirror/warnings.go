@@ -72,7 +72,7 @@ func (t *Topic) problem(now time.Time, countsSkips bool) string {
 		return "has fewer partitions than its source, so it may lack new records"
 	case countsSkips && t.has(func(p Partition) bool { return p.SkippedOffsets > 0 }):
 		return "lacks records that its source deleted before they were copied"
-	case t.has(func(p Partition) bool { return p.Damage != "" }):
+	case t.has(isDamaged):
 		return "is damaged, so it lacks records that it had copied"
 	case t.Stale:
 		return "is stale, so it may have records that its source has deleted"
@@ -83,3 +83,5 @@ func (t *Topic) problem(now time.Time, countsSkips bool) string {
 }
 
 func (t *Topic) has(test func(Partition) bool) bool { return slices.ContainsFunc(t.Partitions, test) }
+
+func isDamaged(p Partition) bool { return p.Damage != "" }
