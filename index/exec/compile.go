@@ -269,6 +269,9 @@ func (c *compiler) leaf(q dsl.Leaf) (node, error) {
 	if !ok || err != nil {
 		return anyOf(host), err
 	}
+	if text, is := c.mapping.mapping.DeclaredText(f); is {
+		return c.declaredText(text, f, q)
+	}
 	n, err := c.on(f, q)
 	_, own := ownFields[path]
 	switch {

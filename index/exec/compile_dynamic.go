@@ -23,11 +23,16 @@ func (c *compiler) dynamic(f schema.Field, q dsl.Query) (node, error) {
 		d.only = summary.Kind
 	}
 	n, err := d.leaf(q)
+	return inField(f, n), err
+}
+
+// inField returns n as a fieldNode, unless it does not depend on the values of f.
+func inField(f schema.Field, n node) node {
 	switch n.(type) {
 	case nil, noneNode, allNode, droppedNode:
-		return n, err
+		return n
 	}
-	return fieldNode{f, n}, err
+	return fieldNode{f, n}
 }
 
 type dynamicCompiler struct {

@@ -79,6 +79,60 @@ func TestDeclaredFieldsAgreeWithNamedOnes(t *testing.T) {
 	})
 }
 
+// In a text, a number, a date and a boolean are words, and a query compares nothing by its type.
+func TestDeclaredTextsAgreeWithNamedOnes(t *testing.T) {
+	scalar := rapid.SampledFrom([]string{`7`, `7.50`, `7.5`, `31`, `1e3`, `2026`, `"7"`, `"007"`, `"31"`, `true`, `false`, `"true"`, `""`, `"-"`,
+		`"Get"`, `"get a-b"`, `"get 31"`, `1769817600000`, `"2026-01-31"`, `"2026/01/31"`, `"01 31"`, `"2026-01-31T10:00:00+02:00"`, `"2026-01"`,
+		`"2026-01-31 10:00:00"`, `"10.0.0.1"`, `"10.0.0.0/8"`, `"2001:db8::1"`, `"0af7651916cd43dd8448eb211c80319c"`, `"` + strings.Repeat("a-b ", 99) + `31"`})
+	record := rapid.Custom(func(t *rapid.T) string {
+		return fmt.Sprintf(`{"n":%s,"m":[%s]}`, scalar.Draw(t, "n"), strings.Join(rapid.SliceOfN(scalar, 0, 2).Draw(t, "m"), ","))
+	})
+	templates := []string{
+		`{"query":{"term":{"m":V}}}`, `{"query":{"terms":{"m":[V,W]}}}`, `{"query":{"match":{"m":V}}}`, `{"query":{"match_phrase":{"m":V}}}`,
+		`{"query":{"match":{"m":{"query":"get 31 7 true","minimum_should_match":2}}}}`, `{"query":{"match":{"m":{"query":V,"operator":"and"}}}}`,
+		`{"query":{"match":{"m":{"query":V,"fuzziness":1,"zero_terms_query":"all"}}}}`, `{"query":{"match_phrase_prefix":{"m":V}}}`,
+		`{"query":{"range":{"m":{"gte":V,"lte":W}}}}`, `{"query":{"prefix":{"m":V}}}`, `{"query":{"wildcard":{"m":"*3*"}}}`,
+		`{"query":{"regexp":{"m":"[0-9]+"}}}`, `{"query":{"exists":{"field":"m"}}}`, `{"query":{"term":{"m.keyword":V}}}`,
+		`{"query":{"bool":{"must_not":{"match_phrase":{"m":V}}}}}`, `{"query":{"multi_match":{"query":V,"fields":["m"]}}}`,
+		`{"size":0,"aggs":{"a":{"filter":{"match":{"m":V}}}}}`, `m:V`, `NOT m:V`, `m:V AND m:W`, `m:*1-3*`, `m:*.50`, `m:20*`, `m:2026-01*`, `m:[V TO W]`, `m:/.*-b/`,
+	}
+	rapid.Check(t, func(t *rapid.T) {
+		values := rapid.SliceOfN(record, 1, 8).Draw(t, "records")
+		named := mappingOf(t, map[string]string{schema.KeyFields: "_value:text,*,m:text"})
+		expected, _ := chunksBy(t, named, values)
+		declared := mappingOf(t, map[string]string{config.SearchMapping: config.PackMapping("m:text")})
+		chunks, learned := chunksBy(t, declared, values)
+		if other := rapid.SampledFrom([]map[string]string{
+			nil, nil, {}, {schema.KeyMaxFields: "1"}, {config.SearchMapping: config.PackMapping("m:long")}, {schema.KeyFields: "_value:text,*,m:text"},
+		}).Draw(t, "config of the chunks"); other != nil {
+			chunks, _ = chunksBy(t, mappingOf(t, other), values)
+		}
+		for _, template := range templates {
+			body := strings.NewReplacer("V", scalar.Draw(t, "v"), "W", scalar.Draw(t, "w")).Replace(template)
+			if want, got := outcomeOf(t, body, named, expected), outcomeOf(t, body, declared.With(learned), chunks); got != want {
+				t.Fatalf("%s: %s, want %s", body, got, want)
+			}
+		}
+	})
+}
+
+func TestDeclaredTextIsShownAsText(t *testing.T) {
+	m := mappingOf(t, map[string]string{config.SearchMapping: config.PackMapping("m:text")})
+	record := &schema.Record{Value: []byte(`{"m":["2026-01-31",31,"day 31",true]}`)}
+	fields := m.NewExtractor("m")
+	fields.Read(record)
+	if got := fmt.Sprintf("%q", fields.Values("m")); got != `["2026-01-31" "31" "day 31" "true"]` {
+		t.Errorf("the values are %s", got)
+	}
+	plan, err := NewPlan(parse(t, `{"query":{"match":{"m":"31"}},"highlight":{"fields":{"m":{}}}}`), "t", m, DefaultLimits())
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got := fmt.Sprintf("%q", plan.NewHighlighter().Highlight(record)["m"]); got != `["2026-01-<em>31</em>" "<em>31</em>" "day <em>31</em>"]` {
+		t.Errorf("the highlights are %s", got)
+	}
+}
+
 func TestValuesOfTwoTypesAreNotGrouped(t *testing.T) {
 	for _, c := range []struct {
 		one, other, value string

@@ -42,6 +42,7 @@ func (p *Plan) markings() ([]marking, error) {
 		}
 		for _, path := range p.highlighted(h.Field) {
 			f, known := p.mapping.Resolve(path)
+			f, _ = p.mapping.DeclaredText(f)
 			if known && (hasSpelling(f) || f.Kind == schema.Dynamic) && !seen[path] {
 				seen[path] = true
 				all = append(all, marking{name: path, field: f, ask: h, query: query})

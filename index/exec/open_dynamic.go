@@ -34,6 +34,10 @@ func (o *opener) onField(n fieldNode, scores bool, how certainty) (cursor, error
 
 // unindexed returns the documents whose records can have values of f that the index lacks.
 func (o *opener) unindexed(f schema.Field) (docs cursor, indexed bool, err error) {
+	if _, declared := f.Declared(); declared && f.Kind == schema.Text {
+		docs, err = o.withoutWords(f)
+		return docs, false, err
+	}
 	switch o.made.Coverage(f) {
 	case schema.Overflowed:
 		docs, err = o.overflowed()
@@ -106,7 +110,7 @@ func wordsImplied(n node, value schema.Field) node {
 }
 
 func termImplies(f schema.Field, term string, value schema.Field) node {
-	if _, isWord := f.ValuesField(); isWord {
+	if _, isWord := f.ValuesField(); isWord || (f.Kind == schema.Text && term != "true" && term != "false") {
 		return allWords(term, value)
 	}
 	text, ok := schema.Spelling([]byte(term))

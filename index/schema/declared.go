@@ -12,7 +12,8 @@ import (
 // A mapping such as the Elastic Common Schema declares thousands of fields, of which a topic uses a few dozen. A field in
 // search.fields takes memory in the index of every partition, so such a mapping is in search.mapping instead. All topics
 // share one table of it, and a chunk learns a declared field when it first sees a value, as it learns any other path. It
-// then indexes the values with the declared type. A declared text stays a Dynamic field, which has its words anyway.
+// then indexes the values with the declared type. A declared text is indexed as a Dynamic field, which has the words of its
+// strings, and their whole values for PATH.keyword.
 
 // mappedMark is the Analyzer of a learned field that was indexed with its declared type.
 const mappedMark = "mapped"
@@ -71,6 +72,15 @@ func (c Config) declared(path string) (Field, bool) {
 // Declared returns the field that searches read for a learned field with a declared type, or for that field itself.
 func (f Field) Declared() (_ Field, ok bool) {
 	return Field{Path: f.Path, Kind: f.Kind, View: declaredView}, f.View == declaredView || f.Analyzer == mappedMark
+}
+
+// DeclaredText returns the Text that search.mapping declares for the Dynamic field f, or else f and false. Only an Extractor can
+// read that Text.
+func (m *Mapping) DeclaredText(f Field) (_ Field, ok bool) {
+	if !f.Words() || m.config.declarations.kind(f.Path) != Text {
+		return f, false
+	}
+	return Field{Path: f.Path, Kind: Text, Analyzer: DefaultAnalyzer, View: declaredView}, true
 }
 
 // asLearned is how a chunk lists a declared field.

@@ -20,6 +20,7 @@ func (m *Mapping) NewExtractor(paths ...string) *Extractor {
 	var fields []Field
 	for _, path := range paths {
 		if f, ok := m.Resolve(path); ok {
+			f, _ = m.DeclaredText(f)
 			named[path], fields = f, append(fields, f)
 		}
 	}

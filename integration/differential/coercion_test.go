@@ -15,6 +15,7 @@ import (
 // spellings has values that Elasticsearch accepts for each type, most of them only by coercion.
 var spellings = map[string][]string{
 	"keyword": {`"web-1"`, `"Web 1"`, `7`, `"7"`, `"07"`, `10`, `true`, `"2026-01-15"`, `"10.0.0.1"`, `""`},
+	"text":    {`"web"`, `"Web 1"`, `7`, `"07"`, `31`, `"31"`, `2026`, `7.5`, `true`, `"2026-01-31"`, `"2026/01/07"`, `1768435200000`},
 	"long":    {`7`, `"7"`, `7.9`, `"-7.9"`, `1e3`, `10`, `9007199254740993`, `1768435200000`},
 	"double":  {`7`, `"7"`, `7.5`, `"-0.25"`, `1e3`, `10`},
 	"boolean": {`true`, `false`, `"true"`, `"false"`, `""`},
@@ -62,6 +63,9 @@ func typedSearches(random *rand.Rand, field int, kind string) (bodies []string) 
 	templates := []string{
 		`"query":{"term":{F:V}}`, `"query":{"terms":{F:[V,W]}}`, `"query":{"exists":{"field":F}}`,
 		`"aggs":{"a":{"terms":{"field":F,"size":99,"order":{"_key":"asc"}}}}`, `"aggs":{"a":{"cardinality":{"field":F}}}`,
+	}
+	if kind == "text" { // it has no aggregations
+		templates = append(templates[:3], `"query":{"match_phrase":{F:V}}`, `"query":{"prefix":{F:V}}`, `"query":{"match":{F:"31 true"}}`)
 	}
 	if kind != "boolean" {
 		templates = append(templates, `"query":{"range":{F:{"gte":V}}}`, `"query":{"range":{F:{"gt":V,"lte":W}}}`)

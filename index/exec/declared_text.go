@@ -1,0 +1,44 @@
+package exec
+
+import (
+	"math"
+
+	"github.com/chronik-stream/chronik/index/dsl"
+	"github.com/chronik-stream/chronik/index/schema"
+)
+
+// A text in search.mapping is indexed as a Dynamic field, which has no words for a number, a date or a boolean. In a text they
+// are words like any other. So a query on it has two parts: the index decides it for the strings, and the records with another
+// value are read. Most chunks have no such record.
+
+// declaredText compiles a query on text, whose Dynamic field is values.
+func (c *compiler) declaredText(text, values schema.Field, q dsl.Leaf) (node, error) {
+	words, err := c.on(text, q)
+	if err != nil {
+		return nil, err
+	}
+	whole, err := c.wholeValue(text, q, words)
+	if err != nil {
+		return nil, err
+	}
+	indexedWords, err := c.on(values.WordField(), q)
+	var indexedWhole node
+	if n, is := whole.(valueNode); is {
+		_, isNetwork := n.pattern.(addressPattern)
+		indexedWhole = textNode{field: values, pattern: n.pattern, noNumbers: true, noLong: isNetwork}
+	}
+	return anyOf(inField(values, anyOf(indexedWords, indexedWhole)), inField(text, anyOf(words, whole))), err
+}
+
+// withoutWords opens the documents in which a declared text may have a value that the index has no words for.
+func (o *opener) withoutWords(text schema.Field) (cursor, error) {
+	f := schema.Field{Path: text.Path, Kind: schema.Dynamic}
+	if docs, indexed, err := o.unindexed(f); !indexed {
+		return docs, err
+	}
+	numbers, _, _ := schema.NumberRanges(nil, nil)
+	no, _ := schema.ScalarTerm("false")
+	yes, _ := schema.ScalarTerm("true")
+	dates := f.DateRange(math.MinInt64, math.MaxInt64)
+	return o.open(anyOf(rangeNode{f, numbers}, rangeNode{f, dates}, anyTermOf(f, []string{no, yes})), false, maybe)
+}
