@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -218,7 +219,7 @@ func (g *gathering) stillUnknown(ctx context.Context) []string {
 		mapping := schema.NewMapping(t.Config).With(g.s.learned(t))
 		names = slices.DeleteFunc(names, func(name string) bool {
 			_, known := mapping.Field(name)
-			return known
+			return known || (strings.Contains(name, "*") && len(mapping.Expand(name)) > 0)
 		})
 	}
 	return names

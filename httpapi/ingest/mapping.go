@@ -26,7 +26,8 @@ const (
 	textKind    = "text"
 	// noDatesKind is for a pattern whose strings are keywords even if they are dates. It needs feature level 6.
 	noDatesKind = "keyword(dates=false)"
-	// bothKind is a text with the subfield keyword. An unmapped field is like that, so search.fields has no such type.
+	// bothKind is a text with the subfield keyword, or the subfield text of a keyword. search.fields has no such type, so it
+	// goes into search.mapping. Below feature level 6 it stays unmapped, which is nearly the same.
 	bothKind = "both"
 	// leafPrefix starts a pattern for the last name of a path. It needs feature level 6.
 	leafPrefix = "**."
@@ -157,10 +158,7 @@ func (r *reading) readMapping(q *request, text []byte) error {
 	if len(root.Source.Includes)+len(root.Source.Excludes) > 0 || fmt.Sprint(root.Source.Enabled) == "false" {
 		return badMapping("[_source] cannot be filtered or disabled: Chronik stores and returns whole records")
 	}
-	m := mapper{reading: r, detectsDates: fmt.Sprint(root.DateDetection) != "false", noDates: keywordKind}
-	if q.level >= raftmeta.AvailabilityLevel {
-		m.noDates, m.matchesLeaves = noDatesKind, true
-	}
+	m := mapper{reading: r, detectsDates: fmt.Sprint(root.DateDetection) != "false", exact: q.level >= raftmeta.AvailabilityLevel}
 	err := m.object("", root)
 	for _, named := range root.DynamicTemplates {
 		for name, t := range named {
@@ -181,10 +179,26 @@ type mapper struct {
 	*reading
 	entries []entry
 
-	detectsDates  bool
-	noDates       string // noDatesKind, if the cluster supports it
-	matchesLeaves bool   // the cluster supports leafPrefix
-	excludes      bool   // an earlier dynamic template has excluded some names, which were assumed to stay texts
+	detectsDates bool
+	exact        bool // the cluster supports noDatesKind, leafPrefix and search.mapping
+	excludes     bool // an earlier dynamic template has excluded some names, which were assumed to stay texts
+}
+
+// noDates is the type for a pattern whose strings are never dates.
+func (m *mapper) noDates() string {
+	if m.exact {
+		return noDatesKind
+	}
+	return keywordKind
+}
+
+// inexact says what Chronik ignores of a type.
+var inexact = map[string]string{
+	"date_nanos":    "the digits of date_nanos below a millisecond",
+	"version":       "the order of the type version, whose values are compared as text",
+	"scaled_float":  "the scaling_factor of scaled_float, whose values are not rounded",
+	"nested":        "the type nested, whose objects are searched as plain ones",
+	"unsigned_long": "the type unsigned_long, whose values are searched as what they are",
 }
 
 // add checks an entry with the parser of search.fields.
@@ -195,7 +209,7 @@ func (m *mapper) add(name, kind string) error {
 	checked := entry{name, strings.Replace(kind, bothKind, textKind, 1)}
 	if _, err := schema.ParseFields(formatEntries([]entry{checked})); err != nil || strings.ContainsAny(name, ",:") {
 		if kind != keywordKind && !checked.isAlias() && !strings.Contains(kind, "(") {
-			return nil // the field's values are searched by their JSON type
+			return m.ignore("the type of a field whose name is reserved or has special characters") // its values keep their own
 		}
 		return badMapping("field [%.100s] cannot be mapped: its name is reserved, or has a space or one of , : ( ) = # \"", name)
 	}
@@ -228,10 +242,8 @@ func (m *mapper) field(path string, p *property) error {
 	if err != nil {
 		return err
 	}
-	if p.Type == "date_nanos" {
-		_ = m.ignore("the digits of date_nanos below a millisecond")
-	} else if p.Type == "version" {
-		_ = m.ignore("the order of the type version, whose values are compared as text")
+	if what := inexact[p.Type]; what != "" {
+		_ = m.ignore(what)
 	} else if strings.HasSuffix(p.Type, "_range") {
 		_ = m.ignore("the type " + p.Type + ", whose values are searched as what they are")
 	}
@@ -247,6 +259,8 @@ func (m *mapper) field(path string, p *property) error {
 			}
 			if name != subKind { // PATH.keyword and PATH.text exist anyway
 				err = m.add(path+"."+name, "alias("+path+"."+subKind+")")
+			} else if name == textKind && m.exact { // so that field patterns match it
+				err = m.add(path+"."+name, bothKind)
 			}
 		case subKind == textKind && kind == bothKind:
 			err = m.add(path+"."+name, "alias("+path+")")
@@ -259,7 +273,7 @@ func (m *mapper) field(path string, p *property) error {
 	}
 	switch {
 	case p.Type == "flattened" || p.Type == "flat_object":
-		err = m.add(path+".*", m.noDates)
+		err = m.add(path+".*", m.noDates())
 	case kind != "" && (path != "@timestamp" || kind != "date"): // that is always a date
 		err = m.add(path, kind)
 	}
@@ -309,6 +323,10 @@ func (m *mapper) dynamicTemplate(name string, t dynamicTemplate) error {
 	kind, err := kindOf(name, &t.Mapping)
 	forStrings := len(t.Types) == 0 || slices.Contains(t.Types, "string") || slices.Contains(t.Types, "*")
 	conditions := len(t.Types) + len(t.NotTypes) + len(t.Match) + len(t.PathMatch)
+	takesOthers := len(t.Types) == 0 || slices.ContainsFunc(t.Types, func(of string) bool { return of != "string" })
+	if kind != "" && (takesOthers || (kind != keywordKind && kind != textKind) || (kind == textKind && !m.detectsDates)) {
+		_ = m.ignore("the type of a dynamic template for numbers, booleans, dates and addresses, which are searched as what they are")
+	}
 	switch {
 	case err != nil || !forStrings || slices.Contains(t.NotTypes, "string") || conditions == 0:
 		return err
@@ -331,7 +349,7 @@ func (m *mapper) dynamicTemplate(name string, t dynamicTemplate) error {
 	add := func(kind string, paths, leaves []string) {
 		for _, leaf := range leaves {
 			switch {
-			case m.matchesLeaves && strings.LastIndex(leaf, "*") > 0: // that * must not match a dot
+			case m.exact && strings.LastIndex(leaf, "*") > 0: // that * must not match a dot
 				paths = append(paths, leafPrefix+leaf)
 			case strings.HasPrefix(leaf, "*"):
 				paths = append(paths, leaf)
@@ -345,7 +363,7 @@ func (m *mapper) dynamicTemplate(name string, t dynamicTemplate) error {
 			case kind == textKind && !strings.Contains(path, "*"):
 				err = cmp.Or(err, m.add(path, bothKind))
 			case kind == keywordKind && takesDates && strings.Contains(path, "*"):
-				err = cmp.Or(err, m.add(path, m.noDates))
+				err = cmp.Or(err, m.add(path, m.noDates()))
 			default:
 				err = cmp.Or(err, m.add(path, kind))
 			}

@@ -56,31 +56,36 @@ func (q *request) searchConfigs(entries []entry) (map[string]string, error) {
 		patterns = patterns[:len(patterns)-1]
 	}
 	fields := formatEntries(slices.Concat(other, needed(named, patterns, false), patterns))
-	if len(named) <= maxNamed && len(fields) <= maxFieldsBytes {
-		return map[string]string{schema.KeyFields: fields}, nil
-	}
-	if q.level < raftmeta.AvailabilityLevel {
+	isLarge := len(named) > maxNamed || len(fields) > maxFieldsBytes
+	switch exact := q.level >= raftmeta.AvailabilityLevel; {
+	case !exact && isLarge:
 		return q.approximate(other, named, patterns)
+	case !exact:
+		return map[string]string{schema.KeyFields: fields}, nil
 	}
 	var declared []entry
 	for _, e := range named {
+		isDeclared := e.name != "@timestamp" && (isLarge || e.kind == bothKind)
 		e.kind = strings.Replace(e.kind, bothKind, textKind, 1)
-		if e.name == "@timestamp" {
-			other = append(other, e)
-		} else {
+		if isDeclared {
 			declared = append(declared, e)
+		} else {
+			other = append(other, e)
 		}
 	}
-	fields = formatEntries(slices.Concat(other, patterns))
-	if len(fields) > maxFieldsBytes {
+	configs := map[string]string{schema.KeyFields: formatEntries(slices.Concat(other, patterns))}
+	switch {
+	case len(configs[schema.KeyFields]) > maxFieldsBytes:
 		return nil, errLargeMapping
-	}
-	if len(declared) > maxEntries { // each PUT _mapping adds to the stored fields
+	case len(declared) > maxEntries: // each PUT _mapping adds to the stored fields
 		return nil, badMapping("a mapping may have %d fields: remove unused ones", maxEntries)
+	case isLarge:
+		configs[schema.KeyMaxFields] = "1000"
 	}
-	return map[string]string{
-		schema.KeyFields: fields, config.SearchMapping: config.PackMapping(formatEntries(declared)), schema.KeyMaxFields: "1000",
-	}, nil
+	if declared != nil {
+		configs[config.SearchMapping] = config.PackMapping(formatEntries(declared))
+	}
+	return configs, nil
 }
 
 var errLargeMapping = badMapping("the mapping has too many aliases, analyzers or dynamic templates: remove unused fields")
@@ -162,13 +167,14 @@ func (q *request) changedConfigs(t *raftmeta.Topic, fields string) (map[string]s
 	if err != nil {
 		return nil, err
 	}
+	declared = strings.ReplaceAll(declared, ":"+textKind, ":"+bothKind) // they stay declared
 	current = formatEntries(merged(current, declared, current))
 	has := map[string]string{}
 	for _, e := range parseEntries(current) {
 		has[e.name] = e.kind
 	}
 	for _, e := range parseEntries(fields) {
-		was, _, _ := strings.Cut(has[e.name], "(")
+		was, _, _ := strings.Cut(strings.Replace(has[e.name], bothKind, textKind, 1), "(")
 		if kind := strings.Replace(e.kind, bothKind, textKind, 1); was != "" && !e.isPattern() && !strings.HasPrefix(kind, was) {
 			return nil, invalid("mapper [%s] cannot be changed from type [%s] to [%s]; change search.fields of the topic instead",
 				e.name, was, kind)

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/chronik-stream/chronik/index/schema"
+	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
@@ -183,6 +184,37 @@ func TestLargeMappingsKeepEveryType(t *testing.T) {
 	for name, kind := range want {
 		if f, _ := m.Resolve(name); f.Kind.String() != kind || m.IsKeyword(name) != (kind == "keyword") {
 			t.Fatalf("%s is %+v, want %s", name, f, kind)
+		}
+	}
+}
+
+func TestSubfieldsOfASmallMappingAreDeclared(t *testing.T) {
+	w := newWorld(t)
+	if _, err := w.Propose(t.Context(), &raftmeta.RaiseFeatureLevel{Level: raftmeta.AvailabilityLevel}); err != nil {
+		t.Fatal(err)
+	}
+	const properties = `{"properties":{"title":{"type":"text","fields":{"keyword":{"type":"keyword"}}},` +
+		`"name":{"type":"keyword","fields":{"text":{"type":"text"}}}}}`
+	w.expect("PUT /t", `{"mappings":`+properties+`}`, 200, "")
+	w.expect("PUT /t/_mapping", properties, 200, "")
+	w.expect("PUT /t/_mapping", `{"properties":{"added":{"type":"ip"}}}`, 200, "")
+	w.expect("PUT /t/_mapping", `{"properties":{"title":{"type":"long"}}}`, 400, "from type [text]")
+	topic, _ := w.img.Topic("", "t")
+	declared, err := config.UnpackMapping(topic.Config[config.SearchMapping])
+	if fields := w.fieldsOf("t"); err != nil || fields != "name:keyword,added:ip" || declared != "name.text:text,title:text" {
+		t.Errorf("named %s, declared %s: %v", fields, declared, err)
+	}
+}
+
+func TestDynamicTemplatesForOtherTypesGetAWarning(t *testing.T) {
+	for template, warns := range map[string]bool{
+		`"match_mapping_type":"string","mapping":{"type":"keyword"}`: false, `"match_mapping_type":"string","mapping":{"type":"text"}`: false,
+		`"match_mapping_type":"string","mapping":{"type":"ip"}`: true, `"match_mapping_type":"long","mapping":{"type":"keyword"}`: true,
+		`"match":"*_msg","mapping":{"type":"text"}`: true, `"match":"*_at","mapping":{"type":"date"}`: true,
+	} {
+		r := newWorld(t).expect("PUT /t", `{"mappings":{"dynamic_templates":[{"a":{`+template+`}}]}}`, 200, "")
+		if warning := r.Header().Get("Warning"); (warning != "") != warns {
+			t.Errorf("%s: the warning is %q", template, warning)
 		}
 	}
 }

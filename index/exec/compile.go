@@ -214,7 +214,7 @@ func (c *compiler) exists(q dsl.Exists) node {
 		switch f, ok := c.mapping.Field(path); {
 		case !ok:
 		case mayBeUnindexed(f):
-			nodes = append(nodes, fieldNode{f, existsNode{[]schema.Field{f}}})
+			nodes = append(nodes, fieldNode{field: f, node: existsNode{[]schema.Field{f}}})
 		default:
 			mapped.fields = append(mapped.fields, f)
 		}
@@ -224,7 +224,7 @@ func (c *compiler) exists(q dsl.Exists) node {
 	}
 	if f, ok := c.mapping.mapping.Resolve(q.Field); ok && f.Kind == schema.Dynamic && f.Path == q.Field { // an object with leaves that were not learned
 		below := schema.Below(q.Field)
-		var inRecords node = fieldNode{below, existsNode{[]schema.Field{below}}}
+		var inRecords node = fieldNode{field: below, node: existsNode{[]schema.Field{below}}}
 		if _, isLeaf := c.mapping.mapping.Field(q.Field); isLeaf { // the index decides this for most records
 			inRecords = boolNode{filter: []node{inRecords, boolNode{mustNot: slices.Clone(nodes)}}}
 		}
@@ -269,7 +269,7 @@ func (c *compiler) leaf(q dsl.Leaf) (node, error) {
 	if !ok || err != nil {
 		return anyOf(host), err
 	}
-	if text, is := c.mapping.mapping.DeclaredText(f); is {
+	if text, _ := c.mapping.mapping.ResolveText(path); f.Words() && text.Kind == schema.Text {
 		return c.declaredText(text, f, q)
 	}
 	n, err := c.on(f, q)
@@ -280,7 +280,7 @@ func (c *compiler) leaf(q dsl.Leaf) (node, error) {
 	case own:
 		return c.own(f, n), nil
 	case f.Kind != schema.Dynamic && mayBeUnindexed(f):
-		return fieldNode{f, n}, nil
+		return fieldNode{field: f, node: n}, nil
 	case f.Kind == schema.Text:
 		return c.textLeaf(f, q, n)
 	}

@@ -32,7 +32,7 @@ func inField(f schema.Field, n node) node {
 	case nil, noneNode, allNode, droppedNode:
 		return n
 	}
-	return fieldNode{f, n}
+	return fieldNode{field: f, node: n}
 }
 
 type dynamicCompiler struct {

@@ -1,6 +1,7 @@
 package exec
 
 import (
+	"cmp"
 	"errors"
 	"net/netip"
 	"regexp"
@@ -55,13 +56,27 @@ func (c *compiler) textLeaf(f schema.Field, q dsl.Leaf, words node) (node, error
 	}
 	nodes := []node{words, whole}
 	if text, ok := textOf(q); ok && f.Path == schema.ValueField {
-		typed, err := c.typedValues(f, text)
+		typed, typedError := c.typedValues(f, text)
+		analyzed, err := c.otherAnalyzers(f, q)
+		return anyOf(slices.Concat(nodes, typed, analyzed)...), cmp.Or(typedError, err)
+	}
+	return anyOf(nodes...), nil
+}
+
+// otherAnalyzers compiles q for the texts whose words differ from those of value, as stems do.
+func (c *compiler) otherAnalyzers(value schema.Field, q dsl.Query) (nodes []node, _ error) {
+	for _, mapped := range c.mapping.mapping.Config().Fields {
+		if mapped.Kind != schema.Text || mapped.Analyzer == value.Analyzer {
+			continue
+		}
+		f, _ := c.mapping.Field(mapped.Path)
+		n, err := c.on(f, q)
 		if err != nil {
 			return nil, err
 		}
-		nodes = append(nodes, typed...)
+		nodes = append(nodes, n)
 	}
-	return anyOf(nodes...), nil
+	return nodes, nil
 }
 
 // textOf returns the text of a query that looks for a value.
@@ -214,26 +229,32 @@ func (c *compiler) typedValues(value schema.Field, text string) (nodes []node, e
 	return nodes, nil
 }
 
+// everyField is a pattern. dsl.AllFields means only the default fields.
+const everyField = "**"
+
 // rangeOfAnyField is a range without a field. Numeric bounds are compared only with numbers, and dates with dates.
 func (c *compiler) rangeOfAnyField(q dsl.Range) (node, error) {
 	numbers, quoted, numeric := schema.NumberRanges(
 		rangeBound(schema.Field{}, q.GT, q.GTE, false), rangeBound(schema.Field{}, q.LT, q.LTE, false))
 	_, _, notDates := withISODates(q).Dates(c.search.Now)
 	dates := notDates == nil && !numeric
-	paths := c.mapping.Expand("**") // unlike *, this is every field
+	paths := c.mapping.Expand(everyField)
 	if dates {
 		paths = append(paths, "@timestamp")
 	}
 	var nodes []node
 	for _, path := range paths {
 		f, _ := c.mapping.Field(path)
+		if text, _ := c.mapping.mapping.ResolveText(path); text.Kind == schema.Text {
+			f = text
+		}
 		isNumber := f.Kind == schema.Long || f.Kind == schema.Double
 		switch {
 		case f.Kind == schema.Dynamic && numeric:
-			nodes = append(nodes, fieldNode{f, anyOf(rangeNode{f, numbers}, rangeNode{f, quoted})})
+			nodes = append(nodes, fieldNode{field: f, node: anyOf(rangeNode{f, numbers}, rangeNode{f, quoted})})
 		case f.Kind == schema.Dynamic && dates:
 			first, last, _ := withISODates(q).Dates(c.search.Now)
-			nodes = append(nodes, fieldNode{f, rangeNode{f, f.DateRange(first, last)}})
+			nodes = append(nodes, fieldNode{field: f, node: rangeNode{f, f.DateRange(first, last)}})
 		case path != schema.ValueField && isNumber == numeric && isDate(f.Kind) == dates:
 			q.Field = path
 			n, err := c.node(dsl.Lenient{Query: q})

@@ -116,6 +116,28 @@ func TestDeclaredTextsAgreeWithNamedOnes(t *testing.T) {
 	})
 }
 
+func TestSubfieldsAndAliases(t *testing.T) {
+	m := mappingOf(t, map[string]string{
+		schema.KeyFields:     "_value:text,*,u.name:keyword,u.id:keyword,o.who:alias(u.id),en:text(analyzer=en)",
+		config.SearchMapping: config.PackMapping("u.name.text:text,title:text"),
+	})
+	chunks, learned := chunksBy(t, m, []string{
+		`{"u":{"name":"Ann Lee","id":"x"}}`, `{"u":{"name":"Sat, 31 Jan 2026 12:00:00 GMT","id":"ann lee"}}`, `{"u":{"name":31},"en":"connections"}`,
+	})
+	for query, want := range map[string]string{
+		`u.\*:ann`: "[0]", `\*.text:lee`: "[0]", `u.name.text:jan`: "[1]", `u.name.text:31`: "[1 2]", `o.\*:x`: "[0]", `>5`: "[]",
+		`connection`: "[2]", `{"sort":["title.keyword","_offset"]}`: "[0 1 2]",
+	} {
+		if got := outcomeOf(t, query, m.With(learned), chunks); got != want {
+			t.Errorf("%s: %s, want %s", query, got, want)
+		}
+	}
+	plan, err := NewPlan(parse(t, `{"query":{"multi_match":{"query":"a","fields":["u.*","user.*"]}}}`), "t", m.With(learned), DefaultLimits())
+	if err != nil || !slices.Equal(plan.Unknown(), []string{"user.*"}) {
+		t.Errorf("unknown: %v, %v", plan.Unknown(), err)
+	}
+}
+
 func TestDeclaredTextIsShownAsText(t *testing.T) {
 	m := mappingOf(t, map[string]string{config.SearchMapping: config.PackMapping("m:text")})
 	record := &schema.Record{Value: []byte(`{"m":["2026-01-31",31,"day 31",true]}`)}

@@ -7,9 +7,9 @@ import (
 	"github.com/chronik-stream/chronik/index/schema"
 )
 
-// A text in search.mapping is indexed as a Dynamic field, which has no words for a number, a date or a boolean. In a text they
-// are words like any other. So a query on it has two parts: the index decides it for the strings, and the records with another
-// value are read. Most chunks have no such record.
+// A text in search.mapping, or PATH.text, is indexed as a Dynamic field if at all. That has no words for a number, a date or a
+// boolean, but in a text they are words like any other. So a query on it has two parts: the index decides it for the strings, and
+// the records with another value are read. Most chunks have no such record. In a chunk without the field, the second part does all.
 
 // declaredText compiles a query on text, whose Dynamic field is values.
 func (c *compiler) declaredText(text, values schema.Field, q dsl.Leaf) (node, error) {
@@ -27,7 +27,12 @@ func (c *compiler) declaredText(text, values schema.Field, q dsl.Leaf) (node, er
 		_, isNetwork := n.pattern.(addressPattern)
 		indexedWhole = textNode{field: values, pattern: n.pattern, noNumbers: true, noLong: isNetwork}
 	}
-	return anyOf(inField(values, anyOf(indexedWords, indexedWhole)), inField(text, anyOf(words, whole))), err
+	indexed := inField(values, anyOf(indexedWords, indexedWhole))
+	if n, is := indexed.(fieldNode); is {
+		n.indexOnly = true
+		indexed = n
+	}
+	return anyOf(indexed, inField(text, anyOf(words, whole))), err
 }
 
 // withoutWords opens the documents in which a declared text may have a value that the index has no words for.

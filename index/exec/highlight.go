@@ -41,8 +41,7 @@ func (p *Plan) markings() ([]marking, error) {
 			}
 		}
 		for _, path := range p.highlighted(h.Field) {
-			f, known := p.mapping.Resolve(path)
-			f, _ = p.mapping.DeclaredText(f)
+			f, known := p.mapping.ResolveText(path)
 			if known && (hasSpelling(f) || f.Kind == schema.Dynamic) && !seen[path] {
 				seen[path] = true
 				all = append(all, marking{name: path, field: f, ask: h, query: query})
@@ -53,13 +52,10 @@ func (p *Plan) markings() ([]marking, error) {
 }
 
 // highlighted returns the fields that a highlight's pattern matches.
-func (p *Plan) highlighted(pattern string) (paths []string) {
+func (p *Plan) highlighted(pattern string) []string {
 	switch {
 	case pattern == dsl.AllFields:
-		for _, f := range p.mapping.Fields() {
-			paths = append(paths, f.Path)
-		}
-		return paths
+		return p.mapping.Expand(everyField)
 	case strings.Contains(pattern, "*"):
 		return p.mapping.Expand(pattern)
 	}

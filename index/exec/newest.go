@@ -125,7 +125,7 @@ func (r *run) expected(c cursor) float64 {
 // the sort keys of all matches.
 func (r *run) between(first, last int64, matches uint64) (cursor, error) {
 	if k := &r.program.sorts[0]; !k.offset {
-		return r.onField(fieldNode{k.field, rangeNode{k.field, k.field.DateRange(first, last)}}, false, maybe)
+		return r.onField(fieldNode{field: k.field, node: rangeNode{k.field, k.field.DateRange(first, last)}}, false, maybe)
 	}
 	if uint64(last-first) >= min(maxStretchTerms, matches/offsetsPerTerm) {
 		return nil, nil

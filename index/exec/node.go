@@ -1,8 +1,9 @@
 package exec
 
 import (
-	"github.com/chronik-stream/chronik/index/schema"
 	"slices"
+
+	"github.com/chronik-stream/chronik/index/schema"
 )
 
 // node is a query compiled for the fields and values of one topic. Nodes are used to open cursors, to check records
@@ -57,8 +58,9 @@ type (
 
 	// fieldNode is a query on one field that a chunk may not have indexed (schema.Coverage).
 	fieldNode struct {
-		field schema.Field
-		node  node
+		field     schema.Field
+		node      node
+		indexOnly bool // another clause reads the records of such a chunk
 	}
 
 	// textNode matches the documents with a value of a Dynamic field whose whole text matches.

@@ -16,7 +16,7 @@ func (o *opener) onField(n fieldNode, scores bool, how certainty) (cursor, error
 		return nil, err
 	case indexed:
 		return o.open(n.node, scores, how)
-	case isEmpty(candidates) || o.chunk.Record == nil:
+	case n.indexOnly || isEmpty(candidates) || o.chunk.Record == nil:
 		return emptyCursor{}, nil
 	}
 	if value, has := o.made.Field(schema.ValueField); has && value.Analyzer == schema.DefaultAnalyzer && !o.made.Earlier() {

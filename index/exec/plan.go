@@ -141,7 +141,7 @@ func (p *Plan) madeBy(c *Chunk) *schema.Mapping {
 	return p.mapping.With(c.Learned)
 }
 
-// Unknown lists the fields that the search names and the topic's index does not have, sorted.
+// Unknown lists the fields and patterns that the search names and the topic's index does not have, sorted.
 func (p *Plan) Unknown() []string {
 	var names []string
 	for _, name := range p.program.asked.names {
@@ -152,6 +152,11 @@ func (p *Plan) Unknown() []string {
 		isObject := slices.Contains(p.program.asked.objects, name) && len(p.mapping.Expand(name+".*")) > 0
 		if !known && !isDigits(name) && !isObject { // digits are more likely the hour of a time
 			names = append(names, name)
+		}
+	}
+	for _, pattern := range p.program.asked.patterns {
+		if pattern != everyField && pattern != dsl.AllFields && len(p.mapping.Expand(pattern)) == 0 {
+			names = append(names, pattern)
 		}
 	}
 	slices.Sort(names)

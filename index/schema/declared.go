@@ -13,7 +13,8 @@ import (
 // search.fields takes memory in the index of every partition, so such a mapping is in search.mapping instead. All topics
 // share one table of it, and a chunk learns a declared field when it first sees a value, as it learns any other path. It
 // then indexes the values with the declared type. A declared text is indexed as a Dynamic field, which has the words of its
-// strings, and their whole values for PATH.keyword.
+// strings, and their whole values for PATH.keyword. So a smaller mapping has its texts with that subfield here too. The table also
+// lists PATH.text for each keyword that has it, which only field patterns need to know.
 
 // mappedMark is the Analyzer of a learned field that was indexed with its declared type.
 const mappedMark = "mapped"
@@ -74,13 +75,14 @@ func (f Field) Declared() (_ Field, ok bool) {
 	return Field{Path: f.Path, Kind: f.Kind, View: declaredView}, f.View == declaredView || f.Analyzer == mappedMark
 }
 
-// DeclaredText returns the Text that search.mapping declares for the Dynamic field f, or else f and false. Only an Extractor can
-// read that Text.
-func (m *Mapping) DeclaredText(f Field) (_ Field, ok bool) {
-	if !f.Words() || m.config.declarations.kind(f.Path) != Text {
-		return f, false
+// ResolveText is like Resolve, but returns a Text instead of a Dynamic field if all values of the name are texts: search.mapping
+// declares it so, or it is PATH.text. Only an Extractor can read that Text.
+func (m *Mapping) ResolveText(name string) (Field, bool) {
+	f, ok := m.Resolve(name)
+	if _, isSubfield := m.wordsOf(m.unaliased(name)); f.Words() && (isSubfield || m.config.declarations.kind(f.Path) == Text) {
+		f = Field{Path: f.Path, Kind: Text, Analyzer: DefaultAnalyzer, View: declaredView}
 	}
-	return Field{Path: f.Path, Kind: Text, Analyzer: DefaultAnalyzer, View: declaredView}, true
+	return f, ok
 }
 
 // asLearned is how a chunk lists a declared field.

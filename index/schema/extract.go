@@ -19,8 +19,7 @@ func (m *Mapping) NewExtractor(paths ...string) *Extractor {
 	named := map[string]Field{}
 	var fields []Field
 	for _, path := range paths {
-		if f, ok := m.Resolve(path); ok {
-			f, _ = m.DeclaredText(f)
+		if f, ok := m.ResolveText(path); ok {
 			named[path], fields = f, append(fields, f)
 		}
 	}

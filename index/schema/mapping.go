@@ -223,7 +223,7 @@ func (m *Mapping) Summary(f Field) (learned Field, ok bool) {
 		learned.Kind, learned.Mixed = Keyword, learned.Mixed && learned.Kind != Date
 	}
 	if m.config.declarations.kind(f.Path) == Text && learned.Kind != Keyword { // it is a text, whatever its values are so far
-		learned.Kind, learned.Mixed = Keyword, true
+		return Field{Path: f.Path, Kind: Keyword, Analyzer: DefaultAnalyzer, Mixed: true}, true
 	}
 	return learned, ok && learned.learned()
 }
@@ -254,22 +254,28 @@ func (m *Mapping) HasPositions() bool {
 	return slices.ContainsFunc(m.config.Fields, func(f Field) bool { return f.Positions })
 }
 
-// Expand returns the sorted paths of the fields that pattern matches, where '*' matches any text. "*" alone means the
-// default search fields: ValueField if it is mapped, or else every Text, or else all fields.
+// Expand returns the sorted names that pattern matches, where '*' matches any text: fields, aliases, and the declared subfields
+// PATH.text. "*" alone means the default search fields: ValueField if it is mapped, or else every Text, or else all fields.
 func (m *Mapping) Expand(pattern string) (paths []string) {
 	_, whole := m.byPath[ValueField]
 	if whole && pattern == "*" {
 		return []string{ValueField}
 	}
-	texts := m.HasDefaultFields()
+	onlyTexts := pattern == "*" && m.HasDefaultFields()
 	for _, f := range m.Fields() {
-		wanted := matches(pattern, f.Path)
-		if pattern == "*" && texts {
-			wanted = f.Kind == Text
-		}
-		if wanted {
+		if !onlyTexts || f.Kind == Text {
 			paths = append(paths, f.Path)
 		}
+		if f.Kind == Keyword && m.config.declarations.kind(f.Path+textSuffix) == Text {
+			paths = append(paths, f.Path+textSuffix)
+		}
 	}
-	return paths
+	for _, r := range m.config.rules {
+		if r.target != "" && pattern != "*" {
+			paths = append(paths, r.name)
+		}
+	}
+	paths = slices.DeleteFunc(paths, func(path string) bool { return !matches(pattern, path) })
+	slices.Sort(paths)
+	return slices.Compact(paths)
 }

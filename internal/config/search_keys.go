@@ -14,7 +14,7 @@ func searchTopicKeys() []*Key {
 		key(SearchIndexName, TypeString, "",
 			"A second name of the topic in the Elasticsearch API. Creating an index with a write alias sets it: the topic has the name of the alias, and this is the name of the index.", since(6)),
 		key(SearchMapping, TypeString, "",
-			"The fields of a mapping that is too large for search.fields, compressed. The Elasticsearch API sets it, and its value is not shown.",
+			"The fields of a mapping that search.fields cannot hold, compressed. The Elasticsearch API sets it, and its value is not shown.",
 			since(6), func(k *Key) { k.Sensitive = true }),
 		key("search.format", TypeString, "auto",
 			"How values are read. auto: as JSON if they are, else as text. none: not at all, only keys, headers and times can be searched.",

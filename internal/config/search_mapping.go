@@ -10,7 +10,7 @@ import (
 	"strings"
 )
 
-// SearchMapping is the topic config with the fields of a mapping that is too large for search.fields. It is compressed,
+// SearchMapping is the topic config with the fields of a mapping that search.fields cannot hold. It is compressed,
 // because each daily topic has a copy. It is hidden like a password, because Kafka's clients cannot read a value of over
 // 32,767 bytes.
 const SearchMapping = "search.mapping"
