@@ -19,7 +19,7 @@ func (e expander) query(q Query) Query {
 	case Bool:
 		return Bool{
 			Must: e.queries(q.Must), Should: e.queries(q.Should), MustNot: e.queries(q.MustNot), Filter: e.queries(q.Filter),
-			MinimumShouldMatch: q.MinimumShouldMatch,
+			MinimumShouldMatch: q.MinimumShouldMatch, HasQueryString: q.HasQueryString,
 		}
 	case DisMax:
 		return e.disMax(q)

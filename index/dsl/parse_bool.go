@@ -6,6 +6,7 @@ func (p *parser) boolClause(clause string, n node) Query {
 	if !p.enter(n.at) {
 		return q
 	}
+	before := p.queryStrings
 	for _, o := range p.options(clause, n) {
 		switch o.name {
 		case "must":
@@ -24,6 +25,7 @@ func (p *parser) boolClause(clause string, n node) Query {
 			p.common(&f, o)
 		}
 	}
+	q.HasQueryString = p.queryStrings > before
 	return f.around(q)
 }
 

@@ -73,6 +73,9 @@ func (p *parser) query(n node) Query {
 		p.fail(n.members[0].at, ParsingException, "unknown query [%s]", name)
 		return MatchNone{}
 	}
+	if strings.HasSuffix(name, "query_string") {
+		p.queryStrings++
+	}
 	return parse(p, name, clause)
 }
 

@@ -223,7 +223,7 @@ func (u *urlReader) times() {
 		}
 	}
 	if !r.open() {
-		u.s.Query = Bool{Must: []Query{u.s.Query}, Filter: []Query{r}}
+		u.s.Query = Bool{Must: []Query{u.s.Query}, Filter: []Query{r}, HasQueryString: u.q != nil}
 	}
 }
 

@@ -17,7 +17,7 @@ type parser struct {
 	now     time.Time
 	err     *Error
 
-	leaves, depth, aggs int
+	leaves, depth, aggs, queryStrings int
 }
 
 // option is a member of a clause's object.

@@ -119,6 +119,9 @@ type (
 	Bool struct {
 		Must, Should, MustNot, Filter []Query
 		MinimumShouldMatch            MinimumShouldMatch
+		// HasQueryString means that the clauses hold whole query strings, not the parts of one. Such a clause is never LeftOut:
+		// it matches what it would match alone.
+		HasQueryString bool
 	}
 
 	// DisMax matches where any of Queries does. Its score is the best one's plus TieBreaker times the sum

@@ -184,7 +184,9 @@ func TestURLs(t *testing.T) {
 		want      func(s *Search)
 	}{
 		{"q=error+AND+level:warn&df=msg&from=0&size=20&sort=_timestamp:desc&after=2026-01-01T00:00:00Z&partition=3", ``, func(s *Search) {
-			s.Query = filtered(must(word1("error"), on("level", "warn")), Range{GTE: str("2026-01-01T00:00:00Z")})
+			query := filtered(must(word1("error"), on("level", "warn")), Range{GTE: str("2026-01-01T00:00:00Z")}).(Bool)
+			query.HasQueryString = true
+			s.Query = query
 			s.Size, s.Sort, s.Partitions = 20, []Sort{{Field: "_timestamp", Desc: true}}, []int32{3}
 		}},
 		{"q=a+b&df=msg&default_operator=AND&lenient", ``, func(s *Search) { s.Query = Lenient{allOf("msg", "a b")} }},

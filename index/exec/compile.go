@@ -33,7 +33,11 @@ func (c *compiler) query(q dsl.Query) (node, error) {
 	if q == nil {
 		return allNode{}, nil
 	}
-	q = dsl.ExpandFields(q, c.mapping.Expand)
+	return c.whole(dsl.ExpandFields(q, c.mapping.Expand))
+}
+
+// whole compiles a query that cannot be dropped.
+func (c *compiler) whole(q dsl.Query) (node, error) {
 	n, err := c.node(q)
 	if _, dropped := n.(droppedNode); dropped && err == nil {
 		c.literal = true
@@ -62,7 +66,7 @@ func (c *compiler) node(q dsl.Query) (node, error) {
 	case dsl.Bool:
 		return c.boolean(q)
 	case dsl.DisMax:
-		nodes, err := c.nodes(q.Queries)
+		nodes, err := nodesOf(q.Queries, c.node)
 		if len(nodes) == 0 && len(q.Queries) > 0 {
 			return droppedNode{}, err
 		}
@@ -104,11 +108,11 @@ func (c *compiler) around(q dsl.Query, wrap func(node) node) (node, error) {
 	return wrap(inner), nil
 }
 
-// nodes compiles queries, skipping those that compile to nothing.
-func (c *compiler) nodes(queries []dsl.Query) ([]node, error) {
+// nodesOf compiles queries, skipping those that compile to nothing.
+func nodesOf(queries []dsl.Query, compile func(dsl.Query) (node, error)) ([]node, error) {
 	nodes := make([]node, 0, len(queries))
 	for _, q := range queries {
-		n, err := c.node(q)
+		n, err := compile(q)
 		if err != nil {
 			return nil, err
 		}
@@ -121,12 +125,16 @@ func (c *compiler) nodes(queries []dsl.Query) ([]node, error) {
 
 func (c *compiler) boolean(q dsl.Bool) (node, error) {
 	var b boolNode
+	compile := c.node
+	if q.HasQueryString {
+		compile = c.whole
+	}
 	given, left := 0, 0
 	for _, part := range []struct {
 		from *[]dsl.Query
 		to   *[]node
 	}{{&q.Must, &b.must}, {&q.Should, &b.should}, {&q.MustNot, &b.mustNot}, {&q.Filter, &b.filter}} {
-		nodes, err := c.nodes(*part.from)
+		nodes, err := nodesOf(*part.from, compile)
 		if err != nil {
 			return nil, err
 		}
@@ -166,7 +174,8 @@ func leniently(q dsl.Query) dsl.Query {
 	}
 	switch q := q.(type) {
 	case dsl.Bool:
-		return dsl.Bool{Must: each(q.Must), Should: each(q.Should), MustNot: each(q.MustNot), Filter: each(q.Filter), MinimumShouldMatch: q.MinimumShouldMatch}
+		q.Must, q.Should, q.MustNot, q.Filter = each(q.Must), each(q.Should), each(q.MustNot), each(q.Filter)
+		return q
 	case dsl.DisMax:
 		return dsl.DisMax{Queries: each(q.Queries), TieBreaker: q.TieBreaker}
 	case dsl.ConstantScore:

@@ -333,3 +333,19 @@ func TestAggregationsOfMixedValues(t *testing.T) {
 		}
 	}
 }
+
+// Grafana and saved searches put a query string beside a time range.
+func TestQueryStringWithoutWordsMeansTheSameInABool(t *testing.T) {
+	m := mappingOf(t, map[string]string{schema.KeyFields: "_value:text,*,en:text(analyzer=en)"})
+	chunks, learned := chunksBy(t, m, []string{`{"path":"/","user":"-","en":"the end"}`, `{"path":"/a","user":"bob"}`, `{"other":1}`})
+	for text, want := range map[string]string{`path:\\/`: "[0]", `user:\\-`: "[0]", `nosuch:\"\"`: "[]", `en:the`: "[]", `bob & bob`: "[1]"} {
+		for _, around := range []string{
+			`Q`, `{"bool":{"filter":[{"match_all":{}},Q]}}`, `{"bool":{"must":[{"exists":{"field":"@timestamp"}},{"constant_score":{"filter":Q}}]}}`,
+		} {
+			body := `{"query":` + strings.Replace(around, "Q", `{"query_string":{"query":"`+text+`"}}`, 1) + `}`
+			if got := outcomeOf(t, body, m.With(learned), chunks); got != want {
+				t.Errorf("%s: %s, want %s", body, got, want)
+			}
+		}
+	}
+}
