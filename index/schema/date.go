@@ -2,7 +2,9 @@ package schema
 
 import (
 	"strconv"
+	"strings"
 	"time"
+	"unicode"
 )
 
 // parseDate reads what Elasticsearch's default format of dates allows, strict_date_optional_time or epoch_millis: 2026,
@@ -34,6 +36,27 @@ func parseDate(text string) (ms int64, ok bool) {
 	ok = !d.bad && d.text == "" && month >= 1 && month <= 12 && day >= 1 && day <= daysIn(year, month) &&
 		hour <= 23 && minute <= 59 && second <= 59
 	return t.UnixMilli(), ok
+}
+
+// parseLooseDate reads what else Elasticsearch accepts in a field that is mapped as a date: numbers without their leading zero,
+// and the name of a time zone, as in 2026-1-5T9:30:00Europe/Paris.
+func parseLooseDate(text string) (ms int64, ok bool) {
+	if len(text) < len("2026-1-5") || text[4] != '-' { // avoids allocating the errors of time.Parse
+		return 0, false
+	}
+	local := strings.TrimRightFunc(text, func(r rune) bool { return unicode.IsLetter(r) || r == '/' || r == '_' })
+	for _, layout := range []string{"2006-1-2", "2006-1-2T15:4", "2006-1-2T15:4:5", "2006-1-2T15:4:5-07:00"} {
+		if _, err := time.Parse(layout, local); err != nil {
+			continue
+		}
+		zone, err := time.LoadLocation(strings.TrimPrefix(text[len(local):], "Z"))
+		if err != nil || zone == time.Local {
+			return 0, false
+		}
+		t, err := time.ParseInLocation(layout, local, zone)
+		return t.UnixMilli(), err == nil
+	}
+	return 0, false
 }
 
 func daysIn(year, month int) int {

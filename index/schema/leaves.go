@@ -192,7 +192,10 @@ func parseDateLeaf(kind leafKind, text []byte) (ms int64, ok bool) {
 		if ms, ok := ParseTime(textOf(text)); ok {
 			return ms, true
 		}
-		return parseDate(string(text))
+		if ms, ok := parseDate(string(text)); ok {
+			return ms, true
+		}
+		return parseLooseDate(string(text))
 	}
 	d, ok := parseDecimal(string(text))
 	ms, before, after := d.floor()

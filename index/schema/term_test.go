@@ -219,3 +219,16 @@ func TestNetworks(t *testing.T) {
 		t.Error("an address alone is no network")
 	}
 }
+
+func TestLooseDatesOfAMappedField(t *testing.T) {
+	for text, want := range map[string]string{
+		"2026-1-5": "2026-01-05T00:00:00Z", "2026-01-15T1:2:3.5Z": "2026-01-15T01:02:03.5Z", "2026-1-15T1:02:03+01:00": "2026-01-15T00:02:03Z",
+		"2026-01-15T12:30:00UTC": "2026-01-15T12:30:00Z", "2026-01-15T12:30Europe/Paris": "2026-01-15T11:30:00Z",
+		"2026-01-15T12:30:00Local": "", "2026-01-15T12:30:00Nowhere": "", "2026-2-30": "", "soon": "",
+	} {
+		ms, ok := parseDateLeaf(stringLeaf, []byte(text))
+		if got := time.UnixMilli(ms).UTC().Format(time.RFC3339Nano); ok != (want != "") || ok && got != want {
+			t.Errorf("%s: %s, %t", text, got, ok)
+		}
+	}
+}
