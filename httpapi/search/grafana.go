@@ -19,13 +19,14 @@ func isGrafana(agent string, form dsl.Form, o dsl.Options) bool {
 }
 
 // checkForGrafana turns into an error what other clients read in _shards and _chronik. Grafana shows only errors, and cannot
-// send allow_partial_search_results. A warning can last for days, so it fails only a search that has found nothing.
+// send allow_partial_search_results. A warning can last for days, so it spares a search that shows lines. Any count
+// in another one could be a false zero.
 func checkForGrafana(found *index.Answer) error {
 	switch {
 	case found.Partial():
 		return &index.PartialError{Answer: found}
-	case len(found.Warnings) > 0 && found.Total == 0 && len(found.Hits) == 0:
-		return &refusal{status: http.StatusServiceUnavailable, kind: searchPhaseExecution, reason: "nothing was found, but " + found.Warnings[0]}
+	case len(found.Warnings) > 0 && len(found.Hits) == 0:
+		return &refusal{status: http.StatusServiceUnavailable, kind: searchPhaseExecution, reason: "the counts may be too small: " + found.Warnings[0]}
 	}
 	return nil
 }

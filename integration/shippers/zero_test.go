@@ -46,22 +46,35 @@ func TestZeroMeansNone(t *testing.T) {
 	replay(t, n,
 		step{"POST /logs-web/_bulk?refresh", lines, nil, 200, `"errors":false`},
 		step{"GET /logs-*/_count", "", nil, 200, "not searchable: logs-billing"},
-		grafana("logs-*", query("level:fatal"), "nothing was found, but"),
+		grafana("logs-*", query("level:fatal"), "the counts may be too small"),
 		step{"POST /_msearch", ndjson(`{"index":"logs-billing","ignore_unavailable":true,"search_type":"query_then_fetch"}`, `{}`),
-			[]string{"User-Agent", "Go-http-client/1.1"}, 200, "nothing was found, but"},
+			[]string{"User-Agent", "Go-http-client/1.1"}, 200, "the counts may be too small"},
+		grafana("logs-*", `{"size":0,"aggs":{"a":{"filter":{"term":{"level":"fatal"}}}}}`, "the counts may be too small"),
 		grafana("logs-*", query("level:error"), `"_source":{"level":"error"`),
 		grafana("logs-*,-logs-billing", query("level:fatal"), `"status":200}]}`),
 		grafana("logs-web", query("level:(error"), `"status":200},{"error":`),
 		grafana("logs-web", `{"size":1,"sort":{"_doc":{"order":"desc"},"time":{"order":"desc"}}}`, `"_source":{"level":"error"`),
 	)
-	saved := map[string][3]string{
+	replay(t, n,
+		step{"PUT /times", `{"mappings":{"properties":{"word":{"type":"keyword"},"unused":{"type":"date"}}}}`, nil, 200, ""},
+		step{"POST /times/_bulk?refresh", ndjson(`{"create":{}}`, fmt.Sprintf(`{"word":%q,"all":%[1]q,"some":%[1]q}`,
+			time.Now().Format(time.RFC3339)), `{"create":{}}`, fmt.Sprintf(`{"all":%d}`, time.Now().UnixMilli())), nil, 200, ""},
+	)
+	const undated = `"count":null,"error":"2 new matches are not counted`
+	saved := map[string][4]string{
+		"keyword":  {"times", "", undated, "word"},
+		"unused":   {"times", "", undated, "unused"},
+		"some":     {"times", "", `"count":1,"warning":"1 new matches are not counted`, "some"},
+		"all":      {"times", "", `"count":2}`, "all"},
+		"fields":   {"logs-web", `log.\*:error`, `"count":0,"warning":"no record has the field [log.*]`},
 		"right":    {"logs-web", "level:error OR level:info", `"count":2}`},
 		"field":    {"logs-web", "log.level:error", `"count":0,"warning":"no record has the field [log.level]`},
 		"operator": {"logs-web", "level:error or level:info", "For the operator, write OR"},
 		"pattern":  {"logs-*", "level:error", `"count":null,"error":"the search leaves out topics`},
 	}
 	for name, s := range saved {
-		if status, text, err := send(t.Context(), n, "PUT /v1/searches/"+name, fmt.Sprintf(`{"topics":[%q],"query":%q,"window":"1h"}`, s[0], s[1])); err != nil || status >= 300 {
+		body := fmt.Sprintf(`{"topics":[%q],"query":%q,"window":"1h","time_field":%q}`, s[0], s[1], s[3])
+		if status, text, err := send(t.Context(), n, "PUT /v1/searches/"+name, body); err != nil || status >= 300 {
 			t.Fatalf("saving %s: %d %s, %v", name, status, text, err)
 		}
 	}

@@ -16,6 +16,7 @@ import (
 
 	"github.com/chronik-stream/chronik/index"
 	"github.com/chronik-stream/chronik/index/dsl"
+	"github.com/chronik-stream/chronik/index/schema"
 	"github.com/chronik-stream/chronik/internal/deadline"
 	"github.com/chronik-stream/chronik/internal/fanout"
 	"github.com/chronik-stream/chronik/raftmeta"
@@ -40,7 +41,7 @@ type Result struct {
 	At    time.Time `json:"time,omitzero"`
 	Count *int64    `json:"count"`
 	Error string    `json:"error,omitempty"`
-	// Warning says why the query may not mean what its author meant. The count is right for the query as it is.
+	// Warning says why the search may not mean what its author meant. The count is right for the search as it is.
 	Warning string `json:"warning,omitempty"`
 }
 
@@ -126,10 +127,14 @@ func (s *Service) evaluate(ctx context.Context, tenant, name string) {
 	ctx, cancel := context.WithTimeout(ctx, s.timeLeft(tenant, name))
 	defer cancel()
 	found, err := s.count(ctx, img, tenant, &saved)
+	undated := ""
+	if err == nil {
+		undated, err = s.checkTimeField(ctx, tenant, &saved, found.Total)
+	}
 	r.took = s.o.Now().Sub(r.At)
 	switch {
 	case err == nil:
-		r.Count, r.Warning = new(found.Total), warningOf(found)
+		r.Count, r.Warning = new(found.Total), cmp.Or(undated, warningOf(found))
 	case ctx.Err() != nil:
 		r.Error = fmt.Sprintf("the saved searches of this tenant take more than %v a minute: make them narrower, or delete some", tenantTime)
 	default:
@@ -174,7 +179,7 @@ func (s *Service) count(ctx context.Context, img *raftmeta.Image, tenant string,
 		return nil, fmt.Errorf("its owner %s was deleted: save the search again as another user", saved.Owner)
 	}
 	window, _ := dsl.ParseDuration(saved.Window) // Save has checked it
-	found, err := s.o.Search(ctx, saved.request(index.Principal{Tenant: tenant, Name: saved.Owner, Address: saved.Address}), window)
+	found, err := s.o.Search(ctx, saved.request(saved.owner(tenant)), window)
 	switch {
 	case err != nil:
 		return nil, err
@@ -184,6 +189,28 @@ func (s *Service) count(ctx context.Context, img *raftmeta.Image, tenant string,
 		return nil, fmt.Errorf("no record has the time field [%s]", saved.TimeField)
 	}
 	return found, heldBack(img, tenant, found.Shards, s.o.Now().Add(-window/2))
+}
+
+func (saved *stored) owner(tenant string) index.Principal {
+	return index.Principal{Tenant: tenant, Name: saved.Owner, Address: saved.Address}
+}
+
+// checkTimeField warns of new matches that have no date in the time field. They are an error if nothing else was counted.
+func (s *Service) checkTimeField(ctx context.Context, tenant string, saved *stored, counted int64) (warning string, _ error) {
+	if saved.TimeField == "@timestamp" || saved.TimeField == schema.TimestampField { // every record has these
+		return "", nil
+	}
+	window, _ := dsl.ParseDuration(saved.Window) // Save has checked it
+	undated, err := s.o.Search(ctx, saved.undatedRequest(saved.owner(tenant)), window)
+	if err != nil || undated.Total == 0 {
+		return "", err
+	}
+	warning = fmt.Sprintf("%d new matches are not counted, because they have no date in the time field [%s]: "+
+		"map it as a date, or use another one", undated.Total, saved.TimeField)
+	if counted == 0 {
+		return "", errors.New(warning)
+	}
+	return warning, nil
 }
 
 // heldBack returns an error if a transaction that began before a time is still open in one of the partitions. A search

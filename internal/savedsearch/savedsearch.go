@@ -266,13 +266,31 @@ func (s *Service) audit(who index.Principal, act, name, change string, err error
 	s.o.Audit.Note(e)
 }
 
+type object = map[string]any
+
 // request returns the search that counts the matches in the window.
 func (d *Definition) request(who index.Principal) index.Request {
-	type object = map[string]any
-	filters := []object{}
-	if window, ok := dsl.ParseDuration(d.Window); ok { // the clock of a sender may be a little ahead
-		filters = append(filters, object{"range": object{d.TimeField: object{"gte": fmt.Sprintf("now-%ds", window/time.Second), "lte": "now+1m"}}})
+	return d.requestWith(who, d.inWindow(d.TimeField))
+}
+
+// undatedRequest returns the search that counts the matches that arrived in the window, and have no plausible date in the time
+// field. No window counts those. The bounds rule out a Unix time in another unit, and no keyword lies between them.
+func (d *Definition) undatedRequest(who index.Principal) index.Request {
+	dated := object{"range": object{d.TimeField: object{"gte": "now-20y", "lte": "now+20y"}}}
+	return d.requestWith(who, append(d.inWindow(schema.TimestampField), object{"bool": object{"must_not": dated}}))
+}
+
+// inWindow returns the filters that apply the window to a field.
+func (d *Definition) inWindow(field string) []object {
+	window, ok := dsl.ParseDuration(d.Window)
+	if !ok {
+		return []object{}
 	}
+	// The clock of a sender may be a little ahead.
+	return []object{{"range": object{field: object{"gte": fmt.Sprintf("now-%ds", window/time.Second), "lte": "now+1m"}}}}
+}
+
+func (d *Definition) requestWith(who index.Principal, filters []object) index.Request {
 	if strings.TrimSpace(d.Query) != "" {
 		filters = append(filters, object{"query_string": object{"query": d.Query, "default_operator": "AND"}})
 	}
