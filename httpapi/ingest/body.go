@@ -1,6 +1,7 @@
 package ingest
 
 import (
+	"bytes"
 	"errors"
 	"io"
 	"mime"
@@ -14,6 +15,7 @@ import (
 
 	"github.com/chronik-stream/chronik/index/dsl"
 	"github.com/chronik-stream/chronik/internal/limits/budget"
+	"github.com/chronik-stream/chronik/internal/shipper"
 )
 
 const (
@@ -41,7 +43,8 @@ func (h *handler) readBody(w http.ResponseWriter, r *http.Request, e *endpoint, 
 	control := http.NewResponseController(w)
 	_ = control.SetReadDeadline(time.Now().Add(transferTime))   // not every writer has one
 	defer func() { _ = control.SetReadDeadline(time.Time{}) }() // or it would cancel the request while it waits
-	in, expected, err := decompressed(r, q)
+	sent := &endSpotter{Reader: r.Body}
+	in, expected, err := decompressed(r, sent, q)
 	for err == nil {
 		if have := len(q.body); have == cap(q.body) {
 			size := 2 * have
@@ -65,6 +68,8 @@ func (h *handler) readBody(w http.ResponseWriter, r *http.Request, e *endpoint, 
 	switch {
 	case err == io.EOF && in != nil:
 		return nil
+	case err == io.ErrUnexpectedEOF && sent.ended && bytes.HasSuffix(q.body, []byte("\n")) && shipper.LeavesGzipOpen(r.Header):
+		return nil
 	case errors.As(err, new(*failure)), errors.As(err, new(*budget.ExceededError)):
 		return err
 	case errors.Is(err, zstd.ErrWindowSizeExceeded):
@@ -75,23 +80,35 @@ func (h *handler) readBody(w http.ResponseWriter, r *http.Request, e *endpoint, 
 	return invalid("the body could not be read: %s", err)
 }
 
-// decompressed returns the body, and a guess of its size.
-func decompressed(r *http.Request, q *request) (in io.Reader, expected int, err error) {
+// endSpotter tells a body that has arrived whole from one whose connection has failed.
+type endSpotter struct {
+	io.Reader
+	ended bool
+}
+
+func (s *endSpotter) Read(p []byte) (int, error) {
+	n, err := s.Reader.Read(p)
+	s.ended = err == io.EOF
+	return n, err
+}
+
+// decompressed returns the content of a request's body, and a guess of its size.
+func decompressed(r *http.Request, body io.Reader, q *request) (in io.Reader, expected int, err error) {
 	expected = int(r.ContentLength)
 	if expected < 0 {
 		expected = 32 << 10
 	}
 	switch encoding := r.Header.Get("Content-Encoding"); strings.ToLower(encoding) {
 	case "", "identity":
-		return r.Body, expected, nil
+		return body, expected, nil
 	case "gzip":
-		in, err = gzip.NewReader(r.Body)
+		in, err = gzip.NewReader(body)
 	case "deflate":
-		in, err = zlib.NewReader(r.Body)
+		in, err = zlib.NewReader(body)
 	case "zstd":
 		err = q.memory.Add(2 * zstdWindow)
 		if err == nil { // with a concurrency of 1, the decoder needs no Close
-			in, err = zstd.NewReader(r.Body, zstd.WithDecoderConcurrency(1), zstd.WithDecoderLowmem(true), zstd.WithDecoderMaxWindow(zstdWindow))
+			in, err = zstd.NewReader(body, zstd.WithDecoderConcurrency(1), zstd.WithDecoderLowmem(true), zstd.WithDecoderMaxWindow(zstdWindow))
 		}
 	default:
 		err = fail(http.StatusUnsupportedMediaType, dsl.IllegalArgument,

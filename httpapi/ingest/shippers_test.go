@@ -2,6 +2,7 @@ package ingest
 
 import (
 	"bytes"
+	"compress/gzip"
 	"log/slog"
 	"strings"
 	"testing"
@@ -75,6 +76,23 @@ func TestRejectionsAreLoggedForEachIndex(t *testing.T) {
 	now = now.Add(rejectionInterval)
 	w.send("/noisy/_bulk", indexAction, "{")
 	logged("suppressed=2")
+}
+
+func TestLogstashMayLeaveGzipOpen(t *testing.T) {
+	flushed := func(text string) string {
+		var packed bytes.Buffer
+		z := gzip.NewWriter(&packed)
+		z.Write([]byte(text))
+		z.Flush()
+		return packed.String()
+	}
+	w, lines := newWorld(t), indexAction+"\n{}\n"
+	w.expect("POST /t/_bulk", flushed(lines), 400, "unexpected EOF", "Content-Encoding", "gzip", "User-Agent", "curl/8.0")
+	w.expect("POST /t/_bulk", flushed(lines+indexAction), 400, "unexpected EOF", "Content-Encoding", "gzip", "User-Agent", "Logstash/9.1.0")
+	w.expect("POST /t/_bulk", flushed(lines), 200, `"errors":false`, "Content-Encoding", "gzip", "User-Agent", "Logstash/9.1.0")
+	if got := w.values("t", 0); len(got) != 1 {
+		t.Errorf("stored %q", got)
+	}
 }
 
 func TestZstdBodies(t *testing.T) {

@@ -25,13 +25,20 @@ type behavior struct {
 	retry Retry
 	// wholeChunks means that it may send all lines again after a response with status 200.
 	wholeChunks bool
+	// openGzip means that it may send a gzip body without its end.
+	openGzip bool
+	// only429 means that it retries no other status while it sets up templates and policies.
+	only429 bool
 }
 
 // shippers is taken from their source code. All of them retry after a connection has closed.
 //
-// Filebeat, Logstash and the official clients need no entry. They retry the items with status 429, and log the other
-// failed items. Logstash also retries items with status 403, until the permission is granted.
+// Filebeat and the official clients need no entry. They retry the items with status 429, and log the other failed items.
 var shippers = []behavior{
+	// It treats items as Filebeat does, but also retries those with status 403. It retries any status of a whole bulk request
+	// without end. It splits a batch at 20 MiB, and only flushes the compressor of each part but the last. A failure during its
+	// set-up stops the pipeline, unless the status is 429.
+	{agent: "Logstash", retry: Item, openGzip: true, only429: true},
 	// The outputs es and opensearch retry any status but 200, and a response of over 512,000 bytes. After "errors":true,
 	// opensearch retries the whole chunk, and es drops the failed lines if any line was stored. The output opentelemetry
 	// sends a chunk in requests of 1,000 lines. It retries all of them after 429 or 502 to 504 for the last one, and ignores
@@ -71,7 +78,10 @@ func Retries(request http.Header, status int) Retry {
 // rejects a part of the chunk.
 func RepeatsChunks(request http.Header) bool { return behaviorOf(request).wholeChunks }
 
-// Guard returns a writer that closes the connection in place of a status that the sender would not retry.
+// LeavesGzipOpen reports whether a complete body of the sender may lack the end of its gzip stream.
+func LeavesGzipOpen(request http.Header) bool { return behaviorOf(request).openGzip }
+
+// Guard returns a writer that replaces a status which the sender would not retry, by another or by closing the connection.
 func Guard(w http.ResponseWriter, r *http.Request) http.ResponseWriter {
 	if r.Context().Value(http.ServerContextKey) == nil { // only a server recovers from http.ErrAbortHandler
 		return w
@@ -89,6 +99,9 @@ func (g guard) WriteHeader(status int) {
 	passing := status == http.StatusTooManyRequests || status >= http.StatusInternalServerError
 	if passing && Retries(g.request, status) == Connection {
 		panic(http.ErrAbortHandler)
+	}
+	if status == http.StatusServiceUnavailable && behaviorOf(g.request).only429 {
+		status = http.StatusTooManyRequests
 	}
 	g.ResponseWriter.WriteHeader(status)
 }
