@@ -35,6 +35,7 @@ type csvRecords struct {
 	header    []string // as written
 	columns   []string
 	isColumn  map[string]bool
+	unsure    bool // another delimiter would fit too
 	hasData   bool // a row has become a record
 }
 
@@ -50,7 +51,7 @@ func newCSVRecords(r io.Reader, keyColumn, delimiter string, noQuotes bool) *csv
 	c.rows = csv.NewReader(c.in)
 	c.rows.Comma, _ = utf8.DecodeRuneInString(delimiter)
 	if delimiter == "" {
-		c.rows.Comma = guessDelimiter(sample)
+		c.rows.Comma, c.unsure = guessDelimiter(sample)
 	}
 	// Spaces belong to their cell, unless the header row is written like "id, name".
 	header, _, _ := bytes.Cut(bytes.TrimSpace(sample), []byte("\n"))
@@ -89,8 +90,8 @@ func sampleOf(in *bufio.Reader) []byte {
 var excelDelimiter = regexp.MustCompile(`^"?sep=(.)"?\r?\n`)
 
 // guessDelimiter returns the delimiter that gives the header row the most columns, if possible as many as the next row.
-// A comma comes last, because it is the most likely to be part of a name or a number.
-func guessDelimiter(sample []byte) rune {
+// A comma comes last, because it is the most likely to be part of a name or a number. unsure means that several fit both rows.
+func guessDelimiter(sample []byte) (_ rune, unsure bool) {
 	best, most := ',', 0
 	for _, delimiter := range "\t;|," {
 		rows := csv.NewReader(bytes.NewReader(sample))
@@ -103,11 +104,12 @@ func guessDelimiter(sample []byte) rune {
 		if len(header) > 1 && header[0] == "" { // pandas starts with the delimiter
 			score++
 		}
+		unsure = unsure || (len(header) > 1 && min(score, most) > csvSample)
 		if len(header) > 1 && score > most {
 			best, most = delimiter, score
 		}
 	}
-	return best
+	return best, unsure
 }
 
 // read returns the cells of the next row, and the line on which it begins.
@@ -156,8 +158,8 @@ func (c *csvRecords) next() (*kgo.Record, int, error) {
 			return nil, line, errors.New("this is a second header row, as pandas writes for columns with several levels. " +
 				"Give each column one name, or add --header-row if this row is data")
 		default:
-			c.hasData = true
 			c.warnIfOdd(row)
+			c.hasData = true
 			record, err := c.record(row)
 			return record, line, err
 		}
@@ -180,6 +182,12 @@ func (c *csvRecords) warnIfOdd(row []string) {
 	}
 	if names >= min(2, len(c.columns)) {
 		c.warn("A row that looks like another header row was stored as a record. The first header row named the cells of all rows.")
+	}
+	if c.unsure {
+		c.warn(fmt.Sprintf("The cells were split at %q, but another delimiter fits too. To choose one, add --delimiter.", c.rows.Comma))
+	}
+	if !c.hasData && row[0] == "" && !c.anyHeader && !strings.ContainsAny(strings.Join(row, ""), "0123456789") {
+		c.warn("The first record may be a second header row, as pandas writes for columns with several levels.")
 	}
 	if len(row) < len(c.columns) {
 		c.warn("Rows with fewer cells than the header row got null for the rest. Check whether the input is truncated.")

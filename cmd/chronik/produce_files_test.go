@@ -35,6 +35,7 @@ func TestCompressedAndBinaryFiles(t *testing.T) {
 		gzipped(gzipped(`[{"a":1}]`)):                  `{"a":1}`,
 		string(encoder.EncodeAll([]byte("a\nb"), nil)): "a|b",
 		"\x50\x2a\x4d\x18\x00\x00\x00\x00" + string(encoder.EncodeAll([]byte("a"), nil)): "a",
+		"\x80\x05\x95\x10\x00":    "error: the input is not text, but in the pickle format",
 		"PK is a word\nPAR1 too":  "PK is a word|PAR1 too",
 		gzipped(archive.String()): "error: the input is not text, but in the tar format",
 		sheet.String():            "error: the input is not text, but in the ZIP or Excel format",
@@ -85,6 +86,23 @@ func TestCSVHeaderRow(t *testing.T) {
 	}
 	if got := valuesOfInput(&produceCmd{Input: "csv", HeaderRow: true}, strings.NewReader("500,404\n1,2\n")); got != `{"500":1,"404":2}` {
 		t.Errorf("with --header-row: %q", got)
+	}
+}
+
+func TestAmbiguousInputGetsAWarning(t *testing.T) {
+	for input, want := range map[string]string{
+		"id,a|b|c\n1,1|2|3\n": "another delimiter", "k,v,w\n,sum,max\n": "second header row", "a;b\n1,5;2\n": "", "a,b\n,2\n": "",
+	} {
+		got, rows := "", newCSVRecords(strings.NewReader(input), "", "", false)
+		rows.warn = func(text string) { got += text }
+		if _, _, err := rows.next(); err != nil || !strings.Contains(got, want) || (got == "") != (want == "") {
+			t.Errorf("%q: %q, %v", input, got, err)
+		}
+	}
+	got := ""
+	export := exportReader{warn: func(text string) { got += text }}
+	if _, err := export.parse([]byte(`{"topic":"t","key":"k","timestamp":1,"offset":0}`)); err != nil || !strings.Contains(got, "tombstones") {
+		t.Errorf("a line of rpk without a value: %q, %v", got, err)
 	}
 }
 

@@ -36,6 +36,8 @@ var binaryFormats = []binaryFormat{
 	{"Excel", 0, "\xd0\xcf\x11\xe0", nil},
 	{"Parquet", 0, "PAR1\x15", nil},
 	{"Avro", 0, "Obj\x01", nil},
+	{"pickle", 0, "\x80\x04\x95", nil},
+	{"pickle", 0, "\x80\x05\x95", nil},
 	{"SQLite", 0, "SQLite format 3\x00", nil},
 	{"PDF", 0, "%PDF-1.", nil},
 }

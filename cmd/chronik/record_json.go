@@ -77,6 +77,10 @@ func (e *exportReader) checkHit(r *kgo.Record) error {
 func (e *exportReader) parse(line []byte) (*kgo.Record, error) {
 	if r, is, err := parseForeign(line); is {
 		e.warn("The lines are from kcat or rpk, which print binary keys and values as text. `consume --json` makes an exact copy.")
+		if err == nil && r.Value == nil && !bytes.Contains(line, []byte(`"value"`)) && !bytes.Contains(line, []byte(`"payload"`)) {
+			e.warn("Lines without a value became tombstones, which delete their keys in a compacted topic. Some versions of rpk also " +
+				"omit an empty value.")
+		}
 		return r, err
 	}
 	var p struct {
