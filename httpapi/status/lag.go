@@ -131,7 +131,7 @@ func (l *topicLag) add(p *hosting.Partition, at lag.Position) {
 		return
 	}
 	l.records += records
-	l.missed += lag.Missed(at.Offset, has.Start)
+	l.missed += at.Missed(has.Start)
 	if from < has.LastStable {
 		l.unread = append(l.unread, stretch{p, from, has.LastStable})
 	}

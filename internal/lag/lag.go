@@ -49,6 +49,14 @@ func (p Position) Lag(start, end int64) int64 {
 	return p.share.Lag(start, end)
 }
 
+// Missed is like the function Missed. For a share group, it omits the offsets that are finished or only owe a dead letter.
+func (p Position) Missed(start int64) int64 {
+	if p.share == nil {
+		return Missed(p.Offset, start)
+	}
+	return p.share.Lag(0, start) - p.share.Lag(start, start)
+}
+
 // Oldest returns the first offset from start on that the group has not finished.
 func (p Position) Oldest(start int64) int64 {
 	if p.share == nil {
