@@ -2,6 +2,7 @@ package mirror
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/sha256"
 	"errors"
 	"fmt"
@@ -281,18 +282,14 @@ func compare(ours record.Batch, source []record.Batch, memory *budget.Meter) err
 		return nil
 	}
 	digests := map[int64][sha256.Size]byte{}
-	err := each(ours, memory, func(r *record.Record) error {
+	agrees := func(r *record.Record) error {
+		if other, seen := digests[r.Offset]; seen && other != digestOf(r) {
+			return diverged
+		}
 		digests[r.Offset] = digestOf(r)
 		return nil
-	})
-	if err == nil {
-		err = each(theirs, memory, func(r *record.Record) error {
-			if want, ok := digests[r.Offset]; ok && digestOf(r) != want {
-				return diverged
-			}
-			return nil
-		})
 	}
+	err := cmp.Or(each(ours, memory, agrees), each(theirs, memory, agrees))
 	if err != nil && stateOf(err) != Diverged && stateOf(err) != Paused {
 		return stop(Corrupt, fmt.Errorf("cannot compare the batch at offset %d with the source's: %w", ours.BaseOffset(), err))
 	}

@@ -111,8 +111,9 @@ func (c *copier) fail(ctx context.Context, err error) {
 	}
 }
 
-// take applies the partition's part of the response to a fetch that was sent at a time.
-func (c *copier) take(ctx context.Context, p *kmsg.FetchResponseTopicPartition, sent time.Time, confirm func(*raftmeta.Topic) error) error {
+// take applies the partition's part of the response to a fetch that was sent at a time. origins is empty if the response
+// has topic ids.
+func (c *copier) take(ctx context.Context, p *kmsg.FetchResponseTopicPartition, sent time.Time, origins catalog) error {
 	t, ok := c.stream.node.o.Meta.Image().TopicByID(c.led.Topic)
 	if !ok || !config.IsMirror(t.Config) {
 		return stop(Paused, partition.ErrNotLeader) // the link is about to drop the partition
@@ -122,7 +123,10 @@ func (c *copier) take(ctx context.Context, p *kmsg.FetchResponseTopicPartition, 
 		c.stored = storedIn(t)
 	}
 	isStored := c.stored.diverged[c.led.Number]
-	err := cmp.Or(confirm(t), errorOf(p))
+	err := errorOf(p)
+	if origins.topics != nil && p != c.unchanged {
+		err = cmp.Or(origins.checkOrigin(t), err)
+	}
 	switch last := c.snapshot(); {
 	case isStored || last.state == Diverged: // that is final, also before the link drops the partition, or if storing it has failed
 		err = stop(Diverged, errors.New(last.detail))

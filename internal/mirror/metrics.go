@@ -3,8 +3,6 @@ package mirror
 import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promauto"
-
-	"github.com/chronik-stream/chronik/internal/config"
 )
 
 type metrics struct {
@@ -50,13 +48,10 @@ func (*metrics) Describe(out chan<- *prometheus.Desc) {
 // Collect implements prometheus.Collector.
 func (m *metrics) Collect(out chan<- prometheus.Metric) {
 	for t := range m.node.o.Meta.Image().AllTopics() {
-		if !config.IsMirror(t.Config) {
+		if m.node.ledPartitions(t) == nil {
 			continue
 		}
 		part, current := m.node.describeLed(t)
-		if len(part.Partitions) == 0 {
-			continue
-		}
 		part.summarize()
 		s := storedIn(t)
 		values := map[*prometheus.Desc]float64{behindGauge: m.node.o.Now().Sub(current).Seconds(), stoppedGauge: 0, inconsistentGauge: 0}

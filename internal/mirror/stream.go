@@ -73,9 +73,6 @@ func (s *stream) add(led leadership, r route) {
 
 func (s *stream) run(ctx context.Context) {
 	defer func() { s.check.memory.Release() }()
-	slices.SortFunc(s.copiers, func(a, b *copier) int {
-		return cmp.Or(cmp.Compare(a.topic, b.topic), cmp.Compare(a.led.Number, b.led.Number))
-	})
 	// The client closes the connection of a canceled fetch in the background, so the first fetch can still get that of
 	// the previous stream. Its failure says nothing about the source.
 	inherited := true
@@ -122,6 +119,9 @@ func (s *stream) gather(ctx context.Context) (ready []*copier, wait time.Duratio
 	if s.check.isReading(now) {
 		wait = busyWait
 	}
+	slices.SortFunc(s.copiers, func(a, b *copier) int {
+		return cmp.Or(a.served.Compare(b.served), cmp.Compare(a.topic, b.topic), cmp.Compare(a.led.Number, b.led.Number))
+	})
 	for _, c := range s.copiers {
 		switch {
 		case now.Before(c.retryAt):
@@ -171,7 +171,11 @@ func (s *stream) fetch(ctx context.Context, ready []*copier, wait time.Duration)
 	held.Set(max(bytes, held.Size())) // the first batch comes whole, whatever its size
 	s.size, s.stalled = 2*bytes, false
 	s.configs = readConfigs(ctx, s.broker, results.topics(ready, hasCompactedRecords), compactionConfigs)
-	confirm, err := s.confirmation(ctx, resp.Version, results.topics(ready, func(*copier, []byte) bool { return true }))
+	// An old version of Fetch has only names, so later metadata must show that the results are not those of a new topic.
+	var origins catalog
+	if resp.Version < firstFetchWithIDs && len(results) > 0 {
+		origins, err = s.remote.describe(ctx, results.topics(ready, func(*copier, []byte) bool { return true }))
+	}
 	if err != nil {
 		return err
 	}
@@ -187,7 +191,7 @@ func (s *stream) fetch(ctx context.Context, ready []*copier, wait time.Duration)
 			continue
 		}
 		c.hadRoom = bytes < (size+1)/2
-		if err := c.take(ctx, p, sent, confirm); err != nil {
+		if err := c.take(ctx, p, sent, origins); err != nil {
 			c.fail(ctx, err)
 		}
 		s.stalled = s.stalled || bytes == 0 && p.HighWatermark > c.from
@@ -195,7 +199,6 @@ func (s *stream) fetch(ctx context.Context, ready []*copier, wait time.Duration)
 			c.served = sent
 		}
 	}
-	slices.SortStableFunc(s.copiers, func(a, b *copier) int { return a.served.Compare(b.served) })
 	if bytes == 0 || cap(s.buf) > 2*maxFetchBytes {
 		s.buf = nil
 	}
@@ -281,22 +284,6 @@ func resultsOf(resp *kmsg.FetchResponse) (results fetchResults, bytes int64) {
 		}
 	}
 	return results, bytes
-}
-
-// confirmation returns a check that a response came from the topic that a mirror topic was copied from. An old version
-// of Fetch has only names, so that takes a Metadata request after the response.
-func (s *stream) confirmation(ctx context.Context, version int16, names []string) (func(*raftmeta.Topic) error, error) {
-	var found catalog
-	var err error
-	if version < firstFetchWithIDs && len(names) > 0 {
-		found, err = s.remote.describe(ctx, names)
-	}
-	return func(t *raftmeta.Topic) error {
-		if _, named := slices.BinarySearch(names, t.Name); named && version < firstFetchWithIDs {
-			return found.checkOrigin(t)
-		}
-		return nil
-	}, err
 }
 
 // sourceConfig returns a topic's config at the source, which is no older than the last response. What the source does not
