@@ -580,6 +580,41 @@ func TestAddingOverAnotherTopicFails(t *testing.T) {
 	s.add(`"topics":"t"`)
 	s.command("", `"topics":"t"`, http.StatusOK, `"skipped"`)
 	s.command("", `"topics":"t","keep":true`, http.StatusOK, `"failed"`)
+	s.command("", `"topics":"t","configs":{"search.enable":"true"}`, http.StatusOK, "with other configs")
+	s.source.createTopic("u", 1)
+	s.writeFile("same.yaml", "bootstrap-server: "+s.source.addr)
+	s.command("", `"source":"same","topics":"t|u"`, http.StatusOK, "already mirrored from source old")
+	s.command("/promote", `"source":"same","topics":"t|u"`, http.StatusConflict, "is mirrored from source old")
 	s.command("/promote", `"topics":"t","force":true`, http.StatusOK, `["t"]`)
 	s.command("", `"topics":"t"`, http.StatusOK, `"skipped"`)
+}
+
+func TestForcedPromotionAppliesNoOutdatedRetention(t *testing.T) {
+	t.Parallel()
+	s := newMirrorSite(t, 1)
+	s.source.createTopic("t", 1, "retention.ms", "-1")
+	s.add(`"topics":"t"`)
+	s.awaitCopy("t")
+	s.propose(&raftmeta.SetConfig{Type: raftmeta.BrokerResource, Change: raftmeta.ConfigChange{
+		Ops: []raftmeta.ConfigOp{{Key: "mirror.sync.interval.ms", Value: "600000"}},
+	}})
+	s.b.host.CatchUp()
+	s.setState("t", "retention.ms", "60000")
+	s.command("/promote", `"topics":"t","force":true`, http.StatusOK, `["t"]`)
+	if here, _ := s.b.meta.Image().Topic("", "t"); here.Config["retention.ms"] != "-1" {
+		t.Errorf("the topic has the configs %v", here.Config)
+	}
+}
+
+func TestPromotionNamesAMovedGroupThatHasReadOn(t *testing.T) {
+	t.Parallel()
+	s := newMirrorSite(t, 1)
+	s.source.createTopic("t", 1)
+	s.source.write("t", "a", "b")
+	until(t, "the source rejects the commit", func() bool { return s.source.commitAt("g", "t", 1) })
+	s.add(`"topics":"t"`)
+	s.command("/move-group", `"group":"g"`, http.StatusOK, `"t"`)
+	s.wantCode("undo the move", &kmsg.DeleteGroupsRequest{Groups: []string{"g"}}, 2, nil)
+	until(t, "the trial cannot commit", func() bool { return s.commitAt("g", "t", 2) })
+	s.command("/promote", `"topics":"t"`, http.StatusOK, "if those are from a later trial")
 }

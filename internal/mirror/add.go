@@ -67,7 +67,7 @@ func (n *Node) Add(ctx context.Context, req AddRequest) (AddResult, error) {
 	for _, name := range names {
 		a := Addition{Name: name, Partitions: found.partitions(name), Result: "added"}
 		if t, exists := n.o.Meta.Image().Topic(req.Tenant, name); exists {
-			a.Result, a.Reason = outcomeFor(t, found, req.Keep)
+			a.Result, a.Reason = outcomeFor(t, found, req)
 		} else if err := n.create(ctx, req, found.clusterID, found.topics[name], configs[name], starts[name]); err != nil {
 			a.Result, a.Reason = "failed", err.Error()
 		}
@@ -112,7 +112,7 @@ func (r remote) matching(ctx context.Context, s Selection) (catalog, error) {
 
 // outcomeFor returns the result and the reason for a topic that exists. It has failed unless it is what the request asks for, or was
 // until its promotion.
-func outcomeFor(t *raftmeta.Topic, found catalog, keep bool) (result, reason string) {
+func outcomeFor(t *raftmeta.Topic, found catalog, req AddRequest) (result, reason string) {
 	s := storedIn(t)
 	switch {
 	case s.source == "" && s.clusterID == found.clusterID:
@@ -122,8 +122,15 @@ func outcomeFor(t *raftmeta.Topic, found catalog, keep bool) (result, reason str
 			"If a client has created it, stop that client first"
 	case found.checkOrigin(t) != nil:
 		return "failed", "a mirror of a topic with another cluster id or topic id has this name; check the source's address, or delete that mirror"
-	case keep && !s.keep:
+	case s.source != req.Source:
+		return "failed", "it is already mirrored from source " + s.source + "; use that name, or delete it here and add it again"
+	case req.Keep && !s.keep:
 		return "failed", "it is already mirrored without --keep, so it deletes what the source deletes; delete it here, and add it again"
+	}
+	for name, value := range req.Configs {
+		if t.Config[name] != value {
+			return "failed", "it is already mirrored with other configs; change them with `chronik topic alter`"
+		}
 	}
 	return "skipped", "already mirrored; its configs and --keep are unchanged"
 }

@@ -85,6 +85,7 @@ func (n *Node) MoveGroup(ctx context.Context, req MoveRequest) (result MoveResul
 	if err != nil {
 		return result, err
 	}
+	here := slices.Collect(n.o.Meta.Image().Offsets(req.Tenant, req.Group))
 	quietUntil := n.o.Now().Add(n.quietTime()) // a consumer that assigns its partitions is not a member, but it commits
 	status, err := n.awaitOffsets(ctx, topics, committed)
 	if err != nil {
@@ -105,7 +106,10 @@ func (n *Node) MoveGroup(ctx context.Context, req MoveRequest) (result MoveResul
 		return result, err
 	}
 	if again, err := r.stoppedGroup(ctx, req.Group); err != nil || !reflect.DeepEqual(again, committed) {
-		return result, errors.Join(reject("group %s is still committing offsets at the source: stop its consumers first", req.Group), err)
+		return result, cmp.Or(err, reject("group %s is still committing offsets at the source: stop its consumers first", req.Group))
+	}
+	if !slices.Equal(here, slices.Collect(n.o.Meta.Image().Offsets(req.Tenant, req.Group))) {
+		return result, reject("group %s has just committed offsets in this cluster: stop its consumers first", req.Group)
 	}
 	result.Warnings = warnOfUncommitted(n.o.Meta.Image(), req.Group, topics, committed)
 	err = n.commit(ctx, req.Tenant, req.Group, offsets)
@@ -231,7 +235,7 @@ func (r remote) stoppedGroup(ctx context.Context, group string) (kadm.Offsets, e
 	}
 	g, ok := listed[group]
 	if !ok {
-		return nil, reject("the source has no group %s, or its user lacks the permission Describe on it", group)
+		return nil, reject("the source has no group %s, its user lacks the permission Describe on it, or the broker that coordinates it is down", group)
 	}
 	if g.ProtocolType == raftmeta.ShareProtocolType {
 		return nil, reject("group %s is a share group, whose start offsets `chronik mirror promote` copies", group)
@@ -242,7 +246,7 @@ func (r remote) stoppedGroup(ctx context.Context, group string) (kadm.Offsets, e
 	}
 	offsets, err := validOffsets(adm.FetchOffsets(kadm.RequireStable(ctx), group))
 	if err != nil {
-		return nil, reject("cannot read the offsets of group %s at the source, where a transaction may still be committing them: %v", group, err)
+		return nil, reject("cannot read the offsets of group %s at the source: %v", group, err)
 	}
 	return offsets, nil
 }

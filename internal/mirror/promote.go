@@ -53,7 +53,7 @@ func (n *Node) Promote(ctx context.Context, req PromoteRequest) (PromoteResult, 
 	if err != nil {
 		return PromoteResult{}, err
 	}
-	if len(mirrors)+len(earlier) == 0 {
+	if len(mirrors) == 0 && (len(earlier) == 0 || req.DryRun) { // a dry run does not look for late writes
 		return PromoteResult{}, reject("no mirror topic of source %s matches '%s'; unless one of the two is misspelled, "+
 			"the topics have been promoted already", req.Source, req.Topics)
 	}
@@ -248,18 +248,21 @@ func (p *promotion) warnOfTopic(i int) {
 		p.Warnings = append(p.Warnings, t.Name+" lacks records that the source deleted before they were copied")
 	}
 	if p.holdsRetention(i) {
-		p.Warnings = append(p.Warnings, fmt.Sprintf("%s may have the only copy of its records, so it gets no retention; to apply the source's, run "+
+		p.Warnings = append(p.Warnings, fmt.Sprintf("%s may have the only copy of its records, so it gets no retention; to apply the last one known from the source, run "+
 			"`chronik topic alter %[1]s -c retention.ms=%s -c retention.bytes=%s`", t.Name, t.Config["retention.ms"], t.Config["retention.bytes"]))
 	}
 }
 
 // holdsRetention reports whether a topic must continue to expire nothing. A mirror deletes only what its source has deleted, so a
-// stopped one may have records that the source's retention would delete at once.
+// stopped one may have records that the source's retention would delete at once. So may one whose retention is outdated.
 func (p *promotion) holdsRetention(i int) bool {
 	t := p.topics[i]
 	c := config.ResolveTopic(t.Config, p.node.o.Settings.Layers()).Topic()
-	stopped := p.found.checkOrigin(t) != nil || p.status == nil || p.status[i].State.Stopped()
-	return stopped && !storedIn(t).keep && c.CleanupDelete && (c.Retention >= 0 || c.RetentionBytes >= 0)
+	source := p.configs[t.Name].values
+	isCurrent := source["retention.ms"] == t.Config["retention.ms"] && source["retention.bytes"] == t.Config["retention.bytes"]
+	unsure := p.found.checkOrigin(t) != nil || p.status == nil || p.status[i].State.Stopped() ||
+		(!isCurrent && (p.req.Force || p.status[i].SyncError != "")) // otherwise detach takes the source's
+	return unsure && !storedIn(t).keep && c.CleanupDelete && (c.Retention >= 0 || c.RetentionBytes >= 0)
 }
 
 // detach makes the topics writable, and returns when all nodes that respond know it.

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/deadline"
 	"github.com/chronik-stream/chronik/raftmeta"
 )
@@ -20,13 +21,14 @@ const (
 	passing  obstacleKind = "passing"  // it can go away by itself
 	clients  obstacleKind = "clients"  // the operator has to stop clients, which a dry run does not expect yet
 	draining obstacleKind = "draining" // it goes away by itself once they have stopped
+	noted    obstacleKind = "noted"    // it is usual, but the operator should check it
 )
 
 // The doubts that PromoteRequest.Accept can name.
 var doubts = []obstacleKind{"stale", "damaged", "diverged"}
 
 // needOperator are the kinds that waiting does not remove. Lists of obstacles are cut, so these come first.
-var needOperator = slices.Concat([]obstacleKind{lasting}, doubts, []obstacleKind{clients})
+var needOperator = slices.Concat([]obstacleKind{lasting}, doubts, []obstacleKind{clients, noted})
 
 // obstacles describes what speaks against a promotion.
 type obstacles map[obstacleKind][]string
@@ -42,7 +44,7 @@ func (o obstacles) split(req PromoteRequest, kinds []obstacleKind) (stop, warn [
 			switch {
 			case req.Force || slices.Contains(req.Accept, string(kind)):
 				warn = append(warn, "ignored: "+text)
-			case req.DryRun && (kind == clients || kind == draining):
+			case kind == noted || (req.DryRun && (kind == clients || kind == draining)):
 				warn = append(warn, "for the cut-over: "+text)
 			default:
 				stop = append(stop, text)
@@ -93,6 +95,8 @@ func (p *promotion) addUnmirrored(list obstacles, matching catalog) {
 		switch t, exists := p.node.o.Meta.Image().Topic(p.req.Tenant, name); {
 		case !exists:
 			list.add(lasting, "%s matches at the source, but is not mirrored; add it, or use a narrower pattern", name)
+		case storedIn(t).source != p.req.Source && config.IsMirror(t.Config):
+			list.add(lasting, "%s matches at the source, but is mirrored from source %s; promote it with that name", name, storedIn(t).source)
 		case storedIn(t).source != p.req.Source && storedIn(t).clusterID != p.found.clusterID:
 			list.add(lasting, "%s matches at the source, but the topic of that name here is not a copy of it; "+
 				"delete it here and add it, or use a narrower pattern", name)
@@ -215,6 +219,9 @@ func (p *promotion) addUnusableOffsets(list obstacles) {
 			case missing && exists && here.HasMembers():
 				list.add(lasting, "group %s has members here, so its offsets in %s cannot be copied; "+
 					"stop them, or delete these offsets at the source", group, t.Name)
+			case higher: // the mark of a move outlives the group
+				list.add(noted, "group %s was moved, and keeps its higher offsets in %s; "+
+					"if those are from a later trial, set them with `chronik group reset`", group, t.Name)
 			}
 		}
 	}
