@@ -68,7 +68,7 @@ func (p *Port) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case strings.HasPrefix(r.URL.Path, "/v1/"):
 		r = r.WithContext(context.WithValue(r.Context(), callerKey{}, new(rights.Caller)))
 	}
-	if r.Method == http.MethodPost && ingest.Serves(r) {
+	if ingest.Serves(r) {
 		w = shipper.Guard(w, r)
 	}
 	p.routes.ServeHTTP(w, r)

@@ -86,21 +86,21 @@ func Guard(w http.ResponseWriter, r *http.Request) http.ResponseWriter {
 	if r.Context().Value(http.ServerContextKey) == nil { // only a server recovers from http.ErrAbortHandler
 		return w
 	}
-	return guard{w, r.Header}
+	return guard{w, r}
 }
 
 type guard struct {
 	http.ResponseWriter
-	request http.Header
+	request *http.Request
 }
 
 // WriteHeader implements http.ResponseWriter.
 func (g guard) WriteHeader(status int) {
 	passing := status == http.StatusTooManyRequests || status >= http.StatusInternalServerError
-	if passing && Retries(g.request, status) == Connection {
+	if passing && g.request.Method == http.MethodPost && Retries(g.request.Header, status) == Connection {
 		panic(http.ErrAbortHandler)
 	}
-	if status == http.StatusServiceUnavailable && behaviorOf(g.request).only429 {
+	if status == http.StatusServiceUnavailable && behaviorOf(g.request.Header).only429 {
 		status = http.StatusTooManyRequests
 	}
 	g.ResponseWriter.WriteHeader(status)

@@ -13,7 +13,7 @@ func TestUnavailableReachesEachShipperInAFormThatItRetries(t *testing.T) {
 	}))
 	defer server.Close()
 	for agent, want := range map[string]int{"Logstash/9.1.0": 429, "Fluent-Bit": 503, "Elastic-filebeat/9.1.0": 503, "rsyslog/8": closed} {
-		req, _ := http.NewRequestWithContext(t.Context(), http.MethodHead, server.URL, nil)
+		req, _ := http.NewRequestWithContext(t.Context(), http.MethodPost, server.URL, nil)
 		req.Header.Set("User-Agent", agent)
 		status := closed
 		if resp, err := server.Client().Do(req); err == nil {
