@@ -235,7 +235,8 @@ func (r remote) stoppedGroup(ctx context.Context, group string) (kadm.Offsets, e
 	}
 	g, ok := listed[group]
 	if !ok {
-		return nil, reject("the source has no group %s, its user lacks the permission Describe on it, or the broker that coordinates it is down", group)
+		return nil, reject("the source does not list group %s: it does not exist, the source's user lacks the permission Describe on it, "+
+			"or the broker that coordinates it is down", group)
 	}
 	if g.ProtocolType == raftmeta.ShareProtocolType {
 		return nil, reject("group %s is a share group, whose start offsets `chronik mirror promote` copies", group)
