@@ -57,14 +57,17 @@ func (c *compiler) textLeaf(f schema.Field, q dsl.Leaf, words node) (node, error
 	nodes := []node{words, whole}
 	if text, ok := textOf(q); ok && f.Path == schema.ValueField {
 		typed, typedError := c.typedValues(f, text)
-		analyzed, err := c.otherAnalyzers(f, q)
+		analyzed, err := c.otherAnalyzers(f, q, words)
 		return anyOf(slices.Concat(nodes, typed, analyzed)...), cmp.Or(typedError, err)
 	}
 	return anyOf(nodes...), nil
 }
 
-// otherAnalyzers compiles q for the texts whose words differ from those of value, as stems do.
-func (c *compiler) otherAnalyzers(value schema.Field, q dsl.Query) (nodes []node, _ error) {
+// otherAnalyzers compiles q for the texts whose words differ from those of value, as stems do. words is q on value.
+func (c *compiler) otherAnalyzers(value schema.Field, q dsl.Query, words node) (nodes []node, _ error) {
+	if _, dropped := words.(droppedNode); dropped { // the analyzer keyword would make a word of the & in a & b
+		return nil, nil
+	}
 	for _, mapped := range c.mapping.mapping.Config().Fields {
 		if mapped.Kind != schema.Text || mapped.Analyzer == value.Analyzer {
 			continue

@@ -118,7 +118,7 @@ func TestDeclaredTextsAgreeWithNamedOnes(t *testing.T) {
 
 func TestSubfieldsAndAliases(t *testing.T) {
 	m := mappingOf(t, map[string]string{
-		schema.KeyFields:     "_value:text,*,u.name:keyword,u.id:keyword,o.who:alias(u.id),en:text(analyzer=en)",
+		schema.KeyFields:     "_value:text,*,u.name:keyword,u.id:keyword,o.who:alias(u.id),en:text(analyzer=en),k:text(analyzer=keyword)",
 		config.SearchMapping: config.PackMapping("u.name.text:text,title:text"),
 	})
 	chunks, learned := chunksBy(t, m, []string{
@@ -126,7 +126,7 @@ func TestSubfieldsAndAliases(t *testing.T) {
 	})
 	for query, want := range map[string]string{
 		`u.\*:ann`: "[0]", `\*.text:lee`: "[0]", `u.name.text:jan`: "[1]", `u.name.text:31`: "[1 2]", `o.\*:x`: "[0]", `>5`: "[]",
-		`connection`: "[2]", `{"sort":["title.keyword","_offset"]}`: "[0 1 2]",
+		`connection`: "[2]", `ann AND & AND x`: "[0]", `{"sort":["title.keyword","_offset"]}`: "[0 1 2]",
 	} {
 		if got := outcomeOf(t, query, m.With(learned), chunks); got != want {
 			t.Errorf("%s: %s, want %s", query, got, want)
