@@ -95,14 +95,15 @@ func (m *mirror) slice(field, src reflect.Value, name string) {
 		if !elems.IsValid() || elems.Kind() != reflect.Slice {
 			continue
 		}
+		field.Grow(elems.Len()) // at once, because a request that is rejected for lack of memory has none reserved for this
 		for i := range elems.Len() {
-			dst := reflect.New(field.Type().Elem())
-			if d, ok := dst.Interface().(interface{ Default() }); ok {
+			field.SetLen(field.Len() + 1)
+			dst := field.Index(field.Len() - 1)
+			if d, ok := dst.Addr().Interface().(interface{ Default() }); ok {
 				d.Default()
 			}
-			m.identify(dst.Elem(), elems.Index(i))
-			m.structure(dst.Elem(), elems.Index(i))
-			field.Set(reflect.Append(field, dst.Elem()))
+			m.identify(dst, elems.Index(i))
+			m.structure(dst, elems.Index(i))
 		}
 	}
 }
