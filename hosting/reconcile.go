@@ -79,8 +79,14 @@ func (r *reconciler) run(ctx context.Context) error {
 	}
 }
 
-// catchUp applies all metadata changes that were committed before the call.
+// catchUp applies all metadata changes that were committed before the call. Before begin it does nothing: requests from
+// other nodes, and from this node's own controller, can arrive while the metadata log is still being replayed.
 func (r *reconciler) catchUp() {
+	select {
+	case <-r.current:
+	default:
+		return
+	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if changes, img, ok := r.sub.Take(); ok {

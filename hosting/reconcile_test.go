@@ -2,6 +2,7 @@ package hosting
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"log/slog"
 	"slices"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/chronik-stream/chronik/cluster"
 	"github.com/chronik-stream/chronik/internal/deadline"
 	"github.com/chronik-stream/chronik/internal/tasks"
 	"github.com/chronik-stream/chronik/internal/testkit/testutil"
@@ -35,7 +37,8 @@ func (r *rig) Look()        {}
 func (r *rig) Release(Key)  {}
 func (r *rig) Drop(key Key) { r.dropped = append(r.dropped, key) }
 
-func newRig(t *testing.T) *rig {
+// newStartingRig returns a rig whose Host has not begun, and whose metadata has no brokers.
+func newStartingRig(t *testing.T) *rig {
 	meta, err := raftmeta.Open(raftmeta.Options{
 		Dir: t.TempDir(), ServerID: "1-test", Bootstrap: []raftmeta.Server{{ID: "1-test"}},
 	})
@@ -65,7 +68,18 @@ func newRig(t *testing.T) *rig {
 		testutil.Must(t, logs.Close())
 	})
 	r.commit(&raftmeta.InitCluster{ClusterID: uuid.ID{1}})
+	return r
+}
+
+func newRig(t *testing.T) *rig {
+	r := newStartingRig(t)
 	r.Begin(r)
+	r.registerBrokers()
+	r.ownRun = r.epochs[1]
+	return r
+}
+
+func (r *rig) registerBrokers() {
 	for id := int32(1); id <= 2; id++ {
 		r.epochs[id] = r.commit(&raftmeta.RegisterBroker{
 			ID: id, Incarnation: uuid.ID{byte(id)}, StorageIDs: []uuid.ID{{byte(id)}}, KafkaHost: "host", KafkaPort: id,
@@ -73,8 +87,6 @@ func newRig(t *testing.T) *rig {
 		}).BrokerEpoch
 		r.commit(&raftmeta.ActivateBroker{ID: id, Epoch: r.epochs[id]})
 	}
-	r.ownRun = r.epochs[1]
-	return r
 }
 
 func (r *rig) commit(cmd raftmeta.Command) raftmeta.Result {
@@ -213,5 +225,27 @@ func TestConfigChangeTakesEffect(t *testing.T) {
 				t.Errorf("default.replication.factor = %d, want 3", got)
 			}
 		})
+	}
+}
+
+// A node that has restarted is still active in the metadata, so the controller may ask for its logs at any time.
+func TestRequestsBeforeBeginOpenNoReplica(t *testing.T) {
+	r := newStartingRig(t)
+	r.registerBrokers()
+	r.create(7, 1, 2)
+	key := Key{Topic: uuid.ID{7}}
+	request, err := json.Marshal(cluster.LogExtentsRequest{Partitions: []raftmeta.TopicPartition{{TopicID: key.Topic}}})
+	testutil.Must(t, err)
+
+	extents, err := r.LogExtents(t.Context(), request)
+	testutil.Must(t, err)
+	r.ComesToLead(t.Context(), key, time.Now())
+	if string(extents) != "[null]" || r.state() != "" {
+		t.Errorf("before Begin, the logs are %s and the state is %q", extents, r.state())
+	}
+
+	r.Begin(r)
+	if got, want := r.state(), "7: idle; log 7"; got != want {
+		t.Errorf("after Begin, the state is %q, want %q", got, want)
 	}
 }
