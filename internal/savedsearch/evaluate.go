@@ -179,16 +179,22 @@ func (s *Service) count(ctx context.Context, img *raftmeta.Image, tenant string,
 		return nil, fmt.Errorf("its owner %s was deleted: save the search again as another user", saved.Owner)
 	}
 	window, _ := dsl.ParseDuration(saved.Window) // Save has checked it
-	found, err := s.o.Search(ctx, saved.request(saved.owner(tenant)), window)
+	found, err := complete(s.o.Search(ctx, saved.request(saved.owner(tenant)), window))
 	switch {
 	case err != nil:
 		return nil, err
-	case len(found.Warnings) > 0: // hits may be missing, and an alert reads no warnings
-		return nil, errors.New(found.Warnings[0])
 	case slices.Contains(found.Unknown, saved.TimeField):
 		return nil, fmt.Errorf("no record has the time field [%s]", saved.TimeField)
 	}
 	return found, heldBack(img, tenant, found.Shards, s.o.Now().Add(-window/2))
+}
+
+// complete turns a warning of a search into an error: hits may be missing, and an alert reads no warnings.
+func complete(found *index.Answer, err error) (*index.Answer, error) {
+	if err == nil && len(found.Warnings) > 0 {
+		return nil, errors.New(found.Warnings[0])
+	}
+	return found, err
 }
 
 func (saved *stored) owner(tenant string) index.Principal {
@@ -201,7 +207,7 @@ func (s *Service) checkTimeField(ctx context.Context, tenant string, saved *stor
 		return "", nil
 	}
 	window, _ := dsl.ParseDuration(saved.Window) // Save has checked it
-	undated, err := s.o.Search(ctx, saved.undatedRequest(saved.owner(tenant)), window)
+	undated, err := complete(s.o.Search(ctx, saved.undatedRequest(saved.owner(tenant)), window))
 	if err != nil || undated.Total == 0 {
 		return "", err
 	}
