@@ -256,7 +256,6 @@ func (m *mapper) field(path string, p *property) error {
 		case subKind == keywordKind || subKind == textKind && kind == keywordKind:
 			if kind == textKind {
 				kind = bothKind
-				_ = m.ignore("the type of a text's keyword subfield for JSON numbers and booleans, which are sorted and grouped as what they are")
 			}
 			if name != subKind { // PATH.keyword and PATH.text exist anyway
 				err = m.add(path+"."+name, "alias("+path+"."+subKind+")")

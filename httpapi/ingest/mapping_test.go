@@ -195,9 +195,7 @@ func TestSubfieldsOfASmallMappingAreDeclared(t *testing.T) {
 	}
 	const properties = `{"properties":{"title":{"type":"text","fields":{"keyword":{"type":"keyword"}}},` +
 		`"name":{"type":"keyword","fields":{"text":{"type":"text"}}}}}`
-	if warning := w.expect("PUT /t", `{"mappings":`+properties+`}`, 200, "").Header().Get("Warning"); !strings.Contains(warning, "JSON numbers") {
-		t.Errorf("the warning is %q", warning)
-	}
+	w.expect("PUT /t", `{"mappings":`+properties+`}`, 200, "")
 	w.expect("PUT /t/_mapping", properties, 200, "")
 	w.expect("PUT /t/_mapping", `{"properties":{"added":{"type":"ip"}}}`, 200, "")
 	w.expect("PUT /t/_mapping", `{"properties":{"title":{"type":"long"}}}`, 400, "from type [text]")

@@ -123,7 +123,7 @@ func (d *dynamicCompiler) check(text string) (err error) {
 
 // typed returns the number or boolean, and the dates, that text names. Each is nil if it names none.
 func (d *dynamicCompiler) typed(text string) (scalar, dates node) {
-	if term, ok := schema.ScalarTerm(text); ok {
+	if term, ok := schema.ScalarTerm(text); ok && !d.field.OnlyStrings() {
 		scalar = termNode{d.field, term}
 	}
 	if !d.field.Words() || !mayBeDate(text) {
@@ -285,6 +285,8 @@ func (d *dynamicCompiler) rangeOf(q dsl.Range) (node, error) {
 	}
 	var nodes []node
 	switch {
+	case f.OnlyStrings():
+		nodes = []node{asText()}
 	case numeric && (!f.Words() || d.only == schema.Keyword):
 		nodes = []node{rangeNode{f, numbers}, asText()}
 	case !f.Words():

@@ -116,6 +116,42 @@ func TestDeclaredTextsAgreeWithNamedOnes(t *testing.T) {
 	})
 }
 
+// The keyword subfield of a text is a keyword, whatever JSON type its values have.
+func TestKeywordOfATextAgreesWithAKeyword(t *testing.T) {
+	scalar := rapid.SampledFrom([]string{`7`, `-7`, `7.50`, `7.5`, `31`, `1e3`, `1000`, `"7"`, `"7.50"`, `"007"`, `true`, `false`, `"true"`, `""`,
+		`"Get"`, `1769817600000`, `"2026-01-31"`, `"2026/01/31"`, `18446744073709551615`, `123456789012345678901234567890`})
+	record := rapid.Custom(func(t *rapid.T) string {
+		return fmt.Sprintf(`{"n":%s,"m":[%s]}`, scalar.Draw(t, "n"), strings.Join(rapid.SliceOfN(scalar, 0, 2).Draw(t, "m"), ","))
+	})
+	templates := []string{
+		`{"query":{"term":{F:V}}}`, `{"query":{"terms":{F:[V,W]}}}`, `{"query":{"match":{F:V}}}`, `{"query":{"range":{F:{"gte":V,"lte":W}}}}`,
+		`{"query":{"range":{F:{"gt":V}}}}`, `{"query":{"prefix":{F:V}}}`, `{"query":{"prefix":{F:"-"}}}`, `{"query":{"wildcard":{F:"*e*"}}}`,
+		`{"query":{"regexp":{F:".*0"}}}`, `{"query":{"bool":{"must_not":{"term":{F:V}}}}}`, `{"query":{"exists":{"field":F}}}`,
+		`{"sort":[{F:"desc"}]}`, `{"sort":[F],"size":2}`, `{"sort":[F],"search_after":[V]}`, `{"sort":[{F:{"missing":V}}]}`,
+		`{"size":0,"aggs":{"a":{"terms":{"field":F,"size":99}}}}`, `{"size":0,"aggs":{"a":{"terms":{"field":F,"size":2,"order":{"_key":"asc"}}}}}`,
+		`{"size":0,"aggs":{"a":{"terms":{"field":F,"missing":V}}}}`, `{"size":0,"aggs":{"a":{"terms":{"field":F,"include":["7","true"]}}}}`,
+		`{"size":0,"aggs":{"a":{"value_count":{"field":F}},"c":{"cardinality":{"field":F}}}}`,
+		`{"size":0,"aggs":{"a":{"composite":{"sources":[{"s":{"terms":{"field":F}}}]}}}}`,
+		`{"size":0,"aggs":{"a":{"composite":{"sources":[{"s":{"terms":{"field":F}}}],"after":{"s":V}}}}}`,
+	}
+	rapid.Check(t, func(t *rapid.T) {
+		values := rapid.SliceOfN(record, 1, 8).Draw(t, "records")
+		keyword := mappingOf(t, map[string]string{schema.KeyFields: "_value:text,*,m:keyword"})
+		expected, _ := chunksBy(t, keyword, values)
+		text := mappingOf(t, rapid.SampledFrom([]map[string]string{
+			{config.SearchMapping: config.PackMapping("m:text")}, {schema.KeyFields: "_value:text,*,m:text(analyzer=en)"},
+			{config.SearchMapping: config.PackMapping("m:text"), schema.KeyMaxFields: "1"},
+		}).Draw(t, "config"))
+		chunks, learned := chunksBy(t, text, values)
+		for _, template := range templates {
+			body := strings.NewReplacer("F", `"m.keyword"`, "V", scalar.Draw(t, "v"), "W", scalar.Draw(t, "w")).Replace(template)
+			if want, got := outcomeOf(t, body, keyword, expected), outcomeOf(t, body, text.With(learned), chunks); got != want {
+				t.Fatalf("%s: %s, want %s", body, got, want)
+			}
+		}
+	})
+}
+
 func TestSubfieldsAndAliases(t *testing.T) {
 	m := mappingOf(t, map[string]string{
 		schema.KeyFields:     "_value:text,*,u.name:keyword,u.id:keyword,o.who:alias(u.id),en:text(analyzer=en),k:text(analyzer=keyword)",

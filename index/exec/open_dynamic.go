@@ -150,21 +150,27 @@ func anyImplied(nodes []node) node {
 	return boolNode{should: nodes, atLeast: 1}
 }
 
-// text opens the documents with a value whose text matches. It reads the records of dates and long strings.
+// text opens the documents with a value whose text matches. It reads the records of values whose terms lack their text.
 func (o *opener) text(n textNode) (cursor, error) {
-	ranges, dates := schema.TextRanges(n.pattern.start())
 	if n.equal != "" { // an anyTermNode has the value if the index keeps it
-		ranges = nil
-		if _, is := schema.ParseTime(n.equal); is && !n.field.Words() {
-			term, _, _ := schema.Field{Kind: schema.Dynamic}.Term(n.equal)
-			dates = schema.Interval{Lo: term, End: term + "\x00"}
-		} else {
-			dates.End = dates.Lo + "\x00" // no term
+		asString, _, _ := schema.Field{Kind: schema.Dynamic}.Term(n.equal)
+		terms := []string{asString}
+		if scalar, ok := schema.ScalarTerm(n.equal); ok {
+			terms = append(terms, scalar)
 		}
+		terms = slices.DeleteFunc(terms, func(term string) bool { return !n.field.InRecord([]byte(term)) })
+		inRecords, err := o.textInRecords(n, anyTermOf(n.field, terms))
+		return scored{inRecords, 1}, err
 	}
+	ranges, dates := schema.TextRanges(n.pattern.start())
+	unspelled := []node{rangeNode{n.field, dates}}
 	var cursors []cursor
 	for _, r := range ranges {
 		if n.noStrings && schema.IsStrings(r) {
+			continue
+		}
+		if n.field.OnlyStrings() && !schema.IsStrings(r) {
+			unspelled = append(unspelled, rangeNode{n.field, r})
 			continue
 		}
 		var contained []byte
@@ -183,15 +189,16 @@ func (o *opener) text(n textNode) (cursor, error) {
 		}
 		cursors = append(cursors, c)
 	}
-	inRecords, err := o.textInRecords(n, dates)
+	inRecords, err := o.textInRecords(n, anyOf(unspelled...))
 	return scored{newSomeOf(append(cursors, inRecords), 1), 1}, err
 }
 
-func (o *opener) textInRecords(n textNode, dates schema.Interval) (cursor, error) {
+// textInRecords checks the records that unspelled matches, and those with a long string.
+func (o *opener) textInRecords(n textNode, unspelled node) (cursor, error) {
 	if o.chunk.Record == nil {
 		return emptyCursor{}, nil
 	}
-	dated, err := o.rangeOf(rangeNode{n.field, dates})
+	short, err := o.open(unspelled, false, maybe)
 	if err != nil {
 		return nil, err
 	}
@@ -202,7 +209,7 @@ func (o *opener) textInRecords(n textNode, dates schema.Interval) (cursor, error
 			return nil, err
 		}
 	}
-	candidates := newSomeOf([]cursor{dated, long}, 1)
+	candidates := newSomeOf([]cursor{short, long}, 1)
 	if isEmpty(candidates) {
 		return candidates, nil
 	}

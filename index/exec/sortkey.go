@@ -225,7 +225,7 @@ func (k *sortKey) appendDynamic(dst []byte, term []byte) []byte {
 // dynamicTerm returns the term of a value that the client wrote, in a Dynamic field.
 func dynamicTerm(f schema.Field, v dsl.Value) []byte {
 	term, ok := schema.ScalarTerm(v.Text)
-	if !ok || v.Kind == dsl.String {
+	if !ok || v.Kind == dsl.String || f.OnlyStrings() {
 		term, _, _ = f.Term(v.Text)
 	}
 	return []byte(term)

@@ -178,7 +178,7 @@ func (b *Builder) addMapped(f Field) {
 		b.value = at
 	case f.View == belowView:
 		b.objects = append(b.objects, at)
-	case f.View == keywordView:
+	case f.asKeyword():
 		b.root.add(f.Path, at)
 		b.root.add(f.Path+keywordSuffix, at) // a chunk that did not learn this path cannot distinguish the two
 	default:

@@ -33,7 +33,14 @@ const (
 	belowView                    // has a value in each record with a leaf below the Path; it is never indexed
 	eventView                    // @timestamp
 	declaredView                 // a field of search.mapping; see declared.go
+	subfieldView                 // PATH.keyword of a mapped text: like keywordView, but JSON numbers and booleans are text too
 )
+
+// OnlyStrings reports whether f, which is Dynamic, reads every value as the string that its record spells.
+func (f Field) OnlyStrings() bool { return f.View == subfieldView }
+
+// asKeyword reports whether f, which is Dynamic, reads every string as text.
+func (f Field) asKeyword() bool { return f.View == keywordView || f.OnlyStrings() }
 
 // Names in the index that no Path can have.
 const (
@@ -113,7 +120,7 @@ func appendStringTerm(dst, text []byte) []byte {
 // stringTerm returns the term that the string text has in f.
 func (f Field) stringTerm(text string) string {
 	term, kind := appendLeafTerm(nil, stringLeaf, []byte(text))
-	if kind == Date && f.View == keywordView {
+	if kind == Date && f.asKeyword() {
 		term = appendStringTerm(nil, []byte(text))
 	}
 	return string(term)
@@ -171,7 +178,15 @@ func TextRanges(prefix string) (terms []Interval, dates Interval) {
 
 // InRecord reports whether only the record has the value behind a term of f.
 func (f Field) InRecord(term []byte) bool {
-	return f.Kind == Dynamic && (string(term) == LongValue || f.View == keywordView && hasTag(term, dateTag))
+	switch {
+	case f.Kind != Dynamic:
+		return false
+	case IsNumber(term) || hasTag(term, booleanTag):
+		return f.OnlyStrings()
+	case hasTag(term, dateTag):
+		return f.asKeyword()
+	}
+	return string(term) == LongValue
 }
 
 // InRecords returns the terms for which InRecord is true.
@@ -179,8 +194,11 @@ func (f Field) InRecords() (terms []Interval) {
 	if f.Kind == Dynamic {
 		terms = append(terms, Interval{LongValue, LongValue + "\x00"})
 	}
-	if f.View == keywordView {
+	if f.asKeyword() {
 		terms = append(terms, Interval{string(dateTag), string(dateTag + 1)})
+	}
+	if f.OnlyStrings() {
+		terms = append(terms, Interval{"0", "g"}, Interval{string(booleanTag), string(booleanTag + 1)})
 	}
 	return terms
 }
@@ -188,7 +206,8 @@ func (f Field) InRecords() (terms []Interval) {
 // MayBeInRecord reports whether a string of f, which is Dynamic, may have a term for which InRecord is true.
 func (f Field) MayBeInRecord(text string) bool {
 	_, isDate := ParseTime(text)
-	return len(text) > maxKept || isDate && f.View == keywordView
+	_, isScalar := ScalarTerm(text)
+	return len(text) > maxKept || (isDate && f.asKeyword()) || (isScalar && f.OnlyStrings())
 }
 
 // IsStrings reports whether an interval of TextRanges has strings, which also have words.

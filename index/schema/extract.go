@@ -94,8 +94,8 @@ func (x *Extractor) Each(f Field, take func(text, term string)) {
 		switch {
 		case f.View == wordView && hasWords(kind):
 			take(string(text), string(text))
-		case f.View == keywordView && kind == Date:
-			take(string(text), string(appendStringTerm(nil, text)))
+		case f.OnlyStrings() || (f.asKeyword() && kind == Date):
+			take(string(text), f.stringTerm(string(text)))
 		case f.View != wordView:
 			take(string(text), string(term))
 		}

@@ -31,7 +31,7 @@ func (f Field) AppendIdentity(dst, term []byte) []byte {
 // Repeats reports whether a value counts as often as a record has it. As in Elasticsearch, a string counts once.
 func (f Field) Repeats(term []byte) bool {
 	_, isNumber := f.Number(term)
-	return isNumber && !(f.View == keywordView && hasTag(term, quotedTag))
+	return isNumber && !(f.asKeyword() && hasTag(term, quotedTag))
 }
 
 // IsDate reports whether a term of a Dynamic field is a date.

@@ -213,16 +213,20 @@ func (m *Mapping) Resolve(name string) (Field, bool) {
 	if m.ruleFor(f.Path).noDates {
 		f.View = keywordView
 	}
+	if f.View == keywordView && (m.byPath[f.Path].Kind == Text || m.config.declarations.kind(f.Path) == Text) {
+		f.View = subfieldView
+	}
 	return f, !isReserved(f.Path)
 }
 
 // Summary returns the learned field that describes the values of f, which is Dynamic. ok is false if none is known.
 func (m *Mapping) Summary(f Field) (learned Field, ok bool) {
 	learned, ok = m.byPath[f.Path]
-	if f.View == keywordView && (learned.Kind == Date || learned.Mixed) {
+	if f.asKeyword() && (learned.Kind == Date || learned.Mixed) {
 		learned.Kind, learned.Mixed = Keyword, learned.Mixed && learned.Kind != Date
 	}
-	if m.config.declarations.kind(f.Path) == Text && learned.Kind != Keyword { // it is a text, whatever its values are so far
+	isText := m.config.declarations.kind(f.Path) == Text || f.OnlyStrings()
+	if isText && learned.Kind != Keyword { // whatever its values are so far
 		return Field{Path: f.Path, Kind: Keyword, Analyzer: DefaultAnalyzer, Mixed: true}, true
 	}
 	return learned, ok && learned.learned()
