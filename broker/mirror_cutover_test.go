@@ -589,6 +589,21 @@ func TestAddingOverAnotherTopicFails(t *testing.T) {
 	s.command("", `"topics":"t"`, http.StatusOK, `"skipped"`)
 }
 
+func TestPromotionNeedsTheConfigsOfTheSource(t *testing.T) {
+	t.Parallel()
+	s := newMirrorSite(t, 1)
+	for topic, change := range map[string][2]string{"compacted": {"cleanup.policy", "compact"}, "shortened": {"retention.ms", "60000"}} {
+		s.source.createTopic(topic, 1, "retention.ms", "86400000")
+		s.add(`"topics":"` + topic + `","configs":{"remote.storage.enable":"true","local.retention.ms":"3600000"}`)
+		s.awaitCopy(topic)
+		s.source.alterTopic(topic, change[0], change[1])
+		for _, fields := range []string{`,"dry_run":true`, ``} {
+			s.command("/promote", `"topics":"`+topic+`"`+fields, http.StatusConflict, "configs are invalid here")
+		}
+		s.command("/promote", `"topics":"`+topic+`","force":true`, http.StatusOK, "so it gets no retention")
+	}
+}
+
 func TestForcedPromotionAppliesNoOutdatedRetention(t *testing.T) {
 	t.Parallel()
 	s := newMirrorSite(t, 1)

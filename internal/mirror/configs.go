@@ -117,10 +117,10 @@ func (n *Node) addPartitions(ctx context.Context, t *raftmeta.Topic, total int) 
 	return nil
 }
 
-// takeConfigs writes the configs that differ from the source's, unless the result would be invalid here.
-func (n *Node) takeConfigs(ctx context.Context, r remote, t *raftmeta.Topic, source sourceConfigs) error {
+// configChanges returns the configs that a topic has yet to take from its source. It fails if the result would be invalid here.
+func (n *Node) configChanges(t *raftmeta.Topic, source sourceConfigs) ([]raftmeta.ConfigOp, error) {
 	if source.err != nil {
-		return source.err
+		return nil, source.err
 	}
 	var change raftmeta.ConfigChange
 	for _, name := range slices.Sorted(maps.Keys(source.values)) {
@@ -128,13 +128,19 @@ func (n *Node) takeConfigs(ctx context.Context, r remote, t *raftmeta.Topic, sou
 			change.Ops = append(change.Ops, raftmeta.ConfigOp{Key: name, Value: source.values[name]})
 		}
 	}
-	if len(change.Ops) == 0 {
-		return nil
-	}
 	old := config.WithoutMirror(t.Config)
 	next := change.Applied(old)
-	if err := errors.Join(config.Topic.ValidateAll(next), config.CheckTier(old, next, n.o.Settings.Layers())); err != nil {
-		return fmt.Errorf("the source's configs are invalid here: %w", err)
+	if err := errors.Join(config.Topic.ValidateAll(next), config.CheckTier(old, next, n.o.Settings.Layers())); err != nil && len(change.Ops) > 0 {
+		return nil, fmt.Errorf("the source's configs are invalid here: %w", err)
+	}
+	return change.Ops, nil
+}
+
+// takeConfigs writes the configChanges.
+func (n *Node) takeConfigs(ctx context.Context, r remote, t *raftmeta.Topic, source sourceConfigs) error {
+	changes, err := n.configChanges(t, source)
+	if len(changes) == 0 {
+		return err
 	}
 	found, err := r.describe(ctx, []string{t.Name}) // to know that the configs are not those of a new topic
 	if err == nil {
@@ -143,5 +149,5 @@ func (n *Node) takeConfigs(ctx context.Context, r remote, t *raftmeta.Topic, sou
 	if err != nil {
 		return err
 	}
-	return n.apply(ctx, t, change.Ops)
+	return n.apply(ctx, t, changes)
 }

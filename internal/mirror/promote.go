@@ -221,10 +221,9 @@ func (p *promotion) compareConfigs(t *raftmeta.Topic) {
 	if p.found.checkOrigin(t) != nil || len(origin.Partitions) == 0 {
 		return
 	}
-	keep := storedIn(t).keep
 	all := []Difference{{"replication factor", fmt.Sprint(len(origin.Partitions[0].Replicas)), fmt.Sprint(t.ReplicationFactor()), nil}}
 	for _, v := range config.ResolveTopic(t.Config, p.node.o.Settings.Layers()).Values() {
-		if there, known := p.configs[t.Name].values[v.Name]; known && !follows(v.Name, keep) {
+		if there, known := p.configs[t.Name].values[v.Name]; known && !config.FollowsSource(t.Config, v.Name) {
 			all = append(all, Difference{v.Name, there, v.Value, nil})
 		}
 	}
@@ -254,14 +253,13 @@ func (p *promotion) warnOfTopic(i int) {
 }
 
 // holdsRetention reports whether a topic must continue to expire nothing. A mirror deletes only what its source has deleted, so a
-// stopped one may have records that the source's retention would delete at once. So may one whose retention is outdated.
+// stopped one may have records that the source's retention would delete at once. So may one whose configs are outdated.
 func (p *promotion) holdsRetention(i int) bool {
 	t := p.topics[i]
 	c := config.ResolveTopic(t.Config, p.node.o.Settings.Layers()).Topic()
-	source := p.configs[t.Name].values
-	isCurrent := source["retention.ms"] == t.Config["retention.ms"] && source["retention.bytes"] == t.Config["retention.bytes"]
+	changes, err := p.node.configChanges(t, p.configs[t.Name])
 	unsure := p.found.checkOrigin(t) != nil || p.status == nil || p.status[i].State.Stopped() ||
-		(!isCurrent && (p.req.Force || p.status[i].SyncError != "")) // otherwise detach takes the source's
+		(p.req.Force && (err != nil || len(changes) > 0)) // otherwise detach takes the source's
 	return unsure && !storedIn(t).keep && c.CleanupDelete && (c.Retention >= 0 || c.RetentionBytes >= 0)
 }
 
@@ -272,7 +270,8 @@ func (p *promotion) detach(ctx context.Context) error {
 		if !p.req.Force {
 			ops = storedIn(t).promote(p.ends[t.Name], slices.Sorted(maps.Values(p.groups.hashes(t.Name))))
 			if err := p.node.takeConfigs(ctx, p.remote, t, p.configs[t.Name]); err != nil {
-				p.Warnings = append(p.Warnings, fmt.Sprintf("%s keeps its configs: %v", t.Name, err))
+				return fmt.Errorf("%d of %d topics were promoted, but %s could not take its source's configs; repeat the command: %w",
+					len(p.Topics), len(p.topics), t.Name, err)
 			}
 		}
 		if p.holdsRetention(i) {

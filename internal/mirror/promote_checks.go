@@ -133,7 +133,8 @@ func (p *promotion) obstacles(matching catalog) obstacles {
 	list := obstacles{}
 	p.addUnmirrored(list, matching)
 	for i, t := range p.topics {
-		switch err := cmp.Or(p.found.checkOrigin(t), p.configs[t.Name].err); {
+		_, unusable := p.node.configChanges(t, p.configs[t.Name])
+		switch err := cmp.Or(p.found.checkOrigin(t), unusable); {
 		case err != nil:
 			list.add(lasting, "%s: %v", t.Name, strings.Split(err.Error(), "\n")[0])
 			continue
