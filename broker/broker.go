@@ -387,7 +387,7 @@ func (b *Broker) initServices(background, requests context.Context) (err error) 
 	b.backups = b.newBackups()
 	b.mirrors = mirror.New(requests, mirror.Options{
 		NodeID: b.nodeID, Sources: b.options.MirrorSources, Meta: b.meta, Host: b.host, Settings: b.settings, Admin: b.newAdmin(),
-		Groups: b.groups, Owners: b.owners, MayStore: b.tenants.MayStore, Call: b.cluster.Call, Memory: b.budget.Memory,
+		Groups: b.groups, Owners: b.owners, MayStore: b.mayMirror, Call: b.cluster.Call, Memory: b.budget.Memory,
 		Connections: b.mirrorConnections, Now: b.now, Logger: b.logger, Registerer: b.options.Registry,
 	})
 	b.status = status.New(status.Options{
@@ -401,6 +401,18 @@ func (b *Broker) initServices(background, requests context.Context) (err error) 
 	}.Bounds)
 	b.openHTTP(requests, gate, apiKeys)
 	close(b.open)
+	return nil
+}
+
+// mayMirror implements mirror.Options.MayStore.
+func (b *Broker) mayMirror(tenant string) error {
+	if full, _ := b.logs.Full(); full {
+		return log.ErrDiskFull
+	}
+	if tenant != "" && b.tenants.MayStore(tenant) != nil {
+		return errors.New("the tenant has reached its limit storage_bytes: raise it, delete a topic, or lower a retention, " +
+			"for this topic at the source unless it was added with --keep")
+	}
 	return nil
 }
 

@@ -374,11 +374,16 @@ func TestMirrorPausesAtLimits(t *testing.T) {
 	s.source.write("t", "b")
 	s.expectCommitted("t", "0:a", "1:b")
 
+	s.source.createTopic("idle", 1)
+	s.add(`"topics":"idle"`)
+	s.awaitCopy("idle")
 	disk.full.Store(true)
 	until(t, "the mirror writes to a full disk", func() bool {
 		s.source.write("t", "more")
 		return s.status("t").State == mirror.Paused
 	})
+	s.awaitState("idle", mirror.Paused)
+	s.command("/promote", `"topics":"idle","dry_run":true`, http.StatusConflict, "disk is full")
 	if lag := s.status("t").Lag; lag != -1 {
 		t.Errorf("a paused topic has lag %d", lag)
 	}

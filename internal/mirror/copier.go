@@ -252,11 +252,7 @@ func (c *copier) verify(got fetched) error {
 func (c *copier) append(ctx context.Context, t *raftmeta.Topic, got fetched) error {
 	end := c.offsets.End
 	got, err := got.after(end)
-	if err == nil && t.Tenant != "" && c.stream.node.o.MayStore(t.Tenant) != nil {
-		err = stop(Paused, errors.New("the tenant has reached its limit storage_bytes: raise it, delete a topic, or lower a retention, "+
-			"for this topic at the source unless it was added with --keep"))
-	}
-	if err != nil || got.next <= end {
+	if err := cmp.Or(err, stop(Paused, c.stream.node.o.MayStore(t.Tenant))); err != nil || got.next <= end {
 		return err
 	}
 	lost, err := c.lostTransactions(ctx, got)

@@ -53,6 +53,7 @@ type Options struct {
 	Admin    *admin.Service
 	Groups   *groups.Coordinator
 	Owners   *groups.Ownership
+	// MayStore says why this node accepts no records of a tenant now. That pauses idle topics too, so that they are not promoted.
 	MayStore func(tenant string) error
 	Call     func(ctx context.Context, address string, method cluster.Method, body []byte) ([]byte, error)
 	Memory   *budget.Pool
@@ -258,8 +259,6 @@ func (n *Node) apply(ctx context.Context, t *raftmeta.Topic, ops transition) err
 func (n *Node) propose(ctx context.Context, cmd raftmeta.Command) error {
 	ctx, cancel := context.WithTimeout(ctx, proposalWait)
 	defer cancel()
-	if _, err := n.o.Meta.Propose(ctx, cmd); err != nil {
-		return stop(Paused, err)
-	}
-	return nil
+	_, err := n.o.Meta.Propose(ctx, cmd)
+	return stop(Paused, err)
 }

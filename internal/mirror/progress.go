@@ -42,7 +42,13 @@ type stopError struct {
 
 func (e stopError) Unwrap() error { return e.error }
 
-func stop(state State, err error) error { return stopError{state, err} }
+// stop gives an error a state. It returns nil for nil.
+func stop(state State, err error) error {
+	if err == nil {
+		return nil
+	}
+	return stopError{state, err}
+}
 
 // stateOf classifies an error. One that names no state comes from the source.
 func stateOf(err error) State {
