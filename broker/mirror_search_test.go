@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/schemas/schemaid"
 	"github.com/chronik-stream/chronik/raftmeta"
 )
@@ -141,6 +142,24 @@ func TestEveryReadOfAMirrorDoubtsASchemaThatWasNotImported(t *testing.T) {
 	}
 	s.writeKeyedBatch("after", "own="+string(schemaid.Prefix(s.b.meta.Image().SchemaRegistry("").LastID))+"\x00\x06pot")
 	s.shows("GET /after/_doc/own", "", `"pot"`, "schema", false)
+}
+
+func TestDeadLetterOfAMirrorDoubtsASchemaThatWasNotImported(t *testing.T) {
+	t.Parallel()
+	s := newMirrorSite(t, 1)
+	s.expectRegistry("", "POST /subjects/t-value/versions", schemaBody(avroOrder("")), `"id":1`)
+	s.source.createTopic("t", 1)
+	s.source.writeKeyed("t", "k="+avroString(1, "tea"))
+	s.add(`"topics":"t"`)
+	s.awaitCopy("t")
+	s.createTopic("dlq", 1, config.DeadLetterTarget, "true", "search.enable", "true")
+	s.b.openQueue(t, "", "t", copyingDeadLetters...)
+	w := s.worker("a", "t")
+	w.expect(1, "0-0/1")
+	w.ack(0, 0, ackReject)
+	s.expectDoubt("dlq", "was not imported", true)
+	s.importSchema("t-value", 1, avroOrder(""))
+	s.expectDoubt("dlq", "was not imported", false)
 }
 
 func TestEveryReadDoubtsAnIDThatAnImportHasReused(t *testing.T) {

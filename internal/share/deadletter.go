@@ -11,6 +11,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/deadline"
 	"github.com/chronik-stream/chronik/internal/limits/lograte"
+	"github.com/chronik-stream/chronik/internal/schemas/schemaid"
 	"github.com/chronik-stream/chronik/internal/storage/batches"
 	"github.com/chronik-stream/chronik/internal/storage/logread"
 	"github.com/chronik-stream/chronik/internal/storage/tier"
@@ -97,6 +98,7 @@ type letters struct {
 
 	limit       int    // of the batch, in bytes
 	compression string // the target's compression.type
+	copied      bool   // the records may have the schema ids of another cluster
 	builder     *record.Builder
 }
 
@@ -121,6 +123,8 @@ func (l *letters) write(ctx context.Context, c *config.ShareGroup) error {
 	}
 	l.limit, l.compression = int(min(rules.MaxMessageBytes, maxBatchBytes)), rules.CompressionType
 	l.builder = record.NewBuilder(record.Spec{})
+	source, ok := o.Meta.Image().TopicByID(l.id.TopicID)
+	l.copied = ok && config.IsCopied(source.Config)
 	if !c.CopyRecord {
 		l.addUpTo(l.owed[len(l.owed)-1].end, "")
 	} else if err := l.addCopies(ctx); err != nil {
@@ -242,10 +246,15 @@ func (l *letters) letter(r *record.Record, omitted string) *record.Record {
 		{"__dlq.errors.delivery.count", strconv.Itoa(int(s.failures))}, {"__dlq.errors.message", causeMessages[s.owed]},
 		{"chronik-dlq-omitted", omitted}, // the others are those of KIP-1191
 	}
+	var named schemaid.Headers
 	for _, h := range r.Headers { // the record may be a dead letter itself
+		named.Add(h.Key, h.Value)
 		if !slices.ContainsFunc(added[:], func(a [2]string) bool { return a[0] == string(h.Key) }) {
 			letter.Headers = append(letter.Headers, h)
 		}
+	}
+	if l.copied && !named.Copied && named.Names(r.Key, r.Value) {
+		letter.Headers = append(letter.Headers, record.Header{Key: []byte(schemaid.CopiedHeader), Value: []byte("true")})
 	}
 	for _, h := range added {
 		if h[1] != "" {

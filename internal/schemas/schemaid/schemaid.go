@@ -129,8 +129,14 @@ func (f *Frame) MayBeBinary(part Parts) bool {
 // The headers in which a producer can name the schemas of a record, instead of prefixing its key and value.
 const KeyHeader, ValueHeader = "__key_schema_id", "__value_schema_id"
 
+// CopiedHeader marks a dead letter whose record was mirrored, so that its schema ids are those of another cluster.
+const CopiedHeader = "chronik-dlq-mirrored"
+
 // Headers has the values of the headers that name the schemas of a record's key and value.
-type Headers struct{ Key, Value []byte }
+type Headers struct {
+	Key, Value []byte
+	Copied     bool // the record has CopiedHeader
+}
 
 // Add takes the next header of a record. The last one of a name wins.
 func (h *Headers) Add(name, value []byte) {
@@ -139,6 +145,8 @@ func (h *Headers) Add(name, value []byte) {
 		h.Key = value
 	case ValueHeader:
 		h.Value = value
+	case CopiedHeader:
+		h.Copied = true
 	}
 }
 

@@ -50,6 +50,7 @@ type Decoder struct {
 	doubts     map[usage]string
 	frame      schemaid.Frame
 	faults     schemaid.Faults // of the current record
+	foreign    bool            // the ids of the current record are from another cluster
 	key, value walker
 }
 
@@ -97,6 +98,7 @@ func (d *Decoder) Decode(ctx context.Context, key, value []byte, h schemaid.Head
 	}
 	var ofKey string
 	d.key.lost, d.value.lost, d.faults = "", "", schemaid.Faults{}
+	d.foreign = d.Copied || h.Copied
 	r.Key, r.KeyDecoded, ofKey, err = d.part(ctx, schemaid.Keys, &d.key, key, h.Key)
 	if err != nil {
 		return r, err
@@ -132,7 +134,7 @@ func (d *Decoder) part(
 	}
 	ref := d.frame.Ref
 	e, err := d.lookup(ctx, ref)
-	if e.Schema == nil && d.Topic != "" && (d.Copied || !d.frame.MayBeBinary(which)) {
+	if e.Schema == nil && d.Topic != "" && (d.foreign || !d.frame.MayBeBinary(which)) {
 		d.faults.Lacks |= which
 	}
 	switch {
@@ -145,7 +147,7 @@ func (d *Decoder) part(
 	}
 	if mismatch := d.walk(w, e.Schema, &d.frame); mismatch != nil {
 		w.lost, err = "", d.memory.Err()
-		if (d.Copied || d.External || e.Reused) && err == nil {
+		if (d.foreign || d.External || e.Reused) && err == nil {
 			_, err = d.doubt(ctx, which, e) // the record may be intact, and this the wrong schema
 		}
 		return data, false, fmt.Sprintf("it does not match schema %s: %.300s", ref, mismatch), err

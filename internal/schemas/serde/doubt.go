@@ -15,14 +15,15 @@ type usage struct {
 	id      int32
 	part    schemaid.Parts
 	binary  bool   // it may name the schema only by chance
+	foreign bool   // see Decoder.foreign
 	message string // of a Protobuf schema
 }
 
 // doubt says why the current frame may not have been written with the schema that it names. Data that matches stays
 // decoded, because records are also copied between topics.
 func (d *Decoder) doubt(ctx context.Context, part schemaid.Parts, e Entry) (reason string, err error) {
-	u := usage{id: d.frame.Ref.ID, part: part, binary: d.frame.MayBeBinary(part)}
-	if d.Topic == "" || u.id == 0 || !u.binary && !d.Copied && !d.External && !e.Reused {
+	u := usage{id: d.frame.Ref.ID, part: part, binary: d.frame.MayBeBinary(part), foreign: d.foreign}
+	if d.Topic == "" || u.id == 0 || !u.binary && !u.foreign && !d.External && !e.Reused {
 		return "", nil
 	}
 	if _, several := e.Schema.language.(*protoFile); several {
@@ -49,13 +50,16 @@ func (d *Decoder) doubt(ctx context.Context, part schemaid.Parts, e Entry) (reas
 func (d *Decoder) findDoubt(ctx context.Context, u usage, found Entry) (string, error) {
 	const format = Uncertain + ": it is shown with schema %d but %s, because %s"
 	reason := "the producer may have used another registry or context"
-	if found.Reused && !d.Copied {
+	if found.Reused && !u.foreign {
 		reason = "the producer may have used a deleted schema with that id"
 	}
-	if d.Copied && !d.External {
+	if u.foreign && !d.External {
 		e, err := d.lookup(ctx, schemaid.Ref{ID: u.id, Subject: schemaid.Imported})
 		if err != nil || e.Schema == nil {
 			return fmt.Sprintf(format, u.id, reason, "that schema was not imported; run `chronik schema import` with the source's registry"), err
+		}
+		if !d.Copied && !u.binary { // a dead letter, whose schema is in the subject of another topic
+			return "", nil
 		}
 	}
 	if d.External && !u.binary {
