@@ -41,6 +41,10 @@ func TestOffsetsAreNotSetUnderRunningMembers(t *testing.T) {
 			fails(t, 1, "no members", reset...)
 			if group == "share" {
 				fails(t, 1, "is a share group", "backup", "restore", topic, "--as", "copy", "--group", group)
+				r := command(t, "", "backup", "restore", topic, "--as", "copy", "--all-groups")
+				if r.code != 0 || !strings.Contains(r.stderr, "the records that were waiting: share.") {
+					t.Errorf("a restore of all groups: %+v", r)
+				}
 				return
 			}
 			r := command(t, "", "backup", "restore", topic, "--as", "copy-"+group, "--group", group, "--json")

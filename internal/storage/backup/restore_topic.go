@@ -188,7 +188,7 @@ func (n *Node) RestoreTopic(ctx context.Context, req TopicRestore) (Restoring, e
 		return Restoring{}, err
 	}
 	r, err := describeRestore(n.o.Meta.Image(), cmd.Topic.ID)
-	r.Earlier, r.Warnings = earlier, warnings
+	r.Earlier, r.Warnings = earlier, append(warnings, warnOfShareGroups(c.img, req)...)
 	return r, err
 }
 
@@ -210,6 +210,23 @@ func checkMembers(img *raftmeta.Image, req TopicRestore, commits []raftmeta.Comm
 		return nil, reject("%s. Nothing was restored: stop the consumers and repeat the command, or name only other groups with --group", problem)
 	}
 	return []string{fmt.Sprintf("%s: restart any that has read a topic named %s before", problem, req.As)}, nil
+}
+
+// warnOfShareGroups names the share groups that read the topic in the point. Their progress is not restored, and by default they
+// would start at the end.
+func warnOfShareGroups(old *raftmeta.Image, req TopicRestore) []string {
+	source, _ := old.Topic(req.Tenant, req.Topic) // planRestore has found it
+	var readers []string
+	for g := range old.Groups(req.Tenant) {
+		if slices.ContainsFunc(slices.Collect(old.Shares(req.Tenant, g.ID)), func(s *raftmeta.Share) bool { return s.TopicID == source.ID }) {
+			readers = append(readers, g.ID)
+		}
+	}
+	if len(readers) == 0 {
+		return nil
+	}
+	return []string{fmt.Sprintf("the progress of these share groups is not restored, so they can skip the records that were waiting: %.500s. "+
+		"Stop their consumers, and set their start offsets with `chronik group reset GROUP --topic %s --to earliest`", strings.Join(readers, ", "), req.As)}
 }
 
 // choosePoint also returns the newest point that has an earlier topic with the same name. That matters because automatic
