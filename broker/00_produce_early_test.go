@@ -96,16 +96,22 @@ func TestEveryRejectionNamesALeader(t *testing.T) {
 		}
 	}
 	for range 60 {
-		replicas := nodes[0].partitionOn("t", 0).Replicas
-		next := slices.Concat(replicas[1:], replicas[:1])
-		until(t, "the lead does not move", func() bool {
-			// Either election is rejected once it is done, or while the replica lags.
-			_, _ = nodes[0].b.meta.Propose(ctx, &raftmeta.Reassign{TopicID: id, Replicas: next})
-			_, _ = nodes[0].b.meta.Propose(ctx, &raftmeta.ElectLeader{TopicID: id})
-			return nodes[0].partitionOn("t", 0).Leader == next[0]
-		})
+		nodes[0].rotateLeader("t")
 	}
 	if refusals.Load() == 0 {
 		t.Error("nobody was refused")
 	}
+}
+
+// rotateLeader makes the next replica lead the first partition of a topic.
+func (n *testNode) rotateLeader(topic string) {
+	n.t.Helper()
+	id, replicas := n.topicID(topic), n.partitionOn(topic, 0).Replicas
+	next := slices.Concat(replicas[1:], replicas[:1])
+	until(n.t, "the lead does not move", func() bool {
+		// Either election is rejected once it is done, or while the replica lags.
+		_, _ = n.b.meta.Propose(n.t.Context(), &raftmeta.Reassign{TopicID: id, Replicas: next})
+		_, _ = n.b.meta.Propose(n.t.Context(), &raftmeta.ElectLeader{TopicID: id})
+		return n.partitionOn(topic, 0).Leader == next[0]
+	})
 }

@@ -1,11 +1,15 @@
 package broker
 
 import (
+	"context"
 	"fmt"
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"testing"
 
 	"github.com/chronik-stream/chronik/auth"
@@ -159,5 +163,34 @@ func TestIngestOnThreeNodes(t *testing.T) {
 	}
 	for _, n := range nodes {
 		n.expectWeb("", "GET /logs/_count", "", 200, `"count":90,`)
+	}
+}
+
+// A change of leader fails the pending acknowledgments, although the next leader mostly has their batches.
+func TestIngestStoresLinesOnceWhileTheLeaderChanges(t *testing.T) {
+	t.Parallel()
+	nodes := startCluster(t, 3, nil)
+	nodes[0].expectWeb("", "POST /t/_bulk", oneItem, 200, `"errors":false`)
+	var sent atomic.Int64
+	var shippers sync.WaitGroup
+	ctx, stop := context.WithCancel(t.Context())
+	defer shippers.Wait()
+	defer stop()
+	for _, n := range slices.Repeat(nodes, 2) {
+		shippers.Go(func() {
+			for ctx.Err() == nil {
+				n.expectWeb("", "POST /t/_bulk", oneItem+oneItem, 200, `"errors":false`)
+				sent.Add(2)
+			}
+		})
+	}
+	for range 20 {
+		nodes[0].rotateLeader("t")
+	}
+	stop()
+	shippers.Wait()
+	leader := nodes[nodes[0].partitionOn("t", 0).Leader-1]
+	if end := leader.replicaOf("t").Offsets().End; end != 1+sent.Load() {
+		t.Errorf("%d lines became %d records", 1+sent.Load(), end)
 	}
 }

@@ -162,8 +162,9 @@ const (
 // Produce appends batches to a partition of a topic that Topic has returned, on whichever node leads it. It returns the
 // base offset or the error of each, and does not change them. It may be called from several goroutines.
 //
-// When the leader changes or cannot be reached, Produce sends the unacknowledged batches again. So a batch may be
-// written twice, and one with an error may have been written.
+// When the leader changes or cannot be reached, Produce sends the unacknowledged batches again. If the former leader has
+// said where it appended a batch, the new one looks there first. So a batch is written twice only if a leader's response
+// was lost. One with an error may have been written.
 func (p *Producer) Produce(
 	ctx context.Context, t *raftmeta.Topic, partition int32, batches [][]byte,
 ) (bases []int64, errs []error) {
@@ -176,15 +177,17 @@ func (p *Producer) Produce(
 	for i := range pending {
 		pending[i] = i
 	}
+	earlier := make([]*batchPosition, len(batches))
 	for len(pending) > 0 {
 		call := produceCall{topic: t.ID, partition: partition}
 		for size := 0; len(call.batches) < len(pending); {
-			next := batches[pending[len(call.batches)]]
-			size += len(next)
+			next := pending[len(call.batches)]
+			size += len(batches[next])
 			if size > maxCallBytes && len(call.batches) > 0 {
 				break
 			}
-			call.batches = append(call.batches, next)
+			call.batches = append(call.batches, batches[next])
+			call.earlier = append(call.earlier, earlier[next])
 		}
 		var again []int
 		for i, result := range p.api.produceOnLeader(ctx, call) {
@@ -192,6 +195,9 @@ func (p *Producer) Produce(
 			bases[at], errs[at] = result.base, result.err
 			if leaderMayChange(result.err) {
 				again = append(again, at)
+			}
+			if result.appended != nil && p.api.meta.Image().FeatureLevel() >= raftmeta.AvailabilityLevel {
+				earlier[at] = result.appended
 			}
 		}
 		pending = append(again, pending[len(call.batches):]...)

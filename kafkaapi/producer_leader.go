@@ -2,6 +2,7 @@ package kafkaapi
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -31,21 +32,37 @@ const (
 // produceCall is cluster.MethodProduce. The node that has received the request has checked ACLs and quotas.
 //
 //	call:     topic id [16], partition int32, and for each batch its length int32 and its bytes
-//	response: for each batch its base offset int64, error code int16, message length int16 and message
+//	response: for each batch its base offset int64, error code int16, message length int16 and message;
+//	          then for each batch the leader epoch int32 of its append, or -1. Release 0.4 omits and ignores the epochs
+//
+// From feature level 6, a batch may follow an entry of length 12 with its earlier position: base offset int64, epoch int32.
 type produceCall struct {
 	topic     uuid.ID
 	partition int32
 	batches   [][]byte
+	earlier   []*batchPosition // for each batch; nil unless an earlier attempt has appended it
 }
 
+// batchPosition identifies an append in the history of a partition.
+type batchPosition struct {
+	base  int64
+	epoch int32
+}
+
+const batchPositionBytes = 12
+
 type produceResult struct {
-	base int64
-	err  error // wraps a *kerr.Error
+	base     int64
+	err      error          // wraps a *kerr.Error
+	appended *batchPosition // set if the leader has appended the batch, even with an error
 }
 
 func (c produceCall) encode() []byte {
 	b := kbin.AppendInt32(bytes.Clone(c.topic[:]), c.partition)
-	for _, batch := range c.batches {
+	for i, batch := range c.batches {
+		if at := c.earlier[i]; at != nil {
+			b = kbin.AppendBytes(b, kbin.AppendInt32(kbin.AppendInt64(nil, at.base), at.epoch))
+		}
 		b = kbin.AppendBytes(b, batch)
 	}
 	return b
@@ -57,11 +74,17 @@ func decodeProduceCall(body []byte) (c produceCall, err error) {
 	r := kbin.Reader{Src: body}
 	c.topic, c.partition = r.Uuid(), r.Int32()
 	for r.Ok() && len(r.Src) > 0 {
+		var earlier *batchPosition
 		batch := r.Bytes()
+		if entry := (kbin.Reader{Src: batch}); len(batch) == batchPositionBytes {
+			earlier = &batchPosition{entry.Int64(), entry.Int32()}
+			batch = r.Bytes()
+		}
 		if len(batch) < record.HeaderSize {
 			return c, errProduceCall
 		}
 		c.batches = append(c.batches, batch)
+		c.earlier = append(c.earlier, earlier)
 	}
 	if !r.Ok() {
 		return c, errProduceCall
@@ -94,7 +117,7 @@ func (a *API) produceOnLeader(ctx context.Context, c produceCall) []produceResul
 	case !ok:
 		return c.failed(refuse(kerr.LeaderNotAvailable, fmt.Sprintf("partition %d has no leader", c.partition)))
 	case id == a.nodeID:
-		own := produceCall{c.topic, c.partition, nil}
+		own := produceCall{c.topic, c.partition, nil, c.earlier}
 		for _, batch := range c.batches {
 			own.batches = append(own.batches, bytes.Clone(batch)) // appending changes it
 		}
@@ -134,6 +157,11 @@ func decodeProduceResults(response []byte, n int) ([]produceResult, error) {
 			results[i].err = refuse(kerr.TypedErrorForCode(code), message)
 		}
 	}
+	for i := 0; i < n && len(r.Src) > 0; i++ {
+		if epoch := r.Int32(); epoch >= 0 && r.Ok() {
+			results[i].appended = &batchPosition{results[i].base, epoch}
+		}
+	}
 	return results, r.Complete()
 }
 
@@ -147,11 +175,13 @@ func (a *API) ServeProduce(ctx context.Context, body []byte) (response []byte, e
 		return nil, fmt.Errorf("%w: the node is stopping", cluster.ErrBusy)
 	}
 	defer a.tasks.Leave()
+	var epochs []byte
 	for _, result := range a.produceForPeer(ctx, c, len(body)) {
+		epochs = kbin.AppendInt32(epochs, cmp.Or(result.appended, &batchPosition{epoch: -1}).epoch)
 		response = kbin.AppendInt16(kbin.AppendInt64(response, result.base), a.codeOf(result.err))
 		response = kbin.AppendString(response, fmt.Sprintf("%.500s", deref(messageOf(result.err))))
 	}
-	return response, nil
+	return append(response, epochs...), nil
 }
 
 // produceForPeer counts the call's bytes in this node's memory budget while it waits for acknowledgments.
@@ -167,10 +197,32 @@ func (a *API) produceForPeer(ctx context.Context, c produceCall, size int) []pro
 }
 
 // batchAck receives the acknowledgment of one batch.
-type batchAck chan produceResult
+type batchAck struct {
+	result chan produceResult
+	batch  record.Batch // that was passed to the replica, whose append writes the leader epoch into it; nil if none was
+}
 
 // Acked implements partition.AckWaiter.
-func (c batchAck) Acked(appended log.Appended, err error) { c <- produceResult{appended.Base, err} }
+func (b *batchAck) Acked(appended log.Appended, err error) {
+	result := produceResult{base: appended.Base, err: err}
+	if b.batch != nil && appended.Next > 0 {
+		result.appended = &batchPosition{appended.Base, b.batch.LeaderEpoch()}
+	}
+	b.result <- result
+}
+
+// resume completes the earlier append of a batch. It returns false if the batch must be appended, because there was none,
+// or because it has not survived the change of leader.
+func (b *batchAck) resume(leader *partition.Replica, batch record.Batch, at *batchPosition) bool {
+	if at == nil {
+		return false
+	}
+	found, err := leader.AckEarlier(at.epoch, log.Appended{Base: at.base, Next: at.base + int64(batch.Count())}, b)
+	if err != nil {
+		b.Acked(log.Appended{}, err)
+	}
+	return found || err != nil
+}
 
 // produceHere appends all batches before it waits for any, so that they share syncs and round trips to followers.
 func (a *API) produceHere(ctx context.Context, c produceCall) []produceResult {
@@ -191,18 +243,23 @@ func (a *API) produceHere(ctx context.Context, c produceCall) []produceResult {
 	rules, memory := produceRules(h.Config(), a.now()), tenantMemory{ctx, a.memory, topic.Tenant}
 	results, acks := make([]produceResult, len(c.batches)), make([]batchAck, len(c.batches))
 	for i, batch := range c.batches {
-		acks[i] = make(batchAck, 1)
+		ack := &acks[i]
+		ack.result = make(chan produceResult, 1)
+		if ack.resume(h.Replica, batch, c.earlier[i]) {
+			continue
+		}
 		valid, err := a.validate(memory, batch, producerVersion, rules)
 		if err == nil {
-			err = a.appendValid(w, h, valid.Batch, len(batch), acks[i], a.withSchemaCheck(w, h, memory, valid.Batch, nil))
+			ack.batch = valid.Batch
+			err = a.appendValid(w, h, valid.Batch, len(batch), ack, a.withSchemaCheck(w, h, memory, valid.Batch, nil))
 		}
 		if err != nil {
-			acks[i].Acked(log.Appended{}, err)
+			ack.Acked(log.Appended{}, err)
 		}
 	}
-	for i, ack := range acks {
+	for i := range acks {
 		select {
-		case results[i] = <-ack:
+		case results[i] = <-acks[i].result:
 		case <-ctx.Done():
 			results[i].err = refuse(kerr.RequestTimedOut, "the in-sync replicas did not acknowledge the records in time")
 		}

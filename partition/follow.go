@@ -69,6 +69,9 @@ func (r *Replica) Replicate(a Answer) error {
 			return err
 		}
 	}
+	if a.HighWatermark > a.From {
+		r.missedEnd.Store(a.HighWatermark)
+	}
 	if err := r.appendReplicated(a.Batches); errors.Is(err, log.ErrDiskFull) {
 		return errors.Join(err, r.followStart(a.Start)) // the deletion may make room
 	} else if err != nil {
@@ -77,6 +80,10 @@ func (r *Replica) Replicate(a Answer) error {
 	r.followHW(a.HighWatermark, a.OpenBeforeStart)
 	return r.followStart(a.Start)
 }
+
+// MissedEnd returns the end of the records that were committed while this follower was out of sync, or 0. They may be much
+// older than their arrival here.
+func (r *Replica) MissedEnd() int64 { return r.missedEnd.Load() }
 
 // acceptPurge checks that the batches of a may follow what the log holds (replication.md 10.9).
 func (r *Replica) acceptPurge(a *Answer) error {

@@ -74,6 +74,7 @@ type Replica struct {
 
 	tier      atomic.Pointer[Tier] // see SetTier
 	restoring atomic.Bool          // see SetRestoring
+	missedEnd atomic.Int64         // see MissedEnd
 
 	// role is held while the role changes, and while a follower changes its log. So a response from an old leader is
 	// never appended after a leader change. Lock it before mu.
@@ -299,6 +300,24 @@ func (r *Replica) AppendIf(batch []byte, acks Acks, waiter AckWaiter, guard Guar
 		waiter.Acked(appended, nil)
 	}
 	return appended, nil
+}
+
+// AckEarlier is for a batch that was appended in a leader epoch, but whose acknowledgment failed with ErrNotLeader. If this
+// leader's log has the batch, it acknowledges it as with AcksAll and returns true. Otherwise the batch must be appended again.
+func (r *Replica) AckEarlier(epoch int32, appended log.Appended, waiter AckWaiter) (found bool, _ error) {
+	r.mu.Lock()
+	err := r.core.MayAppend(true)
+	known, end := r.History().EpochEnd(epoch)
+	if err == nil && core.LeaderEpoch(epoch) > r.core.Epoch() {
+		err = ErrNotLeader // it has been replaced, and does not know yet
+	}
+	found = err == nil && known == epoch && end >= appended.Next
+	acked := found && !r.core.Wait(true, appended.Next, ackEntry{appended, waiter})
+	r.mu.Unlock()
+	if acked {
+		waiter.Acked(appended, nil)
+	}
+	return found, err
 }
 
 // logMoved is called when the log's durable end or start offset has advanced, or when the log has failed.

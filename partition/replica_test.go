@@ -215,6 +215,28 @@ func TestResignTellsWhoWaits(t *testing.T) {
 	}
 }
 
+func TestAckEarlierFindsOnlyTheSameAppend(t *testing.T) {
+	w := newWorld(t, log.OS)
+	for _, epoch := range []core.LeaderEpoch{3, 5} { // each has one offset
+		if err := w.r.Lead(self, alone(epoch), time.Now()); err != nil {
+			t.Fatal(err)
+		}
+		w.append(AcksAll).wait(t)
+	}
+	for _, c := range []struct {
+		epoch int32
+		base  int64
+		found bool
+		err   error
+	}{{3, 0, true, nil}, {5, 1, true, nil}, {3, 1, false, nil}, {4, 1, false, nil}, {2, 0, false, nil}, {5, 2, false, nil}, {6, 2, false, ErrNotLeader}} {
+		ch := make(waiter, 1)
+		found, err := w.r.AckEarlier(c.epoch, log.Appended{Base: c.base, Next: c.base + 1}, ch)
+		if found != c.found || !errors.Is(err, c.err) || found != (len(ch) == 1) {
+			t.Errorf("%+v: found %t, %v, %d acknowledgments", c, found, err, len(ch))
+		}
+	}
+}
+
 // TestGiveUpKeepsTheRole checks that waiting appends get an error and that the replica stays leader.
 func TestGiveUpKeepsTheRole(t *testing.T) {
 	w := newWorld(t, log.Sync)
