@@ -13,6 +13,7 @@ import (
 	"github.com/chronik-stream/chronik/index/chunk"
 	"github.com/chronik-stream/chronik/index/schema"
 	"github.com/chronik-stream/chronik/partition"
+	"github.com/chronik-stream/chronik/partition/core"
 	"github.com/chronik-stream/chronik/partition/log"
 	"github.com/chronik-stream/chronik/wire/record"
 )
@@ -214,6 +215,39 @@ func TestLagCountsFromTheArrivalOfRecords(t *testing.T) {
 		if st := s.Status(); st.IndexedTo != st.HighWatermark-1 || st.Lag != time.Minute {
 			t.Errorf("inactive %t: %+v", inactive, st)
 		}
+	}
+}
+
+// Records that were committed without this replica may be old, although they have only just arrived here.
+func TestRecordsOfACatchUpAreMissingUntilTheyAreIndexed(t *testing.T) {
+	w := newWorld(t, log.Config{})
+	w.inactive = true
+	s := w.run(Settings{})
+	epoch := core.LeaderEpoch(w.epoch)
+	w.r.Follow(core.Leadership{Epoch: epoch})
+	replicate := func(from, highWatermark int64, values ...string) {
+		answer := partition.Answer{Epoch: epoch, From: from, HighWatermark: highWatermark}
+		if len(values) > 0 {
+			answer.Batches = makeBatch(t, record.Spec{BaseOffset: from, LeaderEpoch: w.epoch}, text(values...))
+		}
+		if err := w.r.Replicate(answer); err != nil {
+			t.Fatal(err)
+		}
+	}
+	replicate(0, 0, "in sync")
+	replicate(1, 1)
+	if st := s.Status(); len(st.Missing) > 0 || st.HighWatermark != 1 {
+		t.Errorf("in sync: %+v", st)
+	}
+	replicate(1, 3, "missed", "missed")
+	if st := s.Status(); !slices.Equal(st.Missing, []chunk.Range{{From: 0, End: 3}}) {
+		t.Errorf("after a catch-up: %+v", st)
+	}
+	w.inactive = false
+	w.keeper.Keep(w.partition())
+	w.wait(s, 3)
+	if st := s.Status(); len(st.Missing) > 0 {
+		t.Errorf("after indexing: %+v", st)
 	}
 }
 

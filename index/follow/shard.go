@@ -116,7 +116,7 @@ type Status struct {
 	HighWatermark int64         // the end of the indexable records; the last stable offset if that is lower
 	Lag           time.Duration // the age of the oldest record that is not in the index yet; 0 if there is none
 	Active        bool
-	Missing       []chunk.Range // gaps being rebuilt, and the rest of the initial indexing; newest first
+	Missing       []chunk.Range // gaps being rebuilt, and the rest of the initial indexing or of a catch-up; newest first
 	Degraded      bool          // some searches are incomplete: see chunk.Set.Degraded
 	Chunks        int
 	Docs          int64
@@ -131,9 +131,9 @@ func (s *Shard) Status() Status {
 	p, _, age := s.lag()
 	offsets := p.Replica.Offsets()
 	s.mu.Lock()
-	initial := min(s.initial, offsets.LastStable)
+	initial := min(max(s.initial, p.Replica.MissedEnd()), offsets.LastStable)
 	s.mu.Unlock()
-	if next := set.Next(); next < initial { // these records will not be visible soon, however recent they are
+	if next := set.Next(); next < initial { // Lag does not show how long these records have been missing
 		missing = slices.Insert(missing, 0, chunk.Range{From: next, End: initial})
 	}
 	st := Status{
