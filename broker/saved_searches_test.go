@@ -126,8 +126,10 @@ func TestSavedSearchFailsBehindAnOldTransaction(t *testing.T) {
 	if err := errors.Join(client.BeginTransaction(), client.ProduceSync(t.Context(), &kgo.Record{Topic: "logs"}).FirstErr()); err != nil {
 		t.Fatal(err)
 	}
+	n.shows("GET /logs/_count", "", `"count":0`, "a transaction", false)
 	ahead.Store(int64(40 * time.Second))
-	for window, want := range map[string]string{"1m": `"count":null,"error":"a transaction`, "5m": `"count":0`} {
+	n.shows("GET /logs/_count", "", `"count":0`, "a transaction", true)
+	for window, want := range map[string]string{"1m": `"count":null,"error":"a transaction`, "5m": `"count":0,"warning":"a transaction`} {
 		n.expectWeb("", "PUT /v1/searches/"+window, `{"topics":["logs"],"window":"`+window+`"}`, http.StatusOK, "")
 		until(t, "the search does not show "+want, func() bool {
 			return strings.Contains(n.askAs(http.MethodGet, "/v1/searches/"+window, "", "").Body.String(), want)

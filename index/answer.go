@@ -25,6 +25,8 @@ type Answer struct {
 	TopHits  map[*exec.TopHits][]Hit // the records of those among Aggs
 	Unknown  []string                // fields in the search that no topic has, because they are not searchable or are misspelled
 	Warnings []string                // about topics that may lack records or schemas, although the search has covered them
+	// Hints are warnings about what a search leaves out by design. They are shown to users, but fail no alert.
+	Hints []string
 
 	// Next is the search_after of the following page: the sort values and the position of this page's last hit, even if
 	// its record is gone. It is nil without a sort order, and after the last hit.

@@ -30,7 +30,8 @@ func (s keySearcher) SavedSearches() *savedsearch.Service { return s.n.saved }
 func (s keySearcher) Search(ctx context.Context, r index.Request) (*index.Answer, error) {
 	answer, err := s.Searcher.Search(ctx, r)
 	if err == nil {
-		answer.Warnings = slices.Concat(s.Warnings(ctx, r.Who.Tenant, topicsOf(answer.Shards)...), answer.Warnings, s.n.unsearched(r, answer))
+		answer.Warnings = slices.Concat(s.Warnings(ctx, r.Who.Tenant, topicsOf(answer.Shards)...), answer.Warnings)
+		s.n.explainGaps(r, answer)
 	}
 	return answer, err
 }
@@ -57,6 +58,9 @@ func (s keySearcher) Describe(ctx context.Context, who index.Principal, name str
 
 // Warnings says why the logs of topics may lack records.
 func (s keySearcher) Warnings(ctx context.Context, tenant string, topics ...string) []string {
+	if s.n.o.Isolated() {
+		return []string{"this node has no contact with the cluster, so it may lack new records; use another node"}
+	}
 	if s.n.o.Warnings == nil {
 		return nil
 	}

@@ -5,33 +5,48 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/chronik-stream/chronik/admin"
 	"github.com/chronik-stream/chronik/index"
 	"github.com/chronik-stream/chronik/index/schema"
 	"github.com/chronik-stream/chronik/internal/config"
 )
 
-// unsearched warns of the topics that a search names or matches, but that have no index. A Kafka producer creates such
-// topics. The pattern * means all searchable topics, so it gets no warning.
-func (n *Node) unsearched(r index.Request, a *index.Answer) (warnings []string) {
+// explainGaps adds what the metadata shows a search to have left out.
+func (n *Node) explainGaps(r index.Request, a *index.Answer) {
+	n.explainUnsearched(r, a)
+	n.explainTransactions(r.Who.Tenant, a)
+}
+
+// explainUnsearched warns of the topics that a search names or matches, but that have no index. A Kafka producer creates such
+// topics. The pattern * means all searchable topics, so it gets only a hint, and only if it has found nothing.
+func (n *Node) explainUnsearched(r index.Request, a *index.Answer) {
 	patterns := r.Topics
 	if len(a.Search.Options.Indices) > 0 {
 		patterns = a.Search.Options.Indices
 	}
-	if !a.Search.Options.IgnoreUnavailable && !slices.ContainsFunc(patterns, isPattern) { // a name would have failed
-		return nil
+	if a.Search.Options.IgnoreUnavailable || slices.ContainsFunc(patterns, isPattern) { // otherwise a name would have failed
+		if names := n.unsearchable(r.Who, func(topic string) bool { return selects(patterns, topic) }); len(names) > 0 {
+			a.Warnings = append(a.Warnings, fmt.Sprintf("the search leaves out topics that are not searchable: %.200s. Set their search.enable=true, "+
+				"or exclude them, as in %.200s,-%s", strings.Join(names, ", "), strings.Join(patterns, ","), names[0]))
+		}
 	}
-	var names []string
-	for t := range n.o.Meta.Image().Topics(r.Who.Tenant) {
-		if selects(patterns, t.Name) && !config.Searchable(t.Config) && (others{n}).MayInclude(r.Who, t.Name) {
+	all := len(patterns) == 0 || (len(patterns) == 1 && (patterns[0] == "*" || patterns[0] == "_all"))
+	if all && a.Counted && a.Total == 0 {
+		if names := n.unsearchable(r.Who, func(topic string) bool { return !admin.IsInternal(topic) }); len(names) > 0 {
+			a.Hints = append(a.Hints, fmt.Sprintf("these topics are not searchable, and were left out: %.200s", strings.Join(names, ", ")))
+		}
+	}
+}
+
+// unsearchable returns the sorted names of the selected topics that have no index, as far as who may read them.
+func (n *Node) unsearchable(who index.Principal, selected func(topic string) bool) (names []string) {
+	for t := range n.o.Meta.Image().Topics(who.Tenant) {
+		if selected(t.Name) && !config.Searchable(t.Config) && (others{n}).MayInclude(who, t.Name) {
 			names = append(names, t.Name)
 		}
 	}
-	if len(names) == 0 {
-		return nil
-	}
 	slices.Sort(names)
-	return []string{fmt.Sprintf("the search leaves out topics that are not searchable: %.200s. Set their search.enable=true, "+
-		"or exclude them, as in %.200s,-%s", strings.Join(names, ", "), strings.Join(patterns, ","), names[0])}
+	return names
 }
 
 func isPattern(name string) bool {

@@ -230,8 +230,8 @@ func (w *writer) chronik(a *index.Answer) {
 	if a.Search != nil && a.Search.Reading != "" {
 		w.key("reading").string(a.Search.Reading)
 	}
-	if len(a.Warnings) > 0 {
-		w.key("warnings").marshal(a.Warnings)
+	if warnings := slices.Concat(a.Warnings, a.Hints); len(warnings) > 0 {
+		w.key("warnings").marshal(warnings)
 	}
 	if len(a.Unknown) > 0 { // no record has these fields, so they are misspelled or not searchable
 		w.key("unknown_fields").open('[')

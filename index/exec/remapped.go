@@ -2,6 +2,8 @@ package exec
 
 import (
 	"cmp"
+	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"unicode/utf8"
@@ -43,6 +45,13 @@ func (l *lookup) Field(path string) (schema.Field, bool) {
 func (l *lookup) Expand(pattern string) []string {
 	l.patterns = append(l.patterns, pattern)
 	paths := l.expand(pattern)
+	switch m := l.mapping; {
+	case m.ListsAll() || pattern == everyField:
+	case pattern != dsl.AllFields && len(paths) == 0: // no chunk is opened, so checkPatterns would not notice
+		l.leaveOut(fmt.Errorf("the field pattern [%s] matches no indexed field, and not all fields are indexed; name the fields", pattern))
+	case pattern == dsl.AllFields && !m.HasDefaultFields() && !m.Dynamic() && m.Config().Format != schema.FormatNone:
+		l.leaveOut(errors.New("a term without a field searches only the fields in search.fields; name a field, or add _value:text there"))
+	}
 	if l.expanded == nil {
 		l.expanded = map[string]bool{}
 	}

@@ -55,6 +55,17 @@ func TestZeroMeansNone(t *testing.T) {
 		grafana("logs-web", query("level:(error"), `"status":200},{"error":`),
 		grafana("logs-web", `{"size":1,"sort":{"_doc":{"order":"desc"},"time":{"order":"desc"}}}`, `"_source":{"level":"error"`),
 	)
+	cli(t, n, "", "topic", "create", "narrow", "-c", "search.enable=true", "-c", "search.fields=level:keyword")
+	cli(t, n, "", "topic", "create", "wide", "-c", "search.enable=true", "-c", "search.max.fields=1")
+	replay(t, n,
+		step{"POST /narrow/_doc?refresh", `{"level":"error","message":"timeout"}`, nil, 201, ""},
+		step{"POST /wide/_doc?refresh", `{"level":"error","err":{"type":"timeout"}}`, nil, 201, ""},
+		grafana("narrow", query("timeout"), "searches only the fields in search.fields"),
+		grafana("narrow", query("message:timeout"), `"message":"timeout"`),
+		grafana("wide", query(`err.\\*:timeout`), "matches no indexed field"),
+		step{"GET /_count?q=level:fatal", "", nil, 200, "were left out: logs-billing"},
+		grafana("*", query("level:fatal"), `"status":200}]}`),
+	)
 	replay(t, n,
 		step{"PUT /times", `{"mappings":{"properties":{"word":{"type":"keyword"},"unused":{"type":"date"}}}}`, nil, 200, ""},
 		step{"POST /times/_bulk?refresh", ndjson(`{"create":{}}`, fmt.Sprintf(`{"word":%q,"all":%[1]q,"some":%[1]q}`,
@@ -89,6 +100,27 @@ func TestZeroMeansNone(t *testing.T) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
+}
+
+func TestIsolatedNodeDoesNotCountZero(t *testing.T) {
+	t.Parallel()
+	f := start(t, 3)
+	n, ctx := f.Node(1), within(t, time.Minute)
+	replay(t, n, step{"POST /logs/_doc?refresh", `{}`, nil, 201, ""})
+	for _, other := range f.Others(n.ID) {
+		if err := other.Kill(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := fleet.Eventually(ctx, func() error {
+		if _, text, err := send(ctx, n, "GET /logs/_count", ""); !strings.Contains(string(text), "no contact with the cluster") {
+			return fmt.Errorf("no warning in %s, %v", text, err)
+		}
+		return nil
+	}); err != nil {
+		t.Fatal(err)
+	}
+	replay(t, n, step{"POST /_msearch", ndjson(`{"index":"logs"}`, `{"size":0}`), []string{"User-Agent", "Grafana/12.3.0"}, 200, `"error":`})
 }
 
 func TestShipperSetsUpWithoutReadPermission(t *testing.T) {

@@ -149,7 +149,7 @@ func warningOf(found *index.Answer) string {
 	if len(found.Unknown) > 0 {
 		return fmt.Sprintf("no record has the field [%.200s]: check its name", strings.Join(found.Unknown, ", "))
 	}
-	return found.Search.Reading
+	return cmp.Or(found.Search.Reading, strings.Join(found.Hints, "; "))
 }
 
 // timeLeft returns what the tenant's other searches have left of tenantTime.
@@ -186,7 +186,7 @@ func (s *Service) count(ctx context.Context, img *raftmeta.Image, tenant string,
 	case slices.Contains(found.Unknown, saved.TimeField):
 		return nil, fmt.Errorf("no record has the time field [%s]", saved.TimeField)
 	}
-	return found, heldBack(img, tenant, found.Shards, s.o.Now().Add(-window/2))
+	return found, nil
 }
 
 // complete turns a warning of a search into an error: hits may be missing, and an alert reads no warnings.
@@ -217,24 +217,6 @@ func (s *Service) checkTimeField(ctx context.Context, tenant string, saved *stor
 		return "", errors.New(warning)
 	}
 	return warning, nil
-}
-
-// heldBack returns an error if a transaction that began before a time is still open in one of the partitions. A search
-// does not see the records after it, and they could leave the window without ever being counted.
-func heldBack(img *raftmeta.Image, tenant string, shards []index.Shard, before time.Time) error {
-	for t := range img.UnfinishedTransactions() {
-		if t.Tenant != tenant || t.BegunAt >= before.UnixMilli() {
-			continue
-		}
-		for _, p := range t.Partitions {
-			topic, ok := img.TopicByID(p.TopicID)
-			if ok && slices.ContainsFunc(shards, func(s index.Shard) bool { return s.Topic == topic.Name }) {
-				return fmt.Errorf("a transaction that has been open for over half the window hides the newest records of topic %s; "+
-					"`chronik txn list` shows it", topic.Name)
-			}
-		}
-	}
-	return nil
 }
 
 // current returns the results that this node has for the present definitions.
