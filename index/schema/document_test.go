@@ -191,7 +191,7 @@ func TestWhatDoesNotFitIsLeftOutAndCounted(t *testing.T) {
 		`{"n":1e19}`: {WrongType: 1}, `{"n":9223372036854775808}`: {WrongType: 1}, `{"n":true}`: {WrongType: 1},
 		`{"n":[1,"2",3e2,"x",{}]}`: {WrongType: 1}, `{"x":1e999}`: {WrongType: 1}, `{"x":"NaN"}`: {WrongType: 1},
 		`{"ok":1}`: {WrongType: 1}, `{"ok":"true"}`: {}, `{"at":"2026-02-30"}`: {WrongType: 1}, `{"at":2026}`: {},
-		`{"src":"10.0.0.256"}`: {WrongType: 1}, `{"src":1}`: {WrongType: 1}, `{"src":"fe80::1%eth0"}`: {WrongType: 1},
+		`{"src":"10.0.0.256"}`: {WrongType: 1}, `{"src":1}`: {WrongType: 1}, `{"src":"fe80::1%eth0"}`: {},
 		`{"k":"` + long + `"}`: {}, `{"k":5}`: {}, `{"k":""}`: {}, `{"k":[` + many + `]}`: {TooManyValues: 2},
 		`{"n":null,"k":null}`: {}, `{"n":{"k":1}}`: {},
 	} {

@@ -231,9 +231,10 @@ func (f Field) Value(term []byte) any {
 	return string(term)
 }
 
+// parseIP drops a zone such as %eth0, as Elasticsearch does.
 func parseIP(text string) (netip.Addr, bool) {
 	a, err := netip.ParseAddr(text)
-	return a, err == nil && a.Zone() == ""
+	return a.WithZone(""), err == nil
 }
 
 // PrefixRange returns the addresses of a network like 10.0.0.0/8 as terms of an IP field. ok reports whether text is a

@@ -74,7 +74,7 @@ func TestTermsOfQueryValues(t *testing.T) {
 	}
 	for kind, texts := range map[Kind][]string{
 		Long: {"", "x", "0x10", "1_000", "-", ".", "1e", "1e5.5", "--1", "NaN"}, Double: {"", "inf", "NaN", "0x1p4", "1_0", "1e999"},
-		Date: {"yesterday"}, Boolean: {"1", "TRUE", ""}, IP: {"10.0.0.0/8", "fe80::1%eth0", ""},
+		Date: {"yesterday"}, Boolean: {"1", "TRUE", ""}, IP: {"10.0.0.0/8", "10.0.0.1%eth0", ""},
 	} {
 		for _, text := range texts {
 			_, _, err := Field{Path: "f", Kind: kind}.Term(text)
