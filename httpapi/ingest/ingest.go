@@ -212,7 +212,7 @@ func (q *request) awaitQuota(ctx context.Context) error {
 			return nil
 		}
 		left -= wait
-		if left < 0 || !shipper.RepeatsChunks(q.header) {
+		if left < 0 || !shipper.RepeatsRequests(q.header) {
 			return overQuota(wait)
 		}
 		select {

@@ -27,6 +27,7 @@ const (
 	asSigned
 	asBool
 	asDouble
+	asObsolete // it has log records, so it must not be skipped
 )
 
 type jsonField struct {
@@ -63,7 +64,7 @@ func newRequestType() messageType {
 	scopeLogs := messageType{"scope": {logsOwner, asMessage, scope}, "logRecords": {logsChildren, asMessages, line}}
 	resourceLogs := messageType{
 		"resource":  {logsOwner, asMessage, messageType{"attributes": {resourceAttributes, asMessages, pair}}},
-		"scopeLogs": {logsChildren, asMessages, scopeLogs},
+		"scopeLogs": {logsChildren, asMessages, scopeLogs}, "instrumentationLibraryLogs": {encoding: asObsolete},
 	}
 	return messageType{"resourceLogs": {requestResourceLogs, asMessages, resourceLogs}}
 }
@@ -105,6 +106,8 @@ func (t *transcoder) message(of messageType, depth int) {
 		switch f, known := of[string(camelCase(t.Key()))]; {
 		case !known || t.Peek() == 'n':
 			t.Value(depth)
+		case f.encoding == asObsolete:
+			t.Fail("instrumentationLibraryLogs is obsolete; upgrade the sender, so that it sends scopeLogs")
 		case f.encoding == asMessage:
 			t.nested(f, depth)
 		case f.encoding == asMessages:

@@ -116,6 +116,7 @@ func TestOTLPReportsRejectedLines(t *testing.T) {
 	}
 	w.expect("POST /v1/logs", protobufLine(long), 400, "TOO_LARGE", "Content-Type", protobufMedia)
 	w.expect("POST /v1/logs", exportOf(`{"traceId":"xy"}`), 400, "malformed")
+	w.expect("POST /v1/logs", `{"resourceLogs":[{"instrumentationLibraryLogs":[{"logRecords":[{}]}]}]}`, 400, "obsolete")
 	w.expect("POST /v1/logs", oneLine, 415, "text/plain", "Content-Type", "text/plain")
 	deep := strings.Repeat(`{"arrayValue":{"values":[`, 60) + strings.Repeat(`]}}`, 60)
 	w.expect("POST /v1/logs", exportOf(`{"body":`+deep+`}`), 400, "nested")

@@ -45,9 +45,9 @@ func TestRetriesOfWholeRequestsDoNotMultiplyOtherLines(t *testing.T) {
 	}
 }
 
-func TestFluentBitWaitsForItsQuota(t *testing.T) {
+func TestShippersThatRepeatRequestsWaitForTheirQuota(t *testing.T) {
 	w := newWorld(t)
-	for agent, status := range map[string]int{"Fluent-Bit": 200, "Vector/0.50.0": 429} {
+	for agent, status := range map[string]int{"Fluent-Bit": 200, "Logstash/9.1.0": 200, "Vector/0.50.0": 429} {
 		w.throttled = 3
 		w.expect("POST /t/v1/logs", protobufLine("a"), status, "", "User-Agent", agent, "Content-Type", protobufMedia)
 	}

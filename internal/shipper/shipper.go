@@ -25,6 +25,8 @@ type behavior struct {
 	retry Retry
 	// wholeChunks means that it may send all lines again after a response with status 200.
 	wholeChunks bool
+	// splits means that it sends a large batch in several requests, and repeats all of them if one is rejected.
+	splits bool
 	// openGzip means that it may send a gzip body without its end.
 	openGzip bool
 	// only429 means that it retries no other status while it sets up templates and policies.
@@ -38,7 +40,7 @@ var shippers = []behavior{
 	// It treats items as Filebeat does, but also retries those with status 403. It retries any status of a whole bulk request
 	// without end. It splits a batch at 20 MiB, and only flushes the compressor of each part but the last. A failure during its
 	// set-up stops the pipeline, unless the status is 429.
-	{agent: "Logstash", retry: Item, openGzip: true, only429: true},
+	{agent: "Logstash", retry: Item, splits: true, openGzip: true, only429: true},
 	// The outputs es and opensearch retry any status but 200, and a response of over 512,000 bytes. After "errors":true,
 	// opensearch retries the whole chunk, and es drops the failed lines if any line was stored. The output opentelemetry
 	// sends a chunk in requests of 1,000 lines. It retries all of them after 429 or 502 to 504 for the last one, and ignores
@@ -77,6 +79,12 @@ func Retries(request http.Header, status int) Retry {
 // RepeatsChunks reports whether the sender may repeat the stored lines of a chunk if a response lists items, or
 // rejects a part of the chunk.
 func RepeatsChunks(request http.Header) bool { return behaviorOf(request).wholeChunks }
+
+// RepeatsRequests reports whether the sender may repeat earlier requests, which have succeeded, if this one is rejected.
+func RepeatsRequests(request http.Header) bool {
+	b := behaviorOf(request)
+	return b.wholeChunks || b.splits
+}
 
 // LeavesGzipOpen reports whether a complete body of the sender may lack the end of its gzip stream.
 func LeavesGzipOpen(request http.Header) bool { return behaviorOf(request).openGzip }
