@@ -177,6 +177,8 @@ func oddity(line int, value []byte) string {
 		return fmt.Sprintf("Line %d is not UTF-8 text, and its bytes are stored as they are. To store text, save or convert it as UTF-8 first.", line)
 	case bytes.IndexByte(value, '\r') >= 0:
 		return fmt.Sprintf("Line %d contains carriage returns, which do not end a record, and is stored as it is. Convert them to line feeds to get one record per line.", line)
+	case (bytes.HasPrefix(value, []byte(`{"`)) || bytes.HasPrefix(value, []byte(`{'`))) && !json.Valid(value):
+		return fmt.Sprintf("Line %d starts as a JSON object but is not valid JSON, as with NaN or single quotes. Such lines are stored as text, so a search finds none of their fields.", line)
 	}
 	return ""
 }

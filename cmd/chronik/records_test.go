@@ -152,6 +152,7 @@ func TestCommandsSayWhatTheyDoNotKeep(t *testing.T) {
 		{"a,b\n1\n2,3,4", "produce t --input csv", "fewer cells"},
 		{"a\tb\n\"x\t1\ny\"\t2\n", "produce t --input csv", "joined several lines"},
 		{`{"a":1}{"a":2}`, "produce t", "several JSON objects"},
+		{`{"a":1}` + "\n" + `{"a":NaN}`, "produce t", "Line 2 starts as a JSON object"},
 		{`{"key":"k"}`, "produce t --input json", "became tombstones"},
 		{`{"key":"k","partition":0}` + "\n" + `{"key":"k","partition":1}`, "produce t --input json", "placed by their partition numbers"},
 		{`{"key":"k","timestamp":"2263-01-01T00:00:00Z"}`, "produce t --input json", "after 2262"},
