@@ -623,6 +623,24 @@ browserTest("the screen, its saved search and the CLI count the same records", "
   assert.ok(counts.size > 3, `the only counts were ${[...counts]}`);
 });
 
+browserTest("a saved filter keeps line breaks, and an export has no column name twice", "root", async (page) => {
+  cli("topic", "create", "containers", "-c", "search.enable=true");
+  await produce("containers", 0, [{ value: JSON.stringify({ log: "refused\r\n", value: 21.5 }) }]);
+  await indexed("containers", 1);
+  await page.goto("search?topic=containers&column=value&r=containers/0/0");
+  await press(page, "Filter for this log");
+  await rows(page, 1);
+  await press(page, "Export");
+  await page.getByLabel("Format").selectOption("csv");
+  const [download] = await Promise.all([page.waitForEvent("download"), submit(page)]);
+  assert.match(readFileSync(await download.path(), "utf8"), /"key","source\.value","value"\r\n/);
+  await press(page, "Saved");
+  await press(page, "Save this search");
+  const query = await page.locator("input[name=query]").inputValue();
+  assert.match(query, /refused/);
+  assert.equal(Number(cli("search", "containers", query, "--count")), 1);
+});
+
 browserTest("the latest record of a key is marked, and values are shown as they were written", "root", async (page) => {
   cli("topic", "create", "switches", "-c", "search.enable=true");
   const values = ['{"value":"on"}', "on", '{"value":null}', null];

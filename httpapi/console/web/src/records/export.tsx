@@ -26,6 +26,15 @@ function csvCell(value: Json | undefined): string {
 
 const csvLine = (cells: (Json | undefined)[]) => `${cells.map(csvCell).join(",")}\r\n`;
 
+/** A field that has the name of one of the export's own columns gets the prefix "source.". */
+function csvNames(columns: string[]): string[] {
+  const own = ["topic", "partition", "offset", "timestamp", "key"];
+  const taken = [...own, "value"];
+  const unique = (name: string): string => (taken.includes(name) ? unique(`source.${name}`) : name);
+  for (const name of columns) taken.push(unique(name));
+  return [...own, ...taken.slice(own.length + 1), "value"];
+}
+
 const optionalTime = (ms?: number) => (ms === undefined ? undefined : isoTime(ms));
 
 /** JSON Lines has the record's timestamp, for `chronik produce`. CSV has the time that the screen shows. */
@@ -66,7 +75,7 @@ function ExportDialog({ what, columns = [], pages }: Props) {
       }
       if (cut) break;
     }
-    const head = csv ? [csvLine(["topic", "partition", "offset", "timestamp", "key", ...columns, "value"])] : [];
+    const head = csv ? [csvLine(csvNames(columns))] : [];
     save(`records${cut ? `-first-${lines.length}` : ""}.${values("format")}`, [...head, ...lines]);
     const problems = undecoded > 0 ? `, ${count(undecoded)} with a decoding problem` : "";
     return cut

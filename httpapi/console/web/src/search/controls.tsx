@@ -33,7 +33,7 @@ export function TopicButton({ search: { topic, text, from, to } }: { search: Sea
   return (
     <Button icon="topics" onClick={() => openDialog(picker)}>
       <span class="hidden">Topic: </span>
-      <span class="text">{topic === allTopics ? "All topics" : topic}</span>
+      <span class="text">{topic === allTopics ? "All searchable topics" : topic}</span>
       <Icon name="down" />
     </Button>
   );

@@ -113,13 +113,17 @@ export function queryOf({ text, filters, from, to, timeField }: Search): object 
   return { bool: { filter, must_not: filters.filter((f) => f.exclude).map(termOf) } };
 }
 
+/** A line break gets its code, because the input field of a query would drop it. */
+const escaped = (text: string, special: RegExp) =>
+  text.replace(special, (c) => ({ "\n": "\\u000a", "\r": "\\u000d" })[c] ?? `\\${c}`);
+
 /**
  * The text and the filters as one query string that finds what `queryOf` finds. FIELD:VALUE is not taken for a key: if it
  * is one, the saved search warns of the unknown field.
  */
 export function queryStringOf({ text, filters }: Search): string {
   const clause = ({ field, value }: Filter) =>
-    `${wholeField(field, value).replace(/[^\p{L}\p{N}_.@]/gu, "\\$&")}:"${String(value).replace(/["\\]/g, "\\$&")}"`;
+    `${escaped(wholeField(field, value), /[^\p{L}\p{N}_.@]/gu)}:"${escaped(String(value), /["\\\r\n]/g)}"`;
   const clauses = [
     ...selections(filters).map((values) =>
       values.length > 1 ? `(${values.map(clause).join(" OR ")})` : values.map(clause).join(),
