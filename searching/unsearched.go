@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/chronik-stream/chronik/admin"
 	"github.com/chronik-stream/chronik/index"
 	"github.com/chronik-stream/chronik/index/schema"
 	"github.com/chronik-stream/chronik/internal/config"
@@ -32,7 +31,7 @@ func (n *Node) explainUnsearched(r index.Request, a *index.Answer) {
 	}
 	all := len(patterns) == 0 || (len(patterns) == 1 && (patterns[0] == "*" || patterns[0] == "_all"))
 	if all && a.Counted && a.Total == 0 {
-		if names := n.unsearchable(r.Who, func(topic string) bool { return !admin.IsInternal(topic) }); len(names) > 0 {
+		if names := n.unsearchable(r.Who, func(string) bool { return true }); len(names) > 0 {
 			a.Hints = append(a.Hints, fmt.Sprintf("these topics are not searchable, and were left out: %.200s", strings.Join(names, ", ")))
 		}
 	}
