@@ -79,7 +79,7 @@ func franzGoMember(g *watchedGroup, protocol string, say func(string, int32, int
 	}
 	cl, err := kgo.NewClient(kgo.SeedBrokers(g.seeds...), kgo.ConsumerGroup(g.name), kgo.ConsumeTopics(g.name), speaks[protocol],
 		kgo.HeartbeatInterval(200*time.Millisecond), kgo.AutoCommitInterval(300*time.Millisecond), kgo.MetadataMinAge(200*time.Millisecond),
-		kgo.FetchMaxWait(500*time.Millisecond), kgo.BlockRebalanceOnPoll(),
+		kgo.FetchMaxWait(500*time.Millisecond), kgo.BlockRebalanceOnPoll(), kgo.WithHooks(groupErrorLog{g.t}),
 		kgo.OnPartitionsAssigned(tell("assigned")), kgo.OnPartitionsRevoked(tell("revoked")), kgo.OnPartitionsLost(tell("lost")))
 	if err != nil {
 		g.t.Fatal(err)
@@ -88,6 +88,13 @@ func franzGoMember(g *watchedGroup, protocol string, say func(string, int32, int
 		cl.PollFetches(ctx).EachRecord(func(r *kgo.Record) { say("read", r.Partition, r.Offset) })
 		cl.AllowRebalance()
 	})
+}
+
+// groupErrorLog is a kgo.HookGroupManageError. It shows why a member has lost its partitions.
+type groupErrorLog struct{ t *testing.T }
+
+func (l groupErrorLog) OnGroupManageError(err error) {
+	l.t.Logf("franz-go has left its group session: %v", err)
 }
 
 // repeatUntilStopped calls step repeatedly, and then end. The end of the test also stops it.
