@@ -233,6 +233,9 @@ func TestUnregisterBroker(t *testing.T) {
 	remove(fenced, 0)
 	remove(fenced, kerr.BrokerIDNotRegistered.Code)
 	remove(n.activeStranger(), kerr.InvalidRequest.Code)
+	stopped, _ := n.b.meta.Image().Broker(fenced)
+	n.propose(&raftmeta.BeginShutdown{ID: stopped.ID, Epoch: stopped.Epoch})
+	remove(stopped.ID, 0) // the controller has yet to fence it
 }
 
 // TestDraining checks that the config reflects the broker's state, and that placement respects it.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -25,12 +26,19 @@ func (a *API) unregisterBroker(r *wire.Request) {
 	r.Reply(&resp)
 }
 
+// fenceWait is how long a removal waits for the controller to fence a broker after its graceful shutdown.
+const fenceWait = 3 * time.Second
+
 func (a *API) removeBroker(ctx context.Context, id int32) error {
 	img := a.meta.Image()
 	broker, ok := img.Broker(id)
 	if !ok {
 		return refuse(kerr.BrokerIDNotRegistered, fmt.Sprintf("broker %d is not registered", id))
 	}
+	a.meta.Await(ctx, time.Now().Add(fenceWait), func(img *raftmeta.Image) bool {
+		now, ok := img.Broker(id)
+		return !ok || now.State != raftmeta.ShuttingDown
+	})
 	_, err := a.meta.Propose(ctx, &raftmeta.RemoveBroker{ID: id, Epoch: broker.Epoch})
 	if errors.Is(err, raftmeta.ErrBrokerInUse) {
 		return refuse(kerr.InvalidRequest, inUse(a.meta.Image(), id))
