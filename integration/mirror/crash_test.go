@@ -93,6 +93,7 @@ func TestKilledDuringPromotion(t *testing.T) {
 				l.commit(fmt.Sprint(l.name, "-", i), i, names...)
 			}
 			pattern := l.name + "-.*"
+			l.useProxy() // before the copy, because a mirror that is still reconnecting cannot be promoted
 			l.succeeds("add", pattern)
 			for _, name := range names {
 				l.awaitCopy(name)
@@ -108,14 +109,17 @@ func TestKilledDuringPromotion(t *testing.T) {
 			})
 
 			promote := l.command("promote", pattern, "--yes")
+			promote.Stderr = t.Output()
 			l.must(promote.Start())
 			select {
 			case <-began:
 			case <-time.After(timeout):
 				t.Fatal("the promotion did not reach the step")
 			}
-			for step.reached != nil && !step.reached(l) {
-				l.must(l.ctx.Err())
+			for giveUp := time.Now().Add(timeout); step.reached != nil && !step.reached(l); {
+				if time.Now().After(giveUp) {
+					t.Fatal("the promotion ended before the step:", promote.Wait())
+				}
 			}
 			l.must(l.chronik.Node(1).Kill())
 			close(killed)

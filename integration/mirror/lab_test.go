@@ -110,12 +110,15 @@ func (l *lab) disconnect() {
 
 // watch points the source at the proxy, and calls before with the number of each matching request, from 1.
 func (l *lab) watch(key kmsg.Key, contains string, before func(n int)) {
-	l.writeFile(".yaml", "bootstrap-server: "+l.kafka.brokers[0].proxied)
+	l.useProxy()
 	var seen atomic.Int32
 	w := &watch{key, []byte(contains), func() { before(int(seen.Add(1))) }}
 	watches.Store(w, nil)
 	l.Cleanup(func() { watches.Delete(w) })
 }
+
+// useProxy makes the mirror reach its source through the proxy that watch needs.
+func (l *lab) useProxy() { l.writeFile(".yaml", "bootstrap-server: "+l.kafka.brokers[0].proxied) }
 
 // create makes a topic on all brokers of the source. Each config is "key=value".
 func (l *lab) create(topic string, partitions int32, configs ...string) kadm.TopicID {
