@@ -53,7 +53,8 @@ func (g *generator) aggregations(depth int, top bool) obj {
 		}
 	}
 	for _, agg := range all { // in an empty bucket, OpenSearch adds the offset twice
-		if h, ok := agg.(obj)["date_histogram"].(obj); ok && !top && !g.free && h["extended_bounds"] != nil {
+		agg, _ := agg.(obj)
+		if h, ok := agg["date_histogram"].(obj); ok && !top && !g.free && h["extended_bounds"] != nil {
 			delete(h, "offset")
 		}
 	}
@@ -103,7 +104,11 @@ func (g *generator) metric(into obj) {
 			return
 		}
 	}
-	into[g.name(kind)] = obj{kind: options}
+	var agg any = obj{kind: options}
+	if kind == "cardinality" { // OpenSearch's estimate can be off even for a few hundred values, so it lists them
+		agg = either{exactTerms, agg, obj{"terms": obj{"field": options["field"], "size": 10_000}}}
+	}
+	into[g.name(kind)] = agg
 }
 
 func (g *generator) bucket() (kind string, _ any) {
@@ -157,6 +162,9 @@ func (g *generator) terms() obj {
 	if f.kind == tagKind || f.kind == integerKind || f.kind == quotedKind || f.kind == fractionKind {
 		g.maybe(options, "missing", g.sample(f))
 		g.maybe(options, pick(g.chooser, "include", "exclude"), list{g.sample(f), g.sample(f), g.sample(f)})
+		if f.kind != tagKind && f.presence == 1 && options["min_doc_count"] == 0 { // OpenSearch omits the empty bucket of missing
+			delete(options, "missing")
+		}
 	} else if f.kind == proseKind || f.kind == richKind {
 		g.maybe(options, "missing", "N/A")
 		g.maybe(options, pick(g.chooser, "include", "exclude"), ".*time.*", "[a-i].*")

@@ -54,6 +54,8 @@ func normalize(v any) any {
 				}
 			case key == "sort":
 				v[key] = withoutPlace(inner.(list))
+			case strings.HasPrefix(key, "cardinality") && inner.(obj)["buckets"] != nil:
+				v[key] = obj{"value": json.Number(fmt.Sprint(len(inner.(obj)["buckets"].(list))))}
 			case v[key+valuesSuffix] != nil:
 				checkPercentiles(inner.(obj)["values"].(obj), v[key+valuesSuffix].(obj)["buckets"].(list))
 			default:
