@@ -34,7 +34,9 @@ func (g *group) upgrade(now time.Time, around surroundings, share bool, fx *effe
 		return refuse(errGroupIDNotFound, "the classic members of the group cannot be taken over, stop them first: %v", err)
 	}
 	for _, m := range g.order {
-		g.answerJoin(now, m, joinError(errRebalanceInProgress, m.id), fx)
+		// All clients retry a join after this error. After REBALANCE_IN_PROGRESS, franz-go would drop its partitions
+		// without a commit, and librdkafka would report an error to the application.
+		g.answerJoin(now, m, joinError(errNotCoordinator, m.id), fx)
 		g.answerSync(now, m, SyncReply{Err: errRebalanceInProgress}, fx)
 	}
 	if len(c.members) > 0 {

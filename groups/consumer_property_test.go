@@ -253,7 +253,7 @@ func (w *mixedWorld) codec() *consumerGroup { return &consumerGroup{surroundings
 
 func (w *mixedWorld) refused(a *app, err error) bool {
 	switch err {
-	case nil, kerr.RebalanceInProgress, kerr.MemberIDRequired, kerr.CoordinatorNotAvailable:
+	case nil, kerr.RebalanceInProgress, kerr.MemberIDRequired, kerr.CoordinatorNotAvailable, kerr.NotCoordinator:
 	case kerr.UnknownMemberID, kerr.FencedInstanceID:
 		a.id, a.reads = "", nil
 	case kerr.IllegalGeneration:
@@ -279,6 +279,9 @@ func (w *mixedWorld) join(a *app) {
 	}
 	a.waits = true
 	w.handle(&joinEvent{JoinRequest: req, newID: w.newID(), maxSize: 1000, reply: func(r JoinReply) {
+		if r.Err == kerr.RebalanceInProgress {
+			w.t.Fatalf("the join of %s got an error that franz-go and librdkafka do not retry: %v", a.id, r.Err)
+		}
 		if !w.refused(a, r.Err) {
 			a.id, a.epoch, a.joined = r.MemberID, r.Generation, &r
 		} else if r.Err == kerr.MemberIDRequired {

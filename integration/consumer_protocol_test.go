@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -52,6 +53,30 @@ func TestConsumerProtocolRollsInAndOut(t *testing.T) {
 			}
 		})
 	}
+}
+
+// A cooperative member keeps its partitions if the group converts while its JoinGroup waits for a response.
+func TestConsumerProtocolArrivesDuringARebalance(t *testing.T) {
+	if isReference() {
+		t.Skip("the reference takes no heartbeat interval below its bounds")
+	}
+	g := watchGroup(t, []string{startBroker(t, quickHeartbeats...).kafka}, 12)
+	for i, client := range []groupMember{javaMember, librdkafkaMember, franzGoMember, franzGoMember} {
+		g.restart(i, client, "cooperative-sticky")
+	}
+	g.settle("classic")
+	// The next rebalance waits for the member ID that this request is given.
+	join := &kmsg.JoinGroupRequest{
+		Group: g.name, SessionTimeoutMillis: 60_000, ProtocolType: "consumer", Protocols: []kmsg.JoinGroupRequestProtocol{{Name: "cooperative-sticky"}},
+	}
+	if resp, err := join.RequestWith(t.Context(), g.cl); err != nil || resp.ErrorCode != kerr.MemberIDRequired.Code {
+		t.Fatalf("%+v, %v", resp, err)
+	}
+	g.stop[3]()
+	time.Sleep(2 * time.Second) // for the others to rejoin, which no API shows
+	g.restart(3, franzGoMember, "consumer")
+	g.settle("consumer")
+	g.readToTheEnd()
 }
 
 // TestConsumerProtocolWithAHundredMembers checks that the members settle, survive their coordinator, and appear in
