@@ -20,6 +20,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"go.uber.org/goleak"
 
+	"github.com/chronik-stream/chronik/integration/fleet"
+	"github.com/chronik-stream/chronik/internal/testkit/testutil"
 	"github.com/chronik-stream/chronik/wire"
 	"github.com/chronik-stream/chronik/wire/record"
 )
@@ -70,7 +72,7 @@ type testNode struct {
 	dir     string
 	options Options
 	addr    string
-	peer    string       // the address to restart on; empty picks any
+	peer    string       // the address of the peer port
 	logTo   *slog.Logger // instead of the test's log
 	loose   bool         // disables the strict checks of incoming requests
 	client  string       // the client id of requests; default "raw"
@@ -105,12 +107,16 @@ func (n *testNode) launch() {
 		}
 		return l
 	}
-	o := n.options
-	o.DataDir, o.Kafka, o.Peer, o.strictWire = n.dir, listen("127.0.0.1:0"), listen(cmp.Or(n.peer, "127.0.0.1:0")), !n.loose
-	n.addr = o.Kafka.Addr().String()
-	if raceEnabled {
-		n.peer = o.Peer.Addr().String() // Raft 1.7.3 reads a peer's id unlocked while its address changes: harmless, and reported
+	// A restarted node gets a new address, except under the race detector: Raft 1.7.3 reads a peer's id unlocked while its
+	// address changes, which is harmless and is reported.
+	if n.peer == "" || !raceEnabled {
+		var err error
+		n.peer, err = fleet.FreeAddress("127.0.0.1")
+		testutil.Must(n.t, err)
 	}
+	o := n.options
+	o.DataDir, o.Kafka, o.Peer, o.strictWire = n.dir, listen("127.0.0.1:0"), listen(n.peer), !n.loose
+	n.addr = o.Kafka.Addr().String()
 	// A node measures the load of its whole process. Here that includes other nodes, which would throttle its indexing for many seconds.
 	o.Config = map[string]string{"search.yield.ms": "10000", "search.cpu.percent": "200"}
 	maps.Copy(o.Config, n.options.Config)

@@ -111,13 +111,9 @@ func TestLogEndComesFromTheBrokerThatIsAsked(t *testing.T) {
 	hosts := startAll(t, 3, newPlace(t, 1), newPlace(t, 2), newPlace(t, 3))
 	activate(t, hosts...)
 	hosts[2].kill()
-	listener, err := net.Listen("tcp", hosts[2].Peers().Address())
-	if err != nil {
-		t.Fatal(err)
-	}
 	p := newPlace(t, 4)
 	p.cluster = hosts[0].ClusterID()
-	other, err := p.openOn(listener, 1)
+	other, err := p.openOn(hosts[2].Peers().Address(), 1)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -365,11 +361,7 @@ func TestWipedNodeIsANewServer(t *testing.T) {
 	victim.kill()
 	awaitState(t, leader, victim.place.node, raftmeta.Fenced)
 
-	listener, err := net.Listen("tcp", address)
-	if err != nil {
-		t.Fatal(err)
-	}
-	fresh, err := newPlace(t, victim.place.node).openOn(listener, 3, leader.GossipAddress())
+	fresh, err := newPlace(t, victim.place.node).openOn(address, 3, leader.GossipAddress())
 	if err != nil {
 		t.Fatal(err)
 	}

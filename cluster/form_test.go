@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"net"
 	"slices"
 	"sync"
 	"testing"
@@ -109,7 +108,7 @@ func crashWhileForming(t *testing.T, line string, victim int32) {
 	p := hosts[at].place
 	p.options = nil
 	var err error
-	hosts[at], err = p.openOn(restartHost(t, hosts[at]), 3, slices.Delete(slices.Clone(join), at, at+1)...)
+	hosts[at], err = p.openOn(restartAddress(t, hosts[at]), 3, slices.Delete(slices.Clone(join), at, at+1)...)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -126,20 +125,14 @@ func crashWhileForming(t *testing.T, line string, victim int32) {
 	}
 }
 
-// restartHost returns a listener for a killed node, at a new address, or at its former one under the race detector. Raft
-// 1.7.3 reads a peer's id in updateLastAppended without the lock under which it changes the address, which is harmless
-// and is reported.
-func restartHost(t *testing.T, h *host) net.Listener {
+// restartAddress returns a new address for a killed node, or its former one under the race detector. Raft 1.7.3 reads a
+// peer's id in updateLastAppended without the lock under which it changes the address, which is harmless and is reported.
+func restartAddress(t *testing.T, h *host) string {
 	t.Helper()
-	address := "127.0.0.1:0"
 	if raceEnabled {
-		address = h.Peers().Address()
+		return h.Peers().Address()
 	}
-	l, err := net.Listen("tcp", address)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return l
+	return reservedAddress(t)
 }
 
 // TestMoreNodesThanInitialVoters lets five nodes that expect three meet at random: one group forms, and the

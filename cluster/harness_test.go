@@ -16,6 +16,7 @@ import (
 	"go.uber.org/goleak"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/chronik-stream/chronik/integration/fleet"
 	"github.com/chronik-stream/chronik/internal/testkit/testutil"
 	"github.com/chronik-stream/chronik/internal/uuid"
 	"github.com/chronik-stream/chronik/raftmeta"
@@ -112,21 +113,27 @@ type host struct {
 	dead   bool
 }
 
-// open listens and serves the peer port; expect and join are as in Options.
-func (p *place) open(expect int, join ...string) (*host, error) {
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		p.t.Fatal(err)
-	}
-	return p.openOn(listener, expect, join...)
+// reservedAddress stays free after its node stops: the other nodes still send to it, and a test may listen on it again.
+func reservedAddress(t testing.TB) string {
+	t.Helper()
+	address, err := fleet.FreeAddress("127.0.0.1")
+	testutil.Must(t, err)
+	return address
 }
 
-func (p *place) openOn(listener net.Listener, expect int, join ...string) (*host, error) {
+// open listens and serves the peer port; expect and join are as in Options.
+func (p *place) open(expect int, join ...string) (*host, error) {
+	return p.openOn(reservedAddress(p.t), expect, join...)
+}
+
+func (p *place) openOn(address string, expect int, join ...string) (*host, error) {
+	listener, err := net.Listen("tcp", address)
+	testutil.Must(p.t, err)
 	h := &host{place: p, served: make(chan error, 1), fatal: make(chan error, 1)}
 	o := Options{
 		NodeID: p.node, DirectoryID: p.directory, ClusterID: p.cluster, HasState: p.hasState, DataDir: p.dir,
-		PeerListener: listener, Join: join, BootstrapExpect: expect, PromoteAfter: 300 * time.Millisecond,
-		BalanceInterval: 100 * time.Millisecond, Logger: testLog(p.t, p.node),
+		PeerListener: listener, GossipListen: reservedAddress(p.t), Join: join, BootstrapExpect: expect,
+		PromoteAfter: 300 * time.Millisecond, BalanceInterval: 100 * time.Millisecond, Logger: testLog(p.t, p.node),
 		Fatal: func(err error) {
 			select {
 			case h.fatal <- err:
@@ -137,7 +144,6 @@ func (p *place) openOn(listener net.Listener, expect int, join ...string) (*host
 	if p.options != nil {
 		p.options(&o)
 	}
-	var err error
 	h.Node, err = Open(o)
 	if err != nil {
 		return nil, errors.Join(err, ignoreClosed(listener.Close()))

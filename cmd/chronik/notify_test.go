@@ -9,6 +9,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/chronik-stream/chronik/integration/fleet"
 )
 
 func TestNotify(t *testing.T) {
@@ -37,12 +39,11 @@ func TestNotify(t *testing.T) {
 		t.Cleanup(node.Wait)
 		return func() { cancel(); node.Wait() }
 	}
-	nobody, err := net.Listen("tcp", "127.0.0.1:0")
+	unused, err := fleet.FreeAddress("127.0.0.1")
 	if err != nil {
 		t.Fatal(err)
 	}
-	founder := []string{"--bootstrap-expect", "3", "--join", nobody.Addr().String()}
-	nobody.Close()
+	founder := []string{"--bootstrap-expect", "3", "--join", unused}
 	const stopping = "STOPPING=1\nSTATUS=stopping\nEXTEND_TIMEOUT_USEC="
 
 	dir := t.TempDir()
