@@ -20,7 +20,7 @@ public final class ReferenceBroker {
     Path data = Path.of(flags.get("--data-dir")).toAbsolutePath();
     Files.createDirectories(data.resolve("log"));
     int client = port(flags.getOrDefault("--kafka-listen", "127.0.0.1:0"));
-    int controller = controllerPort(data);
+    int controller = controllerPort(data, flags.getOrDefault("--peer-listen", "127.0.0.1:0"));
 
     Map<String, String> config = new LinkedHashMap<>();
     config.put("process.roles", "broker,controller");
@@ -114,10 +114,10 @@ public final class ReferenceBroker {
   }
 
   /** The quorum's address is part of the formatted metadata, so the first start chooses it for good. */
-  private static int controllerPort(Path data) throws IOException {
+  private static int controllerPort(Path data, String listen) throws IOException {
     Path file = data.resolve("controller.port");
     if (!Files.exists(file)) {
-      Files.writeString(file, Integer.toString(port(":0")));
+      Files.writeString(file, Integer.toString(port(listen)));
     }
     return Integer.parseInt(Files.readString(file));
   }
