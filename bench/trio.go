@@ -96,7 +96,6 @@ func kafkaCluster(m member, all []member) []string {
 		"--set", "listener.security.protocol.map=PLAINTEXT:PLAINTEXT,REPLICATION:PLAINTEXT,CONTROLLER:PLAINTEXT",
 		"--set", "inter.broker.listener.name=REPLICATION", "--set", "offsets.topic.replication.factor=3", "--set", "offsets.topic.num.partitions=50",
 		"--set", "transaction.state.log.replication.factor=3", "--set", "transaction.state.log.min.isr=2",
-		"--set", "transaction.state.log.replication.factor=3", "--set", "transaction.state.log.min.isr=2",
 	}
 }
 
