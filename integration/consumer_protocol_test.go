@@ -242,6 +242,11 @@ func (g *watchedGroup) restart(seat int, client groupMember, protocol string) {
 				has[p] = true
 			}
 			g.reads[[2]int64{int64(p), offset}]++
+		case "lost":
+			// After the test each member that closes starts a rebalance. Java reports "lost" if it closes during one.
+			if g.t.Context().Err() == nil {
+				g.t.Errorf("member %d with %s lost partition %d", seat, protocol, p)
+			}
 		default:
 			g.t.Errorf("member %d with %s: %s %d", seat, protocol, what, p)
 		}
