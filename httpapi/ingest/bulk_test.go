@@ -357,7 +357,8 @@ func TestLinesDoNotAllocate(t *testing.T) {
 		"bulk with ids": sender(t, "/_bulk", jsonMedia, withIDs(accessLog(lines))),
 		"OTLP JSON":     sender(t, "/v1/logs", jsonMedia, otlpLog(lines)),
 	} {
-		if n := testing.AllocsPerRun(3, send); n > lines/4 {
+		// Under the race detector a sync.Pool drops items at random, so the mean of a few runs varies widely.
+		if n := testing.AllocsPerRun(20, send); n > lines/4 {
 			t.Errorf("%s: %.0f allocations for %d lines", name, n, lines)
 		}
 	}
