@@ -47,6 +47,7 @@ func TestConsumerProtocolRollsInAndOut(t *testing.T) {
 				g.restart(i, client, classic)
 				g.settle([]string{"consumer", "consumer", "classic"}[i])
 			}
+			g.leave(0, "classic")
 			// In a classic group a cooperative member's last commit can meet the next round, which rejects it.
 			if twice := g.readToTheEnd(); twice > 0 && classic == "range" {
 				t.Errorf("%d records were read twice", twice)
@@ -76,6 +77,7 @@ func TestConsumerProtocolArrivesDuringARebalance(t *testing.T) {
 	time.Sleep(2 * time.Second) // for the others to rejoin, which no API shows
 	g.restart(3, franzGoMember, "consumer")
 	g.settle("consumer")
+	g.leave(0, "consumer")
 	g.readToTheEnd()
 }
 
@@ -242,16 +244,23 @@ func (g *watchedGroup) restart(seat int, client groupMember, protocol string) {
 				has[p] = true
 			}
 			g.reads[[2]int64{int64(p), offset}]++
-		case "lost":
-			// After the test each member that closes starts a rebalance. Java reports "lost" if it closes during one.
-			if g.t.Context().Err() == nil {
-				g.t.Errorf("member %d with %s lost partition %d", seat, protocol, p)
-			}
 		default:
 			g.t.Errorf("member %d with %s: %s %d", seat, protocol, what, p)
 		}
 	}))
 	g.t.Cleanup(g.stop[seat])
+}
+
+// leave closes a member of a settled group. A cooperative Java member must leave before the test ends: the members then
+// close together, and it reports its partitions as lost if it closes during a rebalance.
+func (g *watchedGroup) leave(seat int, groupType string) {
+	g.t.Helper()
+	g.awaitCommits() // Java reads while it rejoins, but does not commit
+	g.stop[seat]()
+	g.mu.Lock()
+	delete(g.has, seat)
+	g.mu.Unlock()
+	g.settle(groupType)
 }
 
 func (g *watchedGroup) await(cond func(context.Context) error) {
@@ -316,6 +325,15 @@ func (g *watchedGroup) killCoordinator(f *fleet.Fleet) {
 	if err := f.Node(before.Coordinator.NodeID).Kill(); err != nil {
 		g.t.Fatal(err)
 	}
+	g.awaitCommits()
+	if moved, after := g.settle("consumer")-moves, describe(); moved != 0 || after.Epoch != before.Epoch {
+		g.t.Errorf("the death of the coordinator moved %d partitions, and the epoch from %d to %d", moved, before.Epoch, after.Epoch)
+	}
+	g.seeds = slices.Delete(f.Bootstrap(), int(before.Coordinator.NodeID)-1, int(before.Coordinator.NodeID))
+}
+
+// awaitCommits waits until the group has committed a new record of every partition.
+func (g *watchedGroup) awaitCommits() {
 	ends := g.ends()
 	g.await(func(ctx context.Context) error {
 		committed, err := g.adm.FetchOffsets(ctx, g.name)
@@ -326,10 +344,6 @@ func (g *watchedGroup) killCoordinator(f *fleet.Fleet) {
 		}
 		return nil
 	})
-	if moved, after := g.settle("consumer")-moves, describe(); moved != 0 || after.Epoch != before.Epoch {
-		g.t.Errorf("the death of the coordinator moved %d partitions, and the epoch from %d to %d", moved, before.Epoch, after.Epoch)
-	}
-	g.seeds = slices.Delete(f.Bootstrap(), int(before.Coordinator.NodeID)-1, int(before.Coordinator.NodeID))
 }
 
 func (g *watchedGroup) ends() (ends map[int32]kadm.ListedOffset) {
