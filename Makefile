@@ -10,7 +10,7 @@ OTHER_FAULTS ?= $(FAILOVERS)
 CYCLES  ?= 1000
 CLUSTERS ?= 1
 SEEDS   ?= 10000
-PREVIOUS ?= $(CURDIR)/.cache/87bed4a2/chronik
+PREVIOUS ?= $(CURDIR)/.cache/48af009f/chronik
 
 # Every build but the race detector's has the same flags, so that build, lint, the tests and dist share one cache. The linker
 # drops the debug information anyway, and generating it takes a sixth of the compile time.

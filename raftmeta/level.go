@@ -35,8 +35,10 @@ const (
 	// and from completing with fewer replicas in sync than before. A broker with a full disk also hands over its partitions.
 	// It brought PatchShare and ShareLoss too.
 	AvailabilityLevel = 6
+	// SafeDefaultsLevel is the level of the release after 0.5. Everything in that release which 0.5 cannot follow needs it.
+	SafeDefaultsLevel = 7
 	// newestLevel is the last that this release knows.
-	newestLevel = AvailabilityLevel
+	newestLevel = SafeDefaultsLevel
 )
 
 // SupportedLevels are the feature levels of this release.
