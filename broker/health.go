@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/deadline"
+	"github.com/chronik-stream/chronik/internal/finding"
 	"github.com/chronik-stream/chronik/partition/log"
 	"github.com/chronik-stream/chronik/raftmeta"
 )
@@ -18,6 +19,7 @@ type health struct {
 	serving atomic.Bool
 	logs    *log.Dir     // set while the node serves
 	behind  atomic.Int64 // replicas that have not been in sync in this run
+	hitBug  atomic.Bool  // see wire.Options.HitBug
 }
 
 // Alive implements httpapi.Health.
@@ -79,5 +81,28 @@ func (h *health) settle(ctx context.Context, node int32, image func() *raftmeta.
 			h.behind.Store(int64(len(behind)))
 		}
 		return nil
+	}
+}
+
+// inspect adds the findings that belong to no single service.
+func (b *Broker) inspect(report finding.Report) {
+	if b.health.Settled() != nil {
+		report[finding.NotSettled] = finding.Finding{}
+	}
+	if b.health.hitBug.Load() {
+		report[finding.HandlerBug] = finding.Finding{}
+	}
+	expiries := []time.Time{b.peerTLS.expires}
+	for _, port := range b.certificates {
+		expiries = append(expiries, port.Expires())
+	}
+	for _, expires := range expiries {
+		switch left := expires.Sub(b.now()); {
+		case expires.IsZero():
+		case left < 0:
+			report[finding.CertificateExpired] = finding.Finding{}
+		case left < 14*24*time.Hour:
+			report[finding.CertificateExpires] = finding.Finding{}
+		}
 	}
 }

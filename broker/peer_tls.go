@@ -52,6 +52,7 @@ const probeEvery = time.Second
 type peerTLS struct {
 	config    *tls.Config   // at startup; nil without TLS
 	port      *tlsport.Port // nil unless the configuration comes from files
+	expires   time.Time     // of Options.PeerTLS; otherwise zero
 	plaintext atomic.Bool   // whether plaintext is accepted as well as TLS
 }
 
@@ -63,6 +64,7 @@ func (b *Broker) openPeerTLS() (err error) {
 		return errors.New("options PeerTLS and PeerSecurity exclude each other")
 	case state.config != nil:
 		if expires, ok := tlsport.Expiry(state.config, b.now()); ok {
+			state.expires = expires
 			tlsport.WatchExpiry(b.options.Registry, peerListener, func() time.Duration { return expires.Sub(b.now()) })
 		}
 		return b.markPlaintext(false)

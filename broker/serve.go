@@ -41,6 +41,7 @@ func (b *Broker) serve(ctx context.Context) error {
 		MaxConnections:      func() int { return b.settings.Broker().MaxConnections },
 		Connections:         b.budget.NewPool("kafka_connections", int64(b.files.connections)),
 		MaxConnectionsPerIP: func() int { return b.settings.Broker().MaxConnectionsPerIP },
+		HitBug:              &b.health.hitBug,
 		Admit:               b.admit,
 		MaxRequestBytes:     limits.SocketRequestMaxBytes, IdleTimeout: orForever(limits.ConnectionsMaxIdle), Strict: b.options.strictWire,
 	}

@@ -201,6 +201,7 @@ func (b *Broker) openCluster(identity *identity, source restoreSource) (stop fun
 	}
 	b.peerServer = wire.NewServer(wire.Options{
 		Registry: registry, Listener: "PEER", Logger: b.logger, Registerer: b.options.Registry, Strict: b.options.strictWire,
+		HitBug: &b.health.hitBug,
 	})
 	served := make(chan error, 1)
 	go func() { served <- b.peerServer.Serve(context.Background(), b.cluster.Peers().Kafka()) }()

@@ -12,6 +12,7 @@ import (
 
 	"github.com/chronik-stream/chronik/auth"
 	"github.com/chronik-stream/chronik/hosting"
+	"github.com/chronik-stream/chronik/internal/finding"
 	"github.com/chronik-stream/chronik/internal/share"
 	"github.com/chronik-stream/chronik/raftmeta"
 	"github.com/chronik-stream/chronik/wire"
@@ -171,3 +172,6 @@ func (e *estimate) shareAcknowledge() {
 		e.bytes += 2 * item * int64(len(t.Partitions))
 	}
 }
+
+// Inspect adds what is wrong with the share groups in the partitions that this node leads.
+func (a *API) Inspect(report finding.Report) { a.shares.Inspect(report) }

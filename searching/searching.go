@@ -21,6 +21,7 @@ import (
 	"github.com/chronik-stream/chronik/index/follow"
 	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/deadline"
+	"github.com/chronik-stream/chronik/internal/finding"
 	"github.com/chronik-stream/chronik/internal/fresh"
 	"github.com/chronik-stream/chronik/internal/limits/budget"
 	"github.com/chronik-stream/chronik/internal/savedsearch"
@@ -335,3 +336,6 @@ func (n *Node) enter(ctx context.Context) (_ context.Context, leave func()) {
 		n.o.Tasks.Leave()
 	}
 }
+
+// Inspect adds what is wrong with the indexes on this node.
+func (n *Node) Inspect(report finding.Report) { n.keeper.Inspect(report) }

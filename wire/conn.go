@@ -314,6 +314,7 @@ func (c *conn) panicked(r *Request, p any) *closeError {
 		panic(v)
 	}
 	c.port.metrics.panics.Inc()
+	c.srv.noteBug()
 	c.srv.o.Logger.Error("panic in a handler", "api", kmsg.NameForKey(r.Key), "version", r.Version,
 		"client", r.ClientID, "remote", c.session.RemoteAddr, "panic", p, "stack", string(debug.Stack()))
 	end := closing(closedByPanic, "panic in the handler of %s: %v", kmsg.NameForKey(r.Key), p)

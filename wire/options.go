@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"math"
 	"net"
+	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -67,6 +68,8 @@ type Options struct {
 	Logger *slog.Logger
 	// Registerer gets the metrics, with the label listener. Default none.
 	Registerer prometheus.Registerer
+	// HitBug is set when a handler panics, or responds twice. It may be nil.
+	HitBug *atomic.Bool
 
 	// Strict is for tests. A handler that responds to a request twice panics instead of being logged, and request
 	// buffers are overwritten on release, to expose any use after release.

@@ -243,6 +243,7 @@ func (r *Request) claim(how string) bool {
 		panic(v)
 	}
 	r.conn.port.metrics.violations.Inc()
+	s.noteBug()
 	s.o.Logger.Error("a handler answered a request twice", "call", how, "api", kmsg.NameForKey(r.Key), "version", r.Version)
 	return false
 }
@@ -264,4 +265,10 @@ func (r *Request) drop() {
 	}
 	r.parts = nil
 	r.memory.Release()
+}
+
+func (s *Server) noteBug() {
+	if s.o.HitBug != nil {
+		s.o.HitBug.Store(true)
+	}
 }

@@ -57,7 +57,9 @@ func TestStatusOfAnEarlierRelease(t *testing.T) {
 }
 
 func TestMissedRecordsAreShown(t *testing.T) {
-	flags, _ := nodeOn(t, t.TempDir(), func(o *broker.Options) { o.Config = map[string]string{"group.initial.rebalance.delay.ms": "0"} })
+	flags, _ := nodeOn(t, t.TempDir(), func(o *broker.Options) {
+		o.Config = map[string]string{"group.initial.rebalance.delay.ms": "0", "metrics.max.groups": "0"} // status needs no metrics
+	})
 	with := func(args ...string) []string { return append(args, flags...) }
 	ok(t, strings.Repeat("a\n", 10), with("produce", "t")...)
 	ok(t, "", with("group", "reset", "billing", "--topic", "t", "--to", "2")...)

@@ -12,6 +12,7 @@ import (
 	"github.com/chronik-stream/chronik/hosting"
 	"github.com/chronik-stream/chronik/httpapi"
 	"github.com/chronik-stream/chronik/internal/config"
+	"github.com/chronik-stream/chronik/internal/finding"
 	"github.com/chronik-stream/chronik/internal/health"
 	"github.com/chronik-stream/chronik/raftmeta"
 )
@@ -71,12 +72,15 @@ func (s *Node) Cluster() httpapi.Cluster {
 	}
 	var asking sync.WaitGroup // all wait for other nodes
 	var nodes health.Nodes
+	var stores finding.Stores
 	asking.Go(func() { nodes = s.allReports() })
 	if s.store != nil {
-		asking.Go(func() { v.out.StoreProblems, v.out.StoreWarnings = s.store() })
+		asking.Go(func() { stores = s.store() })
 	}
 	v.out.Incomplete = s.allIncomplete()
 	asking.Wait()
+	v.out.StoreProblems, v.out.StoreWarnings = stores.Problems, stores.Warnings
+	nodes.StoreKinds = stores.Kinds
 	v.out.Counts.Incomplete = len(v.out.Incomplete)
 	if v.out.Counts.Incomplete > httpapi.MaxListed {
 		v.out.Incomplete, v.out.Truncated = v.out.Incomplete[:httpapi.MaxListed], true

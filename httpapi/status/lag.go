@@ -10,8 +10,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/chronik-stream/chronik/hosting"
+	"github.com/chronik-stream/chronik/internal/finding"
 	"github.com/chronik-stream/chronik/internal/lag"
-	"github.com/chronik-stream/chronik/raftmeta"
 )
 
 // lagMetrics exports consumer lag for the partitions that this node leads. It computes the lag at each scrape without
@@ -68,10 +68,10 @@ func (lagMetrics) Describe(out chan<- *prometheus.Desc) {
 // Collect implements prometheus.Collector.
 func (m lagMetrics) Collect(out chan<- prometheus.Metric) {
 	most := m.most()
-	if most == 0 || m.node.cluster.OutOfTouch() { // other nodes have probably taken over its partitions, and report them
+	if most == 0 {
 		return
 	}
-	lags := m.largestFirst(m.node.meta.Image())
+	lags := m.node.groupLags()
 	began, rest := m.node.now(), int64(0)
 	for i, l := range lags {
 		if i >= most {
@@ -82,7 +82,7 @@ func (m lagMetrics) Collect(out chan<- prometheus.Metric) {
 		if l.missed > 0 {
 			out <- prometheus.MustNewConstMetric(missedRecords, prometheus.GaugeValue, float64(l.missed), l.tenant, l.group, l.topic)
 		}
-		if age, known := m.age(l.unread, began); known {
+		if age, known := m.node.age(l.unread, began); known {
 			out <- prometheus.MustNewConstMetric(lagSeconds, prometheus.GaugeValue, age.Seconds(), l.tenant, l.group, l.topic)
 		}
 	}
@@ -91,7 +91,25 @@ func (m lagMetrics) Collect(out chan<- prometheus.Metric) {
 	}
 }
 
-func (m lagMetrics) largestFirst(img *raftmeta.Image) []*topicLag {
+// inspectGroups looks at all groups, because metrics.max.groups bounds only the number of series.
+func (s *Node) inspectGroups(report finding.Report) {
+	began := s.now()
+	for _, l := range s.groupLags() {
+		if l.missed > 0 {
+			report.Add(finding.RecordsMissed, l.tenant, l.topic, l.group)
+		}
+		if age, _ := s.age(l.unread, began); age > time.Minute {
+			report.Add(finding.GroupBehind, l.tenant, l.topic, l.group)
+		}
+	}
+}
+
+// groupLags returns the lags in the partitions that this node leads, the largest first.
+func (s *Node) groupLags() []*topicLag {
+	if s.cluster.OutOfTouch() { // other nodes have probably taken over its partitions, and report them
+		return nil
+	}
+	img := s.meta.Image()
 	lags := map[lagKey]*topicLag{}
 	for g := range img.AllGroups() {
 		// A label that is invalid UTF-8 or duplicated would fail the whole scrape, so groups that share a label are
@@ -103,7 +121,7 @@ func (m lagMetrics) largestFirst(img *raftmeta.Image) []*topicLag {
 				lags[key] = &topicLag{unknown: true}
 				continue
 			}
-			p := m.node.host.Get(hosting.Key{Topic: o.TopicID, Number: o.Partition})
+			p := s.host.Get(hosting.Key{Topic: o.TopicID, Number: o.Partition})
 			if p == nil {
 				continue
 			}
@@ -138,15 +156,15 @@ func (l *topicLag) add(p *hosting.Partition, at lag.Position) {
 }
 
 // age returns the age of the oldest unread record when the scrape began.
-func (m lagMetrics) age(unread []stretch, began time.Time) (age time.Duration, known bool) {
-	for _, s := range unread {
-		if m.node.now().Sub(began) > lagReading {
+func (s *Node) age(unread []stretch, began time.Time) (age time.Duration, known bool) {
+	for _, u := range unread {
+		if s.now().Sub(began) > lagReading {
 			return 0, false
 		}
-		l := s.of.Replica.Log()
-		from := max(s.from, l.StartOffset()) // a scrape does not read tiered storage, so the age may be too low
-		ms, err := l.NextTimestamp(from, s.limit)
-		if err != nil || ms < 0 && from > s.from {
+		l := u.of.Replica.Log()
+		from := max(u.from, l.StartOffset()) // a scrape does not read tiered storage, so the age may be too low
+		ms, err := l.NextTimestamp(from, u.limit)
+		if err != nil || ms < 0 && from > u.from {
 			return 0, false // just deleted, or corrupt, which the log reports itself
 		}
 		if ms >= 0 {

@@ -6,15 +6,13 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"path"
 	"slices"
 	"sync"
 	"time"
 
-	"github.com/prometheus/client_golang/prometheus"
-
 	"github.com/chronik-stream/chronik/cluster"
 	"github.com/chronik-stream/chronik/internal/fanout"
+	"github.com/chronik-stream/chronik/internal/finding"
 	"github.com/chronik-stream/chronik/internal/health"
 	"github.com/chronik-stream/chronik/internal/uuid"
 	"github.com/chronik-stream/chronik/partition/log"
@@ -26,13 +24,13 @@ const (
 	fencedWait = 300 * time.Millisecond
 )
 
-// inspector holds what a node needs for its health.Report, apart from the state of its services.
+// inspector holds what a node needs for its finding.Report, apart from the state of its services.
 type inspector struct {
-	logs    *log.Dir
-	metrics prometheus.Gatherer
+	logs     *log.Dir
+	services []func(finding.Report)
 
-	gathering sync.Mutex // guards the fields below; held while the metrics are gathered
-	gathered  health.Report
+	gathering sync.Mutex // guards the fields below; held while the services are inspected
+	gathered  finding.Report
 	validTo   time.Time
 
 	mu    sync.Mutex // guards trend
@@ -57,22 +55,24 @@ func (s *Node) Run(ctx context.Context) error {
 	}
 }
 
-// fromMetrics reuses a result for ten times as long as it took, so that clients who poll the status of a large cluster take
+// fromServices reuses a result for ten times as long as it took, so that clients who poll the status of a large cluster take
 // a tenth of a core at most.
-func (in *inspector) fromMetrics() health.Report {
+func (in *inspector) fromServices() finding.Report {
 	in.gathering.Lock()
 	defer in.gathering.Unlock()
 	if began := time.Now(); !began.Before(in.validTo) {
-		families, _ := in.metrics.Gather() // after an error, it still returns the other metrics
-		in.gathered = health.FromMetrics(families)
+		in.gathered = finding.Report{}
+		for _, inspect := range in.services {
+			inspect(in.gathered)
+		}
 		in.validTo = time.Now().Add(10 * time.Since(began))
 	}
 	return maps.Clone(in.gathered)
 }
 
-func (in *inspector) addDisk(report health.Report) {
+func (in *inspector) addDisk(report finding.Report) {
 	if full, stuck := in.logs.Full(); full {
-		report[health.DiskFull] = health.Finding{Detail: stuck}
+		report[finding.DiskFull] = finding.Finding{Detail: stuck}
 		return
 	}
 	usage, err := in.logs.Usage()
@@ -81,44 +81,47 @@ func (in *inspector) addDisk(report health.Report) {
 	switch left, soon := in.trend.FullIn(usage.Free, usage.Total); {
 	case !soon || err != nil:
 	case in.trend.HasSettled(usage.Free):
-		report[health.DiskFilled] = health.Finding{}
+		report[finding.DiskFilled] = finding.Finding{}
 	default:
-		report[health.DiskFillsUp] = health.Finding{Detail: fmt.Sprint("at this rate it is full in ", left.Round(time.Second))}
+		report[finding.DiskFillsUp] = finding.Finding{Detail: fmt.Sprint("at this rate it is full in ", left.Round(time.Second))}
 	}
 }
 
 // report returns what is wrong with this node.
-func (s *Node) report() health.Report {
-	if s.inspector.logs == nil || s.inspector.metrics == nil {
+func (s *Node) report() finding.Report {
+	if s.inspector.logs == nil {
 		return nil
 	}
-	report, img := s.inspector.fromMetrics(), s.meta.Image()
-	add := func(kind health.Kind, topic uuid.ID) {
+	report, img := s.inspector.fromServices(), s.meta.Image()
+	add := func(kind finding.Kind, topic uuid.ID) {
 		if t, ok := img.TopicByID(topic); ok {
-			report.Add(kind, path.Join(t.Tenant, t.Name), "")
+			report.Add(kind, t.Tenant, t.Name, "")
 		}
 	}
 	s.inspector.addDisk(report)
+	if s.inspector.logs.CompactionOverdue() > time.Minute {
+		report[finding.CompactionOverdue] = finding.Finding{}
+	}
 	if s.cluster.OutOfTouch() {
-		report[health.OutOfTouch] = health.Finding{}
+		report[finding.OutOfTouch] = finding.Finding{}
 	}
 	if err := s.inspector.logs.Failed(); err != nil {
-		report[health.DirectoryFailed] = health.Finding{Detail: err.Error()}
+		report[finding.DirectoryFailed] = finding.Finding{Detail: err.Error()}
 		return report // all of its replicas count as damaged
 	}
 	for _, key := range s.host.Damaged() {
 		if _, err := s.host.Find(key); errors.Is(err, log.ErrDiskFull) {
-			add(health.NotCreated, key.Topic)
+			add(finding.NotCreated, key.Topic)
 		} else {
-			add(health.Damaged, key.Topic)
+			add(finding.Damaged, key.Topic)
 		}
 	}
 	for _, key := range s.host.WaitingForRoom() {
-		add(health.NoRoom, key.Topic)
+		add(finding.NoRoom, key.Topic)
 	}
 	for _, hold := range s.txns.Holds() {
 		if hold.Hanging {
-			add(health.Hanging, hold.Partition.TopicID)
+			add(finding.Hanging, hold.Partition.TopicID)
 		}
 	}
 	return report
@@ -135,7 +138,7 @@ func (s *Node) allReports() health.Nodes {
 	for b := range s.meta.Image().Brokers() {
 		all = append(all, b.ID)
 	}
-	ask := func(ctx context.Context, broker int32) (health.Report, error) {
+	ask := func(ctx context.Context, broker int32) (finding.Report, error) {
 		if broker == s.nodeID {
 			return s.report(), nil
 		}
@@ -145,10 +148,10 @@ func (s *Node) allReports() health.Nodes {
 		}
 		ctx, cancel := context.WithTimeout(ctx, wait)
 		defer cancel()
-		return fanout.JSON[health.Report](ctx, peers.Send, broker, nil)
+		return fanout.JSON[finding.Report](ctx, peers.Send, broker, nil)
 	}
-	nodes := health.Nodes{Reports: map[int32]health.Report{}}
-	failed := fanout.Ask(context.Background(), all, ask, func(broker int32, r health.Report) { nodes.Reports[broker] = r })
+	nodes := health.Nodes{Reports: map[int32]finding.Report{}}
+	failed := fanout.Ask(context.Background(), all, ask, func(broker int32, r finding.Report) { nodes.Reports[broker] = r })
 	for _, broker := range active {
 		if errors.Is(failed[broker], cluster.ErrUnknownMethod) {
 			nodes.Older = append(nodes.Older, broker)

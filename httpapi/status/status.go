@@ -13,6 +13,7 @@ import (
 	"github.com/chronik-stream/chronik/hosting"
 	"github.com/chronik-stream/chronik/httpapi"
 	"github.com/chronik-stream/chronik/internal/fanout"
+	"github.com/chronik-stream/chronik/internal/finding"
 	"github.com/chronik-stream/chronik/internal/lag"
 	"github.com/chronik-stream/chronik/partition/log"
 	"github.com/chronik-stream/chronik/raftmeta"
@@ -28,16 +29,16 @@ type Options struct {
 	Groups      *groups.Coordinator
 	Txns        *txn.Coordinator
 	Now         func() time.Time
-	Index       func(hosting.Key) *httpapi.Index     // how far a partition's index is on this node; nil if there is none
-	MaxGroups   func() int                           // metrics.max.groups
-	StoreHealth func() (problems, warnings []string) // of the whole cluster; may be nil
+	Index       func(hosting.Key) *httpapi.Index // how far a partition's index is on this node; nil if there is none
+	MaxGroups   func() int                       // metrics.max.groups
+	StoreHealth func() finding.Stores            // of the whole cluster; may be nil
 	Registerer  prometheus.Registerer
 
 	StartupWarnings func() []string // of the whole cluster; may be nil
 
-	// The node's own disk and metrics, in which it looks for problems. Run needs Logs.
-	Logs     *log.Dir
-	Gatherer prometheus.Gatherer
+	Logs *log.Dir // Run needs it
+	// Inspect lets each service add what it finds wrong with itself. It must not wait for another node.
+	Inspect []func(finding.Report)
 }
 
 // Node reports the status of a node as one tenant sees it. It implements httpapi.Source.
@@ -51,7 +52,7 @@ type Node struct {
 	txns    *txn.Coordinator
 	now     func() time.Time
 	index   func(hosting.Key) *httpapi.Index
-	store   func() (problems, warnings []string)
+	store   func() finding.Stores
 	startup func() []string
 
 	inspector *inspector
@@ -63,7 +64,7 @@ type Node struct {
 func New(o Options) *Node {
 	s := &Node{nodeID: o.NodeID, meta: o.Meta, cluster: o.Cluster, host: o.Host, groups: o.Groups, txns: o.Txns, now: o.Now, index: o.Index, store: o.StoreHealth}
 	s.startup = o.StartupWarnings
-	s.inspector = &inspector{logs: o.Logs, metrics: o.Gatherer}
+	s.inspector = &inspector{logs: o.Logs, services: append([]func(finding.Report){s.inspectGroups}, o.Inspect...)}
 	o.Registerer.MustRegister(partitionMetrics{o.NodeID, o.Meta}, lagMetrics{s, o.MaxGroups})
 	return s
 }

@@ -2,12 +2,14 @@ package follow
 
 import (
 	"path"
+	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promauto"
 
 	"github.com/chronik-stream/chronik/index/chunk"
 	"github.com/chronik-stream/chronik/index/schema"
+	"github.com/chronik-stream/chronik/internal/finding"
 )
 
 // metrics holds this node's indexing metrics.
@@ -150,4 +152,13 @@ func (c levels) Collect(ch chan<- prometheus.Metric) {
 	gauge(chunks, float64(all.Chunks-all.Sealed), "building")
 	gauge(indexBytes, float64(all.IndexBytes))
 	gauge(memory, float64(c.keeper.memory.Load()))
+}
+
+// Inspect adds the topics whose index on this node is behind.
+func (k *Keeper) Inspect(report finding.Report) {
+	for _, s := range k.Shards() {
+		if p, _, age := s.lag(); p.Active && age > 15*time.Second {
+			report.Add(finding.SearchBehind, p.Tenant, p.Topic, "")
+		}
+	}
 }

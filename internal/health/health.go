@@ -15,6 +15,7 @@ import (
 	"strings"
 
 	"github.com/chronik-stream/chronik/httpapi"
+	"github.com/chronik-stream/chronik/internal/finding"
 )
 
 // The severities of a problem. An Error fails `chronik status --check`. A Warning does not, so that it cannot block a rolling
@@ -26,9 +27,11 @@ const (
 
 // Nodes is what the brokers that are not fenced have said about themselves.
 type Nodes struct {
-	Reports map[int32]Report
+	Reports map[int32]finding.Report
 	Silent  []int32 // did not respond
 	Older   []int32 // run a release that makes no report
+
+	StoreKinds map[string]finding.Kind // of the cluster's StoreProblems and StoreWarnings
 }
 
 // Setup is what the metadata says, and a httpapi.Cluster does not. A node of release 0.4 reports none of it.
@@ -44,7 +47,7 @@ func Assess(c *httpapi.Cluster, setup Setup, nodes Nodes) []httpapi.Problem {
 	l.addQuorum(c)
 	l.addBrokers(c, nodes)
 	l.addPartitions(c)
-	l.addStores(c)
+	l.addStores(c, nodes.StoreKinds)
 	l.addReports(nodes.Reports)
 	l.addSetup(c, setup)
 	l.addMoves(c)
@@ -209,36 +212,19 @@ func (l *list) addPartitions(c *httpapi.Cluster) {
 	p.Topics, p.Nodes = distinct(p.Topics), distinct(p.Nodes)
 }
 
-// storeRunbooks finds the runbook for a text about backups or tiered storage. Nodes exchange these problems as texts, also
-// with those of release 0.4. The drills check each phrase against the text that a node really makes.
-var storeRunbooks = []struct{ phrase, runbook string }{
-	{"the backup is stale", "ChronikBackupStale"},
-	{"the newest backup is damaged", "ChronikBackupDamaged"},
-	{"is stalled on broker", "ChronikTieringStalled"},
-	{"with lost tiered objects", "ChronikTieredObjectsMissing"},
-	{"does not own the object store", "ChronikStoreNotOwned"},
-	{"not the object store that the cluster has used", "ChronikStoreNotOwned"},
-}
-
-func (l *list) addStores(c *httpapi.Cluster) {
-	add := func(severity string, texts []string) {
-		for _, text := range texts {
-			p := l.add(severity, "", "%s", text)
-			for _, known := range storeRunbooks {
-				if p.Runbook == "" && strings.Contains(text, known.phrase) {
-					p.Runbook = known.runbook
-				}
-			}
-		}
+func (l *list) addStores(c *httpapi.Cluster, kindOf map[string]finding.Kind) {
+	for _, text := range c.StoreProblems {
+		l.add(Error, storeRunbooks[kindOf[text]], "%s", text)
 	}
-	add(Error, c.StoreProblems)
-	add(Warning, c.StoreWarnings)
+	for _, text := range c.StoreWarnings {
+		l.add(Warning, storeRunbooks[kindOf[text]], "%s", text)
+	}
 }
 
 // addReports makes one problem of each kind of finding, however many nodes have it.
-func (l *list) addReports(reports map[int32]Report) {
+func (l *list) addReports(reports map[int32]finding.Report) {
 	for _, k := range kinds {
-		var all Finding
+		var all finding.Finding
 		var nodes []int32
 		for _, id := range slices.Sorted(maps.Keys(reports)) {
 			if f, found := reports[id][k.kind]; found {

@@ -1,16 +1,15 @@
 package health
 
 import (
+	"encoding/json"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
-	"github.com/prometheus/client_golang/prometheus"
-	"github.com/prometheus/client_golang/prometheus/promauto"
-
 	"github.com/chronik-stream/chronik/deploy/observe"
 	"github.com/chronik-stream/chronik/httpapi"
+	"github.com/chronik-stream/chronik/internal/finding"
 )
 
 func TestEveryAlertHasAProblem(t *testing.T) {
@@ -19,14 +18,16 @@ func TestEveryAlertHasAProblem(t *testing.T) {
 		Controller: -1, Offline: one, UnderMinISR: one, UnderReplicated: one, Incomplete: []httpapi.Incomplete{{Topic: "t"}},
 		Counts: httpapi.ClusterCounts{Offline: 1, UnderMinISR: 1, UnderReplicated: 1, Incomplete: 1},
 	}
-	for _, known := range storeRunbooks {
-		worst.StoreProblems = append(worst.StoreProblems, known.phrase)
+	var stores finding.Stores
+	for kind := range storeRunbooks {
+		stores.Problem(kind, "any wording of "+string(kind))
 	}
-	report := Report{}
+	worst.StoreProblems = stores.Problems
+	report := finding.Report{}
 	for _, k := range kinds {
-		report.Add(k.kind, "t", "g")
+		report.Add(k.kind, "", "t", "g")
 	}
-	problems := Assess(&worst, Setup{}, Nodes{Reports: map[int32]Report{1: report}, Silent: []int32{2}})
+	problems := Assess(&worst, Setup{}, Nodes{Reports: map[int32]finding.Report{1: report}, Silent: []int32{2}, StoreKinds: stores.Kinds})
 	for _, alert := range observe.Alerts {
 		matches := func(p httpapi.Problem) bool {
 			return p.Runbook == alert.Name && (p.Severity == Error || alert.Severity != "page")
@@ -43,21 +44,15 @@ func TestEveryAlertHasAProblem(t *testing.T) {
 }
 
 func TestProblemsNameWhatTheyAffect(t *testing.T) {
-	registry := prometheus.NewRegistry()
-	lag := promauto.With(registry).NewGaugeVec(prometheus.GaugeOpts{Name: "chronik_group_lag_seconds"}, []string{"tenant", "group", "topic"})
-	lag.WithLabelValues("acme", "slow", "orders").Set(61)
-	lag.WithLabelValues("", "fast", "bills").Set(59)
-	families, err := registry.Gather()
-	if err != nil {
-		t.Fatal(err)
-	}
+	behind := finding.Report{}
+	behind.Add(finding.GroupBehind, "acme", "orders", "slow")
 	cluster := httpapi.Cluster{
 		Counts:          httpapi.ClusterCounts{UnderReplicated: 1},
 		UnderReplicated: []httpapi.ClusterPartition{{Topic: "bills", Partition: 4, Replicas: []int32{1, 2}, ISR: []int32{1}}},
 		StartupWarnings: []string{"100% odd"},
 	}
 	var got []string
-	for _, p := range Assess(&cluster, Setup{}, Nodes{Reports: map[int32]Report{1: FromMetrics(families), 2: {DiskFull: {}}, 4: {DiskFull: {}}}, Silent: []int32{3}}) {
+	for _, p := range Assess(&cluster, Setup{}, Nodes{Reports: map[int32]finding.Report{1: behind, 2: {finding.DiskFull: {}}, 4: {finding.DiskFull: {}}}, Silent: []int32{3}}) {
 		got = append(got, p.Severity+": "+p.Summary)
 	}
 	want := []string{
@@ -137,5 +132,28 @@ func TestProblemsSayWhatToWaitFor(t *testing.T) {
 		if !slices.ContainsFunc(problems, func(p httpapi.Problem) bool { return strings.Contains(p.Summary, want) }) {
 			t.Errorf("%+v, want %q", problems, want)
 		}
+	}
+}
+
+func TestProblemsOfRelease05AreListed(t *testing.T) {
+	var report finding.Report
+	var theirs, stores finding.Stores
+	for text, into := range map[string]any{
+		`{"certificate_ends":{},"jobs_lost":{"groups":["g"]}}`: &report,
+		`{"Problems":["stalled","stale"],"Warnings":null}`:     &theirs,
+	} {
+		if err := json.Unmarshal([]byte(text), into); err != nil {
+			t.Fatal(err)
+		}
+	}
+	stores.Problem(finding.BackupStale, "stale")
+	stores.Merge(theirs)
+	var got []string
+	for _, p := range Assess(&httpapi.Cluster{StoreProblems: stores.Problems}, Setup{}, Nodes{Reports: map[int32]finding.Report{2: report}, StoreKinds: stores.Kinds}) {
+		got = append(got, p.Severity+" "+p.Runbook)
+	}
+	want := []string{"error ChronikBackupStale", "error ", "warning ChronikCertificateEnds", "warning ChronikJobsLost"}
+	if !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
 	}
 }

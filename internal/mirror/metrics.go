@@ -1,13 +1,21 @@
 package mirror
 
 import (
+	"iter"
+	"sync/atomic"
+	"time"
+
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promauto"
+
+	"github.com/chronik-stream/chronik/internal/finding"
+	"github.com/chronik-stream/chronik/raftmeta"
 )
 
 type metrics struct {
-	node           *Node
-	bytes, skipped prometheus.Counter
+	node    *Node
+	bytes   prometheus.Counter
+	skipped atomic.Int64 // offsets, since the start
 }
 
 var (
@@ -28,10 +36,10 @@ func newMetrics(n *Node) *metrics {
 	m := &metrics{
 		node:  n,
 		bytes: with.NewCounter(prometheus.CounterOpts{Name: "chronik_mirror_copied_bytes_total", Help: "Bytes appended to mirror topics."}),
-		skipped: with.NewCounter(prometheus.CounterOpts{
-			Name: "chronik_mirror_skipped_offsets_total", Help: "Offsets that a source deleted before they were copied. Rising: a mirror is losing records.",
-		}),
 	}
+	with.NewCounterFunc(prometheus.CounterOpts{
+		Name: "chronik_mirror_skipped_offsets_total", Help: "Offsets that a source deleted before they were copied. Rising: a mirror is losing records.",
+	}, func() float64 { return float64(m.skipped.Load()) })
 	if n.o.Registerer != nil {
 		n.o.Registerer.MustRegister(m)
 	}
@@ -47,27 +55,62 @@ func (*metrics) Describe(out chan<- *prometheus.Desc) {
 
 // Collect implements prometheus.Collector.
 func (m *metrics) Collect(out chan<- prometheus.Metric) {
-	for t := range m.node.o.Meta.Image().AllTopics() {
-		if m.node.ledPartitions(t) == nil {
-			continue
+	for t, c := range m.node.conditions() {
+		values := map[*prometheus.Desc]float64{behindGauge: c.behind.Seconds(), stoppedGauge: float64(c.stopped), inconsistentGauge: 0}
+		if c.lag >= 0 {
+			values[lagGauge] = float64(c.lag)
 		}
-		part, current := m.node.describeLed(t)
-		part.summarize()
-		s := storedIn(t)
-		values := map[*prometheus.Desc]float64{behindGauge: m.node.o.Now().Sub(current).Seconds(), stoppedGauge: 0, inconsistentGauge: 0}
-		if part.Lag >= 0 {
-			values[lagGauge] = float64(part.Lag)
-		}
-		if part.SyncError != "" || s.stale != "" || part.has(isDamaged) {
+		if c.inconsistent {
 			values[inconsistentGauge] = 1
 		}
-		for _, p := range part.Partitions {
-			if p.State.Stopped() {
-				values[stoppedGauge]++
-			}
-		}
 		for d, value := range values {
-			out <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, value, t.Tenant, t.Name, s.source)
+			out <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, value, t.Tenant, t.Name, c.source)
+		}
+	}
+}
+
+// Inspect adds what is wrong with the mirror partitions that this node leads.
+func (n *Node) Inspect(report finding.Report) {
+	for t, c := range n.conditions() {
+		if c.stopped > 0 || c.inconsistent || c.behind > time.Hour {
+			report.Add(finding.MirrorUnhealthy, t.Tenant, t.Name, "")
+		}
+	}
+	if n.metrics.skipped.Load() > 0 {
+		report[finding.MirrorSkipped] = finding.Finding{}
+	}
+}
+
+// condition is the state of those partitions of a mirror topic that this node leads.
+type condition struct {
+	source       string
+	lag          int64 // negative if it is unknown
+	behind       time.Duration
+	stopped      int // partitions
+	inconsistent bool
+}
+
+func (n *Node) conditions() iter.Seq2[*raftmeta.Topic, condition] {
+	return func(yield func(*raftmeta.Topic, condition) bool) {
+		for t := range n.o.Meta.Image().AllTopics() {
+			if n.ledPartitions(t) == nil {
+				continue
+			}
+			part, current := n.describeLed(t)
+			part.summarize()
+			s := storedIn(t)
+			c := condition{
+				source: s.source, lag: part.Lag, behind: n.o.Now().Sub(current),
+				inconsistent: part.SyncError != "" || s.stale != "" || part.has(isDamaged),
+			}
+			for _, p := range part.Partitions {
+				if p.State.Stopped() {
+					c.stopped++
+				}
+			}
+			if !yield(t, c) {
+				return
+			}
 		}
 	}
 }

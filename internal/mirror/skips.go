@@ -40,7 +40,7 @@ func (c *copier) noteSkip(ctx context.Context, t *raftmeta.Topic, from, until in
 	if err := n.apply(ctx, t, c.stored.markSkipped(c.led.Number, next)); err != nil {
 		return err
 	}
-	n.metrics.skipped.Add(float64(until - from))
+	n.metrics.skipped.Add(until - from)
 	n.o.Logger.Warn("the source deleted records before they were mirrored", "log", c.host.Replica.Log().Ident().String(), "from", from, "until", until)
 	return nil
 }

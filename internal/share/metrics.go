@@ -6,6 +6,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promauto"
 
+	"github.com/chronik-stream/chronik/internal/finding"
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
@@ -80,46 +81,69 @@ func (groupCollector) Describe(to chan<- *prometheus.Desc) {
 }
 
 func (c groupCollector) Collect(to chan<- prometheus.Metric) {
-	c.collectLosses(to)
-	img, owed := c.node.o.Meta.Image(), map[raftmeta.GroupKey]int64{}
-	for _, g := range c.node.groups() {
-		for _, q := range c.node.queuesOf(g) {
+	for g, n := range c.node.failingLetters() {
+		to <- prometheus.MustNewConstMetric(owedDesc, prometheus.GaugeValue, float64(n), g.Tenant, g.ID)
+	}
+	sums, losing := c.node.groupLosses()
+	for g, sum := range sums {
+		to <- prometheus.MustNewConstMetric(lostDesc, prometheus.CounterValue, float64(sum.discarded), g.Tenant, g.ID, "discarded")
+		to <- prometheus.MustNewConstMetric(lostDesc, prometheus.CounterValue, float64(sum.expired), g.Tenant, g.ID, "expired")
+		if !losing[g] { // the series stays after the hour
+			to <- prometheus.MustNewConstMetric(losingDesc, prometheus.GaugeValue, 0, g.Tenant, g.ID)
+		}
+	}
+	for g := range losing {
+		to <- prometheus.MustNewConstMetric(losingDesc, prometheus.GaugeValue, 1, g.Tenant, g.ID)
+	}
+}
+
+// Inspect adds the share groups that lose records, or whose dead letters cannot be written.
+func (n *Node) Inspect(report finding.Report) {
+	for g, owed := range n.failingLetters() {
+		if owed > 0 {
+			report.Add(finding.DeadLettersOwed, g.Tenant, "", g.ID)
+		}
+	}
+	_, losing := n.groupLosses()
+	for g := range losing {
+		report.Add(finding.JobsLost, g.Tenant, "", g.ID)
+	}
+}
+
+// failingLetters counts, by label, the dead letters that wait because the last attempt to write them has failed.
+func (n *Node) failingLetters() map[raftmeta.GroupKey]int64 {
+	img, owed := n.o.Meta.Image(), map[raftmeta.GroupKey]int64{}
+	for _, g := range n.groups() {
+		for _, q := range n.queuesOf(g) {
 			if stored := img.Share(g.Tenant, g.ID, q.id); stored != nil && q.lettersFail.Load() {
 				owed[labelOf(g)] += stored.Owed()
 			}
 		}
 	}
-	for g, n := range owed {
-		to <- prometheus.MustNewConstMetric(owedDesc, prometheus.GaugeValue, float64(n), g.Tenant, g.ID)
-	}
+	return owed
 }
 
-func (c groupCollector) collectLosses(to chan<- prometheus.Metric) {
-	sums, losing := map[raftmeta.GroupKey]counts{}, map[raftmeta.GroupKey]float64{}
+// groupLosses returns, by label, what groups have lost on this node, and those with a recent loss.
+func (n *Node) groupLosses() (sums map[raftmeta.GroupKey]counts, losing map[raftmeta.GroupKey]bool) {
+	sums = map[raftmeta.GroupKey]counts{}
+	losing = map[raftmeta.GroupKey]bool{}
 	note := func(g raftmeta.GroupKey, l loss) {
-		if l != (loss{}) && l.isRecent(c.node.o.Now(), c.node.Config(g).DeadLetterTopic != "") {
-			losing[labelOf(g)] = 1
+		if l != (loss{}) && l.isRecent(n.o.Now(), n.Config(g).DeadLetterTopic != "") {
+			losing[labelOf(g)] = true
 		}
 	}
-	for g, l := range c.node.losses.snapshot() {
+	for g, l := range n.losses.snapshot() {
 		label := labelOf(g)
 		sums[label] = counts{discarded: sums[label].discarded + l.discarded.Records, expired: sums[label].expired + l.expired.Records}
-		losing[label] = max(losing[label], 0) // the series stays after the hour
 		note(g, l)
 	}
-	img := c.node.o.Meta.Image()
-	for _, g := range c.node.groups() { // the stored losses include those under earlier leaders, and before a restart
-		for _, q := range c.node.queuesOf(g) {
+	img := n.o.Meta.Image()
+	for _, g := range n.groups() { // the stored losses include those under earlier leaders, and before a restart
+		for _, q := range n.queuesOf(g) {
 			if stored := img.Share(g.Tenant, g.ID, q.id); stored != nil {
 				note(g, loss{stored.Discarded, stored.Expired})
 			}
 		}
 	}
-	for g, sum := range sums {
-		to <- prometheus.MustNewConstMetric(lostDesc, prometheus.CounterValue, float64(sum.discarded), g.Tenant, g.ID, "discarded")
-		to <- prometheus.MustNewConstMetric(lostDesc, prometheus.CounterValue, float64(sum.expired), g.Tenant, g.ID, "expired")
-	}
-	for g, value := range losing {
-		to <- prometheus.MustNewConstMetric(losingDesc, prometheus.GaugeValue, value, g.Tenant, g.ID)
-	}
+	return sums, losing
 }

@@ -40,7 +40,7 @@ func newMetrics(reg prometheus.Registerer, d *Dir) *metrics {
 		func() float64 { return float64(d.files.openFiles()) })
 	gauge("chronik_log_compaction_overdue_seconds",
 		"Longest time by which a partition has missed its max.compaction.lag.ms. Rising: overwritten and deleted values stay on disk.",
-		func() float64 { return time.Duration(d.compactionOverdue.Load()).Seconds() })
+		func() float64 { return d.CompactionOverdue().Seconds() })
 	gauge("chronik_log_dir_failed", "1 if a write or sync failed in this run: nothing is acknowledged until the node is restarted.",
 		func() float64 { return float64(boolToInt(d.Failed() != nil)) })
 	gauge("chronik_log_disk_full", "1 while free space is below the limit and producers are refused.",
@@ -100,3 +100,6 @@ func boolToInt(b bool) int {
 	}
 	return 0
 }
+
+// CompactionOverdue is the longest time by which a partition has missed its max.compaction.lag.ms.
+func (d *Dir) CompactionOverdue() time.Duration { return time.Duration(d.compactionOverdue.Load()) }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/fanout"
+	"github.com/chronik-stream/chronik/internal/finding"
 	"github.com/chronik-stream/chronik/internal/storage/owner"
 	"github.com/chronik-stream/chronik/internal/storage/tier"
 )
@@ -18,53 +19,41 @@ const (
 	healthWait     = time.Second
 )
 
-// health is what one node has to report about backups and tiered storage.
-type health struct{ Problems, Warnings []string }
-
-// Health returns the problems and warnings about backups and tiered storage, from all nodes that respond.
-func (n *Node) Health() (problems, warnings []string) {
+// Health returns what is wrong with backups and tiered storage, from all nodes that respond.
+func (n *Node) Health() finding.Stores {
 	all := n.ownHealth()
 	if n.interval() > 0 || n.usesBackups() || n.o.Tier.InUse() || n.o.Store.IsClaimed() || len(n.o.Host.Tiered()) > 0 {
 		ctx, cancel := context.WithTimeout(context.Background(), healthWait)
 		defer cancel()
-		fanout.Collect(ctx, n.peers(), func(_ int32, h health) {
-			all.Problems = append(all.Problems, h.Problems...)
-			all.Warnings = append(all.Warnings, h.Warnings...)
-		})
+		fanout.Collect(ctx, n.peers(), func(_ int32, theirs finding.Stores) { all.Merge(theirs) })
 	}
-	if loss := tier.LossProblem(n.o.Meta.Image()); loss != "" {
-		all.Problems = append(all.Problems, loss)
-	}
+	all.Problem(finding.ObjectsMissing, tier.LossProblem(n.o.Meta.Image()))
 	if damage := n.damage(); damage != "" {
-		all.Problems = append(all.Problems, "the newest backup is damaged: "+damage)
+		all.Problem(finding.BackupDamaged, "the newest backup is damaged: "+damage)
 	}
-	slices.Sort(all.Problems)
-	slices.Sort(all.Warnings)
-	return slices.Compact(all.Problems), slices.Compact(all.Warnings)
+	return all
 }
 
-func (n *Node) ownHealth() (h health) {
+func (n *Node) ownHealth() (h finding.Stores) {
 	n.mu.Lock()
-	h.Warnings = slices.Clone(n.leftovers)
-	n.mu.Unlock()
-	if stall := n.o.Tier.Stall(); stall != "" {
-		h.Problems = append(h.Problems, stall)
+	for _, text := range n.leftovers {
+		h.Warn("", text)
 	}
+	n.mu.Unlock()
+	h.Problem(finding.TieringStalled, n.o.Tier.Stall())
 	if !n.isController() {
 		return h
 	}
 	for _, store := range n.stores() {
 		if err := store.Problem(); err != nil {
-			h.Problems = append(h.Problems, err.Error())
+			h.Problem(finding.StoreNotOwned, err.Error())
 		} else if _, err := store.Standing(); err != nil {
-			h.Warnings = append(h.Warnings, err.Error())
+			h.Warn(finding.StoreNotOwned, err.Error())
 		}
 	}
-	if stale := n.staleness(); stale != "" {
-		h.Problems = append(h.Problems, stale)
-	}
+	h.Problem(finding.BackupStale, n.staleness())
 	if v := n.verification(); v.Error != "" {
-		h.Warnings = append(h.Warnings, "the verification of the object store does not get further: "+v.Error)
+		h.Warn("", "the verification of the object store does not get further: "+v.Error)
 	}
 	return h
 }

@@ -363,7 +363,8 @@ func (n *Node) Status(ctx context.Context) (s Status, err error) {
 		return s, err
 	}
 	s.Verification, _ = n.Verification(ctx, false) // the controller may run an earlier release
-	s.Problems, s.Warnings = n.Health()
+	found := n.Health()
+	s.Problems, s.Warnings = found.Problems, found.Warnings
 	s.Warnings = append(s.Warnings, n.findLeftovers(ctx, true)...) // the controller may not have looked yet
 	s.Warnings = slices.Compact(slices.Sorted(slices.Values(s.Warnings)))
 	ctx, cancel := context.WithTimeout(ctx, commitWait)
