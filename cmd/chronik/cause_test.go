@@ -3,9 +3,12 @@ package main
 import (
 	"bytes"
 	"context"
+	"crypto/rand"
+	"encoding/base64"
 	"encoding/json"
 	"net"
 	"net/netip"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -45,6 +48,29 @@ func TestFullDiskIsNamed(t *testing.T) {
 	if r := command(t, "b\n", with("produce", "t", "--timeout", "1s")...); r.code != 1 || !strings.Contains(r.stderr, "disk may be full") {
 		t.Errorf("produce: %+v", r)
 	}
+}
+
+func TestTopicWithoutALimitIsNamedEarly(t *testing.T) {
+	disk := vfs.NewMem()
+	flags, _ := nodeOn(t, t.TempDir(), func(o *broker.Options) { o.FS = disk })
+	with := func(args ...string) []string { return append(args, flags...) }
+	disk.SetCapacity(32 << 20)
+	random := make([]byte, 4<<20)
+	_, _ = rand.Read(random) // it never fails
+	var lines strings.Builder
+	for line := range slices.Chunk(random, 50_000) {
+		lines.WriteString(base64.StdEncoding.EncodeToString(line) + "\n")
+	}
+	ok(t, lines.String(), with("produce", "logs")...)
+	const command = "`chronik topic alter logs --set retention.ms=7d`"
+	warns := func() bool { return strings.Contains(ok(t, "", with("status", "--check")...), command) }
+	if warns() {
+		t.Error("a topic with the default retention is named")
+	}
+	ok(t, "", with("topic", "alter", "logs", "--set", "retention.ms=-1")...)
+	testutil.Eventually(t, time.Minute, "the warning", warns)
+	ok(t, "", with("topic", "alter", "logs", "--set", "retention.ms=7d")...)
+	testutil.Eventually(t, time.Minute, "the end of the warning", func() bool { return !warns() })
 }
 
 func TestStatusOfAnEarlierRelease(t *testing.T) {

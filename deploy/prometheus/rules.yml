@@ -4,7 +4,7 @@ groups:
     rules:
       - alert: ChronikNodeNotReady
         expr: >-
-          up{job=~".*chronik.*"} == 0 or chronik_ready == 0
+          up{job=~".*chronik.*"} == 0 or chronik_ready == 0 or label_replace(count by (job, namespace, cluster) (max_over_time(up{job=~".*chronik.*"}[1h])) unless count by (job, namespace, cluster) (up{job=~".*chronik.*"}) or on () absent(up{job=~".*chronik.*"}), "instance", "every node", "", "")
         for: 2m
         labels:
           severity: page
@@ -13,7 +13,7 @@ groups:
           runbook_url: https://github.com/chronik-stream/chronik/blob/main/docs/runbooks/ChronikNodeNotReady.md
       - alert: ChronikNoController
         expr: >-
-          min by (job) (chronik_cluster_contact_age_seconds) >= 5
+          min by (job, namespace, cluster, cluster_id) (chronik_cluster_contact_age_seconds * ignoring (cluster_id) group_left (cluster_id) chronik_cluster_info or ignoring (cluster_id) chronik_cluster_contact_age_seconds) >= 5
         for: 1m
         labels:
           severity: page
@@ -22,7 +22,7 @@ groups:
           runbook_url: https://github.com/chronik-stream/chronik/blob/main/docs/runbooks/ChronikNoController.md
       - alert: ChronikPartitionsOffline
         expr: >-
-          max by (job) (chronik_cluster_offline_partitions and chronik_cluster_contact_age_seconds < 5 and chronik_ready == 1) > 0
+          max by (job, namespace, cluster) (chronik_cluster_offline_partitions and chronik_cluster_contact_age_seconds < 5 and chronik_ready == 1) > 0
         for: 1m
         labels:
           severity: page
@@ -31,7 +31,7 @@ groups:
           runbook_url: https://github.com/chronik-stream/chronik/blob/main/docs/runbooks/ChronikPartitionsOffline.md
       - alert: ChronikBelowMinISR
         expr: >-
-          max by (job) (chronik_cluster_under_min_isr_partitions and chronik_cluster_contact_age_seconds < 5 and chronik_ready == 1) > 0
+          max by (job, namespace, cluster) (chronik_cluster_under_min_isr_partitions and chronik_cluster_contact_age_seconds < 5 and chronik_ready == 1) > 0
         for: 2m
         labels:
           severity: page
@@ -58,12 +58,12 @@ groups:
           runbook_url: https://github.com/chronik-stream/chronik/blob/main/docs/runbooks/ChronikDiskFull.md
       - alert: ChronikDiskFillsUp
         expr: >-
-          predict_linear(chronik_log_disk_free_bytes[1h], 14400) < 0 and chronik_log_disk_free_bytes / chronik_log_disk_size_bytes < 0.4
+          chronik_log_disk_free_bytes / chronik_log_disk_size_bytes < 0.4 and (min_over_time(chronik_log_disk_free_bytes[10m] offset 10m) - min_over_time(chronik_log_disk_free_bytes[10m])) * 24 > chronik_log_disk_free_bytes and (min_over_time(chronik_log_disk_free_bytes[10m] offset 20m) - min_over_time(chronik_log_disk_free_bytes[10m] offset 10m)) * 24 > chronik_log_disk_free_bytes and (min_over_time(chronik_log_disk_free_bytes[10m] offset 30m) - min_over_time(chronik_log_disk_free_bytes[10m] offset 20m)) * 24 > chronik_log_disk_free_bytes and (min_over_time(chronik_log_disk_free_bytes[10m] offset 40m) - min_over_time(chronik_log_disk_free_bytes[10m] offset 30m)) * 24 > chronik_log_disk_free_bytes unless (chronik_log_disk_free_bytes offset 40m + chronik_log_disk_expired_bytes offset 40m - chronik_log_disk_free_bytes - chronik_log_disk_expired_bytes) * 6 <= chronik_log_disk_free_bytes + chronik_log_disk_expired_bytes
         for: 10m
         labels:
           severity: page
         annotations:
-          summary: "The disk of {{ $labels.instance }} has less than 40 % free, and will be full within 4 hours at this rate"
+          summary: "The disk of {{ $labels.instance }} has less than 40 % free, and will be full within 4 hours at the rate of the last 40 minutes"
           runbook_url: https://github.com/chronik-stream/chronik/blob/main/docs/runbooks/ChronikDiskFillsUp.md
       - alert: ChronikPartitionDamaged
         expr: >-
@@ -85,7 +85,7 @@ groups:
           runbook_url: https://github.com/chronik-stream/chronik/blob/main/docs/runbooks/ChronikRecordsMissing.md
       - alert: ChronikUnderReplicated
         expr: >-
-          max by (job) (chronik_cluster_under_replicated_partitions and chronik_cluster_contact_age_seconds < 5 and chronik_ready == 1) > 0
+          max by (job, namespace, cluster) (chronik_cluster_under_replicated_partitions and chronik_cluster_contact_age_seconds < 5 and chronik_ready == 1) > 0
         for: 15m
         labels:
           severity: ticket
@@ -103,7 +103,7 @@ groups:
           runbook_url: https://github.com/chronik-stream/chronik/blob/main/docs/runbooks/ChronikNodeNotSettled.md
       - alert: ChronikSearchBehind
         expr: >-
-          max by (job, topic) (chronik_search_lag_seconds) > 15
+          max by (job, namespace, cluster, topic) (chronik_search_lag_seconds) > 15
         for: 10m
         labels:
           severity: ticket
@@ -112,7 +112,7 @@ groups:
           runbook_url: https://github.com/chronik-stream/chronik/blob/main/docs/runbooks/ChronikSearchBehind.md
       - alert: ChronikGroupFallsBehind
         expr: >-
-          max by (job, tenant, group, topic) (max_over_time(chronik_group_lag_seconds[2m])) > 60 > max by (job, tenant, group, topic) (max_over_time(chronik_group_lag_seconds[2m] offset 5m))
+          max by (job, namespace, cluster, tenant, group, topic) (max_over_time(chronik_group_lag_seconds[2m])) > 60 > max by (job, namespace, cluster, tenant, group, topic) (max_over_time(chronik_group_lag_seconds[2m] offset 5m))
         for: 30m
         labels:
           severity: ticket
@@ -121,7 +121,7 @@ groups:
           runbook_url: https://github.com/chronik-stream/chronik/blob/main/docs/runbooks/ChronikGroupFallsBehind.md
       - alert: ChronikDeadLettersOwed
         expr: >-
-          sum by (job, tenant, group) (chronik_share_dead_letters_owed) > 0
+          sum by (job, namespace, cluster, tenant, group) (chronik_share_dead_letters_owed) > 0
         for: 10m
         labels:
           severity: ticket
@@ -139,7 +139,7 @@ groups:
           runbook_url: https://github.com/chronik-stream/chronik/blob/main/docs/runbooks/ChronikJobsLost.md
       - alert: ChronikBackupStale
         expr: >-
-          min by (job) (chronik_backup_age_seconds) > 3 * (max by (job) (chronik_backup_interval_seconds) > 0)
+          min by (job, namespace, cluster, cluster_id) (chronik_backup_age_seconds * ignoring (cluster_id) group_left (cluster_id) chronik_cluster_info or ignoring (cluster_id) chronik_backup_age_seconds) > 3 * (max by (job, namespace, cluster, cluster_id) (chronik_backup_interval_seconds * ignoring (cluster_id) group_left (cluster_id) chronik_cluster_info or ignoring (cluster_id) chronik_backup_interval_seconds) > 0)
         for: 10m
         labels:
           severity: ticket
@@ -148,7 +148,7 @@ groups:
           runbook_url: https://github.com/chronik-stream/chronik/blob/main/docs/runbooks/ChronikBackupStale.md
       - alert: ChronikBackupDamaged
         expr: >-
-          max by (job) (chronik_backup_damaged) > 0
+          max by (job, namespace, cluster) (chronik_backup_damaged) > 0
         for: 10m
         labels:
           severity: ticket
@@ -157,7 +157,7 @@ groups:
           runbook_url: https://github.com/chronik-stream/chronik/blob/main/docs/runbooks/ChronikBackupDamaged.md
       - alert: ChronikStoreNotOwned
         expr: >-
-          max by (job) (chronik_store_not_owned) > 0
+          max by (job, namespace, cluster) (chronik_store_not_owned) > 0
         for: 10m
         labels:
           severity: ticket
@@ -193,7 +193,7 @@ groups:
           runbook_url: https://github.com/chronik-stream/chronik/blob/main/docs/runbooks/ChronikTieredObjectsMissing.md
       - alert: ChronikMirrorUnhealthy
         expr: >-
-          max by (job, tenant, topic) (max_over_time(chronik_mirror_stopped_partitions[2m]) > 0 or max_over_time(chronik_mirror_inconsistent[2m]) > 0 or chronik_mirror_behind_seconds > 3600 or increase(chronik_mirror_skipped_offsets_total[1h]) > 0)
+          max by (job, namespace, cluster, tenant, topic) (max_over_time(chronik_mirror_stopped_partitions[2m]) > 0 or max_over_time(chronik_mirror_inconsistent[2m]) > 0 or chronik_mirror_behind_seconds > 3600 or increase(chronik_mirror_skipped_offsets_total[1h]) > 0)
         for: 10m
         labels:
           severity: ticket

@@ -13,6 +13,7 @@ type partitionMetrics struct {
 }
 
 var (
+	clusterInfo               = prometheus.NewDesc("chronik_cluster_info", "1, with the id of the node's cluster. Alerts use it to tell apart the clusters of one job.", []string{"cluster_id"}, nil)
 	leadingPartitions         = prometheus.NewDesc("chronik_broker_leading_partitions", "Partitions that this node leads.", nil, nil)
 	underReplicatedPartitions = prometheus.NewDesc("chronik_cluster_under_replicated_partitions", "Partitions of the cluster with a replica that is not in sync. One more node lost may stop them.", nil, nil)
 	underMinISRPartitions     = prometheus.NewDesc("chronik_cluster_under_min_isr_partitions", "Partitions of the cluster with fewer in-sync replicas than min.insync.replicas. They reject acks=all.", nil, nil)
@@ -21,6 +22,7 @@ var (
 
 // Describe implements prometheus.Collector.
 func (partitionMetrics) Describe(out chan<- *prometheus.Desc) {
+	out <- clusterInfo
 	out <- leadingPartitions
 	out <- underReplicatedPartitions
 	out <- underMinISRPartitions
@@ -30,6 +32,7 @@ func (partitionMetrics) Describe(out chan<- *prometheus.Desc) {
 // Collect implements prometheus.Collector.
 func (m partitionMetrics) Collect(out chan<- prometheus.Metric) {
 	img := m.meta.Image()
+	out <- prometheus.MustNewConstMetric(clusterInfo, prometheus.GaugeValue, 1, img.ClusterID().String())
 	var leading, underReplicated, underMinISR, offline int
 	count := func(n *int, counts bool) {
 		if counts {

@@ -4,13 +4,13 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"maps"
 	"slices"
 	"sync"
 	"time"
 
 	"github.com/chronik-stream/chronik/cluster"
+	"github.com/chronik-stream/chronik/hosting"
 	"github.com/chronik-stream/chronik/internal/fanout"
 	"github.com/chronik-stream/chronik/internal/finding"
 	"github.com/chronik-stream/chronik/internal/health"
@@ -35,22 +35,25 @@ type inspector struct {
 
 	mu    sync.Mutex // guards trend
 	trend health.DiskTrend
+
+	measuring sync.Mutex // guards growth; held while logs are read
+	growth    map[hosting.Key]*health.Growth
 }
 
-// Run samples the free disk space until ctx ends.
+// Run samples the disk until ctx ends.
 func (s *Node) Run(ctx context.Context) error {
 	tick := time.NewTicker(health.TrendInterval)
 	defer tick.Stop()
+	growth := time.NewTicker(time.Minute)
+	defer growth.Stop()
 	for {
 		select {
 		case <-ctx.Done():
 			return nil
 		case <-tick.C:
-		}
-		if usage, err := s.inspector.logs.Usage(); err == nil { // the logs report an error
-			s.inspector.mu.Lock()
-			s.inspector.trend.Add(time.Now(), usage.Free)
-			s.inspector.mu.Unlock()
+			s.sampleDisk()
+		case <-growth.C:
+			s.unlimitedGrowth()
 		}
 	}
 }
@@ -70,23 +73,6 @@ func (in *inspector) fromServices() finding.Report {
 	return maps.Clone(in.gathered)
 }
 
-func (in *inspector) addDisk(report finding.Report) {
-	if full, stuck := in.logs.Full(); full {
-		report[finding.DiskFull] = finding.Finding{Detail: stuck}
-		return
-	}
-	usage, err := in.logs.Usage()
-	in.mu.Lock()
-	defer in.mu.Unlock()
-	switch left, soon := in.trend.FullIn(usage.Free, usage.Total); {
-	case !soon || err != nil:
-	case in.trend.HasSettled(usage.Free):
-		report[finding.DiskFilled] = finding.Finding{}
-	default:
-		report[finding.DiskFillsUp] = finding.Finding{Detail: fmt.Sprint("at this rate it is full in ", left.Round(time.Second))}
-	}
-}
-
 // report returns what is wrong with this node.
 func (s *Node) report() finding.Report {
 	if s.inspector.logs == nil {
@@ -98,7 +84,7 @@ func (s *Node) report() finding.Report {
 			report.Add(kind, t.Tenant, t.Name, "")
 		}
 	}
-	s.inspector.addDisk(report)
+	s.inspectDisk(report)
 	if s.inspector.logs.CompactionOverdue() > time.Minute {
 		report[finding.CompactionOverdue] = finding.Finding{}
 	}

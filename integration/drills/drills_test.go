@@ -15,6 +15,7 @@ import (
 type drill struct {
 	diskBytes int64 // of the victim, if not 0
 	buggy     bool  // the nodes run what buildWithBug makes
+	warns     bool  // the status has only a warning when the alert pages, because its time does not run faster
 	fault     func(*site)
 	shows     string      // a pattern for what the runbook prints under "Diagnosis"
 	byHand    func(*site) // the step under "Resolution" that has no command, such as a repair; may be nil
@@ -40,7 +41,7 @@ func TestDrills(t *testing.T) {
 			fired := s.prometheus.awaitFiring(t, name)
 			s.read(fired)
 			s.awaitVerdict(name, func(matching []problem) bool {
-				return hasError(matching) || len(matching) > 0 && fired.Labels["severity"] != "page"
+				return hasError(matching) || len(matching) > 0 && (d.warns || fired.Labels["severity"] != "page")
 			})
 			if out := s.run(check...); !regexp.MustCompile(d.shows).MatchString(out) {
 				t.Errorf("the runbook does not show %q:\n%s", d.shows, out)

@@ -31,7 +31,7 @@ var drills = map[string]drill{
 	"ChronikUnderReplicated":      {fault: cutOff, shows: `(?s)1 under-replicated.*"orders"`, byHand: func(s *site) { s.Links().Heal() }},
 	"ChronikDirectoryFailed":      {fault: turnReadOnly, shows: `read-only file system`, byHand: func(s *site) { must(s.t, fleet.Unmount(s.replica())) }},
 	"ChronikDiskFull":             {diskBytes: smallDisk, fault: fillDisk, shows: `(?s) (9\d|100)%.*orders-0`},
-	"ChronikDiskFillsUp":          {diskBytes: smallDisk, fault: fillSlowly, shows: `(?s) [6-9]\d%.*orders-0`},
+	"ChronikDiskFillsUp":          {diskBytes: smallDisk, warns: true, fault: fillSlowly, shows: `(?s) [6-9]\d%.*orders-0`},
 	"ChronikPartitionDamaged":     {fault: damageSegment, shows: `a segment is corrupt.*orders-0`, byHand: readNextOffset},
 	"ChronikRecordsMissing":       {fault: loseReplica, shows: `"topic": "orders"`},
 	"ChronikNodeNotSettled":       {fault: forgetThrottle, shows: `(?s)not in sync yet: 1.*throttled.rate=1000 `},
@@ -102,7 +102,7 @@ func (s *site) fillTo(free float64, perSecond int) {
 }
 
 func fillDisk(s *site)   { s.fillTo(0.08, 1000) }
-func fillSlowly(s *site) { s.fillTo(0.40, 500) }
+func fillSlowly(s *site) { s.fillTo(0.40, 300) }
 
 // damageSegment overwrites the first batch of the only replica, and makes a consumer read it.
 func damageSegment(s *site) {

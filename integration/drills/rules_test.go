@@ -5,12 +5,13 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 )
 
 // ruleCase specifies whether an alert fires at a given minute. A series is "NAME@INSTANCE VALUES", with one value per
-// minute in promtool's notation.
+// minute in promtool's notation. More labels may follow INSTANCE, as in a,namespace="x".
 type ruleCase struct {
 	what   string
 	fires  bool
@@ -40,14 +41,32 @@ func ofCluster(metric string, minutes int) []ruleCase {
 		silent("the node starts", 30, metric+"@a 1x40", inTouch, "chronik_ready@a 0x40"))
 }
 
+// neverFills checks a disk of 1,000 bytes every five minutes, for two hours.
+func neverFills(what, free string, beside ...string) (cases []ruleCase) {
+	series := append(beside, "chronik_log_disk_free_bytes@a "+free, "chronik_log_disk_size_bytes@a 1000x130")
+	for minute := 5; minute <= 120; minute += 5 {
+		cases = append(cases, silent(what, minute, series...))
+	}
+	return cases
+}
+
 var ruleCases = map[string][]ruleCase{
 	"ChronikNodeNotReady": {
 		fires("down", 2, "up@a 0x5"),
 		fires("it crashes while it starts, again and again", 2, "up@a 0 1 0", "chronik_ready@a _ 0 stale"),
+		fires("all pods vanish", 8, "up@a 1x4 stale"),
+		fires("they stay away", 80, "up@a 1x4 stale"),
+		fires("those of one cluster vanish", 8, `up@a,namespace="x" 1x4 stale`, `up@b,namespace="y" 1x10`),
+		silent("a pod is replaced", 10, "up@a 1x4 stale", "up@b _x6 1x5"),
 		silent("a restart", 2, "up@a 0 1 1", "chronik_ready@a _ 0 1"),
 	},
 	"ChronikNoController": {
 		fires("nobody hears one", 2, "chronik_cluster_contact_age_seconds@a 0+60x5"),
+		fires("beside a healthy cluster", 2, "chronik_cluster_contact_age_seconds@a 0+60x5", "chronik_cluster_contact_age_seconds@b 0x5",
+			`chronik_cluster_info@a,cluster_id="x" 1x5`, `chronik_cluster_info@b,cluster_id="y" 1x5`),
+		fires("beside one in another namespace", 2, `chronik_cluster_contact_age_seconds@a,namespace="x" 0+60x5`, `chronik_cluster_contact_age_seconds@b,namespace="y" 0x5`),
+		silent("one node with an id is cut off", 5, "chronik_cluster_contact_age_seconds@a 0+60x5", "chronik_cluster_contact_age_seconds@b 0x5",
+			`chronik_cluster_info@a,cluster_id="x" 1x5`, `chronik_cluster_info@b,cluster_id="x" 1x5`),
 		silent("one node is cut off", 5, "chronik_cluster_contact_age_seconds@a 0+60x5", "chronik_cluster_contact_age_seconds@b 0x5"),
 	},
 	"ChronikPartitionsOffline": ofCluster("chronik_cluster_offline_partitions", 1),
@@ -58,11 +77,16 @@ var ruleCases = map[string][]ruleCase{
 	"ChronikRecordsMissing":    above0("chronik_broker_incomplete_partitions", 0),
 	"ChronikPartitionDamaged": append(above0("chronik_broker_damaged_partitions", 2, "chronik_log_dir_failed@a 0x40"),
 		silent("the whole directory has failed", 5, "chronik_broker_damaged_partitions@a 9x5", "chronik_log_dir_failed@a 1x5")),
-	"ChronikDiskFillsUp": {
-		fires("three hours left", 60, "chronik_log_disk_free_bytes@a 240-1x60", "chronik_log_disk_size_bytes@a 1000x60"),
-		silent("five hours left", 60, "chronik_log_disk_free_bytes@a 360-1x60", "chronik_log_disk_size_bytes@a 1000x60"),
-		silent("a burst on an empty disk", 30, "chronik_log_disk_free_bytes@a 1000-10x30", "chronik_log_disk_size_bytes@a 1000x30"),
-	},
+	"ChronikDiskFillsUp": slices.Concat(
+		neverFills("a bulk load", "390x50 390-10x29 100x60"),
+		neverFills("a bulk load just after the start", "700-20x20 300x110"),
+		neverFills("retention runs every five minutes", strings.Repeat("300-10x4 ", 26)),
+		neverFills("retention waits for the end of a segment", "390-2x130", "chronik_log_disk_expired_bytes@a 0+2x130"), []ruleCase{
+			fires("three hours left", 60, "chronik_log_disk_free_bytes@a 240-1x60", "chronik_log_disk_size_bytes@a 1000x60"),
+			fires("nothing has expired", 60, "chronik_log_disk_free_bytes@a 240-1x60", "chronik_log_disk_size_bytes@a 1000x60", "chronik_log_disk_expired_bytes@a 0x60"),
+			silent("five hours left", 60, "chronik_log_disk_free_bytes@a 360-1x60", "chronik_log_disk_size_bytes@a 1000x60"),
+			silent("a burst on an empty disk", 30, "chronik_log_disk_free_bytes@a 1000-10x30", "chronik_log_disk_size_bytes@a 1000x30"),
+		}),
 	"ChronikNodeNotSettled": {
 		fires("it serves and lags", 15, "chronik_settled@a 0x15", "chronik_ready@a 1x15"),
 		silent("a long start", 15, "chronik_settled@a 0x15", "chronik_ready@a 0x9 1x5"),
@@ -89,6 +113,9 @@ var ruleCases = map[string][]ruleCase{
 	},
 	"ChronikBackupStale": {
 		fires("backups fail", 26, "chronik_backup_age_seconds@a 0+60x30", "chronik_backup_interval_seconds@a 300x30"),
+		fires("beside a healthy cluster", 26, "chronik_backup_age_seconds@a 0+60x30", "chronik_backup_interval_seconds@a 300x30",
+			"chronik_backup_age_seconds@b 9x30", "chronik_backup_interval_seconds@b 86400x30",
+			`chronik_cluster_info@a,cluster_id="x" 1x30`, `chronik_cluster_info@b,cluster_id="y" 1x30`),
 		silent("a daily backup", 60, "chronik_backup_age_seconds@a 80000+60x60", "chronik_backup_interval_seconds@a 86400x60"),
 		silent("none is scheduled", 60, "chronik_backup_age_seconds@a 0+60x60", "chronik_backup_interval_seconds@a 0x60"),
 		silent("one node is cut off", 30, "chronik_backup_age_seconds@a 0+60x30", "chronik_backup_age_seconds@b 100x30",
@@ -146,7 +173,8 @@ func TestRules(t *testing.T) {
 			for _, s := range c.series {
 				metric, rest, _ := strings.Cut(s, "@")
 				instance, values, _ := strings.Cut(rest, " ")
-				text = fmt.Appendf(text, "  - {series: '%s{job=\"chronik\", instance=%q}', values: %q}\n", metric, instance, values)
+				instance, labels, _ := strings.Cut(instance, ",")
+				text = fmt.Appendf(text, "  - {series: '%s{job=\"chronik\", instance=%q, %s}', values: %q}\n", metric, instance, labels, values)
 			}
 			want := ""
 			if c.fires {

@@ -17,6 +17,7 @@ const (
 	DiskFull           Kind = "disk_full"
 	DiskFillsUp        Kind = "disk_fills_up"
 	DiskFilled         Kind = "disk_filled"
+	Unlimited          Kind = "unlimited_growth"
 	NotCreated         Kind = "not_created"
 	NoRoom             Kind = "no_room"
 	Damaged            Kind = "damaged"

@@ -2,6 +2,7 @@ package health
 
 import (
 	"encoding/json"
+	"math"
 	"slices"
 	"strings"
 	"testing"
@@ -71,43 +72,44 @@ func TestProblemsNameWhatTheyAffect(t *testing.T) {
 }
 
 func TestDiskTrend(t *testing.T) {
-	const total = 100 << 30
-	for _, c := range []struct {
-		observed, lasts time.Duration
-		freePercent     int64
-		soon            bool
+	const total = 1e9
+	ramp := func(minute, from, to float64) float64 { return (min(max(minute, from), to) - from) / (to - from) }
+	for name, c := range map[string]struct {
+		used        func(minute float64) float64 // part of the disk
+		worst, last Filling
 	}{
-		{2 * time.Hour, 3 * time.Hour, 30, true},
-		{2 * time.Hour, 5 * time.Hour, 30, false},
-		{2 * time.Hour, 3 * time.Hour, 45, false},
-		{2 * time.Hour, -3 * time.Hour, 30, false},
-		{10 * time.Minute, 230 * time.Minute, 30, true},
-		{time.Minute, time.Hour, 30, false},
-		{time.Minute, 10 * time.Minute, 30, true},
-		{10 * time.Second, time.Minute, 30, false},
+		"full in five hours":               {func(m float64) float64 { return 0.7 + 0.3*m/300 }, Steadily, Steadily},
+		"the same beside retention":        {func(m float64) float64 { return 0.7 + 0.3*m/300 + 0.002*math.Mod(m, 5) }, Steadily, Steadily},
+		"full in seven hours":              {func(m float64) float64 { return 0.7 + 0.3*m/420 }, Level, Level},
+		"half of the disk is free":         {func(m float64) float64 { return 0.5 * m / 120 }, Level, Level},
+		"it empties":                       {func(m float64) float64 { return 0.9 - m/1000 }, Level, Level},
+		"a restart, and level retention":   {func(m float64) float64 { return 0.7 + 0.015*math.Mod(m, 6) }, Quickly, Level},
+		"a short bulk load":                {func(m float64) float64 { return 0.5 + 0.4*ramp(m, 60, 61) }, Quickly, Level},
+		"a bulk load of half an hour":      {func(m float64) float64 { return 0.6 + 0.3*ramp(m, 55, 85) }, Quickly, Level},
+		"a bulk load just after the start": {func(m float64) float64 { return 0.6 + 0.3*ramp(m, 0, 30) }, Quickly, Level},
 	} {
 		var trend DiskTrend
-		free := total / 100 * c.freePercent
-		for ago := c.observed; ago >= 0; ago -= TrendInterval {
-			trend.Add(time.Unix(0, 0).Add(-ago), free+int64(float64(free)*ago.Seconds()/c.lasts.Seconds()))
+		var worst, last Filling
+		for at := time.Duration(0); at <= 2*time.Hour; at += TrendInterval {
+			free := int64(total * (1 - c.used(at.Minutes())))
+			trend.Add(time.Unix(0, 0).Add(at), free)
+			last, _ = trend.Predict(free, total)
+			worst = max(worst, last)
 		}
-		if left, soon := trend.FullIn(free, total); soon != c.soon || soon && left.Round(time.Minute) != c.lasts {
-			t.Errorf("%+v: full in %v, soon: %v", c, left, soon)
+		if worst != c.worst || last != c.last {
+			t.Errorf("%s: at worst %d, and finally %d", name, worst, last)
 		}
 	}
 }
 
-func TestDiskSettlesAfterABulkLoad(t *testing.T) {
-	var trend DiskTrend
-	free := int64(900 << 20)
-	for i := range 20 {
-		free -= 1000
-		if i < 10 {
-			free -= 60 << 20
-		}
-		trend.Add(time.Unix(0, 0).Add(time.Duration(i)*TrendInterval), free)
-		if settled := trend.HasSettled(free); settled != (i >= 15) {
-			t.Errorf("after %d samples, settled: %v", i+1, settled)
+func TestGrowthIsThatOfTheLastDays(t *testing.T) {
+	began := time.Unix(0, 0)
+	growth := NewGrowth(began, 1000, 900)
+	for _, step := range []struct {
+		days, size, want int64
+	}{{0, 1000, 100}, {0, 1200, 300}, {1, 1400, 400}, {2, 1400, 0}, {2, 50, 0}, {3, 80, 30}} {
+		if got := growth.PerDay(began.Add(time.Duration(step.days)*Day), step.size); got != float64(step.want) {
+			t.Errorf("%+v: %v", step, got)
 		}
 	}
 }

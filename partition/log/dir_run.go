@@ -75,6 +75,7 @@ func (d *Dir) runMaintenance(ctx context.Context) {
 			err = errors.Join(d.advanceLagging(ctx), d.writeChanged())
 		case <-retention.C:
 			err = errors.Join(d.retain(), d.expireAside())
+			d.measureExpired()
 		case <-reclaim.C:
 			err = d.reclaim(ctx)
 		}

@@ -56,6 +56,8 @@ func newMetrics(reg prometheus.Registerer, d *Dir) *metrics {
 	}
 	disk("chronik_log_disk_free_bytes", "Free space of the file system that holds the logs.", func(u vfs.Usage) int64 { return u.Free })
 	disk("chronik_log_disk_size_bytes", "Size of the file system that holds the logs.", func(u vfs.Usage) int64 { return u.Total })
+	gauge("chronik_log_disk_expired_bytes", "Records past their retention in segments that cannot be deleted yet. Measured only while less than half of the disk is free.",
+		func() float64 { return float64(d.ExpiredBytes()) })
 	gauge("chronik_log_scrub_age_seconds", "Time since all closed segments had been scrubbed, or since the start. Rising beyond weeks: log.scrub.bytes.per.second is too low for the disk.",
 		func() float64 { return (d.elapsed() - time.Duration(d.scrubber.passed.Load())).Seconds() })
 	counter := func(name, help string) prometheus.Counter {

@@ -186,3 +186,20 @@ func TestCrashWhileASegmentIsTrimmed(t *testing.T) {
 		openSmallDisk(t, m).check(4, 6)
 	}
 }
+
+func TestExpiredBytesOfAnOpenSegment(t *testing.T) {
+	s := openSmallDisk(t, vfs.NewMem())
+	s.write(100)
+	s.takeLastByte()
+	for want, cfg := range map[int64]Config{
+		0:         keepAll,
+		4_000_000: {Delete: true, Retention: 960 * time.Hour, RetentionBytes: -1},
+		7_000_000: {Delete: true, Retention: 960 * time.Hour, RetentionBytes: 3_000_000},
+	} {
+		s.log.SetConfig(cfg)
+		s.dir.measureExpired()
+		if got := s.dir.ExpiredBytes(); got < want-250_000 || got > want+250_000 {
+			t.Errorf("%d bytes have expired, want about %d", got, want)
+		}
+	}
+}

@@ -32,6 +32,7 @@ import (
 type space struct {
 	free    atomic.Int64 // a lower bound, unless other files have grown since the last reading
 	reserve atomic.Int64
+	expired atomic.Int64                    // see Dir.ExpiredBytes
 	shared  atomic.Int64                    // the free space that is kept for the smaller tenants
 	heavy   atomic.Pointer[map[string]bool] // the tenants that may not use the shared space; nil while enough is free
 
