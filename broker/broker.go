@@ -219,6 +219,7 @@ type Broker struct {
 	peerServer   *wire.Server
 	deadlines    *deadline.Queue // for all delayed requests except fetches
 	tasks        tasks.Group     // the short-lived goroutines of requests
+	ingesting    tasks.Group     // the ingest requests that a shutdown finishes first
 	health       health
 	lastLines    bundle.Log // the most recent log lines, for debug bundles
 	bundling     sync.Mutex // held while a debug bundle is gathered

@@ -32,7 +32,7 @@ func (b *Broker) startHTTP() (stop func() error) {
 	}
 	server := httpport.Server{
 		Limiter: httpconn.New(b.budget, b.files.http), TLS: b.httpTLS, RequireTLS: b.options.Security.HTTPTLS == "required",
-		Hosts: b.ownHosts(), StopWait: stopWait,
+		Hosts: b.ownHosts(), StopWait: stopWait, Logger: b.logger,
 	}
 	stopWeb := server.Serve(b.options.HTTP, b.web)
 	stopRegistry := server.Serve(b.options.SchemaRegistry, http.HandlerFunc(b.web.ServeRegistry))
@@ -62,8 +62,8 @@ func (b *Broker) openHTTP(life context.Context, gate *httpport.Gate, apiKeys *ke
 		Ingest: ingest.New(life, ingest.Options{
 			Who: gate.Caller, Rights: b.rights, Await: b.searching.Await,
 			Producer: func(who rights.Caller) ingest.Producer { return b.api.NewProducer(who, ingestClientID) },
-			Meta:     b.meta, Isolated: b.cluster.Isolated, Settings: b.settings, Memory: b.budget.Memory, Tasks: &b.tasks,
-			Now: b.now, Logger: b.logger, Audit: b.audit, Registerer: b.options.Registry,
+			Meta:     b.meta, Isolated: b.cluster.Isolated, Settings: b.settings, Memory: b.budget.Memory,
+			Tasks: &b.tasks, Working: &b.ingesting, Now: b.now, Logger: b.logger, Audit: b.audit, Registerer: b.options.Registry,
 		}),
 		Link: func() endpoint.Link {
 			return endpoint.Link{Cluster: endpoint.Fingerprint(b.meta.Image().ClusterID().String()), Address: b.kafkaAddress()}

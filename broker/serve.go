@@ -23,8 +23,8 @@ const (
 	diskTimeout = 10 * time.Second
 )
 
-// serve handles clients until ctx ends or a listener fails. Then it shuts down in order: it moves leadership away, stops
-// reading requests, sends the outstanding responses, and closes the connections.
+// serve handles clients until ctx ends or a listener fails. Then it shuts down in order: it finishes the writes over HTTP,
+// moves leadership away, stops reading requests, sends the outstanding responses, and closes the connections.
 func (b *Broker) serve(ctx context.Context) error {
 	registry, err := wire.NewRegistry(b.api.List())
 	if err != nil {
@@ -123,6 +123,7 @@ func (b *Broker) leave(ctx context.Context) {
 	if b.options.TurnWait > 0 && !b.isReplaced() {
 		b.awaitTurn(context.WithoutCancel(ctx))
 	}
+	b.finishIngest()
 	bounded, cancel := context.WithTimeout(context.WithoutCancel(ctx), leaveWait)
 	defer cancel()
 	b.tasks.Go(func() { b.giveUpAlone(bounded, cancel) })
@@ -131,6 +132,20 @@ func (b *Broker) leave(ctx context.Context) {
 	}
 	b.owners.CatchUp()
 	b.host.CatchUp()
+}
+
+// finishIngest rejects new ingest requests, and waits for those that are writing. A canceled one could not tell its client
+// whether the lines were stored, and the client would send them again.
+func (b *Broker) finishIngest() {
+	finished := make(chan struct{})
+	b.tasks.Go(func() {
+		b.ingesting.Stop(func() {})
+		close(finished)
+	})
+	select {
+	case <-finished:
+	case <-time.After(stopWait):
+	}
 }
 
 func (b *Broker) awaitTurn(ctx context.Context) {

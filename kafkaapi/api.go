@@ -127,6 +127,7 @@ type API struct {
 	shares         *share.Node
 	sending        rate.Bucket // limits the bytes sent from here to throttled replicas
 	producerIDs    *producerIDs
+	idleProducers  idleProducers
 	livenessProbes *livenessProbes // of the other brokers
 	polls          *deadline.Queue // of parked fetches
 	deadlines      *deadline.Queue

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"maps"
 	"slices"
 	"strconv"
@@ -150,70 +149,4 @@ func (p *Producer) Rules(t *raftmeta.Topic) record.Rules {
 		}
 	}
 	return produceRules(p.api.settings.Topic(t), p.api.now())
-}
-
-const (
-	// leaderWait is how long Produce tries to reach a leader: longer than a failover takes.
-	leaderWait = 10 * time.Second
-	// leaderPause is the time between two attempts.
-	leaderPause = 50 * time.Millisecond
-)
-
-// Produce appends batches to a partition of a topic that Topic has returned, on whichever node leads it. It returns the
-// base offset or the error of each, and does not change them. It may be called from several goroutines.
-//
-// When the leader changes or cannot be reached, Produce sends the unacknowledged batches again. If the former leader has
-// said where it appended a batch, the new one looks there first. So a batch is written twice only if a leader's response
-// was lost. One with an error may have been written.
-func (p *Producer) Produce(
-	ctx context.Context, t *raftmeta.Topic, partition int32, batches [][]byte,
-) (bases []int64, errs []error) {
-	bases, errs = make([]int64, len(batches)), make([]error, len(batches))
-	if err := checkWritable(t); err != nil {
-		readOnly := fmt.Errorf("%w%.0w", err, kerr.PolicyViolation) // wraps both, with the text of the first
-		return bases, slices.Repeat([]error{readOnly}, len(batches))
-	}
-	pending, giveUp := make([]int, len(batches)), time.Now().Add(leaderWait)
-	for i := range pending {
-		pending[i] = i
-	}
-	earlier := make([]*batchPosition, len(batches))
-	for len(pending) > 0 {
-		call := produceCall{topic: t.ID, partition: partition}
-		for size := 0; len(call.batches) < len(pending); {
-			next := pending[len(call.batches)]
-			size += len(batches[next])
-			if size > maxCallBytes && len(call.batches) > 0 {
-				break
-			}
-			call.batches = append(call.batches, batches[next])
-			call.earlier = append(call.earlier, earlier[next])
-		}
-		var again []int
-		for i, result := range p.api.produceOnLeader(ctx, call) {
-			at := pending[i]
-			bases[at], errs[at] = result.base, result.err
-			if leaderMayChange(result.err) {
-				again = append(again, at)
-			}
-			if result.appended != nil && p.api.meta.Image().FeatureLevel() >= raftmeta.AvailabilityLevel {
-				earlier[at] = result.appended
-			}
-		}
-		pending = append(again, pending[len(call.batches):]...)
-		if len(again) == 0 {
-			continue
-		}
-		if time.Now().After(giveUp) || deadline.Sleep(ctx, leaderPause) != nil {
-			for _, at := range pending {
-				errs[at] = errs[again[0]]
-			}
-			break
-		}
-	}
-	return bases, errs
-}
-
-func leaderMayChange(err error) bool {
-	return errors.Is(err, kerr.NotLeaderForPartition) || errors.Is(err, kerr.LeaderNotAvailable)
 }

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kbin"
@@ -33,35 +34,31 @@ const (
 //
 //	call:     topic id [16], partition int32, and for each batch its length int32 and its bytes
 //	response: for each batch its base offset int64, error code int16, message length int16 and message;
-//	          then for each batch the leader epoch int32 of its append, or -1. Release 0.4 omits and ignores the epochs
+//	          then for each batch the leader epoch int32 of its append, or -1
 //
-// From feature level 6, a batch may follow an entry of length 12 with its earlier position: base offset int64, epoch int32.
+// A batch may follow an entry of length 12 with its earlier position: base offset int64, epoch int32. A leader of release
+// 0.5 has no other way to find more than five batches again.
 type produceCall struct {
 	topic     uuid.ID
 	partition int32
 	batches   [][]byte
-	earlier   []*batchPosition // for each batch; nil unless an earlier attempt has appended it
-}
-
-// batchPosition identifies an append in the history of a partition.
-type batchPosition struct {
-	base  int64
-	epoch int32
+	earlier   []*log.Position // for each batch; nil unless an earlier attempt has appended it
 }
 
 const batchPositionBytes = 12
 
 type produceResult struct {
 	base     int64
-	err      error          // wraps a *kerr.Error
-	appended *batchPosition // set if the leader has appended the batch, even with an error
+	err      error         // wraps a *kerr.Error
+	appended *log.Position // set if the leader has appended the batch, even with an error
+	unknown  bool          // the leader did not respond
 }
 
 func (c produceCall) encode() []byte {
 	b := kbin.AppendInt32(bytes.Clone(c.topic[:]), c.partition)
 	for i, batch := range c.batches {
 		if at := c.earlier[i]; at != nil {
-			b = kbin.AppendBytes(b, kbin.AppendInt32(kbin.AppendInt64(nil, at.base), at.epoch))
+			b = kbin.AppendBytes(b, kbin.AppendInt32(kbin.AppendInt64(nil, at.Base), at.Epoch))
 		}
 		b = kbin.AppendBytes(b, batch)
 	}
@@ -74,10 +71,10 @@ func decodeProduceCall(body []byte) (c produceCall, err error) {
 	r := kbin.Reader{Src: body}
 	c.topic, c.partition = r.Uuid(), r.Int32()
 	for r.Ok() && len(r.Src) > 0 {
-		var earlier *batchPosition
+		var earlier *log.Position
 		batch := r.Bytes()
 		if entry := (kbin.Reader{Src: batch}); len(batch) == batchPositionBytes {
-			earlier = &batchPosition{entry.Int64(), entry.Int32()}
+			earlier = &log.Position{Base: entry.Int64(), Epoch: entry.Int32()}
 			batch = r.Bytes()
 		}
 		if len(batch) < record.HeaderSize {
@@ -86,7 +83,7 @@ func decodeProduceCall(body []byte) (c produceCall, err error) {
 		c.batches = append(c.batches, batch)
 		c.earlier = append(c.earlier, earlier)
 	}
-	if !r.Ok() {
+	if !r.Ok() || len(c.batches) == 0 {
 		return c, errProduceCall
 	}
 	return c, nil
@@ -94,11 +91,7 @@ func decodeProduceCall(body []byte) (c produceCall, err error) {
 
 // failed returns the same error for all batches.
 func (c produceCall) failed(err error) []produceResult {
-	results := make([]produceResult, len(c.batches))
-	for i := range results {
-		results[i].err = err
-	}
-	return results
+	return slices.Repeat([]produceResult{{err: err}}, len(c.batches))
 }
 
 // produceOnLeader makes one attempt, on the leader that this node knows of.
@@ -143,7 +136,8 @@ func (a *API) produceOnLeader(ctx context.Context, c produceCall) []produceResul
 		}
 	}
 	a.logger.Debug("failed to forward records to their leader", "leader", id, "err", err)
-	return c.failed(refuse(kerr.LeaderNotAvailable, fmt.Sprintf("broker %d, the leader, did not respond", id)))
+	err = refuse(kerr.LeaderNotAvailable, fmt.Sprintf("broker %d, the leader, did not respond", id))
+	return slices.Repeat([]produceResult{{err: err, unknown: true}}, len(c.batches))
 }
 
 // leaderTimeout is how long a call may run before a change of leader cancels it.
@@ -159,7 +153,7 @@ func decodeProduceResults(response []byte, n int) ([]produceResult, error) {
 	}
 	for i := 0; i < n && len(r.Src) > 0; i++ {
 		if epoch := r.Int32(); epoch >= 0 && r.Ok() {
-			results[i].appended = &batchPosition{results[i].base, epoch}
+			results[i].appended = &log.Position{Base: results[i].base, Epoch: epoch}
 		}
 	}
 	return results, r.Complete()
@@ -177,7 +171,7 @@ func (a *API) ServeProduce(ctx context.Context, body []byte) (response []byte, e
 	defer a.tasks.Leave()
 	var epochs []byte
 	for _, result := range a.produceForPeer(ctx, c, len(body)) {
-		epochs = kbin.AppendInt32(epochs, cmp.Or(result.appended, &batchPosition{epoch: -1}).epoch)
+		epochs = kbin.AppendInt32(epochs, cmp.Or(result.appended, &log.Position{Epoch: -1}).Epoch)
 		response = kbin.AppendInt16(kbin.AppendInt64(response, result.base), a.codeOf(result.err))
 		response = kbin.AppendString(response, fmt.Sprintf("%.500s", deref(messageOf(result.err))))
 	}
@@ -205,19 +199,19 @@ type batchAck struct {
 // Acked implements partition.AckWaiter.
 func (b *batchAck) Acked(appended log.Appended, err error) {
 	result := produceResult{base: appended.Base, err: err}
-	if b.batch != nil && appended.Next > 0 {
-		result.appended = &batchPosition{appended.Base, b.batch.LeaderEpoch()}
+	if b.batch != nil && appended.Next > 0 && b.batch.LeaderEpoch() >= 0 {
+		result.appended = &log.Position{Base: appended.Base, Epoch: b.batch.LeaderEpoch()}
 	}
 	b.result <- result
 }
 
 // resume completes the earlier append of a batch. It returns false if the batch must be appended, because there was none,
 // or because it has not survived the change of leader.
-func (b *batchAck) resume(leader *partition.Replica, batch record.Batch, at *batchPosition) bool {
+func (b *batchAck) resume(leader *partition.Replica, batch record.Batch, at *log.Position) bool {
 	if at == nil {
 		return false
 	}
-	found, err := leader.AckEarlier(at.epoch, log.Appended{Base: at.base, Next: at.base + int64(batch.Count())}, b)
+	found, err := leader.AckEarlier(at.Epoch, log.Appended{Base: at.Base, Next: at.Base + int64(batch.Count())}, b)
 	if err != nil {
 		b.Acked(log.Appended{}, err)
 	}
@@ -240,12 +234,20 @@ func (a *API) produceHere(ctx context.Context, c produceCall) []produceResult {
 	if err != nil {
 		return c.failed(a.withCode(err))
 	}
+	retried, err := h.Replica.Log().FindRetried(c.batches[0])
+	if err != nil { // as when the log is truncated during the search
+		return c.failed(refuse(kerr.LeaderNotAvailable, "failed to look for earlier attempts: "+err.Error()))
+	}
 	rules, memory := produceRules(h.Config(), a.now()), tenantMemory{ctx, a.memory, topic.Tenant}
 	results, acks := make([]produceResult, len(c.batches)), make([]batchAck, len(c.batches))
 	for i, batch := range c.batches {
 		ack := &acks[i]
 		ack.result = make(chan produceResult, 1)
-		if ack.resume(h.Replica, batch, c.earlier[i]) {
+		earlier := c.earlier[i]
+		if at, found := retried[record.Batch(batch).BaseSequence()]; found {
+			earlier = &at
+		}
+		if ack.resume(h.Replica, batch, earlier) {
 			continue
 		}
 		valid, err := a.validate(memory, batch, producerVersion, rules)

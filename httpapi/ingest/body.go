@@ -41,8 +41,8 @@ func (h *handler) readBody(w http.ResponseWriter, r *http.Request, e *endpoint, 
 		return err
 	}
 	control := http.NewResponseController(w)
-	_ = control.SetReadDeadline(time.Now().Add(transferTime))   // not every writer has one
-	defer func() { _ = control.SetReadDeadline(time.Time{}) }() // or it would cancel the request while it waits
+	_ = control.SetReadDeadline(time.Now().Add(shipper.TransferTime)) // not every writer has one
+	defer func() { _ = control.SetReadDeadline(time.Time{}) }()       // or it would cancel the request while it waits
 	sent := &endSpotter{Reader: r.Body}
 	in, expected, err := decompressed(r, sent, q)
 	for err == nil {
@@ -75,7 +75,7 @@ func (h *handler) readBody(w http.ResponseWriter, r *http.Request, e *endpoint, 
 	case errors.Is(err, zstd.ErrWindowSizeExceeded):
 		return invalid("the window of a zstd body may have %d MiB: compress with level 19 or lower", zstdWindow>>20)
 	case errors.As(err, &timeout) && timeout.Timeout():
-		return unavailable("the body did not arrive within %v", transferTime)
+		return unavailable("the body did not arrive within %v", shipper.TransferTime)
 	}
 	return invalid("the body could not be read: %s", err)
 }

@@ -5,7 +5,8 @@
 //     checked for a Kafka producer is checked by the Producer, which is the Kafka API's.
 //   - A temporary error has status 429 or 503, because shippers drop lines after any other 4xx.
 //   - A malformed or rejected item does not affect the others of its request.
-//   - Delivery is at least once. Nothing detects duplicates, and an item that failed may have been written.
+//   - An item that is reported as created is stored once. One that failed may have been written, and nothing detects that
+//     a client sends it again.
 //   - A request reserves its memory as it grows, after decompression.
 package ingest
 
@@ -76,6 +77,8 @@ type Options struct {
 	Settings *settings.Settings
 	Memory   *budget.Pool
 	Tasks    *tasks.Group
+	// Working has the requests that have been read and admitted. A graceful shutdown lets them finish.
+	Working *tasks.Group
 
 	Now        func() time.Time
 	Logger     *slog.Logger
@@ -132,8 +135,6 @@ type reply struct {
 const (
 	// requestCost is the memory of a request without its body: headers, a goroutine, a decompressor.
 	requestCost = 64 << 10
-	// transferTime is how long a client may take to send a request or to read a response.
-	transferTime = 30 * time.Second
 	// maxWait bounds how long a request waits for leaders, replicas and the metadata log. Most shippers give up after
 	// 30 s, and then send everything again.
 	maxWait = 20 * time.Second
@@ -164,9 +165,11 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	h.metrics.seconds.WithLabelValues(e.name).Observe(h.Now().Sub(began).Seconds())
 }
 
+var errStopping = unavailable("the node is stopping; nothing was written")
+
 func (h *handler) serve(w http.ResponseWriter, r *http.Request, e *endpoint, q *request) (_ reply, err error) {
 	if !h.Tasks.Enter() {
-		return reply{}, unavailable("the node is stopping")
+		return reply{}, errStopping
 	}
 	defer h.Tasks.Leave()
 	if err := h.admit(r, e, q); err != nil {
@@ -197,6 +200,12 @@ func (h *handler) serve(w http.ResponseWriter, r *http.Request, e *endpoint, q *
 		if err := q.awaitQuota(ctx); err != nil {
 			return reply{}, err
 		}
+	}
+	if q.writes() {
+		if !h.Working.Enter() {
+			return reply{}, errStopping
+		}
+		defer h.Working.Leave()
 	}
 	ctx, cancel = context.WithTimeout(ctx, maxWait)
 	defer cancel()
@@ -285,7 +294,7 @@ func (h *handler) send(w http.ResponseWriter, q *request, r reply) {
 	if q.warning != "" && r.status < http.StatusBadRequest {
 		header.Set("Warning", "299 Chronik "+strconv.QuoteToASCII(q.warning))
 	}
-	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(transferTime)) // not every writer has one
+	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(shipper.TransferTime)) // not every writer has one
 	w.WriteHeader(r.status)
 	if q.method != http.MethodHead {
 		_, _ = w.Write(r.body) // the client has gone, and will send the request again

@@ -73,7 +73,7 @@ func newWorld(t testing.TB, configs ...string) *world {
 			return nil
 		},
 		Meta: w, Isolated: func() bool { return false }, Settings: configured, Memory: budget.NewPool("memory", 1<<30),
-		Tasks: new(tasks.Group), Now: time.Now, Logger: logger,
+		Tasks: new(tasks.Group), Working: new(tasks.Group), Now: time.Now, Logger: logger,
 	}).(*handler)
 	return w
 }

@@ -3,8 +3,11 @@
 package shipper
 
 import (
+	"io"
 	"net/http"
+	"regexp"
 	"strings"
+	"time"
 )
 
 // Retry is the weakest sign of a failure after which a shipper sends its lines again.
@@ -29,7 +32,7 @@ type behavior struct {
 	splits bool
 	// openGzip means that it may send a gzip body without its end.
 	openGzip bool
-	// only429 means that it retries no other status while it sets up templates and policies.
+	// only429 means that there are requests for which it retries no other status.
 	only429 bool
 }
 
@@ -55,6 +58,10 @@ var shippers = []behavior{
 	{agent: "rsyslog", retry: Connection},
 }
 
+// collectorAgent matches the User-Agent of the OpenTelemetry Collector, in which each distribution has its own name. Its
+// Elasticsearch exporter retries only status 429, and its OTLP exporter that one too.
+var collectorAgent = regexp.MustCompile(`/\S* \(\w+/\w+\)$`)
+
 func behaviorOf(request http.Header) behavior {
 	agent := request.Get("User-Agent")
 	for _, b := range shippers {
@@ -62,7 +69,7 @@ func behaviorOf(request http.Header) behavior {
 			return b
 		}
 	}
-	return behavior{retry: Item}
+	return behavior{retry: Item, only429: collectorAgent.MatchString(agent)}
 }
 
 // Retries returns what the sender of a request needs in order to retry a failure with a status of 429 or above.
@@ -90,16 +97,22 @@ func RepeatsRequests(request http.Header) bool {
 func LeavesGzipOpen(request http.Header) bool { return behaviorOf(request).openGzip }
 
 // Guard returns a writer that replaces a status which the sender would not retry, by another or by closing the connection.
+// Before an error, it reads the rest of the request: many clients look at a response only after they have sent everything,
+// and would see a broken pipe instead.
 func Guard(w http.ResponseWriter, r *http.Request) http.ResponseWriter {
 	if r.Context().Value(http.ServerContextKey) == nil { // only a server recovers from http.ErrAbortHandler
 		return w
 	}
-	return guard{w, r}
+	return guard{w, r, time.Now().Add(TransferTime)}
 }
+
+// TransferTime is how long a shipper may take to send a request or to read a response.
+const TransferTime = 30 * time.Second
 
 type guard struct {
 	http.ResponseWriter
 	request *http.Request
+	sentBy  time.Time
 }
 
 // WriteHeader implements http.ResponseWriter.
@@ -110,6 +123,9 @@ func (g guard) WriteHeader(status int) {
 	}
 	if status == http.StatusServiceUnavailable && behaviorOf(g.request.Header).only429 {
 		status = http.StatusTooManyRequests
+	}
+	if status >= http.StatusBadRequest && http.NewResponseController(g.ResponseWriter).SetReadDeadline(g.sentBy) == nil {
+		_, _ = io.Copy(io.Discard, g.request.Body) // if that fails, the server closes the connection after the response
 	}
 	g.ResponseWriter.WriteHeader(status)
 }

@@ -158,6 +158,14 @@ func (b Batch) SetLogAppendTime(now int64) {
 	b.Seal()
 }
 
+// SetProducer gives the batch a producer id, an epoch and a base sequence, and seals it.
+func (b Batch) SetProducer(p Producer) {
+	binary.BigEndian.PutUint64(b[posProducerID:], uint64(p.ID))
+	binary.BigEndian.PutUint16(b[posProducerEpoch:], uint16(p.Epoch))
+	binary.BigEndian.PutUint32(b[posBaseSequence:], uint32(p.Sequence))
+	b.Seal()
+}
+
 // Seal writes the CRC over the batch as it is now.
 func (b Batch) Seal() { binary.BigEndian.PutUint32(b[posCRC:], b.checksum()) }
 
