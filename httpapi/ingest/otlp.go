@@ -26,20 +26,28 @@ func (h *handler) logs(ctx context.Context, q *request) (_ reply, err error) {
 			return reply{}, err
 		}
 	}
-	d := newDelivery(q)
-	f := flattener{delivery: d, topic: []byte(cmp.Or(q.index, otlpTopic))}
-	if err := f.request(message); err != nil {
+	var lines, rejected int
+	var first *failure
+	f := flattener{topic: []byte(cmp.Or(q.index, otlpTopic))}
+	f.deliver = func(d *delivery) error {
+		d.allAgain = true
+		if err := h.deliver(ctx, d); err != nil {
+			return err
+		}
+		if failed := d.firstRetriable(); failed != nil {
+			return failed
+		}
+		n, why := d.rejected()
+		lines += len(d.items)
+		rejected += n
+		first = cmp.Or(first, why)
+		q.started = h.Now()
+		return nil
+	}
+	if err := f.request(q, message); err != nil {
 		return reply{}, err
 	}
-	d.allAgain = true
-	if err := h.deliver(ctx, d); err != nil {
-		return reply{}, err
-	}
-	if failed := d.firstRetriable(); failed != nil {
-		return reply{}, failed
-	}
-	rejected, first := d.rejected()
-	if rejected > 0 && rejected == len(d.items) {
+	if rejected > 0 && rejected == lines {
 		return reply{}, first
 	}
 	return q.otlpSuccess(rejected, first), nil

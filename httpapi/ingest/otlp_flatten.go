@@ -31,8 +31,18 @@ const (
 	anyString, anyBool, anyInt, anyDouble, anyArray, anyPairs, anyBytes = 1, 2, 3, 4, 5, 6, 7
 )
 
-// maxValueDepth bounds the nesting of arrays and maps in a value.
-const maxValueDepth = 50
+const (
+	// maxValueDepth bounds the nesting of arrays and maps in a value.
+	maxValueDepth = 50
+	// partBytes is the size of records at which they are delivered. Each has a copy of its resource, so the records of a
+	// small request can exceed the node's memory.
+	partBytes = 16 << 20
+	// maxCopiedBytes bounds those copies. It allows a resource of 256 KiB in the Collector's batch of 8,192 lines.
+	maxCopiedBytes = 2 << 30
+)
+
+// severityNames has the name of each range of four severity numbers, from 1 on.
+var severityNames = []string{"TRACE", "DEBUG", "INFO", "WARN", "ERROR", "FATAL"}
 
 // ownKeys are the keys that a record has apart from its attributes. An attribute with such a name gets a prefix.
 var ownKeys = []string{
@@ -43,16 +53,18 @@ var ownKeys = []string{
 // flattener turns an ExportLogsServiceRequest into one JSON object for each log record. The attributes of the resource,
 // the scope and the record all become members of it; of several with one name, the most specific stays.
 type flattener struct {
-	*delivery
+	*delivery // the current part of the request
+	deliver   func(*delivery) error
+	held      int64 // the memory of the request without that part
+
 	topic []byte
 	err   error // of the whole request
 	// rejected is why the current line cannot be stored unchanged, and rejectedScope the same for all lines of the scope.
 	rejected, rejectedScope *failure
 
 	// out is the current block of records. A full one is left as it is, because items point into it.
-	out     []byte
-	start   int // of the object that is being written
-	written int // bytes of all records
+	out   []byte
+	start int // of the object that is being written
 
 	shared   []sharedMember // of the current resource and scope
 	sharedBy map[string]int // index in shared, by key
@@ -128,8 +140,23 @@ func (f *flattener) last(message []byte, number protowire.Number) (found []byte)
 	return found
 }
 
-func (f *flattener) request(message []byte) error {
+// request delivers the records of a request.
+func (f *flattener) request(q *request, message []byte) error {
+	f.delivery = newDelivery(q)
+	f.held = q.memory.Used()
 	f.sharedBy = map[string]int{}
+	if copied := f.copiedBytes(message); copied > maxCopiedBytes {
+		return tooLarge("each line gets a copy of its resource and scope, and those of one request may have %d bytes, not %d",
+			maxCopiedBytes, copied)
+	}
+	f.eachScope(message, f.scope)
+	if f.err != nil {
+		return f.err
+	}
+	return f.deliver(f.delivery)
+}
+
+func (f *flattener) eachScope(message []byte, visit func(resource, scopeLogs []byte)) {
 	for resourceLogs := range f.fields(message) {
 		if resourceLogs.number != requestResourceLogs {
 			continue
@@ -137,11 +164,22 @@ func (f *flattener) request(message []byte) error {
 		resource := f.last(resourceLogs.bytes, logsOwner)
 		for scopeLogs := range f.fields(resourceLogs.bytes) {
 			if scopeLogs.number == logsChildren {
-				f.scope(resource, scopeLogs.bytes)
+				visit(resource, scopeLogs.bytes)
 			}
 		}
 	}
-	return f.err
+}
+
+func (f *flattener) copiedBytes(message []byte) (total int64) {
+	f.eachScope(message, func(resource, scopeLogs []byte) {
+		each := len(resource) + len(f.last(scopeLogs, logsOwner))
+		for line := range f.fields(scopeLogs) {
+			if line.number == logsChildren {
+				total += int64(each)
+			}
+		}
+	})
+	return total
 }
 
 func (f *flattener) scope(resource, scopeLogs []byte) {
@@ -150,13 +188,27 @@ func (f *flattener) scope(resource, scopeLogs []byte) {
 		if line.number != logsChildren {
 			continue
 		}
+		if f.memory.Used()-f.held > partBytes {
+			f.nextPart()
+			shared = false
+		}
 		if !shared {
 			f.rejected = nil
 			f.share(resource, f.last(scopeLogs, logsOwner))
-			shared, f.rejectedScope = true, f.rejected
+			shared = true
+			f.rejectedScope = f.rejected
 		}
 		f.record(line.bytes)
 	}
+}
+
+// nextPart delivers the records so far, and frees their memory.
+func (f *flattener) nextPart() {
+	f.fail(f.deliver(f.delivery))
+	f.delivery = newDelivery(f.delivery.request)
+	f.out = nil
+	f.shared = nil
+	f.memory.Rewind(f.held)
 }
 
 // share writes the members that all records of a scope have.
@@ -166,7 +218,6 @@ func (f *flattener) share(resource, scope []byte) {
 		f.sharedBy = map[string]int{}
 	}
 	clear(f.sharedBy)
-	f.spend(len(resource) + len(scope)) // reading them again costs time, even if nothing is written
 	f.shareAttributes(resource, resourceAttributes)
 	f.shareAttributes(scope, scopeAttributes)
 	f.begin()
@@ -216,7 +267,7 @@ func (f *flattener) record(message []byte) {
 		f.time("@timestamp", observed)
 	}
 	f.time("observed_timestamp", observed)
-	f.text("severity_text", own[logSeverityText].bytes)
+	f.text("severity_text", severityText(own[logSeverityText].bytes, own[logSeverityNumber].value))
 	f.integer("severity_number", own[logSeverityNumber].value)
 	if body := own[logBody].bytes; len(body) > 0 {
 		f.key("body", 0)
@@ -242,9 +293,16 @@ func (f *flattener) record(message []byte) {
 	}
 	if f.room(0) {
 		f.out = append(f.out, '}')
-		f.spend(len(f.out) - f.start)
 		f.fail(f.add(item{value: f.out[f.start:], failure: f.rejected}, f.topic, nil))
 	}
+}
+
+// severityText gives a line that has only a number the name of its level.
+func severityText(text []byte, number uint64) []byte {
+	if level := (number - 1) / 4; len(text) == 0 && level < uint64(len(severityNames)) {
+		return []byte(severityNames[level])
+	}
+	return text
 }
 
 func (f *flattener) fail(err error) {
@@ -262,14 +320,6 @@ func (f *flattener) reject(format string, args ...any) {
 // quoted writes a string, for which there is room. Bytes that are not UTF-8 become U+FFFD: JSON cannot hold them, and
 // the senders of OTLP do not send a line again.
 func (f *flattener) quoted(text []byte) { f.out = jsonlex.AppendQuoted(f.out, text) }
-
-// spend counts bytes against the limit of the request, because shared attributes multiply its size.
-func (f *flattener) spend(n int) {
-	f.written += n
-	if f.written > f.limit {
-		f.fail(tooLarge("the records of a request may have %d bytes as JSON [http.ingest.max.request.bytes]", f.limit))
-	}
-}
 
 // begin opens an object.
 func (f *flattener) begin() {

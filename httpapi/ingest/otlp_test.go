@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 
 	"github.com/chronik-stream/chronik/internal/jsonlex"
+	"github.com/chronik-stream/chronik/internal/limits/budget"
 	"github.com/chronik-stream/chronik/internal/testkit/testutil"
 )
 
@@ -122,11 +123,51 @@ func TestOTLPReportsRejectedLines(t *testing.T) {
 	w.expect("POST /v1/logs", exportOf(`{"body":`+deep+`}`), 400, "nested")
 }
 
-func TestSharedAttributesCountTowardTheLimit(t *testing.T) {
-	w := newWorld(t, "http.ingest.max.request.bytes", "100000")
-	body := strings.Replace(exportOf(strings.Repeat("{},", 1000)+"{}"), `"logRecords"`,
-		`"scope":{"name":"`+strings.Repeat("a", 1000)+`"},"logRecords"`, 1)
-	w.expect("POST /v1/logs", body, 413, "as JSON")
+// A request that is within the limit as it was sent is stored, although its records do not fit into memory together.
+func TestOTLPStoresLargeResourcesInParts(t *testing.T) {
+	const lines = 8192
+	w := newWorld(t, "http.ingest.max.request.bytes", "1000000")
+	w.Memory = budget.NewPool("memory", 64<<20)
+	withScope := func(bytes, lines int) string {
+		records := make([]string, lines)
+		for i := range records {
+			records[i] = fmt.Sprintf(`{"body":{"intValue":%d}}`, i)
+		}
+		return strings.Replace(exportOf(strings.Join(records, ",")), `"logRecords"`,
+			`"scope":{"name":"`+strings.Repeat("a", bytes)+`"},"logRecords"`, 1)
+	}
+	w.expect("POST /v1/logs", withScope(10_000, lines), 200, "{}")
+	got := w.values(otlpTopic, 0)
+	for i, value := range got {
+		if value != fmt.Sprintf(`{"body":%d,"scope.name":"%s"}`, i, strings.Repeat("a", 10_000)) {
+			t.Fatalf("record %d is %.100s", i, value)
+		}
+	}
+	w.expect("POST /v1/logs", withScope(300_000, lines), 413, "copy of its resource")
+	if n := len(w.values(otlpTopic, 0)); len(got) != lines || n != lines {
+		t.Errorf("%d records, and %d after a rejected request", len(got), n)
+	}
+}
+
+func TestOTLPNamesTheLevelOfASeverityNumber(t *testing.T) {
+	for number, want := range map[int]string{1: "TRACE", 8: "DEBUG", 9: "INFO", 13: "WARN", 20: "ERROR", 24: "FATAL", 25: "", 0: ""} {
+		w := newWorld(t)
+		w.expect("POST /v1/logs", exportOf(fmt.Sprintf(`{"severityNumber":%d}`, number)), 200, "{}")
+		var got struct {
+			Text string `json:"severity_text"`
+		}
+		if err := json.Unmarshal([]byte(w.values(otlpTopic, 0)[0]), &got); err != nil || got.Text != want {
+			t.Errorf("severity %d is %q, want %q (%v)", number, got.Text, want, err)
+		}
+	}
+}
+
+func TestPathsOfOtherAPIsCreateNoTopic(t *testing.T) {
+	w := newWorld(t)
+	for _, path := range []string{"/v1development/profiles", "/v1/traces", "/v1/metrics", "/v0.4/traces"} {
+		w.expect("POST "+path, "{}", 404, "")
+	}
+	w.expect("POST /vpn/events", "{}", 201, "")
 }
 
 // FuzzOTLP checks that whatever is accepted, in either encoding, becomes JSON objects.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"net/http"
 	"net/url"
+	"regexp"
 	"slices"
 	"strings"
 )
@@ -62,6 +63,10 @@ var endpoints = []endpoint{
 var apiWords = strings.Fields(`search msearch async_search count mget mapping mappings settings refresh flush bulk pit
 	scroll field_caps query delete_by_query update_by_query alias aliases`)
 
+// apiVersion is not accepted as the index before a document type, because such a path belongs to another API, such as
+// OTLP's /v1development/profiles.
+var apiVersion = regexp.MustCompile(`^v[0-9][0-9a-z.]*$`)
+
 // target is what a path names.
 type target struct{ index, id, name string }
 
@@ -114,7 +119,7 @@ func (e *endpoint) match(segments []string) (to target, ok bool) {
 		switch {
 		case part == "{index}" && segment[0] != '_':
 			to.index = segment
-		case part == "{type}" && segment[0] != '_' && !slices.Contains(apiWords, segment):
+		case part == "{type}" && segment[0] != '_' && !slices.Contains(apiWords, segment) && !apiVersion.MatchString(to.index):
 		case part == "{id}":
 			to.id = segment
 		case part == "{name}":
