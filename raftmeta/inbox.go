@@ -30,6 +30,7 @@ type inbox struct {
 
 	confirmed confirmations
 	announcer announcer
+	absences  absences
 
 	closing sync.Once
 	closed  chan struct{}
@@ -151,8 +152,12 @@ func (in *inbox) AppendEntries(
 	}
 	sent := time.Now()
 	if err := in.transport.AppendEntries(id, target, request, response); err != nil {
+		if request.PrevLogEntry > 0 || len(request.Entries) > 0 { // not a heartbeat
+			in.awaitReturn(id, target, request.Term)
+		}
 		return err
 	}
+	in.absences.reached(id)
 	raiseTo(&in.seen, response.Term)
 	if response.Term == request.Term {
 		in.confirmed.add(id, sent)

@@ -58,6 +58,7 @@ func (n *Node) RemoveServer(ctx context.Context, id string) error {
 // TransferLeadership transfers Raft leadership to the given server, or if that is nil, to the one with the longest log.
 func (n *Node) TransferLeadership(ctx context.Context, to *Server) error {
 	return n.change(ctx, "transfer leadership", func() raft.Future {
+		raiseTo(&n.inbox.absences.transferTerm, n.raft.CurrentTerm())
 		if to == nil {
 			return n.raft.LeadershipTransfer()
 		}
