@@ -30,7 +30,11 @@ func (b *Broker) publishProtections(ctx context.Context) error {
 }
 
 func (b *Broker) publication(img *raftmeta.Image) (values map[string]string, inherited []string) {
-	values, inherited = b.start().Publication(b.settings.Broker().Safest)
+	inheritable := b.settings.Broker().Safest
+	if !b.restored {
+		inheritable = b.settings.Broker().Published.Inheritable(b.nodeID)
+	}
+	values, inherited = b.start().Publication(inheritable)
 	for _, p := range b.ports[1:] {
 		s := &p.security
 		values[config.ListenerRules(p.name)] = fmt.Sprintf("tls=%s client-cert=%s tenant=%s mechanisms=%v",

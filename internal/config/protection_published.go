@@ -44,6 +44,29 @@ func (all Published) Safest() map[string]string {
 	return safest
 }
 
+// Inheritable returns the part of Safest that a node takes over if it is started without the settings. If the node has published
+// a value before, that must have exceeded the default. Otherwise at least half of the nodes must have such a value. So a value
+// that the operator has removed from a node does not come back, and that of a node which has joined by mistake leaves with it.
+func (all Published) Inheritable(node int32) map[string]string {
+	safest := all.Safest()
+	maps.DeleteFunc(safest, func(name, _ string) bool {
+		p, _ := ProtectionOf(name)
+		if own, ok := all[node][name]; ok {
+			return !p.ExceedsDefault(own)
+		}
+		lead := 0
+		for _, values := range all {
+			if value, ok := values[name]; ok && p.ExceedsDefault(value) {
+				lead++
+			} else if ok {
+				lead--
+			}
+		}
+		return lead < 0
+	})
+	return safest
+}
+
 // Harden returns a node's startup configs, raised to the result of Safest. It does not modify them.
 func Harden(static, safest map[string]string) map[string]string {
 	hardened := map[string]string{}

@@ -91,3 +91,22 @@ func TestRestoredNodeInheritsWhatAListenerProtected(t *testing.T) {
 		}
 	}
 }
+
+func TestWhatANodeInherits(t *testing.T) {
+	with, without := map[string]string{KafkaAuth: Required}, map[string]string{}
+	for name, c := range map[string]struct {
+		all      Published
+		node     int32
+		inherits bool
+	}{
+		"it had the value, and lost its disk": {publish(with, without, without), 1, true},
+		"it was started with --unset":         {publish(without, with, with), 1, false},
+		"another has joined by mistake":       {publish(without, without, without, with), 1, false},
+		"it is new, beside such a node":       {publish(without, without, without, with), 5, false},
+		"it is new":                           {publish(with), 2, true},
+	} {
+		if _, inherited := (Start{}).Publication(c.all.Inheritable(c.node)); (len(inherited) > 0) != c.inherits {
+			t.Errorf("%s: the node inherits %q", name, inherited)
+		}
+	}
+}
