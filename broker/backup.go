@@ -4,13 +4,12 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
-	"os"
 	"path/filepath"
-	"syscall"
+	"slices"
 	"time"
 
 	"github.com/chronik-stream/chronik/admin"
+	"github.com/chronik-stream/chronik/internal/platform"
 	"github.com/chronik-stream/chronik/internal/storage/backup"
 	"github.com/chronik-stream/chronik/internal/storage/objstore"
 	"github.com/chronik-stream/chronik/internal/storage/owner"
@@ -36,7 +35,8 @@ func (o *Options) openStores() (first, second objstore.Store, err error) {
 // guardStores makes the guards through which tiered storage and backups use their stores.
 func (b *Broker) guardStores() {
 	o := owner.Options{
-		Name: "store", Store: b.store, Private: b.options.ObjectStore == "", Place: b.place(), Meta: b.meta,
+		Name: "store", Store: b.store, Private: b.options.ObjectStore == "", Meta: b.meta,
+		LogID: b.logs.ID().String(), Origin: platform.OriginOf(b.options.DataDir), Remembered: slices.Contains(b.options.Kept, "object-store"),
 		Controller: b.isController, HasData: b.hasData, Logger: b.logger,
 		InUse:         func(img *raftmeta.Image) bool { return img.HasTiers() || backup.InUse(img) },
 		FindLosses:    func(ctx context.Context) error { return b.tier.InspectAll(ctx) },
@@ -47,6 +47,7 @@ func (b *Broker) guardStores() {
 	if b.secondStore != nil {
 		o.Name, o.Store, o.Private, o.HasData, o.InUse = "backup-store", b.secondStore, false, backup.HasData, backup.InUse
 		o.BackupsOnly = true
+		o.Remembered = slices.Contains(b.options.Kept, "backup-store")
 		b.backupStore = owner.New(o)
 	}
 }
@@ -63,13 +64,16 @@ func (b *Broker) isController() bool {
 	return b.cluster.Controller() == b.nodeID && b.health.Ready() == nil
 }
 
-// place is owner.Options.Place.
-func (b *Broker) place() string {
-	info, err := os.Stat(b.logDirPath)
-	if err != nil {
-		return ""
+// noteCopy keeps a copied data directory from writing to the stores of its original.
+func (b *Broker) noteCopy(ctx context.Context) error {
+	if !b.options.Copied {
+		return nil
 	}
-	return fmt.Sprintf("%s:%d", b.logs.ID(), info.Sys().(*syscall.Stat_t).Ino)
+	err := b.tierStore.NoteCopy(ctx)
+	if err == nil && b.backupStore != b.tierStore {
+		err = b.backupStore.NoteCopy(ctx)
+	}
+	return wrap("record that the data directory is a copy", err)
 }
 
 func (b *Broker) newAdmin() *admin.Service {

@@ -130,6 +130,9 @@ type Options struct {
 	Config map[string]string
 	// Kept names the settings that the operator omitted and the caller has kept from an earlier start. Status warns of them.
 	Kept []string
+	// Copied means that DataDir is a copy of the directory that the last start used. The cluster then does not write to a store
+	// that Kept names, until an operator adopts it.
+	Copied bool
 
 	// Version is the program's version, which clients can request.
 	Version string

@@ -309,6 +309,9 @@ func (b *Broker) joinCluster(ctx context.Context, identity *identity, loaded fun
 	if err := b.finishBootstrap(ctx); err != nil {
 		return err
 	}
+	if err := b.noteCopy(ctx); err != nil {
+		return err
+	}
 	if err := b.publishProtections(ctx); err != nil {
 		return err
 	}

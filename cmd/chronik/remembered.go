@@ -15,6 +15,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/chronik-stream/chronik/internal/config"
+	"github.com/chronik-stream/chronik/internal/platform"
 	"github.com/chronik-stream/chronik/internal/storage/trailer"
 	"github.com/chronik-stream/chronik/internal/vfs"
 )
@@ -26,6 +27,12 @@ const rememberedFile = "remembered.yaml"
 
 const lastStart = "the last start"
 
+// The keys of rememberedFile that hold the platform.Origin of the directory in which it was written.
+const (
+	inodeKey = "directory.inode"
+	birthKey = "directory.birth"
+)
+
 // dependents lists the settings that are unset with another, because they are an error without it.
 var dependents = map[string][]string{
 	"tls-cert":      {"tls-key", "tls-client-ca", "kafka-tls", "http-tls"},
@@ -34,9 +41,14 @@ var dependents = map[string][]string{
 
 // keepRemembered adds the remembered settings that no source gives and that --unset does not name.
 func (r *resolution) keepRemembered() error {
-	before, err := readRemembered(cmp.Or(r.value("data-dir"), r.setting("data-dir", "", "").flag.Default))
+	dataDir := cmp.Or(r.value("data-dir"), r.setting("data-dir", "", "").flag.Default)
+	before, err := readRemembered(dataDir)
 	if err != nil {
 		return err
+	}
+	r.copied = platform.OriginOf(dataDir).IsCopyOf(platform.Origin{Inode: before[inodeKey], Birth: before[birthKey]})
+	if r.copied && before["audit-log"] != "" { // the file is the original's
+		before["audit-log"] = "stderr"
 	}
 	given := r.values()
 	unset, err := r.unsetNames(before, given)
@@ -187,6 +199,11 @@ func (r *resolution) remember(dataDir string) error {
 			value = configNumber(s.key, value)
 		}
 		values[s.name()] = value
+	}
+	if len(values) > 0 {
+		origin := platform.OriginOf(dataDir)
+		values[inodeKey] = origin.Inode
+		values[birthKey] = origin.Birth
 	}
 	text, err := yaml.Marshal(values)
 	if err != nil {

@@ -4,6 +4,7 @@ import (
 	"crypto/tls"
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -101,6 +102,7 @@ func TestRollingRestartLowersAProtection(t *testing.T) {
 	if nodes[0].isOpen() {
 		t.Error("a node is open while an added one requires authentication")
 	}
+	nodes[1].stop().start() // it must not take the value over
 	strict.stop()
 	nodes[0].await("", "cluster", "remove", "4", "--yes")
 	for _, n := range nodes {
@@ -109,6 +111,48 @@ func TestRollingRestartLowersAProtection(t *testing.T) {
 			t.Error("no node requires authentication, and one asks for it")
 		}
 	}
+}
+
+func TestUnsetLasts(t *testing.T) {
+	t.Parallel()
+	nodes := newCluster(t, "--kafka-auth=required")
+	for _, n := range nodes {
+		n.stop().start("--unset=kafka-auth").stop().start()
+	}
+	if out := nodes[0].admin("", "status"); !nodes[0].isOpen() || strings.Contains(out, "kafka-auth") {
+		t.Errorf("the setting has come back:\n%s", out)
+	}
+}
+
+func TestCopyWritesToNoPlaceThatItRemembers(t *testing.T) {
+	t.Parallel()
+	places := t.TempDir()
+	original := newNode(t, 1).start("--object-store", filepath.Join(places, "first"), "--backup-store", filepath.Join(places, "second"),
+		"--audit-log", filepath.Join(places, "audit"))
+	original.admin("bill\n", "produce", "bills")
+	original.stop().start().stop() // no copy, although it only remembers
+	list := func() string {
+		out, err := exec.Command("find", places, "-type", "f", "-printf", "%p %s\n").Output()
+		must(t, err)
+		return string(out)
+	}
+	before := list()
+	rehearsal := newNode(t, 1)
+	must(t, exec.Command("cp", "-a", original.dir+"/.", rehearsal.dir).Run())
+	for range 2 {
+		rehearsal.start().admin("", "topic", "create", "test", "--if-not-exists")
+		if out, err := rehearsal.try("", "backup", "now", "-b", filepath.Join(rehearsal.dir, "admin.sock")); err == nil || !strings.Contains(out, "only remembers") {
+			t.Errorf("a backup of the copy: %v: %s", err, out)
+		}
+		rehearsal.stop()
+	}
+	if after := list(); after != before {
+		t.Errorf("the copy has changed\n%s\nto\n%s", before, after)
+	}
+	original.start().admin("", "backup", "now")
+	original.stop()
+	rehearsal.start().admin("", "cluster", "adopt-store", "--yes")
+	rehearsal.admin("", "backup", "now")
 }
 
 func TestRestoreSaysWhatItLeavesBehind(t *testing.T) {

@@ -27,3 +27,13 @@ func BootID() string {
 func IsFUSE(st *unix.Statfs_t) bool {
 	return strings.Contains(unix.ByteSliceToString(st.Fstypename[:]), "fuse")
 }
+
+// birth returns when a file's inode last changed, in Unix ns, or 0 if that is unknown. On macOS a copy can keep the time of
+// creation.
+func birth(path string) int64 {
+	var st unix.Stat_t
+	if err := unix.Stat(path, &st); err != nil {
+		return 0
+	}
+	return st.Ctim.Nano()
+}

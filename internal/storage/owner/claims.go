@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/mutant"
+	"github.com/chronik-stream/chronik/internal/platform"
 	"github.com/chronik-stream/chronik/internal/storage/objstore"
 	"github.com/chronik-stream/chronik/internal/storage/state"
 	"github.com/chronik-stream/chronik/raftmeta"
@@ -171,11 +172,13 @@ func (g *Guard) act(ctx context.Context, adopt bool) error {
 			return err
 		}
 		return g.claim(ctx, img, found, 1, began)
+	case shared && g.o.Remembered && g.isCopy(stored) && g.role(img) != fenced: // not even a knock
+		return g.setRole(ctx, img, fenced)
 	case g.role(img) != "":
 		return g.visit(ctx, img, found)
 	case shared && rivaled && !objects && !r.claimed.IsZero():
 		return g.setRole(ctx, img, fenced)
-	case shared && (rivaled && !objects || isCopy(stored[keyPlace], g.o.Place)):
+	case shared && (rivaled && !objects || g.isCopy(stored)):
 		return g.knock(ctx, img, found)
 	}
 	if err := g.name(ctx, img, false); err != nil {
@@ -189,9 +192,9 @@ func (g *Guard) act(ctx context.Context, adopt bool) error {
 }
 
 // isCopy reports whether this node's log directory is a copy of the one from which the last claim was made.
-func isCopy(claimed, place string) bool {
-	id, _, known := strings.Cut(place, ":")
-	return known && claimed != place && strings.HasPrefix(claimed, id+":")
+func (g *Guard) isCopy(stored map[string]string) bool {
+	id, inode, _ := strings.Cut(stored[keyPlace], ":")
+	return id == g.o.LogID && g.o.Origin.IsCopyOf(platform.Origin{Inode: inode, Birth: stored[keyBirth]})
 }
 
 // change fails if another controller has acted since img.
@@ -206,7 +209,8 @@ func (g *Guard) change(ctx context.Context, img *raftmeta.Image, ops ...raftmeta
 func (g *Guard) claim(ctx context.Context, img *raftmeta.Image, found claims, adoptions uint64, began time.Time) error {
 	last := slices.MaxFunc(append(slices.Clone(found), parseClaim(state.Of(img, g.o.Name)[keyClaim])), claim.compare)
 	next := claim{last.term + adoptions, last.number + 1, rand.Text()[:12]}
-	err := g.change(ctx, img, state.Set(keyClaim, next.String()), state.Set(keyPlace, g.o.Place), state.Set(keyRole, ""))
+	err := g.change(ctx, img, state.Set(keyClaim, next.String()), state.Set(keyRole, ""),
+		state.Set(keyPlace, g.o.LogID+":"+g.o.Origin.Inode), state.Set(keyBirth, g.o.Origin.Birth))
 	if err == nil {
 		err = g.Store.Put(ctx, prefixOf(img)+next.String(), objstore.Bytes(nil))
 	}

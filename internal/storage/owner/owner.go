@@ -21,6 +21,7 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/deadline"
 	"github.com/chronik-stream/chronik/internal/mutant"
+	"github.com/chronik-stream/chronik/internal/platform"
 	"github.com/chronik-stream/chronik/internal/storage/objstore"
 	"github.com/chronik-stream/chronik/internal/storage/state"
 	"github.com/chronik-stream/chronik/raftmeta"
@@ -31,7 +32,8 @@ const (
 	keyStore      = "store"       // the random name that identifies the store
 	keyLocation   = "location"    // the store's location when it was named
 	keyClaim      = "claim"       // the newest that this cluster has made
-	keyPlace      = "place"       // Options.Place of the node that made it
+	keyPlace      = "place"       // "ID:INODE" of the node that made it: Options.LogID, and the inode of its Origin
+	keyBirth      = "birth"       // the rest of that Origin; release 0.5 does not write it
 	keyRole       = "role"        // empty for the owner
 	keySeen       = "seen"        // the newest claim in the store when this cluster became a guest
 	keyRolledBack = "rolled.back" // the last value of raftmeta.RolledBackKey that was acted on
@@ -41,7 +43,7 @@ const (
 const (
 	waiting = "waiting" // for the owner to respond to its knock. It neither writes nor deletes
 	guest   = "guest"   // no owner has responded. It writes, and deletes nothing
-	fenced  = "fenced"  // another cluster uses the store. It neither writes nor deletes
+	fenced  = "fenced"  // another cluster uses the store, or this one is a copy that only remembers it. It neither writes nor deletes
 )
 
 const (
@@ -60,6 +62,8 @@ var (
 	errWaiting    = fmt.Errorf("%w yet: it was recovered or copied, and first checks that the original has stopped", ErrNotOwner)
 	errFenced     = fmt.Errorf("%w: another cluster with the same id uses it, so this one writes nothing to it. Stop the "+
 		"cluster that is the copy, and %s on the other", ErrNotOwner, adoptHint)
+	errRemembered = fmt.Errorf("%w: it is a copy, or has one, and only remembers the store, so it writes nothing to it. Start a "+
+		"rehearsal with --unset object-store,backup-store. If this cluster has replaced the other permanently, %s", ErrNotOwner, adoptHint)
 	errGuest = fmt.Errorf("%w, because it was recovered or copied, so it deletes no expired objects. If the original is "+
 		"gone permanently, %s", ErrNotOwner, adoptHint)
 )
@@ -72,8 +76,11 @@ type Options struct {
 	Private bool
 	// BackupsOnly means that the store has no tiered topics, so replicas need not keep their segments while it is wrong.
 	BackupsOnly bool
-	// Place is "ID:INODE" of this node's log directory. A copy has the same ID and another inode. It may be empty.
-	Place      string
+	// LogID and Origin identify this node's data directory. A copy has the same LogID. Both may be empty.
+	LogID  string
+	Origin platform.Origin
+	// Remembered means that the node was started without the store's location, and has it from an earlier start.
+	Remembered bool
 	Meta       state.Metadata
 	Controller func() bool                // this node is the controller, and ready
 	InUse      func(*raftmeta.Image) bool // nothing is claimed before
@@ -171,6 +178,9 @@ func (g *Guard) Standing() (writes bool, _ error) {
 	case guest:
 		return true, errGuest
 	case fenced:
+		if g.o.Remembered {
+			return false, errRemembered
+		}
 		return false, errFenced
 	}
 	return true, nil
@@ -182,7 +192,8 @@ func (g *Guard) Problem() error {
 		return err
 	}
 	if g.role(g.o.Meta.Image()) == fenced {
-		return errFenced
+		_, err := g.Standing()
+		return err
 	}
 	return nil
 }
@@ -240,3 +251,14 @@ func (g *Guard) Await(ctx context.Context) error {
 
 // Adopt makes this cluster the owner of the store that the controller sees, and fences any other with its id.
 func (g *Guard) Adopt(ctx context.Context) error { return g.step(ctx, true) }
+
+// NoteCopy fences the cluster if this node only remembers the store. Call it before the node serves, if its data directory is a
+// copy. Unlike the controller's own check, it also covers a store without a claim, and the claim of another node.
+func (g *Guard) NoteCopy(ctx context.Context) error {
+	if !g.o.Remembered || g.o.Private {
+		return nil
+	}
+	g.o.Logger.Warn("the cluster does not write to the object store", "store", g.String(), "reason", errRemembered)
+	rolledBack := state.Of(g.o.Meta.Image(), state.Backups)[raftmeta.RolledBackKey]
+	return state.Change(ctx, g.o.Meta, g.o.Name, state.Set(keyRole, fenced), state.Set(keyRolledBack, rolledBack))
+}

@@ -4,11 +4,14 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/chronik-stream/chronik/internal/platform"
 	"github.com/chronik-stream/chronik/internal/storage/objstore"
 	"github.com/chronik-stream/chronik/internal/storage/state"
 	"github.com/chronik-stream/chronik/internal/testkit/simstore"
@@ -39,13 +42,18 @@ func (n *node) Propose(_ context.Context, cmd raftmeta.Command) (result raftmeta
 	return result, err
 }
 
-func start(t *testing.T, store objstore.Store, img *raftmeta.Image, place string) *node {
+func start(t *testing.T, store objstore.Store, img *raftmeta.Image, place string, changes ...func(*Options)) *node {
 	n := &node{img: img}
-	n.Guard = New(Options{
-		Name: "store", Store: store, Place: place, Meta: n, Logger: slog.New(slog.DiscardHandler),
+	id, inode, _ := strings.Cut(place, ":")
+	o := Options{
+		Name: "store", Store: store, LogID: id, Origin: platform.Origin{Inode: inode, Birth: inode}, Meta: n, Logger: slog.New(slog.DiscardHandler),
 		Controller: func() bool { return true }, InUse: func(*raftmeta.Image) bool { return true },
 		SweepInterval: func() time.Duration { return 5 * time.Minute },
-	})
+	}
+	for _, change := range changes {
+		change(&o)
+	}
+	n.Guard = New(o)
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
 	running.Go(func() { _ = n.Run(ctx) })
@@ -158,4 +166,46 @@ func TestTheOwnerSurvivesRestartsAndAFlakyStore(t *testing.T) {
 		n.stop()
 		net.Late.Wait()
 	})
+}
+
+func TestRemountAndChownMakeNoCopy(t *testing.T) {
+	for _, origin := range []platform.Origin{{Inode: "2", Birth: "1"}, {Inode: "1", Birth: "2"}} {
+		synctest.Test(t, func(t *testing.T) {
+			store := simstore.New(nil)
+			before := newCluster(t, store)
+			before.stop()
+			after := start(t, store, before.Image(), "disk:1", func(o *Options) { o.Origin = origin })
+			time.Sleep(time.Minute)
+			if got := after.standing(t); got != "owner" {
+				t.Errorf("%+v: %s", origin, got)
+			}
+		})
+	}
+}
+
+func TestACopyNeverWritesToARememberedStore(t *testing.T) {
+	for _, place := range []string{"disk:2", "another disk:2"} { // the latter has not made the claim
+		synctest.Test(t, func(t *testing.T) {
+			store := simstore.New(nil)
+			original := newCluster(t, store)
+			original.stop()
+			before, err := original.list(t.Context(), original.Image())
+			testutil.Must(t, err)
+			duplicate := start(t, store, original.Image(), place, func(o *Options) { o.Remembered = true })
+			if place != "disk:2" {
+				testutil.Must(t, duplicate.NoteCopy(t.Context()))
+			}
+			time.Sleep(time.Minute)
+			after, err := original.list(t.Context(), original.Image())
+			testutil.Must(t, err)
+			if duplicate.standing(t) != fenced || !errors.Is(duplicate.Problem(), errRemembered) || !slices.Equal(before, after) {
+				t.Errorf("%s: problem %v, claims %v", place, duplicate.Problem(), after)
+			}
+			testutil.Must(t, duplicate.Adopt(t.Context()))
+			time.Sleep(time.Minute)
+			if got := duplicate.standing(t); got != "owner" {
+				t.Errorf("%s, after the adoption: %s", place, got)
+			}
+		})
+	}
 }
