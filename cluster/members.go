@@ -36,6 +36,9 @@ func (t *term) keepMembers(ctx context.Context) {
 		_, ok := t.meta.Image().Broker(broker)
 		return ok
 	}
+	if members, err := t.meta.Members(); err == nil { // a broker may be removed before the first round
+		voterPolicy.observe(members, nil, t.c.n.o.Now())
+	}
 	ticker := time.NewTicker(healthInterval)
 	defer ticker.Stop()
 	var resigned time.Time
@@ -50,13 +53,21 @@ func (t *term) keepMembers(ctx context.Context) {
 			continue
 		}
 		voterPolicy.racks = votingRacks(t.meta.Image())
+		voterPolicy.draining = drainingVoters(t.meta.Image())
 		healthy, now := t.c.n.askHealth(ctx, t.meta, members), t.c.n.o.Now()
 		voterPolicy.observe(members, healthy, now)
-		if change, ok := voterPolicy.next(); ok && !t.over() {
+		change, due := voterPolicy.next()
+		if to := successor(t.meta.Image(), t.c.n.o.NodeID, members, healthy); to != nil && !due {
+			change = voterChange{*to, resign, "the disk is full"}
+			due = true
+		}
+		switch {
+		case !due || t.over():
+		case change.act != resign:
 			t.c.n.changeVoter(ctx, t.meta, members, change)
-		} else if to := successor(t.meta.Image(), t.c.n.o.NodeID, members, healthy); to != nil && now.Sub(resigned) >= resignPause {
+		case now.Sub(resigned) >= resignPause:
 			resigned = now
-			t.resign(ctx, to)
+			t.resign(ctx, change)
 		}
 	}
 }
@@ -69,18 +80,18 @@ func successor(im *raftmeta.Image, self int32, members []raftmeta.Member, health
 	}
 	for _, m := range members {
 		b, ok := im.Broker(brokerOf(m.ID))
-		if ok && m.Voter && healthy[m.ID] && b.State == raftmeta.Active && !placement.HasFullDisk(im, b.ID) {
+		if ok && m.Voter && healthy[m.ID] && b.State == raftmeta.Active && !b.Draining && !placement.HasFullDisk(im, b.ID) {
 			return &m.Server
 		}
 	}
 	return nil
 }
 
-func (t *term) resign(ctx context.Context, to *raftmeta.Server) {
-	t.c.n.log.Warn("handing the controller role to another node, because the disk is full", "to", brokerOf(to.ID))
+func (t *term) resign(ctx context.Context, change voterChange) {
+	t.c.n.log.Warn("handing the controller role to another node, because "+change.reason, "to", brokerOf(change.server.ID))
 	ctx, cancel := context.WithTimeout(ctx, handOverTime)
 	defer cancel()
-	if err := t.meta.TransferLeadership(ctx, to); err != nil && !t.over() {
+	if err := t.meta.TransferLeadership(ctx, &change.server); err != nil && !t.over() {
 		t.c.n.log.Warn("failed to hand over the controller role; will retry", "err", err)
 	}
 }

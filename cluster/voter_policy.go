@@ -19,7 +19,9 @@ import (
 //     the majority larger and survive no more failures.
 //   - A vote moves to another rack only while all voters keep up. The new voter is promoted before the old one is
 //     demoted, so the group never tolerates fewer failures in between.
-//   - A surplus voter is demoted only after no server has joined or left for some time, because the gap that a
+//   - A draining broker loses its vote in the same way, as long as three servers remain, or one of two. A draining
+//     leader resigns first.
+//   - Any other surplus voter is demoted only after no server has joined or left for some time, because the gap that a
 //     removal leaves is often filled soon.
 //   - While the number is odd, another voter makes the majority larger. So a server is promoted only after it has
 //     kept up for some time, because a voter that fails at once would leave the group worse off.
@@ -45,6 +47,7 @@ type voterPolicy struct {
 	// registered reports whether a broker is in the metadata image. If it is nil, all brokers count as registered.
 	registered func(broker int32) bool
 	racks      map[int32]string // by broker
+	draining   map[int32]bool   // by broker
 	changed    time.Time        // when a server last joined or left, as far as this leader has seen
 }
 
@@ -63,7 +66,7 @@ const removedAfter = 30 * time.Second
 
 type voterChange struct {
 	server raftmeta.Server
-	act    string // promote, demote or remove; the label of a metric
+	act    string // promote, demote, remove or resign; the label of a metric
 	reason string
 }
 
@@ -71,6 +74,7 @@ const (
 	promote = "promote"
 	demote  = "demote"
 	remove  = "remove"
+	resign  = "resign" // the leader hands its role to the server
 )
 
 func newVoterPolicy(self string, voters int, promoteAfter time.Duration) *voterPolicy {
@@ -105,7 +109,7 @@ func (s *voterPolicy) next() (voterChange, bool) {
 	for _, m := range s.members {
 		if m.Voter {
 			votes++
-			allWell = allWell && s.isWell(m)
+			allWell = allWell && (s.isWell(m) || s.drains(m))
 		}
 		if m.Voter && s.isWell(m) || s.stable(m) {
 			well++
@@ -132,11 +136,16 @@ func (s *voterPolicy) next() (voterChange, bool) {
 	case size > votes && size <= well:
 		return voterChange{missing[0].Server, promote, "it keeps up"}, true
 	case size == votes && len(missing) > 0 && allWell:
-		return voterChange{missing[0].Server, promote, "its rack has too few voters"}, true
-	case size >= votes || s.now.Sub(s.changed) < s.promoteAfter:
+		return voterChange{missing[0].Server, promote, "it replaces a draining voter, or its rack has too few"}, true
+	case size >= votes || s.now.Sub(s.changed) < s.promoteAfter && !s.drains(surplus[0]):
 	case votes == 2 && len(s.members) > 2: // the third is expected back, and one voter would keep only one copy of the log
+	case surplus[0].ID == s.self:
+		i := slices.IndexFunc(s.members, func(m raftmeta.Member) bool { return m.Voter && s.isWell(m) && !s.drains(m) })
+		if i >= 0 {
+			return voterChange{s.members[i].Server, resign, "this broker is draining"}, true
+		}
 	case (allWell || !s.isWell(surplus[0])) && s.mayRemove(surplus[0]):
-		return voterChange{surplus[0].Server, demote, "the group or its rack has too many voters"}, true
+		return voterChange{surplus[0].Server, demote, "it is draining, or the group or its rack has too many voters"}, true
 	}
 	return voterChange{}, false
 }
@@ -145,17 +154,25 @@ func (s *voterPolicy) next() (voterChange, bool) {
 // of them that have no vote yet, and the voters that were not chosen, the least useful first.
 //
 // Within the racks' shares, the order of preference is this node, present voters, servers that keep up, and low node
-// ids. So the leader is never demoted, and no vote moves without a gain.
+// ids, with all draining servers last. So the leader is surplus only if it drains, and no vote moves without a gain.
 func (s *voterPolicy) compare(fit func(raftmeta.Member) bool) (size int, missing, surplus []raftmeta.Member) {
 	pool := slices.DeleteFunc(slices.Clone(s.members), func(m raftmeta.Member) bool { return !m.Voter && !fit(m) })
 	rank := func(m raftmeta.Member) int {
-		return slices.Index([]bool{m.ID == s.self, m.Voter && s.isWell(m), m.Voter, true}, true)
+		order := []bool{m.ID == s.self, m.Voter && s.isWell(m), m.Voter, true}
+		if s.drains(m) {
+			return len(order) + slices.Index(order, true)
+		}
+		return slices.Index(order, true)
 	}
 	slices.SortStableFunc(pool, func(a, b raftmeta.Member) int {
 		return cmp.Or(cmp.Compare(rank(a), rank(b)), cmp.Compare(brokerOf(a.ID), brokerOf(b.ID)))
 	})
-	racks := make([]string, len(pool))
-	for i, m := range pool {
+	eligible := len(pool)
+	for eligible > fewestVoters(len(s.members)) && s.drains(pool[eligible-1]) {
+		eligible--
+	}
+	racks := make([]string, eligible)
+	for i, m := range pool[:eligible] {
 		racks[i] = s.racks[brokerOf(m.ID)]
 	}
 	chosen := chooseVoters(racks, s.voters)
@@ -211,6 +228,24 @@ func votingRacks(im *raftmeta.Image) map[int32]string {
 	}
 	return racks
 }
+
+// drainingVoters returns the brokers that should give up their votes. There are none while a node runs release 0.5, which as
+// the controller would move the votes back.
+func drainingVoters(im *raftmeta.Image) map[int32]bool {
+	draining := map[int32]bool{}
+	for b := range im.Brokers() {
+		if b.Levels.Max < raftmeta.SafeDefaultsLevel {
+			return nil
+		}
+		draining[b.ID] = b.Draining
+	}
+	return draining
+}
+
+// fewestVoters is how many of the servers must vote even if they are draining.
+func fewestVoters(servers int) int { return min(3, odd(servers)) }
+
+func (s *voterPolicy) drains(m raftmeta.Member) bool { return s.draining[brokerOf(m.ID)] }
 
 // odd is the largest odd number up to n, at least 1.
 func odd(n int) int { return max(1, n-1+n%2) }

@@ -13,15 +13,16 @@ import (
 )
 
 // electorate parses a Raft group. "1v+ 2v- 3n+ 3b+" means server 1 as a healthy voter, 2 as an unhealthy voter, 3 as a
-// nonvoter, and node 3 again on another directory. "4vr-" is a server whose broker was removed.
+// nonvoter, and node 3 again on another directory. "4vr-" is a server whose broker was removed, and "4vd+" one that is draining.
 type electorate struct {
-	members []raftmeta.Member
-	well    map[string]bool
-	removed map[int32]bool
+	members  []raftmeta.Member
+	well     map[string]bool
+	removed  map[int32]bool
+	draining map[int32]bool
 }
 
 func parseElectorate(text string) electorate {
-	e := electorate{well: map[string]bool{}, removed: map[int32]bool{}}
+	e := electorate{well: map[string]bool{}, removed: map[int32]bool{}, draining: map[int32]bool{}}
 	for _, word := range strings.Fields(text) {
 		directory := uuid.ID{1}
 		if strings.Contains(word, "b") {
@@ -29,6 +30,7 @@ func parseElectorate(text string) electorate {
 		}
 		id := ServerID(int32(word[0]-'0'), directory)
 		e.members = append(e.members, raftmeta.Member{Server: raftmeta.Server{ID: id}, Voter: strings.Contains(word, "v")})
+		e.draining[int32(word[0]-'0')] = strings.Contains(word, "d")
 		e.well[id] = strings.HasSuffix(word, "+")
 		e.removed[int32(word[0]-'0')] = strings.Contains(word, "r")
 	}
@@ -81,10 +83,29 @@ func TestVoters(t *testing.T) {
 		{"1v+ 2v+ 3v+ 4v+", long, "demote 4"},
 		{"1v+ 2v- 3v+ 4v+", long, "demote 2"},
 		{"2v+ 1v+", long, "demote 1"}, // never the leader
+		// A drain moves the vote.
+		{"1v+ 2v+ 3vd+", long, ""},
+		{"1v+ 2v+ 3vd+ 4n+", short, ""},
+		{"1v+ 2v+ 3vd+ 4n+", long, "promote 4"},
+		{"1v+ 2v+ 3vd- 4n+", long, "promote 4"},
+		{"1v+ 2v- 3vd+ 4n+", long, ""},
+		{"1v+ 2v+ 3vd+ 4n-", long, ""},
+		{"1v+ 2v+ 3vd+ 4v+", 0, "demote 3"},
+		{"1v+ 2v+ 3vd- 4v+", 0, "demote 3"},
+		{"1vd+ 2v+ 3v+ 4v+", 0, "resign 2"},
+		{"1v+ 2v+ 3nd+ 4v+", long, ""},
+		{"1v+ 2v+ 3v+ 4v+ 5vd+", 0, "demote 5"},
+		{"1v+ 2v+ 3v+ 4v+ 5nd+", long, "demote 4"},
+		{"1v+ 2v+ 3vd+ 4nd+", long, ""},
+		{"1vd+ 2n+", long, "promote 2"},
+		{"1vd+ 2v+", 0, "resign 2"},
+		{"2v+ 1vd+", 0, "demote 1"},
+		{"1vd+", long, ""},
 	} {
 		group := parseElectorate(c.group)
 		s := newVoterPolicy(group.members[0].ID, 5, 10*time.Second)
 		s.registered = func(broker int32) bool { return !group.removed[broker] }
+		s.draining = group.draining
 		start := time.Now()
 		s.observe(group.members, group.well, start)
 		s.observe(group.members, group.well, start.Add(c.lasts))

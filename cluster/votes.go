@@ -14,6 +14,7 @@ type Votes struct {
 	Up      []int32 // vote, and their brokers are active
 	Away    []int32 // voters whose broker is down, was removed, or runs on another directory
 	Waiting []int32 // active brokers that are not voters
+	Leaving []int32 // draining voters whose votes the controller will take away
 	Wanted  int     // how many should vote in a cluster of this size, with these racks
 	// CriticalRacks are those whose loss would leave no quorum. It is empty if all brokers are in one rack.
 	CriticalRacks []string
@@ -34,12 +35,19 @@ func (n *Node) Votes() Votes {
 
 func votesOf(members []raftmeta.Member, im *raftmeta.Image, limit int) Votes {
 	var v Votes
-	var racks []string
+	var racks, drainingRacks []string
+	draining := drainingVoters(im)
 	voting, votes := votingRacks(im), map[string]int{}
 	for b := range im.Brokers() {
-		racks = append(racks, voting[b.ID])
+		if draining[b.ID] {
+			drainingRacks = append(drainingRacks, voting[b.ID])
+		} else {
+			racks = append(racks, voting[b.ID])
+		}
 		votes[b.Rack] = 0
 	}
+	mustStay := min(max(0, fewestVoters(len(racks)+len(drainingRacks))-len(racks)), len(drainingRacks))
+	racks = append(racks, drainingRacks[:mustStay]...)
 	v.Wanted = max(1, len(chooseVoters(racks, limit)))
 	for _, m := range members {
 		id, err := parseServerID(m.ID)
@@ -51,6 +59,9 @@ func votesOf(members []raftmeta.Member, im *raftmeta.Image, limit int) Votes {
 		if known && m.Voter {
 			votes[b.Rack]++
 		}
+		if m.Voter && draining[id.node] && mustStay == 0 {
+			v.Leaving = append(v.Leaving, id.node)
+		}
 		switch {
 		case m.Voter && here:
 			v.Up = append(v.Up, id.node)
@@ -60,7 +71,7 @@ func votesOf(members []raftmeta.Member, im *raftmeta.Image, limit int) Votes {
 			v.Waiting = append(v.Waiting, id.node)
 		}
 	}
-	for _, list := range [][]int32{v.Up, v.Away, v.Waiting} {
+	for _, list := range [][]int32{v.Up, v.Away, v.Waiting, v.Leaving} {
 		slices.Sort(list)
 	}
 	for _, rack := range slices.Sorted(maps.Keys(votes)) {

@@ -67,6 +67,8 @@ type Votes struct {
 	Waiting []int32 `json:"waiting"` // live nodes that are not voters
 	Wanted  int     `json:"wanted"`  // how many should vote in a cluster of this size
 	Safe    bool    `json:"safe"`    // the quorum survives the loss of one more node
+	// Leaving are the draining voters whose votes have yet to move.
+	Leaving []int32 `json:"leaving,omitempty"`
 	// CriticalRacks are those whose loss would leave no quorum, in a cluster with several racks.
 	CriticalRacks []string `json:"critical_racks,omitempty"`
 }

@@ -44,7 +44,8 @@ func (c *clusterDrainCmd) Run(a *app) error {
 			}
 		}
 		if staying > 0 {
-			fmt.Fprintf(a.stderr, "%d replicas stay: no other broker can take them. Add a broker, or lower the replication factor with `chronik topic alter`.\n", staying)
+			return fmt.Errorf("broker %d leads nothing, but still has %s that no other broker can take\n"+
+				"Add a broker, or lower the replication factor with `chronik topic alter`. The drain then continues", c.ID, counted(staying, "replica"))
 		}
 		if c.Undo {
 			a.note("note", "reassignments that have started go on; `chronik cluster reassign --cancel` cancels them")
@@ -54,8 +55,6 @@ func (c *clusterDrainCmd) Run(a *app) error {
 			return a.printJSON(map[string]any{"broker": c.ID, "draining": !c.Undo})
 		case c.Undo:
 			fmt.Fprintf(a.stdout, "Broker %d takes part again.\n", c.ID)
-		case staying > 0:
-			fmt.Fprintf(a.stdout, "Broker %d leads nothing, but still has %s.\n", c.ID, counted(staying, "replica"))
 		case c.Wait:
 			fmt.Fprintf(a.stdout, "Broker %d is drained.\n", c.ID)
 		default:
@@ -84,7 +83,7 @@ func (c *clusterDrainCmd) set(ctx context.Context, client *kgo.Client) error {
 	return detailed(kerr.ErrorForCode(altered[0].ErrorCode), said(altered[0].ErrorMessage))
 }
 
-// look reports what is still on the broker. Draining is done when the only replicas left cannot move, because every
+// look reports what is still on the broker. The wait ends when the only replicas left cannot move, because every
 // other broker already has a replica of that partition.
 func (c *clusterDrainCmd) look(ctx context.Context, client *kgo.Client) (left string, staying int, done bool, err error) {
 	state, err := c.cluster(ctx, c.Timeout)
@@ -119,7 +118,15 @@ func (c *clusterDrainCmd) look(ctx context.Context, client *kgo.Client) (left st
 	if b.DrainBlocked != "" {
 		left += "; waiting: " + b.DrainBlocked
 	}
-	return left, staying, b.Draining && b.Leaders+b.Coordinators+len(moves) == 0 && b.Replicas <= staying, nil
+	votes := state.Votes != nil && slices.Contains(state.Votes.Leaving, c.ID)
+	if votes {
+		left += "; its vote has yet to move, which needs all other voters up"
+	}
+	if state.Controller < 0 {
+		left += "; the cluster has no controller, so this may be out of date"
+	}
+	emptied := b.Draining && b.Leaders+b.Coordinators+len(moves) == 0 && b.Replicas <= staying
+	return left, min(staying, b.Replicas), emptied && !votes && state.Controller >= 0, nil
 }
 
 // immovable counts the broker's replicas that no other broker can take, for a node that does not report them.

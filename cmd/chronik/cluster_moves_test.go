@@ -39,7 +39,8 @@ func TestCommandsSeeMovesInProgress(t *testing.T) {
 	}
 	fill()
 	expect(0, "", "cluster", "config", "set", throttleConfig+"=1kB")
-	expect(0, "may stop", "cluster", "may-stop", "1")
+	expect(1, "cannot stop without an outage", "cluster", "may-stop", "1")
+	expect(0, "may stop.\nwarning: ", "cluster", "may-stop", "1", "--accept-outage")
 	nodeOn(t, t.TempDir(), func(o *broker.Options) { o.NodeID, o.Join = 2, []string{gossip} })
 	t.Setenv("CHRONIK_HTTP", "")
 	expect(1, `cannot stop without an outage: .*: \d \(t\)`, "cluster", "may-stop", "1", "--wait")
@@ -47,6 +48,7 @@ func TestCommandsSeeMovesInProgress(t *testing.T) {
 
 	expect(1, `1 of 1 partitions .*; copying 1 partition, \d+% done`, "cluster", "reassign", "t:0", "--replicas", "1,2", "--wait", "--wait-timeout", "1ms")
 	expect(0, `t +0 +1,2 +2 .*\d+%`, "cluster", "reassign", "--list")
+	expect(1, "not finished yet.*1 reassignment in progress", "cluster", "reassign", "--list", "--wait", "--wait-timeout", "1ms")
 	expect(0, "", "produce", "t", "--partition", "0", "--timeout", "5s")
 	expect(0, `\nt +2 +1\n`, "topic", "list")
 	expect(0, `single replica: 1 \(t\)`, "status")
@@ -55,6 +57,7 @@ func TestCommandsSeeMovesInProgress(t *testing.T) {
 	expect(1, "no effect, because topic t has its own", "cluster", "rebalance", "--throttle", "1kB")
 	expect(0, "", "topic", "alter", "t", "--delete", "follower.replication.throttled.replicas")
 	expect(0, "Moves cancelled: 1", "cluster", "reassign", "t", "--cancel")
+	expect(0, "", "cluster", "reassign", "--list", "--wait")
 
 	waiting := make(chan result)
 	go func() { waiting <- try("", "cluster", "reassign", "t:0", "--replicas", "2", "--wait") }()

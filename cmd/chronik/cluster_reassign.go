@@ -47,6 +47,9 @@ func (c *clusterReassignCmd) Run(a *app) error {
 	}
 	return c.inTime(a, func(ctx context.Context, client *kgo.Client) error {
 		adm := kadm.NewClient(client)
+		if c.List && c.Wait {
+			return c.until(a, func(ctx context.Context) (string, bool, error) { return c.lookAtAll(ctx, client) })
+		}
 		if c.List {
 			return c.list(ctx, a, client)
 		}
@@ -62,6 +65,14 @@ func (c *clusterReassignCmd) Run(a *app) error {
 		}
 		return c.until(a, func(ctx context.Context) (string, bool, error) { return c.look(ctx, client, req) })
 	})
+}
+
+// lookAtAll reports how far the reassignments are that --list would show.
+func (c *clusterReassignCmd) lookAtAll(ctx context.Context, client *kgo.Client) (string, bool, error) {
+	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
+	defer cancel()
+	moves, err := c.inProgress(ctx, client)
+	return counted(len(moves), "reassignment") + " in progress" + copyProgress(ctx, client, moves), len(moves) == 0, err
 }
 
 // look reports how far the requested reassignments are. It fails if one has ended without the requested replicas.
@@ -85,10 +96,14 @@ func (c *clusterReassignCmd) look(ctx context.Context, client *kgo.Client, req k
 	}
 	for _, t := range resp.(*kmsg.MetadataResponse).Topics {
 		for _, p := range t.Partitions {
+			set.Delete(said(t.Topic), p.Partition)
 			if wanted := req[said(t.Topic)][p.Partition]; wanted != nil && !slices.Equal(wanted, p.Replicas) {
 				return "", false, fmt.Errorf("the reassignment of %s:%d was cancelled or replaced: its replicas are %s", said(t.Topic), p.Partition, ids(p.Replicas))
 			}
 		}
+	}
+	if len(set) > 0 {
+		return "", false, fmt.Errorf("topic %s was deleted during its reassignment", set.Sorted()[0].Topic)
 	}
 	return "", true, nil
 }

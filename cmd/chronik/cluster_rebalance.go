@@ -65,7 +65,10 @@ func (c *clusterRebalanceCmd) Run(a *app) error {
 			return err
 		}
 	}
-	return c.print(a, plan)
+	if err := c.print(a, plan); err != nil || plan.Complete || c.DryRun {
+		return err
+	}
+	return errors.New("the cluster is not balanced yet: run `chronik cluster rebalance` again")
 }
 
 // checkDone fails if a new plan has a move of the finished one again, because that move was cancelled.

@@ -54,7 +54,7 @@ func (c *clusterMayStopCmd) needed(ctx context.Context) (string, error) {
 		c.accepted = b.Outage
 		return *b.Needed, nil
 	case b.OutageEnds:
-		return "until its reassignments finish, " + b.Outage, nil
+		return "until its reassignments or its drain finish, " + b.Outage, nil
 	default:
 		return "", fmt.Errorf("broker %d cannot stop without an outage: %s\nAdd replicas or nodes, or pass --accept-outage", c.ID, b.Outage)
 	}

@@ -52,7 +52,7 @@ func TestTheToolOperatesACluster(t *testing.T) {
 	if got := ok(t, "", with("cluster", "upgrade")...); !strings.Contains(got, "at feature level 7 already") {
 		t.Errorf("upgrade to where it is: %q", got)
 	}
-	refused("brokers [1] run a release", "cluster", "upgrade", "--level", "7")
+	refused("brokers [1] run a release", "cluster", "upgrade", "--level", "8")
 
 	refused("cluster drain 1 --wait", "cluster", "remove", "1")
 	refused("not registered", "cluster", "remove", "9")

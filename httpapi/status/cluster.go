@@ -27,7 +27,7 @@ func (s *Node) Cluster() httpapi.Cluster {
 		UnderMinISR: []httpapi.ClusterPartition{}, Reassignments: []httpapi.ClusterPartition{},
 		Votes: &httpapi.Votes{
 			Up: shown(votes.Up), Away: shown(votes.Away), Waiting: shown(votes.Waiting), Wanted: votes.Wanted, Safe: votes.Safe(),
-			CriticalRacks: votes.CriticalRacks,
+			CriticalRacks: votes.CriticalRacks, Leaving: votes.Leaving,
 		},
 	}
 	needed, stale := cluster.Needed(img, votes), ""
@@ -44,8 +44,8 @@ func (s *Node) Cluster() httpapi.Cluster {
 			v.takers = append(v.takers, broker.ID)
 		}
 		v.outages[broker.ID] = &outage{}
-		if len(votes.Up)+len(votes.Away) < 3 && len(votes.Up)+len(votes.Away)+len(votes.Waiting) > 1 && slices.Contains(votes.Up, broker.ID) {
-			v.outages[broker.ID].add("", "the metadata log has fewer than three voters, so the cluster would have no controller", true)
+		if len(votes.Up)+len(votes.Away) < 3 && slices.Contains(votes.Up, broker.ID) {
+			v.outages[broker.ID].add("", "the metadata log has fewer than three voters, so the cluster would have no controller", !slices.Contains(votes.Leaving, broker.ID))
 		}
 	}
 	for t := range img.AllTopics() {
@@ -143,7 +143,7 @@ func (v *clusterView) add(t *raftmeta.Topic, number int32) {
 		if !movable {
 			b.Immovable++
 		}
-		if len(v.brokers) > 1 && !slices.Contains(p.Adding, id) {
+		if !slices.Contains(p.Adding, id) {
 			v.addOutage(id, t, number)
 		}
 		if b.Draining && b.DrainBlocked == "" {
