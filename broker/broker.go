@@ -82,10 +82,13 @@ type Options struct {
 	AdvertiseFile string
 	// PeerAdvertise is where other nodes connect, host:port. Empty means the address of Peer.
 	PeerAdvertise string
+	// PeerListen is the address with which Peer was opened. If its port is 0, the node ignores other clusters that look for a
+	// member there. Empty means that the port is 0 if that of Gossip is.
+	PeerListen string
 	// Gossip is the address that discovery listens on, TCP and UDP; port 0 picks a free one. Empty means
 	// 127.0.0.1:0. GossipAdvertise is where other nodes find it, by default there.
 	Gossip, GossipAdvertise string
-	// GossipKey encrypts discovery: 16, 24 or 32 bytes, or none.
+	// GossipKey encrypts discovery, and authenticates peer connections without TLS: 16, 24 or 32 bytes, or none.
 	GossipKey []byte
 	// PeerTLS secures the peer port in both directions; nil is plain TCP.
 	PeerTLS *tls.Config

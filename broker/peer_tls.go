@@ -16,6 +16,7 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/deadline"
 	"github.com/chronik-stream/chronik/internal/security/tlsport"
+	"github.com/chronik-stream/chronik/raftmeta"
 )
 
 // PeerSecurity configures mutual TLS between nodes. The zero value is plaintext.
@@ -160,4 +161,26 @@ func (b *Broker) probePeers(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// exposesPeerPort reports whether other machines could get around the authentication that this node requires of clients.
+func (b *Broker) exposesPeerPort() bool {
+	required := b.requiresLogin() || b.settings.Broker().LoginRequired
+	return required && len(b.options.GossipKey) == 0 && b.peerTLS.config == nil && !isLoopback(b.options.Peer)
+}
+
+func (b *Broker) exposedPeerPort() string {
+	return fmt.Sprintf("clients must authenticate, but any machine that reaches the peer port %s could read all records. What to do: "+
+		"give all nodes the same --gossip-key (make one with `head -c 32 /dev/urandom | base64`), or set --peer-tls-cert, --peer-tls-key "+
+		"and --peer-tls-ca, or give --peer-listen a loopback address", b.options.Peer.Addr())
+}
+
+// peerWarnings is for status.
+func (b *Broker) peerWarnings() []string {
+	list := b.cluster.Warnings()
+	if b.exposesPeerPort() {
+		list = append(list, fmt.Sprintf("%s. From feature level %d on, node %d does not start without that",
+			b.exposedPeerPort(), raftmeta.SafeDefaultsLevel, b.nodeID))
+	}
+	return list
 }

@@ -166,5 +166,5 @@ func (b *Broker) startupWarnings() (list []string) {
 		list = append(list, fmt.Sprintf("node %d runs an earlier release, which uses only its own settings for authentication and "+
 			"retention, and does not remember them. Check that all nodes have the same ones, and finish the upgrade", broker.ID))
 	}
-	return append(list, current.Warnings(len(brokers), img.Config(raftmeta.BrokerResource, ""))...)
+	return slices.Concat(list, current.Warnings(len(brokers), img.Config(raftmeta.BrokerResource, "")), b.peerWarnings())
 }

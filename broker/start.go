@@ -172,6 +172,9 @@ func (b *Broker) openCluster(identity *identity, source restoreSource) (stop fun
 	if err != nil {
 		return nil, err
 	}
+	if b.exposesPeerPort() && (!hasState || cluster.RequiresPeerKeys(b.options.FS, b.options.DataDir)) {
+		return nil, errors.New(b.exposedPeerPort())
+	}
 	if !hasState {
 		if err := b.renewDirectoryID(identity); err != nil {
 			return nil, err
@@ -181,7 +184,7 @@ func (b *Broker) openCluster(identity *identity, source restoreSource) (stop fun
 	b.cluster, err = cluster.Open(cluster.Options{
 		NodeID: b.nodeID, DirectoryID: identity.directoryID, ClusterID: identity.clusterID, HasState: hasState,
 		DataDir: b.options.DataDir, FS: b.options.FS,
-		PeerListener: b.options.Peer, PeerAdvertise: b.options.PeerAdvertise, MaxGreeting: max(b.files.peers/2, leastConnections),
+		PeerListener: b.options.Peer, PeerListen: b.options.PeerListen, PeerAdvertise: b.options.PeerAdvertise, MaxGreeting: max(b.files.peers/2, leastConnections),
 		GossipListen: b.gossipListen(), GossipAdvertise: b.options.GossipAdvertise, GossipKey: b.options.GossipKey,
 		Dial: b.options.dial, GossipTransport: b.options.gossip,
 		TLS: b.peerTLS.config, AllowPlaintext: b.peerTLS.plaintext.Load(),

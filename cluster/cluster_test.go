@@ -145,8 +145,8 @@ func TestHelloIsForTheOneThatIsMeant(t *testing.T) {
 		"stranger":               {kindKafka, elsewhere, identity{}, here, helloOtherCluster},
 		"unknown kind":           {'X', here, identity{}, here, helloUnknown},
 	} {
-		h := hello{kind: c.kind, clusterID: c.from, to: c.to}
-		if got, err := h.judge(helloVersion, c.own, own); got != c.want || (err == nil) != (got == helloOK) {
+		h := hello{kind: c.kind, version: helloVersion, clusterID: c.from, to: c.to}
+		if got, err := h.judge(c.own, own); got != c.want || (err == nil) != (got == helloOK) {
 			t.Errorf("%s: %d %v, want %d", name, got, err, c.want)
 		}
 	}
@@ -203,7 +203,7 @@ func TestPeersProveThemselves(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		p := newPeers(listener, "", security, testLog(t, 9), identity{}, nil)
+		p := newPeers(listener, "", security, newKeyring(noKey), testLog(t, 9), identity{}, nil)
 		p.SetClusterID(hosts[0].ClusterID())
 		if _, err := p.introduce(testContext(t), hosts[0].Peers().Address()); err == nil {
 			t.Errorf("%s: let in", name)

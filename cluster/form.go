@@ -55,6 +55,9 @@ const (
 func (n *Node) Form(ctx context.Context) (Formation, error) {
 	ctx, cancel := n.whileOpen(ctx)
 	defer cancel()
+	if err := n.checkClaim(ctx); err != nil {
+		return Formation{}, err
+	}
 	f, err := n.form(ctx)
 	if err != nil {
 		return Formation{}, fmt.Errorf("find a cluster: %w", err)
@@ -118,6 +121,7 @@ func (n *Node) foundAlone(ctx context.Context) (Formation, error) {
 	if _, err := n.bootstrapVotes.decide(ctx, f); err != nil {
 		return Formation{}, err
 	}
+	n.yieldsUntil.Store(new(n.o.Now().Add(youngFor)))
 	return n.founded(f), nil
 }
 

@@ -26,7 +26,8 @@ type member struct {
 	clusterID   uuid.ID
 	peerAddress string
 	standing    standing
-	expect      int // BootstrapExpect
+	expect      int  // BootstrapExpect
+	provesKey   bool // on the peer port; false for release 0.5
 }
 
 // memberVersion is the first byte of an encoded member. Readers ignore bytes after the fields they know,
@@ -43,7 +44,11 @@ func (m *member) append(dst []byte) []byte {
 	dst = appendUint64(dst, m.run)
 	dst = append(dst, m.clusterID[:]...)
 	dst = append(dst, byte(m.standing), byte(m.expect), byte(len(m.peerAddress)))
-	return append(dst, m.peerAddress...)
+	dst = append(dst, m.peerAddress...)
+	if m.provesKey {
+		dst = append(dst, 1)
+	}
+	return dst
 }
 
 // maxAddress bounds a peer address, so that a member fits into memberlist's 512 bytes.
@@ -64,6 +69,7 @@ func readMember(b []byte) (member, error) {
 		return member{}, errMember
 	}
 	m.peerAddress = string(rest[3 : 3+length])
+	m.provesKey = len(rest) > 3+length && rest[3+length] == 1
 	return m, nil
 }
 

@@ -56,7 +56,16 @@ func (b *brokerState) beatNow() {
 func (n *Node) SetBroker(epoch int64) { n.broker.change(func() { n.broker.epoch = epoch }) }
 
 // SetLoaded records that the logs are loaded, so heartbeats stop asking to stay fenced.
-func (n *Node) SetLoaded() { n.broker.change(func() { n.broker.loaded = true }) }
+func (n *Node) SetLoaded() {
+	n.broker.change(func() { n.broker.loaded = true })
+	n.checkKeys() // so that a node which is ready has stopped accepting an earlier key if it can
+}
+
+func (b *brokerState) isLoaded() bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.loaded
+}
 
 // Unwell sets the reason why this broker should be fenced although it is alive. An empty reason marks it healthy again
 // (replication.md 5.4).

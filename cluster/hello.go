@@ -19,10 +19,11 @@ import (
 //	hello   kind, version, cluster id [16], from: node int32, directory [16], to: the same, or zero for any node
 //	answer  code, cluster id [16], node int32, directory [16]
 const (
-	helloVersion  = 1
-	identityBytes = 4 + 16
-	helloBytes    = 2 + 16 + 2*identityBytes
-	answerBytes   = 1 + 16 + identityBytes
+	helloVersion   = 1
+	provingVersion = 2 // proofs of the gossip key follow the hello; see peers_key.go
+	identityBytes  = 4 + 16
+	helloBytes     = 2 + 16 + 2*identityBytes
+	answerBytes    = 1 + 16 + identityBytes
 )
 
 // Response codes for a hello.
@@ -32,6 +33,8 @@ const (
 	helloUnknown
 	helloOtherNode
 	helloNotFormed
+	helloProve
+	helloNoProof
 )
 
 // Errors with which a hello can be rejected.
@@ -39,14 +42,15 @@ var (
 	// ErrOtherCluster means that the other node belongs to a different cluster.
 	ErrOtherCluster = errors.New("the node at the other end belongs to another cluster")
 
-	errOtherNode = errors.New("another node answers at this address")
-	errNotFormed = errors.New("the node at the other end belongs to no cluster yet")
+	errOtherNode    = errors.New("another node answers at this address")
+	errUnknownHello = errors.New("the node at the other end does not know this kind or version of hello")
+	errNotFormed    = errors.New("the node at the other end belongs to no cluster yet")
 )
 
 type hello struct {
-	kind      byte
-	clusterID uuid.ID
-	from, to  identity
+	kind, version byte
+	clusterID     uuid.ID
+	from, to      identity
 }
 
 func appendIdentity(dst []byte, id identity) []byte {
@@ -58,19 +62,19 @@ func readIdentity(b []byte) identity {
 }
 
 func (h *hello) append(dst []byte) []byte {
-	dst = append(append(dst, h.kind, helloVersion), h.clusterID[:]...)
+	dst = append(append(dst, h.kind, h.version), h.clusterID[:]...)
 	return appendIdentity(appendIdentity(dst, h.from), h.to)
 }
 
 // judge chooses the response to a hello for the node own in cluster clusterID. A node without a cluster talks only to
 // other nodes without one. A node with a cluster also accepts those, since they may want to join, but only members may
 // use Raft and relays.
-func (h *hello) judge(version byte, clusterID uuid.ID, own identity) (byte, error) {
+func (h *hello) judge(clusterID uuid.ID, own identity) (byte, error) {
 	raft := h.kind == kindRaft
 	membersOnly := raft || h.kind == kindRelay
 	switch {
-	case !membersOnly && h.kind != kindKafka || version != helloVersion:
-		return helloUnknown, fmt.Errorf("hello %q of version %d is not one of ours", h.kind, version)
+	case !membersOnly && h.kind != kindKafka || h.version != helloVersion && h.version != provingVersion:
+		return helloUnknown, fmt.Errorf("hello %q of version %d is not one of ours", h.kind, h.version)
 	case clusterID.IsZero() && (membersOnly || !h.clusterID.IsZero()):
 		return helloNotFormed, fmt.Errorf("node %s of cluster %s is early: this node has no cluster yet", h.from, h.clusterID)
 	case h.clusterID != clusterID && (membersOnly || !h.clusterID.IsZero()):
@@ -81,61 +85,89 @@ func (h *hello) judge(version byte, clusterID uuid.ID, own identity) (byte, erro
 	return helloOK, nil
 }
 
-// hello reads a caller's hello and responds to it.
-func (p *Peers) hello(conn net.Conn) (kind byte, err error) {
+// hello reads a caller's hello and responds to it. It returns the key that the caller has proved.
+func (p *Peers) hello(conn net.Conn) (kind byte, proved peerKey, err error) {
 	if err := conn.SetDeadline(time.Now().Add(helloTimeout)); err != nil {
-		return 0, err
+		return 0, noKey, err
 	}
 	var in [helloBytes]byte
 	if _, err := io.ReadFull(conn, in[:]); err != nil {
-		return 0, fmt.Errorf("read hello: %w", err)
+		return 0, noKey, fmt.Errorf("read hello: %w", err)
 	}
 	if in[0] == tlsport.Handshake {
 		_, _ = conn.Write([]byte("no TLS")) // not a TLS record, so the caller learns that TLS is off
-		return 0, errNoPeerTLS
+		return 0, noKey, errNoPeerTLS
 	}
 	h := hello{
-		kind: in[0], clusterID: uuid.ID(in[2:18]),
+		kind: in[0], version: in[1], clusterID: uuid.ID(in[2:18]),
 		from: readIdentity(in[18:]), to: readIdentity(in[18+identityBytes:]),
 	}
+	if h.version == provingVersion {
+		proved, err = p.keys.challenge(conn, in[:])
+		if err != nil {
+			return 0, noKey, fmt.Errorf("ask for proof of the gossip key: %w", err)
+		}
+	}
+	trusted := isTLS(conn) || p.keys.accepts(proved)
 	own := *p.clusterID.Load()
-	code, refused := h.judge(in[1], own, p.self)
+	code, refused := h.judge(own, p.self)
 	if h.from == p.self {
 		p.ownCalls.Add(1)
 	}
 	if claimed := p.claimed.Load(); claimed != nil && (code == helloOtherCluster || code == helloNotFormed) {
-		(*claimed)(h)
+		(*claimed)(h, trusted)
 	}
-	answer := append([]byte{code}, own[:]...)
-	if _, err := conn.Write(appendIdentity(answer, p.self)); err != nil {
-		return 0, fmt.Errorf("answer hello: %w", err)
+	answer := appendIdentity(append([]byte{code}, own[:]...), p.self)
+	if !trusted { // the caller learns no ids
+		answer = append([]byte{helloNoProof}, make([]byte, answerBytes-1)...)
+		refused = errNoProof
+	}
+	if _, err := conn.Write(answer); err != nil {
+		return 0, noKey, fmt.Errorf("answer hello: %w", err)
 	}
 	if refused != nil {
-		return 0, refused
+		return 0, noKey, refused
 	}
-	return h.kind, conn.SetDeadline(time.Time{})
+	return h.kind, proved, conn.SetDeadline(time.Time{})
 }
 
 // introduction is how the other end of a connection identified itself.
 type introduction struct {
 	identity
 	clusterID uuid.ID
+	proved    peerKey
 }
 
-// sayHello performs the caller's side of the hello. It returns the introduction even if the hello is rejected.
-func (p *Peers) sayHello(conn net.Conn, deadline time.Time, kind byte, to identity) (introduction, error) {
+// sayHello performs the caller's side of the hello, with proof of the gossip key if prove is set and the connection has no TLS.
+// It returns the introduction even if the hello is rejected, unless the other end lacks the key.
+func (p *Peers) sayHello(conn net.Conn, deadline time.Time, kind byte, to identity, prove bool) (introduction, error) {
 	if err := conn.SetDeadline(deadline); err != nil {
 		return introduction{}, err
 	}
-	h := hello{kind: kind, clusterID: *p.clusterID.Load(), from: p.self, to: to}
-	if _, err := conn.Write(h.append(nil)); err != nil {
+	h := hello{kind: kind, version: helloVersion, clusterID: *p.clusterID.Load(), from: p.self, to: to}
+	if prove && !isTLS(conn) {
+		h.version = provingVersion
+	}
+	out := h.append(nil)
+	if _, err := conn.Write(out); err != nil {
 		return introduction{}, fmt.Errorf("say hello: %w", err)
 	}
 	var answer [answerBytes]byte
-	if _, err := io.ReadFull(conn, answer[:]); err != nil {
+	_, err := io.ReadFull(conn, answer[:])
+	proved := noKey
+	if err == nil && answer[0] == helloProve {
+		proved, err = p.keys.respond(conn, out, answer[1:])
+		if err == nil {
+			_, err = io.ReadFull(conn, answer[:])
+		}
+	}
+	if err != nil {
 		return introduction{}, fmt.Errorf("wait for the answer to hello: %w", err)
 	}
-	met := introduction{readIdentity(answer[17:]), uuid.ID(answer[1:17])}
+	if !isTLS(conn) && !p.keys.accepts(proved) {
+		return introduction{}, errNoProof
+	}
+	met := introduction{readIdentity(answer[17:]), uuid.ID(answer[1:17]), proved}
 	switch answer[0] {
 	case helloOK:
 		return met, conn.SetDeadline(time.Time{})
@@ -145,6 +177,10 @@ func (p *Peers) sayHello(conn net.Conn, deadline time.Time, kind byte, to identi
 		return met, fmt.Errorf("%w: %s", errOtherNode, met.identity)
 	case helloNotFormed:
 		return met, errNotFormed
+	case helloUnknown:
+		return met, errUnknownHello
+	case helloNoProof:
+		return met, errors.New("the node at the other end has a --gossip-key that this node lacks")
 	}
 	return met, fmt.Errorf("hello was answered with %d", answer[0])
 }

@@ -4,15 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
 	"net"
 	"path/filepath"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/deadline"
-	"github.com/chronik-stream/chronik/internal/storage/trailer"
 	"github.com/chronik-stream/chronik/internal/vfs"
 	"github.com/chronik-stream/chronik/raftmeta"
 )
@@ -24,30 +21,45 @@ import (
 // calling its address with Raft's hello, five times a second. If such a call comes first, the node founds no cluster, alone or
 // with others, and waits until gossip finds it; see isUninvited. If the call comes later, the node is a second cluster at the address where the
 // first one's clients connect. It stops, and leaves claimFile, so that it acknowledges no more records when a service manager
-// restarts it.
+// restarts it. It starts again once the calls have ended.
 //
-// Only a cluster of one node yields in this way. A larger one was meant, and the caller may be the last of an old cluster.
+// Only a cluster of one that this run has just founded yields in this way. A larger or older one was meant, and the caller may be
+// a stranger whose member had this address before, as happens with containers. Such a node only warns. A caller with another
+// gossip key is ignored.
 
-// claimFile has three lines: the peer address that another cluster has called, that cluster's id, and its member's node id. A
-// checksum follows them.
+// claimFile is empty. Only its presence counts.
 const claimFile = "address-claimed"
 
-// claimWait is how long a new node listens before it founds a cluster alone. It exceeds the time between two calls.
-const claimWait = 300 * time.Millisecond
+const (
+	// claimWait is how long a new node listens before it founds a cluster alone. It exceeds the time between two calls.
+	claimWait = 300 * time.Millisecond
+	// reclaimWait is how long a node with claimFile listens. It outlasts an election, and the rejoinInterval of callVoters.
+	reclaimWait = 10 * time.Second
+	// youngFor is how long a new cluster of one yields.
+	youngFor = 10 * time.Minute
+	// claimMemory is how long status names a call after the last one.
+	claimMemory = 30 * time.Second
+)
 
-// hasFixedPorts is false if the operating system chose the ports. Then another cluster knows them only by chance.
-func (n *Node) hasFixedPorts() bool {
-	_, port, _ := splitHostPort(n.o.GossipListen)
+type datedClaim struct {
+	hello
+	at time.Time
+}
+
+// hasFixedPort is false if the operating system chose the peer port. Then another cluster knows it only by chance.
+func (n *Node) hasFixedPort() bool {
+	_, port, _ := splitHostPort(n.o.PeerListen)
 	return port != 0
 }
 
 // claimed is called with a hello that this node rejected because the caller belongs to a cluster that this node is not in.
+// trusted means that the caller has the key or certificate that this node requires, if any.
 //
 // Only Raft's hello names the member that the caller expects, so only that one stops a node. If the lost member was the Raft
 // leader, the others send only heartbeats and fetches until they have elected another. Those suffice to keep a node from
 // founding a cluster alone. One of several initial voters ignores them: they may come from a voter that has finished first.
-func (n *Node) claimed(h hello) {
-	if !n.hasFixedPorts() {
+func (n *Node) claimed(h hello, trusted bool) {
+	if !n.hasFixedPort() || !trusted && h.version == provingVersion { // release 0.5 may have the key without proving it
 		return
 	}
 	meta := n.metadata()
@@ -56,48 +68,49 @@ func (n *Node) claimed(h hello) {
 	} else if meta == nil && n.o.BootstrapExpect == 1 {
 		n.claim.CompareAndSwap(nil, &h)
 	}
-	if meta == nil || h.kind != kindRaft {
+	if meta == nil || h.kind != kindRaft || !trusted {
 		return
 	}
 	if members, err := meta.Members(); err != nil || len(members) != 1 || members[0].ID != meta.ServerID() {
 		return
 	}
-	text := fmt.Sprintf("%s\n%s\n%d\n", n.peers.Address(), h.clusterID, h.to.node)
-	err := vfs.WriteFileAtomic(n.o.FS, filepath.Join(n.o.DataDir, claimFile), trailer.Comment.Append([]byte(text)))
-	n.o.Fatal(errors.Join(n.claimError(h.clusterID.String(), fmt.Sprint(h.to.node)), err))
+	if until := n.yieldsUntil.Load(); until == nil || n.o.Now().After(*until) {
+		n.lastClaim.Store(&datedClaim{h, n.o.Now()})
+		return
+	}
+	err := vfs.WriteFileAtomic(n.o.FS, filepath.Join(n.o.DataDir, claimFile), nil)
+	n.o.Fatal(errors.Join(n.claimError(&h), err))
 }
 
-// checkClaim fails if an earlier run at this address has stopped because of another cluster.
-func (n *Node) checkClaim() error {
-	text, err := vfs.ReadFile(n.o.FS, filepath.Join(n.o.DataDir, claimFile), 2*maxAddress)
-	if errors.Is(err, fs.ErrNotExist) {
+// checkClaim fails if an earlier run has stopped because of another cluster, and that cluster still calls.
+func (n *Node) checkClaim(ctx context.Context) error {
+	path := filepath.Join(n.o.DataDir, claimFile)
+	if vfs.Missing(n.o.FS, path) {
 		return nil
 	}
-	if err != nil {
-		return err
+	n.log.Warn("another cluster had a member at this node's address; listening whether it still calls", "wait", reclaimWait)
+	for range reclaimWait / claimWait {
+		if err := deadline.Sleep(ctx, claimWait); err != nil {
+			return err
+		}
+		if h := n.claim.Load(); h != nil && h.kind == kindRaft {
+			return n.claimError(h)
+		}
 	}
-	text, summed, err := trailer.Comment.Verify(text)
-	lines := strings.Fields(string(text))
-	switch {
-	case err != nil || !summed || len(lines) != 3:
-		return fmt.Errorf("%s is corrupt: %w", claimFile, n.claimError("(unknown)", "ID"))
-	case lines[0] == n.peers.Address():
-		return n.claimError(lines[1], lines[2])
-	}
-	return nil
+	return n.o.FS.Remove(path)
 }
 
-func (n *Node) claimError(other, member string) error {
-	return fmt.Errorf("cluster %s has its node %s at this node's address %s, but %s holds a separate cluster, whose records the other never gets. "+
+func (n *Node) claimError(h *hello) error {
+	return fmt.Errorf("cluster %s has its node %d at this node's address %s, but %s holds a separate cluster, whose records the other never gets. "+
 		"What to do: if that node's directory still exists, check --data-dir and the mount. "+
-		"If it is lost, start this node on an empty directory, with --node-id %[2]s and with --join and the gossip address of another member. "+
-		"To keep this cluster, give the node other ports, or stop the other cluster or remove that node from it, and then delete %[5]s",
-		other, member, n.peers.Address(), n.o.DataDir, filepath.Join(n.o.DataDir, claimFile))
+		"If it is lost, start this node on an empty directory, with --node-id %[2]d and with --join and the gossip address of another member. "+
+		"To keep this cluster, give the node other ports, or stop the other cluster or remove that node from it, and start this node again",
+		h.clusterID, h.to.node, n.peers.Address(), n.o.DataDir)
 }
 
 // awaitClaim reports whether a cluster expects a member at this address, so that the node must not found its own.
 func (n *Node) awaitClaim(ctx context.Context) bool {
-	if n.hasFixedPorts() {
+	if n.hasFixedPort() {
 		_ = deadline.Sleep(ctx, claimWait) // the caller notices if ctx has ended
 	}
 	return n.isClaimed()

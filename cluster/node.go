@@ -34,6 +34,12 @@ type Node struct {
 	foreign        atomic.Pointer[error] // a node at a Join address belongs to another cluster
 	claim          atomic.Pointer[hello] // see claimed
 	saidClaim      atomic.Bool
+	yieldsUntil    atomic.Pointer[time.Time]  // see claimed; nil if the node does not yield
+	lastClaim      atomic.Pointer[datedClaim] // to which the node did not yield
+
+	earlier      earlierNodes
+	keysRequired atomic.Bool // see peerKeysFile
+	checkingKeys sync.Mutex  // held during checkKeys
 
 	calls, brokerCalls, enrolments, markers, produces lane
 
@@ -69,7 +75,7 @@ func Open(o Options) (*Node, error) {
 		return nil, err
 	}
 	n.life, n.end = context.WithCancel(context.Background())
-	n.peers = newPeers(o.PeerListener, o.PeerAdvertise, o.TLS, o.Logger, n.self, n.find)
+	n.peers = newPeers(o.PeerListener, o.PeerAdvertise, o.TLS, n.openKeyring(), o.Logger, n.self, n.find)
 	n.peers.mixed.Store(o.AllowPlaintext)
 	if o.MaxGreeting > 0 {
 		n.peers.maxGreeting.Store(int32(min(o.MaxGreeting, maxGreeting)))
@@ -84,11 +90,7 @@ func Open(o Options) (*Node, error) {
 	n.produces = newLane(n.peers, brokerLinksPerPeer, callTimeout)
 	n.brokerCalls = newLane(n.peers, brokerLinksPerPeer, brokerCallTimeout)
 	n.peers.claimed.Store(new(n.claimed))
-	err = n.checkClaim()
-	if err == nil {
-		err = n.openGossip()
-	}
-	if err != nil {
+	if err := n.openGossip(); err != nil {
 		n.end()
 		return nil, errors.Join(err, n.peers.Close())
 	}
@@ -108,7 +110,7 @@ func Open(o Options) (*Node, error) {
 func (n *Node) openGossip() error {
 	self := member{
 		identity: n.self, run: uint64(time.Now().UnixNano()), clusterID: n.o.ClusterID,
-		peerAddress: n.peers.Address(), expect: n.o.BootstrapExpect,
+		peerAddress: n.peers.Address(), expect: n.o.BootstrapExpect, provesKey: true,
 	}
 	switch {
 	case len(self.peerAddress) > maxAddress:
@@ -119,7 +121,7 @@ func (n *Node) openGossip() error {
 		self.standing = standingVoted
 	}
 	var err error
-	n.gossip, err = openGossip(&n.o, self, n.metrics)
+	n.gossip, err = openGossip(&n.o, self, n.metrics, &n.earlier)
 	return err
 }
 
@@ -255,10 +257,29 @@ func (n *Node) Run(ctx context.Context) error {
 	group, ctx := errgroup.WithContext(ctx)
 	group.Go(func() error { return n.beat(ctx) })
 	group.Go(func() error { return n.controller.watch(ctx) })
+	group.Go(func() error {
+		n.settleKeys(ctx)
+		return nil
+	})
 	if err := group.Wait(); !errors.Is(err, context.Canceled) {
 		return err
 	}
 	return nil
+}
+
+// Warnings returns what status should say about this node's peer port.
+func (n *Node) Warnings() (list []string) {
+	if c := n.lastClaim.Load(); c != nil && n.o.Now().Sub(c.at) < claimMemory {
+		list = append(list, fmt.Sprintf("another cluster, %s, looks for its node %d at this node's peer address %s, so its clients may "+
+			"reach this cluster by mistake. If this node should be that member, check --data-dir and the mount. Otherwise give one of "+
+			"the two another address", c.clusterID, c.to.node, n.peers.Address()))
+	}
+	hasTLS := n.o.TLS != nil && !n.peers.mixed.Load()
+	if lacking := n.lackingKey(); len(n.peers.keys.all()) > 1 && len(lacking) > 0 && !hasTLS {
+		list = append(list, fmt.Sprintf("node %d has a new --gossip-key, and its peer port still accepts what it did before, because "+
+			"gossip has not found nodes %v. Start them with the same key and with --join, or remove them", n.self.node, lacking))
+	}
+	return list
 }
 
 // whileOpen returns a context that also ends when the node closes.

@@ -38,6 +38,8 @@ type Options struct {
 	// connect, HOST:PORT; default the listener's address.
 	PeerListener  net.Listener
 	PeerAdvertise string
+	// PeerListen is the address with which PeerListener was opened. Only whether its port is 0 matters. Default GossipListen.
+	PeerListen string
 	// MaxGreeting bounds the connections to the peer port that have not yet sent a hello. The default and maximum is
 	// 256.
 	MaxGreeting int
@@ -52,8 +54,8 @@ type Options struct {
 	// GossipListen is HOST:PORT for TCP and UDP; port 0 picks a free one. Default 127.0.0.1:0.
 	// GossipAdvertise is where others send to; default where it listens.
 	GossipListen, GossipAdvertise string
-	// GossipKey encrypts and authenticates gossip: 16, 24 or 32 bytes, the same on all nodes. It may be
-	// missing only if gossip stays on loopback addresses (replication.md 4.9).
+	// GossipKey encrypts and authenticates gossip, and authenticates peer connections without TLS: 16, 24 or 32
+	// bytes, the same on all nodes. It may be missing only if gossip stays on loopback addresses (replication.md 4.9).
 	GossipKey []byte
 	// GossipTransport carries gossip, as if it listened on GossipListen, and is shut down with the node.
 	// Default TCP and UDP.
@@ -140,6 +142,10 @@ func (o *Options) Validate() error {
 		check(err != nil || len(o.GossipKey) > 0 || isLoopback(address),
 			"gossip on %s needs a key: without one, any host that reaches it can add nodes", address)
 	}
+	for _, address := range o.Join {
+		host, port, err := splitHostPort(address)
+		check(err == nil && host != "" && port != 0, "join address %q: want HOST:PORT", address)
+	}
 	if err := errors.Join(errs...); err != nil {
 		return fmt.Errorf("cluster options: %w", err)
 	}
@@ -150,6 +156,7 @@ func (o *Options) Validate() error {
 func (o Options) withDefaults() Options {
 	setDefault(&o.FS, vfs.FS(vfs.OS{}))
 	setDefault(&o.GossipListen, "127.0.0.1:0")
+	setDefault(&o.PeerListen, o.GossipListen)
 	setDefault(&o.BootstrapExpect, 1)
 	setDefault(&o.IsolationGrace, 10*time.Second)
 	setDefault(&o.SessionTimeout, 1200*time.Millisecond)

@@ -36,18 +36,20 @@ const (
 // Peers is a node's peer port: one listener for Raft and for the inter-broker Kafka protocol, plus the dialer for other
 // nodes' peer ports. Nodes of different clusters reject each other (replication.md 4.8).
 type Peers struct {
-	listener  net.Listener
-	advertise string
-	self      identity
-	locate    func(identity) (address string, ok bool) // looks a node up in gossip; may be nil
-	security  atomic.Pointer[tls.Config]               // nil is plain TCP
-	mixed     atomic.Bool                              // plaintext is allowed beside TLS
-	noTLSLog  lograte.Gate                             // during a migration, every connection first tries TLS
-	connect   func(ctx context.Context, network, address string) (net.Conn, error)
-	logger    *slog.Logger
-	clusterID atomic.Pointer[uuid.ID]     // zero before the node has one
-	claimed   atomic.Pointer[func(hello)] // see Node.claimed; may be nil
-	ownCalls  atomic.Int64                // hellos with this node's own identity
+	listener   net.Listener
+	advertise  string
+	self       identity
+	locate     func(identity) (address string, ok bool) // looks a node up in gossip; may be nil
+	keys       *keyring
+	security   atomic.Pointer[tls.Config] // nil is plain TCP
+	mixed      atomic.Bool                // plaintext is allowed beside TLS
+	noTLSLog   lograte.Gate               // during a migration, every connection first tries TLS
+	noProofLog lograte.Gate               // a node with another key calls several times a second
+	connect    func(ctx context.Context, network, address string) (net.Conn, error)
+	logger     *slog.Logger
+	clusterID  atomic.Pointer[uuid.ID]           // zero before the node has one
+	claimed    atomic.Pointer[func(hello, bool)] // see Node.claimed; may be nil
+	ownCalls   atomic.Int64                      // hellos with this node's own identity
 
 	raft, kafka, relayed *acceptQueue
 	library              connSet // Raft's connections
@@ -62,7 +64,7 @@ type Peers struct {
 // newPeers takes over a listener and serves it until Close. advertise is where other nodes connect; locate finds them
 // by gossip, and may be nil.
 func newPeers(
-	listener net.Listener, advertise string, security *tls.Config, logger *slog.Logger,
+	listener net.Listener, advertise string, security *tls.Config, keys *keyring, logger *slog.Logger,
 	self identity, locate func(identity) (string, bool),
 ) *Peers {
 	if advertise == "" {
@@ -70,7 +72,7 @@ func newPeers(
 	}
 	p := &Peers{
 		listener: listener, advertise: advertise, logger: logger, self: self, locate: locate,
-		closed: make(chan struct{}),
+		keys: keys, closed: make(chan struct{}),
 	}
 	p.security.Store(security)
 	p.maxGreeting.Store(maxGreeting)
@@ -122,20 +124,18 @@ func (p *Peers) accept() {
 // greet reads a connection's hello, and passes the connection to the listener for its kind.
 func (p *Peers) greet(accepted net.Conn) {
 	var kind byte
+	var proved peerKey
 	conn, err := p.secure(accepted)
 	if err == nil {
-		kind, err = p.hello(conn)
+		kind, proved, err = p.hello(conn)
 	}
 	p.greeting.remove(accepted)
 	if err != nil {
-		if !errors.Is(err, errNoPeerTLS) {
-			p.logger.Warn("rejected a peer connection", "remote", conn.RemoteAddr(), "err", err)
-		} else if suppressed, ok := p.noTLSLog.Allow(time.Now(), time.Minute); ok {
-			p.logger.Warn("rejected a peer connection", "remote", conn.RemoteAddr(), "err", err, "suppressed", suppressed)
-		}
+		p.logRejection(conn, err)
 		_ = conn.Close()
 		return
 	}
+	conn = p.keys.track(conn, proved)
 	queue := p.kafka
 	switch kind {
 	case kindRaft:
@@ -148,11 +148,36 @@ func (p *Peers) greet(accepted net.Conn) {
 	}
 }
 
+func (p *Peers) logRejection(conn net.Conn, err error) {
+	var gate *lograte.Gate
+	switch {
+	case errors.Is(err, errNoPeerTLS):
+		gate = &p.noTLSLog
+	case errors.Is(err, errNoProof):
+		gate = &p.noProofLog
+	default:
+		p.logger.Warn("rejected a peer connection", "remote", conn.RemoteAddr(), "err", err)
+		return
+	}
+	if suppressed, ok := gate.Allow(time.Now(), time.Minute); ok {
+		p.logger.Warn("rejected a peer connection", "remote", conn.RemoteAddr(), "err", err, "suppressed", suppressed)
+	}
+}
+
 // dial opens a connection of the given kind to another node's peer port. It succeeds only if the intended node
 // responds; the zero identity accepts any node.
 func (p *Peers) dial(ctx context.Context, kind byte, address string, to identity) (net.Conn, introduction, error) {
 	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
+	prove := len(p.keys.provable()) > 0 && !(p.keys.tolerant() && p.keys.isEarlier(address))
+	conn, met, err := p.dialOnce(ctx, kind, address, to, prove)
+	if prove && errors.Is(err, errUnknownHello) { // release 0.5; sayHello has checked that no key is needed
+		return p.dialOnce(ctx, kind, address, to, false)
+	}
+	return conn, met, err
+}
+
+func (p *Peers) dialOnce(ctx context.Context, kind byte, address string, to identity, prove bool) (net.Conn, introduction, error) {
 	conn, err := p.open(ctx, address)
 	if err != nil {
 		return nil, introduction{}, err
@@ -160,14 +185,14 @@ func (p *Peers) dial(ctx context.Context, kind byte, address string, to identity
 	stop := context.AfterFunc(ctx, func() { _ = conn.SetDeadline(time.Unix(1, 0)) })
 	defer stop()
 	deadline, _ := ctx.Deadline()
-	met, err := p.sayHello(conn, deadline, kind, to)
+	met, err := p.sayHello(conn, deadline, kind, to, prove)
 	if err != nil {
 		return nil, met, errors.Join(fmt.Errorf("peer %s: %w", address, err), conn.Close())
 	}
 	if !stop() {
 		return nil, met, errors.Join(ctx.Err(), conn.Close())
 	}
-	return conn, met, nil
+	return p.keys.track(conn, met.proved), met, nil
 }
 
 // dialFrom returns a dialer that uses the listen address as its source, unless that is a wildcard. So a host with

@@ -40,9 +40,15 @@ func (p *Peers) ProbeTLS(ctx context.Context, address string) error {
 		return err
 	}
 	deadline, _ := ctx.Deadline()
-	_, err = p.sayHello(conn, deadline, kindKafka, identity{})
+	_, err = p.sayHello(conn, deadline, kindKafka, identity{}, false)
 	_ = conn.Close() // the hello has already shown the result
 	return err
+}
+
+// isTLS reports whether the two ends have authenticated each other by certificates, so that they need not prove a key.
+func isTLS(conn net.Conn) bool {
+	_, ok := conn.(*tls.Conn)
+	return ok
 }
 
 // secure returns the connection to read a hello from. The caller closes it, also after an error.

@@ -27,7 +27,7 @@ func TestPeersDuringAMigrationToTLS(t *testing.T) {
 				ClientAuth: tls.RequireAndVerifyClientCert,
 			}
 		}
-		p := newPeers(listener, "", config, slog.New(slog.DiscardHandler), identity{}, nil)
+		p := newPeers(listener, "", config, newKeyring(noKey), slog.New(slog.DiscardHandler), identity{}, nil)
 		p.mixed.Store(mixed)
 		p.SetClusterID(uuid.ID{1})
 		t.Cleanup(func() { _ = p.Close() })

@@ -36,7 +36,7 @@ func TestSilentConnectionsDoNotKeepPeersOut(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	p := newPeers(listener, "", nil, slog.New(slog.DiscardHandler), identity{}, nil)
+	p := newPeers(listener, "", nil, newKeyring(noKey), slog.New(slog.DiscardHandler), identity{}, nil)
 	t.Cleanup(func() { p.Close() })
 	p.maxGreeting.Store(4)
 	floodSilently(t, p.Address(), 20)

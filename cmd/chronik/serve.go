@@ -49,7 +49,7 @@ type serveCmd struct {
 	PeerTLS           string            `name:"peer-tls" help:"required, optional (also accept plaintext) or auto (a node that last ran without TLS accepts plaintext until all nodes have TLS). Default: auto." placeholder:"WHEN"`
 	GossipListen      string            `default:"127.0.0.1:7946" help:"Address for discovery, TCP and UDP. Default: ${default}." placeholder:"HOST:PORT"`
 	GossipAdvertise   string            `help:"Gossip address that other nodes connect to. Default: --gossip-listen." placeholder:"HOST:PORT"`
-	GossipKey         string            `help:"Key that encrypts discovery: 16, 24 or 32 bytes in base64. Required beyond loopback. Better in CHRONIK_GOSSIP_KEY than on the command line." placeholder:"BASE64"`
+	GossipKey         string            `help:"Key that encrypts discovery, and that nodes without peer TLS must prove on the peer port: 16, 24 or 32 bytes in base64. Required beyond loopback. Better in CHRONIK_GOSSIP_KEY than on the command line." placeholder:"BASE64"`
 	HTTPListen        string            `name:"http-listen" default:"127.0.0.1:6092" help:"Address for the console, search, health, metrics and status. Default: ${default}." placeholder:"HOST:PORT"`
 	RegistryListen    string            `help:"Address that serves only the schema registry, such as 127.0.0.1:8081. The HTTP port always has it under /registry. Default: none." placeholder:"HOST:PORT"`
 	Console           string            `default:"auto" enum:"auto,on,read,off" help:"The web console: on, read (read-only), off, or auto (on, but read-only for anonymous users if --http-listen is not loopback). Default: ${default}." placeholder:"MODE"`
@@ -144,9 +144,9 @@ func (c *serveCmd) options(a *app) (o broker.Options, err error) {
 	if runtime.GOOS == "darwin" {
 		logger.Warn("macOS is supported only for development; if producing is slow, try --set log.flush.mode=os")
 	}
-	if c.KafkaAuth == "required" && c.PeerTLSCert == "" {
+	if c.KafkaAuth == "required" && c.PeerTLSCert == "" && c.GossipKey == "" {
 		logger.Warn("clients must authenticate, but any process that reaches the peer port can join as a node and read all "+
-			"records: set --peer-tls-cert, --peer-tls-key and --peer-tls-ca", "address", c.PeerListen)
+			"records: set --gossip-key, or --peer-tls-cert, --peer-tls-key and --peer-tls-ca", "address", c.PeerListen)
 	}
 	registry := prometheus.NewRegistry()
 	registry.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
@@ -165,7 +165,7 @@ func (c *serveCmd) options(a *app) (o broker.Options, err error) {
 	o = broker.Options{
 		DataDir: c.DataDir, NodeID: c.NodeID, Rack: c.Rack, Config: c.Set,
 		Gossip: c.GossipListen, GossipAdvertise: c.GossipAdvertise, Join: c.Join, BootstrapExpect: c.BootstrapExpect,
-		PeerAdvertise: c.PeerAdvertise, Logger: logger, Registry: registry, Version: version, AuditLog: c.AuditLog,
+		PeerListen: c.PeerListen, PeerAdvertise: c.PeerAdvertise, Logger: logger, Registry: registry, Version: version, AuditLog: c.AuditLog,
 		Console: c.Console, ConsoleHosts: c.ConsoleHost, AdvertiseFile: c.AdvertiseFile,
 	}
 	o.BackupStore, o.MirrorSources = c.BackupStore, c.MirrorSources
@@ -232,6 +232,11 @@ func (c *serveCmd) check() error {
 			return wrongUse("%s %s: want HOST:PORT, such as 127.0.0.1:9092", flag, *address)
 		}
 	}
+	for _, address := range c.Join {
+		if _, _, err := net.SplitHostPort(address); err != nil {
+			return wrongUse("--join %s: want HOST:PORT, such as n1.example.org:7946", address)
+		}
+	}
 	switch {
 	case c.BootstrapExpect != 1 && c.BootstrapExpect != 3 && c.BootstrapExpect != 5:
 		return wrongUse("--bootstrap-expect %d: a cluster is formed by 1, 3 or 5 nodes; others join it later", c.BootstrapExpect)
@@ -276,7 +281,7 @@ func (c *serveCmd) listen(a *app, o *broker.Options) (err error) {
 		if port.flag == "registry" && port.address == "" {
 			continue
 		}
-		*port.to, err = listen(a.ctx, o.Logger, "--"+port.flag+"-listen", port.address, (port.flag == "kafka" || port.flag == "registry") && c.KafkaAuth == "required")
+		*port.to, err = listen(a.ctx, o.Logger, "--"+port.flag+"-listen", port.address, c.authenticates(port.flag))
 		if err != nil {
 			return err
 		}
@@ -288,6 +293,14 @@ func (c *serveCmd) listen(a *app, o *broker.Options) (err error) {
 	more, err := c.openListeners(a, o)
 	opened = append(opened, more...)
 	return err
+}
+
+// authenticates reports whether a port, named by the start of its flag, serves only callers with credentials.
+func (c *serveCmd) authenticates(port string) bool {
+	if port == "peer" {
+		return c.GossipKey != "" || c.PeerTLSCert != ""
+	}
+	return port != "http" && c.KafkaAuth == "required"
 }
 
 func (c *serveCmd) logger(a *app) *slog.Logger {

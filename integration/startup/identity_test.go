@@ -58,10 +58,11 @@ func TestFirstNodeOnAnEmptyDisk(t *testing.T) {
 	for _, n := range others { // a restart must not serve until the next call
 		must(t, n.Signal(syscall.SIGSTOP))
 	}
-	first.launch().awaitFailure("separate cluster")
+	first.launch().awaitLog("listening whether it still calls")
 	for _, n := range others {
 		must(t, n.Signal(syscall.SIGCONT))
 	}
+	first.awaitFailure("separate cluster")
 
 	first.loseDisk().start("--join", others[0].gossip)
 	expectServing(nodes...)
@@ -77,6 +78,9 @@ func TestOnlyVoterOnAnEmptyDisk(t *testing.T) {
 	nodes[0].loseDisk().start()
 	must(t, nodes[1].Signal(syscall.SIGCONT))
 	nodes[0].awaitFailure("separate cluster")
+
+	must(t, nodes[1].Kill()) // the calls end
+	nodes[0].start().await("", "status", "--check")
 }
 
 func TestNewClusterAtAMissingMembersAddress(t *testing.T) {

@@ -42,6 +42,7 @@ var kinds = []kind{
 	{name: "objects/", path: `objects/.*`}, // not this node's alone: see the tests of backups and tiered storage
 
 	{name: "meta.properties", path: `(log/)?meta\.properties`, regions: summedText},
+	{name: "peer-keys", path: `peer-keys`, regions: summedText},
 	{name: "pledge", path: `pledge`, regions: spread},
 	{name: "missing-records.json", path: `missing-records\.json`, regions: summedText},
 	{name: "known-new-logs", path: `known-new-logs`, regions: text},
