@@ -230,6 +230,7 @@ type Broker struct {
 	lastLines    bundle.Log // the most recent log lines, for debug bundles
 	bundling     sync.Mutex // held while a debug bundle is gathered
 
+	clock       expiryClock
 	clockAhead  atomic.Int64      // see checkClock
 	brokerEpoch atomic.Int64      // from this run's registration; 0 until then
 	founders    []raftmeta.Server // the initial voters, if this node forms the cluster in this run
@@ -400,7 +401,7 @@ func (b *Broker) initServices(background, requests context.Context) (err error) 
 	})
 	b.status = status.New(status.Options{
 		NodeID: b.nodeID, Meta: b.meta, Cluster: b.cluster, Host: b.host, Groups: b.groups, Txns: b.txns, Index: b.searching.IndexOf,
-		Logs: b.logs, Inspect: []func(finding.Report){b.inspect, b.searching.Inspect, b.api.Inspect, b.mirrors.Inspect},
+		Logs: b.logs, Inspect: []func(finding.Report){b.inspect, b.inspectClock, b.searching.Inspect, b.api.Inspect, b.mirrors.Inspect},
 		StartupWarnings: b.startupWarnings, StoreHealth: b.backups.Health, MaxGroups: func() int { return b.settings.Broker().MetricsMaxGroups }, Now: b.now, Registerer: b.options.Registry,
 	})
 	b.status.SetBounds(survey.Node{
@@ -450,7 +451,7 @@ func (b *Broker) startServices(background context.Context) (*errgroup.Group, err
 	work := new(errgroup.Group)
 	for _, run := range []func(context.Context) error{
 		b.cluster.Run, b.logs.Run, b.deadlines.Run, b.host.Run, b.owners.Run, b.txns.Run, b.searching.Run, b.api.Run, b.tenants.Run, b.quotas.Run, b.watchDisk, b.runTLS, b.audit.Run,
-		b.authn.Run, b.tier.Run, b.tierStore.Run, b.status.Run,
+		b.authn.Run, b.tier.Run, b.tierStore.Run, b.status.Run, b.runClock,
 	} {
 		work.Go(func() error { return run(background) })
 	}

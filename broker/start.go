@@ -63,6 +63,7 @@ func (b *Broker) run(ctx context.Context, ready func(*Broker)) (err error) {
 			return err
 		}
 	}
+	b.openClock()
 	b.registerMetrics()
 	stopHTTP := b.startHTTP()
 	defer func() { err = errors.Join(err, stopHTTP()) }()

@@ -18,6 +18,7 @@ const (
 	DiskFillsUp        Kind = "disk_fills_up"
 	DiskFilled         Kind = "disk_filled"
 	Unlimited          Kind = "unlimited_growth"
+	ClockAhead         Kind = "clock_ahead"
 	NotCreated         Kind = "not_created"
 	NoRoom             Kind = "no_room"
 	Damaged            Kind = "damaged"

@@ -18,6 +18,7 @@ var kinds = []struct {
 	{finding.CertificateExpired, Error, "ChronikCertificateEnds", "a TLS certificate has expired on NODES"},
 	{finding.DiskFilled, Warning, "ChronikDiskFillsUp", "the disk has less than 40 % free on NODES, and has filled quickly in the last ten minutes, as in a bulk load"},
 	{finding.Unlimited, Warning, "ChronikDiskFillsUp", "topics without a retention limit (TOPICS) will fill the disk of NODES"},
+	{finding.ClockAhead, Warning, "", "records, offsets and backups expire late on NODES"},
 	{finding.NoRoom, Warning, "", "new replicas of TOPICS do not fit on NODES, and are not being copied; free space there, or see `chronik cluster reassign --list` and `--cancel`"},
 	{finding.CertificateExpires, Warning, "ChronikCertificateEnds", "a TLS certificate is valid for less than 14 more days on NODES"},
 	{finding.NotSettled, Warning, "ChronikNodeNotSettled", "replicas have not caught up since the start of NODES"},

@@ -37,6 +37,7 @@ var kinds = []kind{
 	{name: "ballast/", path: `ballast/\d+`},
 	{name: "peer-plaintext", path: `peer-plaintext`},
 	{name: "remembered.yaml", path: `remembered\.yaml`}, // only the command writes it, and its tests corrupt it
+	{name: "clock", path: `clock`},                      // a new node writes it only after minutes; TestClockAheadDeletesNothing corrupts it
 	{name: "failed", path: `log/failed`},
 	{name: "raft.db.damaged", path: `raft/raft\.db\.damaged`},
 	{name: "objects/", path: `objects/.*`}, // not this node's alone: see the tests of backups and tiered storage
