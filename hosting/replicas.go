@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/config"
+	"github.com/chronik-stream/chronik/internal/lag"
 	"github.com/chronik-stream/chronik/internal/uuid"
 	"github.com/chronik-stream/chronik/partition"
 	"github.com/chronik-stream/chronik/partition/log"
@@ -31,7 +32,8 @@ type Partition struct {
 
 	repairFailed time.Time // owned by watchDamage
 
-	lacksRoom atomic.Bool // see admitCopy
+	gaps      atomic.Pointer[[]lag.Gap] // see NoteGap
+	lacksRoom atomic.Bool               // see admitCopy
 
 	notLeadingAt atomic.Pointer[time.Time] // when this node last resigned, or a producer last waited in vain for it to lead
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/chronik-stream/chronik/auth"
 	"github.com/chronik-stream/chronik/hosting"
 	"github.com/chronik-stream/chronik/internal/deadline"
+	"github.com/chronik-stream/chronik/internal/lag"
 	"github.com/chronik-stream/chronik/internal/uuid"
 	"github.com/chronik-stream/chronik/partition"
 	"github.com/chronik-stream/chronik/partition/log"
@@ -371,6 +372,8 @@ func (op *fetchOp) read(img *raftmeta.Image, who caller, f *fetchedPartition, bu
 		f.err = partition.ErrNotLeader
 	case op.isOfAnotherTopic(f):
 		f.err = fmt.Errorf("%w: the reader's records are of an earlier topic of this name", log.ErrOffsetOutOfRange)
+	case op.follower == nil && f.want.Offset >= 0 && f.want.Offset < f.result.Offsets.Start && errors.Is(f.err, log.ErrOffsetOutOfRange):
+		f.host.NoteGap(lag.Gap{From: f.want.Offset, Start: f.result.Offsets.Start})
 	}
 	if n := f.result.View.Size(); n > 0 {
 		budget.bytes -= n

@@ -6,11 +6,17 @@ import (
 	"crypto/rand"
 	"encoding/base64"
 	"encoding/json"
+	"fmt"
+	"io"
 	"net"
+	"net/http"
 	"net/netip"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -150,4 +156,76 @@ func TestGroupFollowerSurvivesARestart(t *testing.T) {
 	start()
 	ok(t, "second\n", "produce", "t", "-b", address)
 	out.await(t, "second")
+}
+
+func TestClockAheadDeletesNothing(t *testing.T) {
+	dir := t.TempDir()
+	var ahead atomic.Int64
+	var with func(args ...string) []string
+	start := func(by time.Duration) (stop func()) {
+		ahead.Store(int64(by))
+		flags, stop := nodeOn(t, dir, func(o *broker.Options) {
+			o.Now = func() time.Time { return time.Now().Add(time.Duration(ahead.Load())) }
+			o.Config["log.retention.check.interval.ms"] = "50"
+		})
+		with = func(args ...string) []string { return append(args, flags...) }
+		return stop
+	}
+	warns := func() bool { return strings.Contains(ok(t, "", with("status", "--check")...), "correct the clock") }
+	stop := start(0)
+	ok(t, "a\n", with("produce", "bills")...)
+	stop()
+	stop = start(10 * time.Minute)
+	if warns() {
+		t.Error("a restart counts as a jump")
+	}
+	stop()
+	for _, corrupt := range []bool{true, false} { // the second start finds the jump in the file
+		if corrupt {
+			testutil.Must(t, os.WriteFile(filepath.Join(dir, "clock"), []byte("{"), 0o600))
+		}
+		stop = start(30 * 24 * time.Hour)
+		ok(t, "", with("topic", "create", fmt.Sprint("small-", corrupt), "-c", "retention.bytes=0")...)
+		ok(t, "a\n", with("produce", fmt.Sprint("small-", corrupt))...)
+		testutil.Eventually(t, time.Minute, "a run of retention", func() bool { return ok(t, "", with("consume", fmt.Sprint("small-", corrupt))...) == "" })
+		if got := ok(t, "", with("consume", "bills")...); got != "a\n" || !warns() {
+			t.Errorf("the topic has %q, and status warns: %v", got, warns())
+		}
+		if !corrupt {
+			ahead.Add(int64(24 * time.Hour)) // this moves the monotonic reading too, so the node has run for a day
+			testutil.Eventually(t, time.Minute, "retention to catch up", func() bool { return ok(t, "", with("consume", "bills")...) == "" })
+		}
+		stop()
+	}
+}
+
+func TestMissedRecordsStayShown(t *testing.T) {
+	dir := t.TempDir()
+	flags, stop := nodeOn(t, dir)
+	with := func(args ...string) []string { return append(args, flags...) }
+	ok(t, strings.Repeat("a\n", 10), with("produce", "t")...)
+	for _, group := range []string{"billing", "moved", "prompt"} {
+		ok(t, "", with("group", "reset", group, "--topic", "t", "--to", "2")...)
+	}
+	ok(t, "", with("consume", "t", "--group", "prompt")...)
+	ok(t, "", with("topic", "delete-records", "t", "--before", "7")...)
+	shown := func() bool {
+		return strings.Contains(ok(t, "", with("status", "--check")...), "before these groups read them: billing, moved\n")
+	}
+	testutil.Eventually(t, time.Minute, "the warning", shown)
+	ok(t, "", with("group", "reset", "moved", "--topic", "t", "--to", "latest")...)
+	if r := command(t, "", with("consume", "t", "--group", "billing")...); r.code != 0 {
+		t.Fatalf("%+v", r)
+	}
+	testutil.Eventually(t, time.Minute, "the count", func() bool {
+		resp, err := http.Get(os.Getenv("CHRONIK_HTTP") + "/metrics")
+		testutil.Must(t, err)
+		defer resp.Body.Close()
+		text, err := io.ReadAll(resp.Body)
+		testutil.Must(t, err)
+		return strings.Contains(string(text), "chronik_group_skipped_records_total 10\n")
+	})
+	stop()
+	flags, _ = nodeOn(t, dir)
+	testutil.Eventually(t, time.Minute, "the warning after a restart", shown)
 }

@@ -38,7 +38,7 @@ var (
 	lagSeconds = prometheus.NewDesc("chronik_group_lag_seconds",
 		"Age of the oldest record behind a group's committed offsets in the partitions that this node leads: take the largest of the nodes. Rising: its consumers are too slow, or gone.", lagLabels, nil)
 	missedRecords = prometheus.NewDesc("chronik_group_missed_records",
-		"Records that were deleted before a group read them, in the partitions that this node leads, until the group commits past them. Absent while there are none.", lagLabels, nil)
+		"Records that were deleted before a group read them, in the partitions that this node leads, until a day after the group has committed past them. Absent while there are none.", lagLabels, nil)
 )
 
 type lagKey struct{ tenant, group, topic string }
@@ -109,12 +109,10 @@ func (s *Node) groupLags() []*topicLag {
 	if s.cluster.OutOfTouch() { // other nodes have probably taken over its partitions, and report them
 		return nil
 	}
-	img := s.meta.Image()
+	skipped, img := s.recentSkips()
 	lags := map[lagKey]*topicLag{}
 	for g := range img.AllGroups() {
-		// A label that is invalid UTF-8 or duplicated would fail the whole scrape, so groups that share a label are
-		// merged.
-		label := strings.ToValidUTF8(g.ID[:min(len(g.ID), maxGroupLabel)], "\uFFFD")
+		label := groupLabel(g.ID)
 		for t, o := range lag.Partitions(img, g) {
 			key := lagKey{g.Tenant, label, t.Name}
 			if t.Partitions[o.Partition].Leader < 0 { // no node reports it, so the sum would be too low
@@ -132,12 +130,20 @@ func (s *Node) groupLags() []*topicLag {
 				lags[key] = &topicLag{lagKey: key}
 			}
 			lags[key].add(p, o)
+			if len(skipped) > 0 {
+				lags[key].missed += parseSkip(skipped[skipKey(g.ID, p.Key)], s.now()).records
+			}
 		}
 	}
 	maps.DeleteFunc(lags, func(_ lagKey, l *topicLag) bool { return l.unknown })
 	return slices.SortedFunc(maps.Values(lags), func(a, b *topicLag) int {
 		return cmp.Or(cmp.Compare(b.records+b.missed, a.records+a.missed), cmp.Compare(a.tenant, b.tenant), cmp.Compare(a.group, b.group), cmp.Compare(a.topic, b.topic))
 	})
+}
+
+// groupLabel merges some groups, because a label that is invalid UTF-8 or duplicated would fail the whole scrape.
+func groupLabel(id string) string {
+	return strings.ToValidUTF8(id[:min(len(id), maxGroupLabel)], "\uFFFD")
 }
 
 // add counts what a group has not finished in a partition.

@@ -40,7 +40,7 @@ type inspector struct {
 	growth    map[hosting.Key]*health.Growth
 }
 
-// Run samples the disk until ctx ends.
+// Run samples the disk and the commits of groups until ctx ends.
 func (s *Node) Run(ctx context.Context) error {
 	tick := time.NewTicker(health.TrendInterval)
 	defer tick.Stop()
@@ -49,9 +49,11 @@ func (s *Node) Run(ctx context.Context) error {
 	for {
 		select {
 		case <-ctx.Done():
+			s.storeSkips(context.WithoutCancel(ctx))
 			return nil
 		case <-tick.C:
 			s.sampleDisk()
+			s.storeSkips(ctx)
 		case <-growth.C:
 			s.unlimitedGrowth()
 		}

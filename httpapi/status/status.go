@@ -4,6 +4,8 @@ package status
 
 import (
 	"context"
+	"github.com/prometheus/client_golang/prometheus/promauto"
+	"log/slog"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -33,6 +35,7 @@ type Options struct {
 	MaxGroups   func() int                       // metrics.max.groups
 	StoreHealth func() finding.Stores            // of the whole cluster; may be nil
 	Registerer  prometheus.Registerer
+	Logger      *slog.Logger
 
 	StartupWarnings func() []string // of the whole cluster; may be nil
 
@@ -55,7 +58,9 @@ type Node struct {
 	store   func() finding.Stores
 	startup func() []string
 
+	logger    *slog.Logger
 	inspector *inspector
+	skips     *skips
 
 	askBounds func(ctx context.Context, tenant string, topics []string) lag.Bounds // nil until SetBounds
 }
@@ -65,6 +70,10 @@ func New(o Options) *Node {
 	s := &Node{nodeID: o.NodeID, meta: o.Meta, cluster: o.Cluster, host: o.Host, groups: o.Groups, txns: o.Txns, now: o.Now, index: o.Index, store: o.StoreHealth}
 	s.startup = o.StartupWarnings
 	s.inspector = &inspector{logs: o.Logs, services: append([]func(finding.Report){s.inspectGroups}, o.Inspect...)}
+	s.logger = o.Logger
+	s.skips = &skips{unstored: map[string]string{}, total: promauto.With(o.Registerer).NewCounter(prometheus.CounterOpts{
+		Name: "chronik_group_skipped_records_total", Help: "Deleted records that commits have passed unread, in the partitions that this node leads.",
+	})}
 	o.Registerer.MustRegister(partitionMetrics{o.NodeID, o.Meta}, lagMetrics{s, o.MaxGroups})
 	return s
 }

@@ -1,5 +1,5 @@
-// Package state reads and changes the object store's state in the metadata, except for the heads of tiered storage. Each
-// subject is a raftmeta.BackupResource, which clients cannot see, and which release 0.3 stores but ignores.
+// Package state reads and changes the object store's state in the metadata, except for the heads of tiered storage, and other
+// state that only nodes use. Each subject is a raftmeta.BackupResource, which clients cannot see, and which release 0.3 stores but ignores.
 package state
 
 import (

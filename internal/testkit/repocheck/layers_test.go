@@ -61,7 +61,7 @@ var components = map[string]component{
 	"internal/storage/owner": {3, "raftmeta internal/storage/objstore internal/storage/state"},
 	"internal/storage/tier":  {3, "internal/storage/logread internal/storage/owner internal/storage/state partition partition/log raftmeta wire/record internal/storage/batches internal/storage/epochs internal/storage/objstore"},
 
-	"hosting":         {4, "internal/placement internal/storage/logread settings cluster partition partition/core partition/log raftmeta internal/storage/state internal/storage/tier internal/storage/batches wire/record"},
+	"hosting":         {4, "internal/lag internal/placement internal/storage/logread settings cluster partition partition/core partition/log raftmeta internal/storage/state internal/storage/tier internal/storage/batches wire/record"},
 	"internal/survey": {4, "hosting partition raftmeta internal/fanout internal/lag"},
 	"groups":          {4, "raftmeta"},
 	"txn":             {4, "hosting cluster partition partition/log raftmeta wire/record"},
@@ -94,7 +94,7 @@ var components = map[string]component{
 		index index/dsl index/exec index/follow index/schema settings raftmeta internal/schemas/schemaid internal/savedsearch`},
 	"httpapi":         {5, ""},
 	"internal/health": {5, "httpapi"},
-	"httpapi/status":  {5, "internal/health internal/placement partition/log httpapi hosting groups txn cluster raftmeta internal/lag internal/fanout"},
+	"httpapi/status":  {5, "internal/storage/state internal/health internal/placement partition/log httpapi hosting groups txn cluster raftmeta internal/lag internal/fanout"},
 	"httpapi/search":  {5, "httpapi index index/chunk index/dsl index/exec index/follow index/schema internal/savedsearch"},
 	"httpapi/ingest":  {5, "admin auth rights httpapi index/dsl index/schema settings raftmeta wire/record"},
 	"httpapi/registry": {5, `auth rights httpapi settings raftmeta
