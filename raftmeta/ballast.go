@@ -20,21 +20,17 @@ func (s ballastStore) StoreLogs(logs []*raft.Log) error {
 	for _, entry := range logs {
 		size += len(entry.Data) + entryOverhead
 	}
-	s.ballast.ReleaseForMetadata(int64(size))
-	return s.store.StoreLogs(logs)
+	return s.ballast.WriteMetadata(int64(size), func() error { return s.store.StoreLogs(logs) })
 }
 
 func (s ballastStore) DeleteRange(min, max uint64) error {
-	s.ballast.ReleaseForMetadata(0)
-	return s.store.DeleteRange(min, max)
+	return s.ballast.WriteMetadata(0, func() error { return s.store.DeleteRange(min, max) })
 }
 
 func (s ballastStore) Set(key, value []byte) error {
-	s.ballast.ReleaseForMetadata(0)
-	return s.store.Set(key, value)
+	return s.ballast.WriteMetadata(0, func() error { return s.store.Set(key, value) })
 }
 
 func (s ballastStore) SetUint64(key []byte, value uint64) error {
-	s.ballast.ReleaseForMetadata(0)
-	return s.store.SetUint64(key, value)
+	return s.ballast.WriteMetadata(0, func() error { return s.store.SetUint64(key, value) })
 }

@@ -79,3 +79,6 @@ func ShortPath(dir string) (short string, done func() error, err error) {
 	}
 	return fmt.Sprintf("/proc/self/fd/%d", f.Fd()), f.Close, nil
 }
+
+// SyncFileSystem commits the whole file system that holds f.
+func SyncFileSystem(f *os.File) error { return retryEINTR("syncfs", f, unix.Syncfs) }

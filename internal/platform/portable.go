@@ -54,3 +54,6 @@ func ShortPath(dir string) (short string, done func() error, err error) {
 	}
 	return short, func() error { return errors.Join(os.Remove(short), os.Remove(private)) }, nil
 }
+
+// SyncFileSystem is not supported.
+func SyncFileSystem(*os.File) error { return errors.ErrUnsupported }

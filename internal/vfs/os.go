@@ -124,3 +124,16 @@ func StartWriteback(f File, off, n int64) {
 		platform.StartWriteback(file.OS(), off, n)
 	}
 }
+
+// CommitDeletions tries to make the space of deleted files available on the file system that holds name. btrfs returns it only
+// with its next commit, up to 30 s later.
+func CommitDeletions(fsys FS, name string) {
+	f, err := fsys.OpenFile(name, os.O_RDONLY)
+	if err != nil {
+		return
+	}
+	defer f.Close()
+	if file, ok := f.(OSFile); ok {
+		_ = platform.SyncFileSystem(file.OS()) // each file's own sync reports a failed write
+	}
+}

@@ -13,14 +13,14 @@ var ErrReplaced = errors.New("the directory has been replaced while the node was
 // Pinned is the operating system's FS for a process that owns some directories. A mount or a rename can put another directory
 // at the same path, and that one may hold data. From then on, Pinned opens and changes nothing by name.
 type Pinned struct {
-	OS
+	FS
 	dirs   []*os.File // open, so that their inode numbers stay the same and are not reused
 	opened []fs.FileInfo
 }
 
 // Pin opens a directory, and others inside it. If one of those is missing later, that is not ErrReplaced.
 func Pin(dirs ...string) (*Pinned, error) {
-	p := &Pinned{}
+	p := &Pinned{FS: WatchQuota(OS{}, dirs[0])}
 	for _, dir := range dirs {
 		f, err := os.Open(dir)
 		if err != nil {
@@ -61,21 +61,21 @@ func (p *Pinned) OpenFile(name string, flag int) (File, error) {
 	if err := p.Check(); err != nil {
 		return nil, err
 	}
-	return p.OS.OpenFile(name, flag)
+	return p.FS.OpenFile(name, flag)
 }
 
 // MkdirAll implements FS.
-func (p *Pinned) MkdirAll(name string) error { return p.change(p.OS.MkdirAll, name) }
+func (p *Pinned) MkdirAll(name string) error { return p.change(p.FS.MkdirAll, name) }
 
 // Remove implements FS.
-func (p *Pinned) Remove(name string) error { return p.change(p.OS.Remove, name) }
+func (p *Pinned) Remove(name string) error { return p.change(p.FS.Remove, name) }
 
 // RemoveAll implements FS.
-func (p *Pinned) RemoveAll(name string) error { return p.change(p.OS.RemoveAll, name) }
+func (p *Pinned) RemoveAll(name string) error { return p.change(p.FS.RemoveAll, name) }
 
 // Rename implements FS.
 func (p *Pinned) Rename(oldName, newName string) error {
-	return p.change(func(name string) error { return p.OS.Rename(name, newName) }, oldName)
+	return p.change(func(name string) error { return p.FS.Rename(name, newName) }, oldName)
 }
 
 func (p *Pinned) change(do func(string) error, name string) error {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"math"
 	"math/rand/v2"
 	"path/filepath"
 	"slices"
@@ -299,5 +300,41 @@ func TestLostMarkerIsNotMadeUpForByTheNext(t *testing.T) {
 		}
 		w.finish(t, 1, true)
 		must(t, w.check(w.l))
+	}
+}
+
+func TestSplitKeepsAbortedTransactions(t *testing.T) {
+	w := newTxnWorld(t)
+	w.cfg.SegmentBytes = 1 << 20
+	w.cfg.SegmentMs = math.MaxInt64
+	w.l.SetConfig(w.cfg)
+	for i := range 12 {
+		w.put(t, 1, strconv.Itoa(i))
+		w.finish(t, 1, i%3 == 0)
+	}
+	must(t, errors.Join(w.l.Roll(), w.sync(), w.l.advanceRecoveryPoint(true), w.d.writeChanged()))
+	var crashes []*vfs.Mem
+	rng := rand.New(rand.NewPCG(1, 2))
+	w.m.OnOp(func(op vfs.Op) error {
+		if op.Kind.Mutates() {
+			crashes = append(crashes, w.m.Crash(rng))
+		}
+		return nil
+	})
+	for range 3 {
+		sealed, err := w.l.sealedSegments()
+		must(t, err)
+		cut, err := sealed[0].segment.findPiece(sealed[0].size, 400)
+		must(t, err)
+		must(t, w.l.split(background, sealed[0], cut))
+		must(t, w.check(w.l))
+	}
+	w.m.OnOp(nil)
+	for _, m := range append(crashes, w.m.CrashLoseAll()) {
+		after := w.after(m)
+		must(t, after.open())
+		must(t, w.check(after.l))
+		must(t, after.d.Scrub(background))
+		must(t, after.l.Damaged())
 	}
 }

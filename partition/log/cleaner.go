@@ -47,6 +47,7 @@ type sealedSegment struct {
 	base        int64
 	next        int64     // its offsets are [base, next); next is the base of the segment after it
 	size        int64     // bytes of its file
+	from        int64     // the position at which a scan begins
 	largestTime int64     // largest timestamp of its records in ms, record.NoTimestamp if unknown
 	firstTime   int64     // largest timestamp of its first batch
 	created     time.Time // when it was created or opened; zero if that is not known
@@ -243,7 +244,7 @@ func (c *compaction) scan(ctx context.Context, s sealedSegment, fn func(b record
 	defer func() { err = errors.Join(err, f.Close()) }()
 	c.scanner.budget = c.budget
 	epoch, bases := int32(-1), baseChecker{seg: s.segment}
-	err = c.scanner.scan(ctx, f, 0, s.size, func(b record.Batch, pos int64) error {
+	err = c.scanner.scan(ctx, f, s.from, s.size, func(b record.Batch, pos int64) error {
 		if b.BaseOffset() < s.base || b.NextOffset() > s.next {
 			return fmt.Errorf("%w at byte %d: offsets from %d on are not in [%d, %d)", ErrCorrupt, pos, b.BaseOffset(), s.base, s.next)
 		}

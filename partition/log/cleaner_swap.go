@@ -139,6 +139,11 @@ func recoverSwaps(fsys vfs.FS, dir string) error {
 		return fmt.Errorf("recover swaps: %w", err)
 	}
 	for _, entry := range entries {
+		if strings.HasSuffix(entry.Name(), splitSuffix) {
+			if err := recoverSplit(fsys, dir, entry.Name()); err != nil {
+				return err
+			}
+		}
 		if !strings.HasSuffix(entry.Name(), swapSuffix) {
 			continue
 		}

@@ -172,6 +172,12 @@ func (h *handle) retire() {
 	closeAll(victims)
 }
 
+func (h *handle) inUse() bool {
+	h.cache.mu.Lock()
+	defer h.cache.mu.Unlock()
+	return h.refs > 0
+}
+
 func (h *handle) unlinkLocked() {
 	h.prev.next, h.next.prev = h.next, h.prev
 	h.prev, h.next = nil, nil

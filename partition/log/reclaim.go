@@ -17,8 +17,8 @@ import (
 //   - While free space is below twice the reserve, retention runs every few seconds, and works by batch. It closes a log's
 //     first segment if necessary, and replaces it by a copy without the deleted batches, as compaction does.
 //
-// The copy needs room for the batches that stay. The first rule keeps that small, unless another program has filled the
-// disk. Rejected: punching a hole into the file, which needs no room, but every reader of a segment begins at byte 0.
+// If there is no room for that copy, the end of the segment is first split off, piece by piece, until the rest fits. Rejected:
+// punching a hole into the file, which not all file systems can do, and every reader of a segment begins at byte 0.
 
 const (
 	reclaimInterval = 2 * time.Second
@@ -70,11 +70,11 @@ func (d *Dir) reclaim(ctx context.Context) error {
 	return errors.Join(append(errs, d.options.Ballast.Refill(), d.checkSpace())...)
 }
 
-// trim is the part of a segment that stays.
+// trim is the next step that removes the deleted batches of a segment.
 type trim struct {
 	segment *segment
-	offset  int64 // of its first batch
-	bytes   int64
+	offset  int64    // of the first batch that stays
+	piece   boundary // if it is not zero, the segment is only split there
 }
 
 // trimFirstSegment removes the deleted and expired batches from the first segment.
@@ -86,27 +86,36 @@ func (l *Log) trimFirstSegment(ctx context.Context) error {
 	default:
 		return nil // a compaction may be reading the segment
 	}
-	t, err := l.beginTrim(d.retentionClock())
-	if err != nil || t.segment == nil {
-		return err
+	for range maxPieces {
+		t, err := l.beginTrim(d.retentionClock())
+		if err != nil || t.segment == nil {
+			return err
+		}
+		if err := l.advanceRecoveryPoint(false); err != nil {
+			return err
+		}
+		sealed, err := l.sealedSegments()
+		if err != nil || len(sealed) == 0 || sealed[0].segment != t.segment {
+			return err
+		}
+		if t.piece.pos > 0 {
+			err = l.split(ctx, sealed[0], t.piece)
+		} else {
+			err = l.keepFrom(ctx, sealed[0], t.offset)
+		}
+		if vfs.NoSpace(err) {
+			return fmt.Errorf("%w: %w", ErrDiskFull, err)
+		}
+		if err != nil || t.piece.pos == 0 {
+			return err
+		}
 	}
-	if err := l.advanceRecoveryPoint(false); err != nil {
-		return err
-	}
-	sealed, err := l.sealedSegments()
-	if err != nil || len(sealed) == 0 || sealed[0].segment != t.segment {
-		return err
-	}
-	err = l.keepFrom(ctx, sealed[0], t.offset)
-	if vfs.NoSpace(err) {
-		return fmt.Errorf("%w: %w", ErrDiskFull, err)
-	}
-	return err
+	return nil
 }
 
-// beginTrim durably raises the log's start to the first batch that stays, and closes its segment. The result is zero if a
-// copy is not worthwhile. If there is no room for the copy it fails with ErrDiskFull, and deletes nothing, because that would
-// free no space.
+// beginTrim closes the first segment and makes room for the next step. Before the last step, it durably raises the log's start
+// to the first batch that stays. The result is zero if a copy is not worthwhile. If there is no room even for a piece, it fails
+// with ErrDiskFull, and deletes nothing, because that would free no space.
 func (l *Log) beginTrim(now time.Time) (trim, error) {
 	l.structure.Lock()
 	defer l.structure.Unlock()
@@ -125,23 +134,38 @@ func (l *Log) beginTrim(now time.Time) (trim, error) {
 	if err != nil || !ok || first.pos == 0 || first.pos < size/trimPart {
 		return trim{}, l.judgeRead(s, err)
 	}
-	t := trim{segment: s, offset: first.offset, bytes: size - first.pos}
 	usage, err := l.dir.unpromised()
 	if err != nil {
 		return trim{}, err
 	}
-	needed := t.bytes + t.bytes/16 + snapshotBytes // with the indexes
-	if usage.Free < needed && !l.dir.options.Ballast.ReleaseForDeletion(needed) {
-		return trim{}, fmt.Errorf("%w: keeping the rest of its oldest segment needs %d free bytes for a copy; free that space, or set retention.bytes to %dMB or less",
-			ErrDiskFull, needed, (l.Size()-size+usage.Free*3/4)/1e6)
+	t, copied := trim{segment: s, offset: first.offset}, size-first.pos
+	ballast := l.dir.options.Ballast
+	if room := (usage.Free+ballast.Spare()/2)*7/8 - snapshotBytes; copied > room && copied <= room*maxPieces {
+		t.piece, err = s.findPiece(size, room)
+		if err != nil {
+			return trim{}, l.judgeRead(s, err)
+		}
+		if t.piece.pos > 0 {
+			copied = size - t.piece.pos
+		}
 	}
-	l.raiseStart(t.offset)
-	if err := l.dir.writeCheckpoints(logStartFile); err != nil {
-		return trim{}, err
+	needed := copied + copied/16 + snapshotBytes // with the indexes
+	if usage.Free < needed && !ballast.ReleaseForDeletion(needed) {
+		return trim{}, fmt.Errorf("%w: keeping the rest of its oldest segment needs more free space; free some, or set retention.bytes to %dMB or less",
+			ErrDiskFull, (l.Size()-size+usage.Free*3/4)/1e6)
+	}
+	if t.piece.pos == 0 {
+		l.raiseStart(first.offset)
+		if err := l.dir.writeCheckpoints(logStartFile); err != nil {
+			return trim{}, err
+		}
 	}
 	defer l.notify()
 	if len(l.list()) == 1 {
 		_, err = l.rollExpired(s, l.end.Load())
+	}
+	if s.size.Load() != size && t.piece.pos > 0 { // an append has made the piece larger
+		return trim{}, err
 	}
 	return t, err
 }
@@ -180,10 +204,23 @@ func (l *Log) firstRetained(s *segment, size int64, now time.Time) (first bounda
 
 // keepFrom replaces a sealed segment by its batches from offset on. The caller has the cleaner's turn.
 func (l *Log) keepFrom(ctx context.Context, s sealedSegment, offset int64) error {
-	d := l.dir
-	out, err := newCleanedSegment(d.fs, l.path, s.base, compactionConfigOf(l.config()), nil)
+	out, err := l.copySegment(ctx, s, s.base, offset)
 	if err != nil {
 		return err
+	}
+	if err := l.replaceSegments([]sealedSegment{s}, offset, 0); err != nil {
+		return errors.Join(err, out.abandon())
+	}
+	l.dir.logger.Info("removed deleted records from a segment, because the disk is nearly full", "log", l.id.String(), "bytes", s.size-out.size)
+	return nil
+}
+
+// copySegment writes the batches of s from offset on as the .cleaned files of a segment at base.
+func (l *Log) copySegment(ctx context.Context, s sealedSegment, base, offset int64) (*cleanedSegment, error) {
+	d := l.dir
+	out, err := newCleanedSegment(d.fs, l.path, base, compactionConfigOf(l.config()), nil)
+	if err != nil {
+		return nil, err
 	}
 	run := &compaction{fs: d.fs, dir: l.path, budget: d.cleaner.budget, checkEpoch: l.checkPlaceIn, report: l.reportIn}
 	err = run.scan(ctx, s, func(b record.Batch) error {
@@ -197,12 +234,8 @@ func (l *Log) keepFrom(ctx context.Context, s sealedSegment, offset int64) error
 	if err == nil {
 		err = out.finish(ctx, run.budget)
 	}
-	if err == nil {
-		err = l.replaceSegments([]sealedSegment{s}, offset, 0)
-	}
 	if err != nil {
-		return errors.Join(err, out.abandon())
+		return nil, errors.Join(err, out.abandon())
 	}
-	d.logger.Info("removed deleted records from a segment, because the disk is nearly full", "log", l.id.String(), "bytes", s.size-out.size)
-	return nil
+	return out, nil
 }

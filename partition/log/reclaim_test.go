@@ -63,6 +63,16 @@ func (s *smallDisk) takeLastByte() {
 	must(s.t, s.dir.checkSpace())
 }
 
+// useUpBallast is another program that also takes what the node gives up.
+func (s *smallDisk) useUpBallast() {
+	for s.takeLastByte(); s.dir.options.Ballast.Spare() > 0; s.takeLastByte() {
+		s.dir.options.Ballast.ReleaseForDeletion(0)
+	}
+	usage, err := s.dir.Usage()
+	must(s.t, err)
+	s.mem.SetCapacity(usage.Total + 60_000) // room for a checkpoint, and not for a batch
+}
+
 // check reads all records, which must begin at start or earlier.
 func (s *smallDisk) check(start, end int64) {
 	s.t.Helper()
@@ -92,11 +102,11 @@ func TestFullDiskIsFreedWithDefaultSegments(t *testing.T) {
 		},
 		"DeleteBefore": func(l *Log, start int64) { must(t, l.DeleteBefore(start)) },
 	} {
-		for filler, c := range map[string]struct{ written, kept int64 }{"producer": {1000, 100}, "other program": {100, 5}} {
+		for filler, c := range map[string]struct{ written, kept int64 }{"producer": {1000, 100}, "other program": {100, 5}, "other program, most stays": {300, 225}} {
 			t.Run(name+"/"+filler, func(t *testing.T) {
 				s := openSmallDisk(t, vfs.NewMem())
 				s.write(c.written)
-				if filler == "other program" {
+				if filler != "producer" {
 					s.takeLastByte()
 				}
 				end := s.log.EndOffset()
@@ -105,7 +115,7 @@ func TestFullDiskIsFreedWithDefaultSegments(t *testing.T) {
 				}
 				free(s.log, end-c.kept)
 				must(t, s.dir.reclaim(t.Context()))
-				if full, stuck := s.dir.Full(); full || stuck != "" || s.log.Size() > 2*c.kept*100_000 {
+				if full, stuck := s.dir.Full(); full || stuck != "" || s.log.Size() > min(2*c.kept, c.kept+c.written/10)*100_000 {
 					t.Errorf("full: %v %s, and the log has %d bytes", full, stuck, s.log.Size())
 				}
 				s.check(end-c.kept, end)
@@ -119,10 +129,10 @@ func TestFullDiskIsFreedWithDefaultSegments(t *testing.T) {
 func TestRetentionSaysWhyItFreesNothing(t *testing.T) {
 	s := openSmallDisk(t, vfs.NewMem())
 	s.write(100)
-	s.takeLastByte()
 	must(t, s.log.DeleteBefore(50))
+	s.useUpBallast()
 	must(t, s.dir.reclaim(t.Context()))
-	if _, stuck := s.dir.Full(); !strings.Contains(stuck, "free bytes for a copy") {
+	if _, stuck := s.dir.Full(); !strings.Contains(stuck, "needs more free space") {
 		t.Errorf("the reason is %q", stuck)
 	}
 	s.check(50, 100)
@@ -136,6 +146,7 @@ func TestRetentionSaysWhyItFreesNothing(t *testing.T) {
 func TestRetentionDeletesNothingInVain(t *testing.T) {
 	s := openSmallDisk(t, vfs.NewMem())
 	s.write(1000)
+	s.useUpBallast()
 	end := s.log.EndOffset()
 	retain := func(bytes int64) (full bool, stuck string) {
 		s.log.SetConfig(Config{Delete: true, Retention: -1, RetentionBytes: bytes})
@@ -200,6 +211,36 @@ func TestExpiredBytesOfAnOpenSegment(t *testing.T) {
 		s.dir.measureExpired()
 		if got := s.dir.ExpiredBytes(); got < want-250_000 || got > want+250_000 {
 			t.Errorf("%d bytes have expired, want about %d", got, want)
+		}
+	}
+}
+
+func TestCrashWhileASegmentIsSplit(t *testing.T) {
+	s := openSmallDisk(t, vfs.NewMem())
+	s.write(16)
+	s.takeLastByte()
+	s.log.SetConfig(Config{Delete: true, Retention: -1, RetentionBytes: 1_200_000})
+	var crashes []*vfs.Mem
+	rng := rand.New(rand.NewPCG(1, 2))
+	s.mem.OnOp(func(op vfs.Op) error {
+		if op.Kind != vfs.OpRead {
+			crashes = append(crashes, s.mem.Crash(rng))
+		}
+		return nil
+	})
+	must(t, s.dir.reclaim(t.Context()))
+	s.mem.OnOp(nil)
+	if s.log.Size() > 1_250_000 || len(s.log.SegmentOffsets()) < 4 {
+		t.Fatalf("the log has %d bytes in the segments %d", s.log.Size(), s.log.SegmentOffsets())
+	}
+	for _, m := range crashes {
+		after := openSmallDisk(t, m)
+		after.check(4, 16)
+		for at := after.log.StartOffset(); at < 16; at++ {
+			found, _, err := after.log.OffsetForTime(testNow.Add(-time.Duration(1000-at)*time.Hour).UnixMilli(), 16)
+			if err != nil || found.Offset != at {
+				t.Fatalf("the time of record %d finds %+v: %v", at, found, err)
+			}
 		}
 	}
 }

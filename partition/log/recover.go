@@ -188,7 +188,7 @@ func (l *Log) listFiles() ([]string, error) {
 		return nil, err
 	}
 	if slices.ContainsFunc(entries, func(e fs.DirEntry) bool {
-		return strings.HasSuffix(e.Name(), swapSuffix) || strings.HasSuffix(e.Name(), cleanedSuffix)
+		return strings.HasSuffix(e.Name(), swapSuffix) || strings.HasSuffix(e.Name(), splitSuffix) || strings.HasSuffix(e.Name(), cleanedSuffix)
 	}) {
 		err := recoverSwaps(l.dir.fs, l.path)
 		if errors.Is(err, errStateFile) {

@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"strconv"
 	"sync"
+	"time"
 
 	"github.com/chronik-stream/chronik/internal/vfs"
 )
@@ -25,12 +26,16 @@ type Ballast struct {
 	mu        sync.Mutex // guards the fields below; held during I/O
 	files     int        // the files named 0 to files-1 exist
 	allocated int        // of those, in this run: a copy of the directory has the files without their space
+	// unseen is the space of deleted files that statfs has not shown. It counts as free until unseenUntil, or a failed write.
+	unseen      int64
+	unseenUntil time.Time
 }
 
 const (
 	ballastFiles    = 16
 	maxBallastBytes = 32 << 20
 	ballastPart     = 64 // of the disk
+	unseenFor       = time.Minute
 )
 
 // OpenBallast finds the files of an earlier run in dir, and makes room for the start of a node. It creates nothing.
@@ -56,35 +61,87 @@ func (b *Ballast) ReleaseForMetadata(n int64) {
 	}
 }
 
+// WriteMetadata makes room for n bytes, and calls write. If that lacks space all the same, it gives up one more file and tries
+// again.
+func (b *Ballast) WriteMetadata(n int64, write func() error) error {
+	b.ReleaseForMetadata(n)
+	for {
+		if err := write(); b == nil || !vfs.NoSpace(err) || !b.releaseOne(ballastFiles/2) {
+			return err
+		}
+	}
+}
+
+func (b *Ballast) releaseOne(kept int) bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.files <= kept || !b.removeLocked() {
+		return false
+	}
+	b.unseen = min(b.unseen, b.fileBytes)
+	vfs.CommitDeletions(b.fs, b.dir)
+	return true
+}
+
+func (b *Ballast) removeLocked() bool {
+	if b.fs.Remove(b.path(b.files-1)) != nil {
+		return false
+	}
+	b.files--
+	b.allocated = min(b.allocated, b.files)
+	return true
+}
+
+// keptForRestart is the number of files that only a start may release.
+const keptForRestart = 2
+
+// Spare returns the bytes that ReleaseForDeletion can release.
+func (b *Ballast) Spare() int64 {
+	if b == nil {
+		return 0
+	}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return int64(max(b.files-keptForRestart, 0)) * b.fileBytes
+}
+
 // ReleaseForDeletion makes room for a write of n bytes that leads to more free space, and reports whether there is room.
 // It releases nothing for a write that would not fit anyway.
 func (b *Ballast) ReleaseForDeletion(n int64) bool {
 	if b == nil {
 		return false
 	}
-	const kept = 2 // for a restart
-	b.mu.Lock()
-	spare := int64(max(b.files-kept, 0)) * b.fileBytes
-	b.mu.Unlock()
 	usage, err := b.fs.Usage(filepath.Dir(b.dir))
-	if err != nil || usage.Free+spare < n {
+	if err != nil || usage.Free+b.Spare() < n {
 		return false
 	}
-	return b.release(n+b.fileBytes, kept) >= n
+	return b.release(n+b.fileBytes, keptForRestart) >= n
 }
 
 // release deletes files until wanted bytes are free or only kept files are left, and returns the free bytes.
 func (b *Ballast) release(wanted int64, kept int) (free int64) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	for {
-		usage, err := b.fs.Usage(filepath.Dir(b.dir))
-		if err != nil || usage.Free >= wanted || b.files <= kept || b.fs.Remove(b.path(b.files-1)) != nil {
-			return usage.Free
-		}
-		b.files--
-		b.allocated = min(b.allocated, b.files)
+	if b.unseen > 0 && time.Now().After(b.unseenUntil) {
+		b.unseen = 0
 	}
+	usage, err := b.fs.Usage(filepath.Dir(b.dir))
+	for err == nil && usage.Free+b.unseen < wanted && b.files > kept {
+		before, allocated := usage.Free, b.allocated >= b.files
+		if !b.removeLocked() {
+			break
+		}
+		usage, err = b.fs.Usage(filepath.Dir(b.dir))
+		if err == nil && usage.Free <= before {
+			vfs.CommitDeletions(b.fs, b.dir)
+			usage, err = b.fs.Usage(filepath.Dir(b.dir))
+		}
+		if allocated && usage.Free <= before {
+			b.unseen += b.fileBytes
+			b.unseenUntil = time.Now().Add(unseenFor)
+		}
+	}
+	return usage.Free + b.unseen
 }
 
 // Refill takes back space, as long as half of the disk's reserve stays free.
@@ -111,6 +168,7 @@ func (b *Ballast) Refill() error {
 			return err
 		}
 		b.allocated++
+		b.unseen = 0
 	}
 	return nil
 }

@@ -1,0 +1,63 @@
+package vfs
+
+import (
+	"os"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+// hidden is a file system whose statfs does not show its capacity.
+type hidden struct{ *Mem }
+
+func (hidden) Usage(string) (Usage, error) { return Usage{Total: 1 << 40, Free: 1 << 39}, nil }
+
+func TestQuotaThatStatfsHides(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const mebibyte = 1 << 20
+		m := NewMem()
+		m.SetCapacity(20 * mebibyte)
+		if err := m.MkdirAll("/data/log"); err != nil {
+			t.Fatal(err)
+		}
+		q := WatchQuota(hidden{m}, "/data")
+		write := func(name string, bytes int) error {
+			f, err := q.OpenFile(name, os.O_CREATE|os.O_RDWR)
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer f.Close()
+			_, err = f.WriteAt(make([]byte, bytes), 0)
+			return err
+		}
+		expect := func(when string, free int64) {
+			t.Helper()
+			if u, err := q.Usage("/data"); err != nil || u.Free != free {
+				t.Errorf("%s: %+v %v, want %d free", when, u, err, free)
+			}
+		}
+		if err := write("/data/log/a", 8*mebibyte); err != nil {
+			t.Fatal(err)
+		}
+		expect("within the quota", 1<<39)
+		if err := write("/data/log/b", 13*mebibyte); !NoSpace(err) {
+			t.Fatal(err)
+		}
+		expect("after a failed write", 0)
+		q = WatchQuota(hidden{m}, "/data")
+		expect("after a restart", 0)
+		time.Sleep(2 * probeEvery)
+		expect("later", 0)
+		m.SetCapacity(40 * mebibyte)
+		time.Sleep(2 * probeEvery)
+		expect("with a larger quota", 1<<39)
+		if err := write("/data/log/c", 21*mebibyte); !NoSpace(err) {
+			t.Fatal(err)
+		}
+		expect("when that is full", 0)
+		if err := q.Remove("/data/log/a"); err != nil {
+			t.Fatal(err)
+		}
+		expect("after a deletion", 8*mebibyte)
+	})
+}
