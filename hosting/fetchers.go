@@ -25,6 +25,7 @@ type fetchers struct {
 	link     func(address string) *cluster.Link // to the peer port of another broker
 	life     context.Context                    // ends all streams
 	copying  rate.Bucket                        // rate limit for throttled replicas
+	copies   copies
 
 	mu      sync.Mutex // guards the fields below
 	streams map[streamKey]*fetchStream

@@ -60,7 +60,10 @@ func (r *reconciler) followSpace(ctx context.Context, full bool) error {
 		for i := range t.Partitions {
 			if p := &t.Partitions[i]; shouldLeaveISR(img, t, p, r.id) {
 				work.Go(func() error {
-					_, err := r.meta.Propose(ctx, &raftmeta.ReportDamage{TopicID: t.ID, Partition: int32(i), Broker: r.id, BrokerEpoch: r.epoch(), LeaderEpoch: p.LeaderEpoch})
+					_, err := r.meta.Propose(ctx, &raftmeta.ReportDamage{
+						TopicID: t.ID, Partition: int32(i), Broker: r.id, BrokerEpoch: r.epoch(), LeaderEpoch: p.LeaderEpoch,
+						Intact: img.FeatureLevel() >= raftmeta.SafeDefaultsLevel,
+					})
 					if errors.As(err, new(raftmeta.Rejection)) {
 						return nil // the partition has changed, and the next check decides again
 					}

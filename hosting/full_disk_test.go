@@ -45,3 +45,17 @@ func TestFullNodeLeavesWhereOthersCanGoOn(t *testing.T) {
 		})
 	}
 }
+
+func TestFullLeaderStaysEligible(t *testing.T) {
+	r, key := newRig(t), Key{Topic: uuid.ID{7}}
+	r.commit(&raftmeta.CreateTopic{ID: key.Topic, Name: "t", Assignments: [][]int32{{1, 2}}, Config: map[string]string{"min.insync.replicas": "2"}})
+	r.commit(&raftmeta.RaiseFeatureLevel{Level: raftmeta.SafeDefaultsLevel})
+	for range 3 {
+		testutil.Must(t, r.reconciler.followSpace(t.Context(), true))
+	}
+	other, _ := r.meta.Image().Broker(2)
+	r.commit(&raftmeta.FenceBroker{ID: 2, Epoch: other.Epoch})
+	if p := partitionIn(r.meta.Image(), key); p.Leader != 1 || p.Recovering {
+		t.Errorf("after the loss of the other replica: %+v", p)
+	}
+}

@@ -2,14 +2,10 @@ package hosting
 
 import (
 	"slices"
-	"strings"
 
 	"github.com/chronik-stream/chronik/partition/log"
 	"github.com/chronik-stream/chronik/raftmeta"
 )
-
-// emptyDirectory is the reason of a loss on a directory that was never used. Losses stores it, so it outlives a restart.
-const emptyDirectory = "it is empty; unless a disk was replaced, check --data-dir and the mount"
 
 // checkLogDir compares the log directory with this node's last registration, before any log is opened. If it is a
 // different directory or an older copy, all replicas may lack acknowledged records (I16).
@@ -23,7 +19,8 @@ func (r *reconciler) checkLogDir() {
 	case same:
 		r.suspectReason = "it is an older copy: this node has run with a newer one"
 	case known && r.logs.Unused():
-		r.suspectReason = emptyDirectory
+		r.emptyDirectory = true
+		r.suspectReason = "it is empty; unless a disk was replaced, check --data-dir and the mount"
 	case known && len(last.StorageIDs) > 1:
 		r.suspectReason = "it is not the one with which this node last ran; unless a disk was replaced, check --data-dir and the mount"
 	default: // a new node, or one whose previous release did not report on its logs
@@ -48,7 +45,7 @@ func (r *reconciler) lackOf(l *log.Log, t *raftmeta.Topic, key Key) *log.Lack {
 	case lack != nil && lack.Hole && losses.accepted(key, lack.What):
 		return nil // it has already led without these records
 	case lack == nil && r.suspectReason != "":
-		lack = &log.Lack{What: "the directory of the logs lacked records: " + r.suspectReason}
+		lack = &log.Lack{What: "the directory of the logs lacked records: " + r.suspectReason, Elsewhere: r.emptyDirectory}
 	case lack == nil:
 		lack = losses.pending(key)
 		if lack == nil {
@@ -58,14 +55,18 @@ func (r *reconciler) lackOf(l *log.Log, t *raftmeta.Topic, key Key) *log.Lack {
 	if r.suspectReason == "" { // otherwise the whole directory has already been reported
 		r.logger.Error("a replica lacks records that it had", "log", l.Ident().String(), "missing", lack.What)
 	}
-	losses.note(key, Loss{Topic: t.Name, TopicID: t.ID.String(), Partition: key.Number, Missing: lack.What, Hole: lack.Hole, Since: r.now().UTC()})
+	loss := Loss{Topic: t.Name, TopicID: t.ID.String(), Partition: key.Number, Missing: lack.What, Hole: lack.Hole, Since: r.now().UTC()}
+	if lack.Elsewhere {
+		loss.Reason = EmptyDirectory
+	}
+	losses.note(key, loss)
 	return lack
 }
 
 // mayBeElsewhere reports whether a replica's records may all be in another directory, such as a volume that is not mounted yet.
 // The caller holds the reconciler's lock.
 func (h *Partition) mayBeElsewhere() bool {
-	return h.lack != nil && strings.Contains(h.lack.What, emptyDirectory) && h.Replica.Log().EndOffset() == 0
+	return h.lack != nil && h.lack.Elsewhere && h.Replica.Log().EndOffset() == 0
 }
 
 // isHoled reports whether a replica must be rebuilt, and can be because the cluster does not rely on it. A replica that

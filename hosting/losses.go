@@ -30,12 +30,30 @@ const (
 // lossesTrailer is the last field of the list's last object.
 var lossesTrailer = trailer.Format{Prefix: ",\n    \"crc32c\": \"", Suffix: "\"\n  }\n]\n"}
 
+// Reason says why a replica lacks records, as far as decisions depend on that.
+type Reason string
+
+// The values of Reason.
+const (
+	EmptyDirectory Reason = "empty_directory" // see log.Lack.Elsewhere
+	OtherReason    Reason = "other"
+)
+
+// reasonIn reads the text of a loss that release 0.5 has stored without a Reason.
+func reasonIn(missing string) Reason {
+	if strings.Contains(missing, "it is empty; unless a disk was replaced") {
+		return EmptyDirectory
+	}
+	return OtherReason
+}
+
 // Loss is a replica that was found to lack records.
 type Loss struct {
 	Topic     string    `json:"topic"`
 	TopicID   string    `json:"topic_id"`
 	Partition int32     `json:"partition"`
 	Missing   string    `json:"missing"`
+	Reason    Reason    `json:"reason"`
 	Hole      bool      `json:"hole"` // see log.Lack
 	Since     time.Time `json:"since"`
 	// Served means that the replica has since led, because no other replica had more. The records are lost.
@@ -74,6 +92,9 @@ func OpenLosses(fsys vfs.FS, dataDir string, logger *slog.Logger) (*Losses, erro
 		if err == nil {
 			topic, err = uuid.Parse(list[i].TopicID)
 		}
+		if list[i].Reason == "" {
+			list[i].Reason = reasonIn(list[i].Missing)
+		}
 		s.of[Key{topic, list[i].Partition}] = list[i]
 	}
 	if err != nil {
@@ -91,7 +112,7 @@ func (s *Losses) pending(key Key) *log.Lack {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if l, ok := s.of[key]; ok && !l.Served {
-		return &log.Lack{What: l.Missing, Hole: l.Hole}
+		return &log.Lack{What: l.Missing, Hole: l.Hole, Elsewhere: l.Reason == EmptyDirectory}
 	}
 	return nil
 }
@@ -110,6 +131,10 @@ func (s *Losses) note(key Key, l Loss) {
 	if old, ok := s.of[key]; ok && !strings.Contains(l.Missing, old.Missing) {
 		l.Missing = old.Missing + "; " + l.Missing
 	}
+	if s.of[key].Reason == EmptyDirectory {
+		l.Reason = EmptyDirectory
+	}
+	l.Reason = cmp.Or(l.Reason, OtherReason)
 	s.of[key], s.unsaved = l, true
 }
 

@@ -31,3 +31,27 @@ func TestLossesNoticeEveryFlip(t *testing.T) {
 		file[bit/8] ^= 1 << (bit % 8)
 	}
 }
+
+func TestEmptyDirectoryOutlivesRewording(t *testing.T) {
+	m, key := vfs.NewMem(), Key{uuid.ID{1}, 3}
+	testutil.Must(t, m.MkdirAll("/data"))
+	for _, c := range []struct {
+		fields    string
+		elsewhere bool
+	}{
+		{`"missing": "the directory of the logs lacked records: it is empty; unless a disk was replaced, check --data-dir and the mount"`, true},
+		{`"missing": "a segment"`, false},
+		{`"missing": "any words", "reason": "empty_directory"`, true},
+	} {
+		text := `[{"topic": "t", "topic_id": "` + key.Topic.String() + `", "partition": 3, ` + c.fields + `}]`
+		testutil.Must(t, vfs.WriteFileAtomic(m, "/data/"+LossesFile, []byte(text)))
+		for range 2 { // the second start reads what the first has saved
+			losses, err := OpenLosses(m, "/data", slog.New(slog.DiscardHandler))
+			testutil.Must(t, err)
+			if got := losses.pending(key).Elsewhere; got != c.elsewhere {
+				t.Errorf("%s: %v", c.fields, got)
+			}
+			testutil.Must(t, losses.save())
+		}
+	}
+}

@@ -37,9 +37,10 @@ type reconciler struct {
 	sub       *raftmeta.Subscription
 	call      func(ctx context.Context, address string, method cluster.Method, body []byte) ([]byte, error)
 
-	suspectReason string        // why the log directory may lack records; empty if it is the expected one
-	indexes       Indexes       // set by begin
-	current       chan struct{} // closed when this node has applied all that was committed before its start
+	suspectReason  string        // why the log directory may lack records; empty if it is the expected one
+	emptyDirectory bool          // that reason is that it was never used
+	indexes        Indexes       // set by begin
+	current        chan struct{} // closed when this node has applied all that was committed before its start
 
 	mu    sync.Mutex // held while the node is being reconciled with the metadata
 	trust bool       // each replica's applied state is still valid; guarded by mu

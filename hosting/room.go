@@ -6,6 +6,8 @@ import (
 	"encoding/json"
 	"fmt"
 	"slices"
+	"sync"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -16,8 +18,8 @@ import (
 )
 
 // A reassignment must not fill the disk that receives it, because that stops the node's other partitions. So a leader tells
-// a follower that is behind how large its log is, and a new replica copies only while all of the rest fits. Of several copies
-// that fit one by one but not together, some finish and the others wait. The receiver decides, so the rule holds for every
+// a follower that is behind how large its log is, and a new replica copies only while all of the rest fits. Copies keep the order in
+// which they were admitted, and each leaves room for those before it. The receiver decides, so the rule holds for every
 // tool that starts a reassignment (replication.md 15.1).
 
 var errNoRoom = fmt.Errorf("%w: the new replica does not fit; free space, or cancel the reassignment", log.ErrDiskFull)
@@ -47,11 +49,54 @@ func (f *fetchers) admitCopy(key Key, p *kmsg.FetchResponseTopicPartition) error
 			rest = max(rest, int64(binary.BigEndian.Uint64(value))-h.Replica.Log().Size())
 		}
 	})
-	if usage, err := f.logs.Usage(); err != nil || usage.Total == 0 || rest <= budget.RoomForCopies(usage.Free, usage.Total) {
+	usage, err := f.logs.Usage()
+	if err != nil || usage.Total == 0 {
 		return nil // the logs report an error
+	}
+	c := admittedCopy{key: key, rest: rest, at: time.Now()}
+	if f.copies.admit(f.meta.Image(), f.id, c, rest == int64(len(p.RecordBatches)), budget.RoomForCopies(usage.Free, usage.Total)) {
+		return nil
 	}
 	h.lacksRoom.Store(true)
 	return errNoRoom
+}
+
+// copyStall is how long a copy that gets no records keeps its room, as when its leader is down.
+const copyStall = time.Minute
+
+// copies are the new replicas that room is kept for.
+type copies struct {
+	mu       sync.Mutex // guards the fields below
+	admitted []admittedCopy
+	checked  *raftmeta.Image // in which all of them are incoming
+}
+
+type admittedCopy struct {
+	key  Key
+	rest int64     // bytes
+	at   time.Time // of its last records
+}
+
+// admit reports whether a copy fits beside those before it. One that does not, or that ends with this response, loses its place.
+func (c *copies) admit(img *raftmeta.Image, broker int32, next admittedCopy, ends bool, room int64) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.admitted = slices.DeleteFunc(c.admitted, func(a admittedCopy) bool {
+		return next.at.Sub(a.at) > copyStall || img != c.checked && !isIncoming(img, a.key, broker)
+	})
+	c.checked = img
+	i := 0
+	for ; i < len(c.admitted) && c.admitted[i].key != next.key; i++ {
+		room -= c.admitted[i].rest
+	}
+	if i == len(c.admitted) {
+		c.admitted = append(c.admitted, next)
+	}
+	c.admitted[i] = next
+	if ends || next.rest > room {
+		c.admitted = slices.Delete(c.admitted, i, i+1)
+	}
+	return next.rest <= room
 }
 
 // isIncoming reports whether a reassignment is adding a replica, and it is not in sync yet.

@@ -35,3 +35,30 @@ func TestNewReplicaIsCopiedOnlyIfItFits(t *testing.T) {
 		}
 	}
 }
+
+func TestCopiesThatDoNotFitTogetherTakeTurns(t *testing.T) {
+	r, topic := newRig(t), uuid.ID{7}
+	r.commit(&raftmeta.CreateTopic{ID: topic, Name: "t", Assignments: [][]int32{{2}, {2}, {2}}})
+	for partition := range int32(3) {
+		r.commit(&raftmeta.Reassign{TopicID: topic, Partition: partition, Replicas: []int32{2, 1}})
+	}
+	r.CatchUp()
+	usage, err := r.logs.Usage()
+	testutil.Must(t, err)
+	room := budget.RoomForCopies(usage.Free, usage.Total)
+	expect := func(partition int32, percent int64, admitted bool) {
+		t.Helper()
+		response := kmsg.FetchResponseTopicPartition{RecordBatches: []byte{1}}
+		response.UnknownTags.Set(sizeTag, binary.BigEndian.AppendUint64(nil, uint64(room/100*percent)))
+		if err := r.fetchers.admitCopy(Key{topic, partition}, &response); (err == nil) != admitted {
+			t.Errorf("partition %d with %d %% of the room: %v", partition, percent, err)
+		}
+	}
+	for range 2 {
+		expect(1, 60, true)
+		expect(0, 60, false)
+		expect(2, 30, true)
+	}
+	r.commit(&raftmeta.Reassign{TopicID: topic, Partition: 1}) // cancels it
+	expect(0, 60, true)
+}

@@ -95,7 +95,7 @@ const (
 
 // newestVersion returns the newest encoding of a kind that this release can read.
 func (k kind) newestVersion() byte {
-	if k == kindRegisterBroker || k == kindSetConfig || k == kindAlterConsumerGroup {
+	if k == kindRegisterBroker || k == kindSetConfig || k == kindAlterConsumerGroup || k == kindReportDamage {
 		return 2
 	}
 	return 1
@@ -115,6 +115,10 @@ func versionOf(cmd Command) byte {
 		}
 	case *AlterConsumerGroup:
 		if x.Share {
+			return 2
+		}
+	case *ReportDamage:
+		if x.Intact {
 			return 2
 		}
 	}

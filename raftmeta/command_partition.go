@@ -202,9 +202,18 @@ type ReportDamage struct {
 	Broker      int32 // the sender
 	BrokerEpoch int64
 	LeaderEpoch int32 // the epoch that the sender saw, so that a repeated report has no effect
+	// Intact means that the replica only cannot be written, because its disk is full. It stays an eligible leader.
+	Intact bool
 }
 
 func (*ReportDamage) kind() kind { return kindReportDamage }
+
+func (x *ReportDamage) level() uint16 {
+	if x.Intact {
+		return SafeDefaultsLevel
+	}
+	return FirstLevel
+}
 
 func (x *ReportDamage) fields(c *coder) {
 	c.id(&x.TopicID)
@@ -212,6 +221,9 @@ func (x *ReportDamage) fields(c *coder) {
 	c.int32(&x.Broker)
 	c.int64(&x.BrokerEpoch)
 	c.int32(&x.LeaderEpoch)
+	if c.version >= 2 {
+		x.Intact = true
+	}
 }
 
 func (x *ReportDamage) apply(e *edit) (Result, error) {
@@ -237,7 +249,11 @@ func (x *ReportDamage) apply(e *edit) (Result, error) {
 	} else {
 		next.LeaderEpoch++
 	}
-	next.setISR(others, []int32{x.Broker}, e.minInSyncOf(t, p))
+	suspects := []int32{x.Broker}
+	if x.Intact {
+		suspects = nil
+	}
+	next.setISR(others, suspects, e.minInSyncOf(t, p))
 	return e.changePartition(t, x.Partition, next), nil
 }
 

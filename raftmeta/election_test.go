@@ -330,7 +330,7 @@ func TestCorruptReplicaLeaves(t *testing.T) {
 	s := newScript(t, []int32{1, 2, 3}, map[string]string{minInSyncKey: "2"})
 	report := func(id, stale int32) Command {
 		topic, _ := s.im.TopicByID(testID(1))
-		return &ReportDamage{testID(1), 0, id, s.epoch(id), topic.Partitions[0].LeaderEpoch - stale}
+		return &ReportDamage{testID(1), 0, id, s.epoch(id), topic.Partitions[0].LeaderEpoch - stale, false}
 	}
 	s.do("a follower", report(3, 0))
 	s.do("told twice", report(3, 1))
@@ -338,7 +338,7 @@ func TestCorruptReplicaLeaves(t *testing.T) {
 	s.do("stranger", report(4, 0))
 	s.do("the leader", report(1, 0))
 	s.do("the last", report(2, 0))
-	s.do("another run", &ReportDamage{testID(1), 0, 1, s.epoch(1) - 1, 3})
+	s.do("another run", &ReportDamage{testID(1), 0, 1, s.epoch(1) - 1, 3, false})
 	s.want(`
 	start                  leader=1@0 isr=[1 2 3] elr=[] lke=[] pe=0
 	a follower             leader=1@1 isr=[1 2] elr=[] lke=[] pe=1

@@ -156,7 +156,7 @@ var commandGenerators = map[kind]func(t *rapid.T, im *Image) Command{
 	},
 	kindReportDamage: func(t *rapid.T, im *Image) Command {
 		id, epoch := drawBroker(t, im)
-		x := &ReportDamage{TopicID: drawTopicID(t), Partition: drawPartition(t), Broker: id, BrokerEpoch: epoch}
+		x := &ReportDamage{TopicID: drawTopicID(t), Partition: drawPartition(t), Broker: id, BrokerEpoch: epoch, Intact: rapid.Bool().Draw(t, "intact")}
 		if topic, ok := im.TopicByID(x.TopicID); ok && x.Partition >= 0 && int(x.Partition) < len(topic.Partitions) {
 			x.LeaderEpoch = topic.Partitions[x.Partition].LeaderEpoch - int32(rapid.IntRange(0, 9).Draw(t, "stale")/9)
 		}

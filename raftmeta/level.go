@@ -36,6 +36,7 @@ const (
 	// It brought PatchShare and ShareLoss too.
 	AvailabilityLevel = 6
 	// SafeDefaultsLevel is the level of the release after 0.5. Everything in that release which 0.5 cannot follow needs it.
+	// It brought ReportDamage.Intact.
 	SafeDefaultsLevel = 7
 	// newestLevel is the last that this release knows.
 	newestLevel = SafeDefaultsLevel

@@ -166,6 +166,8 @@ type Lack struct {
 	// Hole means that the missing records are not at the end of the log, so fetching from the leader does not restore
 	// them.
 	Hole bool
+	// Elsewhere means that the whole directory was empty, so the records may be on a volume that is not mounted.
+	Elsewhere bool
 }
 
 // Lacks returns what the log was found to lack when it was opened, nil if that is nothing.
