@@ -240,6 +240,9 @@ func (c *topicEraseCmd) backupDelay(a *app) (millis int64, known bool) {
 	if s.StoreError != "" {
 		obstacles = append(obstacles, "the node cannot list its object store: "+s.StoreError)
 	}
+	if s.Versioned {
+		obstacles = append(obstacles, "the bucket has versioning, so it keeps the backups that expire until a lifecycle rule removes noncurrent versions")
+	}
 	ended := slices.DeleteFunc(s.Runs, func(r backup.Run) bool { return r.State == backup.Waiting || r.State == backup.Running })
 	if n := len(ended); n > 0 && ended[n-1].State != backup.Complete {
 		obstacles = append(obstacles, "the newest complete backup stays until another succeeds, and the last one is "+describeRun(ended[n-1]))

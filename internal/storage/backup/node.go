@@ -118,7 +118,8 @@ type Status struct {
 	Points       []Point      `json:"points"`
 	StoreError   string       `json:"object_store_error,omitempty"` // why Points is empty
 	Verification Verification `json:"verification"`
-	Problems     []string     `json:"problems,omitempty"` // see Node.Health
+	Versioned    bool         `json:"object_store_versioned,omitempty"` // the bucket keeps the objects that are deleted
+	Problems     []string     `json:"problems,omitempty"`               // see Node.Health
 	Warnings     []string     `json:"warnings,omitempty"`
 }
 
@@ -372,6 +373,8 @@ func (n *Node) Status(ctx context.Context) (s Status, err error) {
 	s.Points, err = listCluster(ctx, n.o.Store, n.o.Meta.Image().ClusterID())
 	if err != nil {
 		s.Points, s.StoreError = []Point{}, err.Error()
+	} else {
+		s.Versioned = objstore.KeepsVersions(ctx, n.o.Store.Store)
 	}
 	return s, nil
 }

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/deadline"
 	"github.com/chronik-stream/chronik/internal/storage/objstore"
 	"github.com/chronik-stream/chronik/internal/storage/owner"
@@ -58,9 +59,21 @@ func (n *Node) runVerifications(ctx context.Context) {
 	}
 }
 
+// rareVerification is the default interval for a storage class that charges for reads. At Amazon's prices, one read of
+// STANDARD_IA costs what the class saves in a month, and one of GLACIER_IR what it saves in seven weeks.
+const rareVerification = 90 * 24 * time.Hour
+
+func verifyInterval(settings *config.Resolved, stores ...objstore.Store) time.Duration {
+	const name = "backup.verify.interval.ms"
+	if v, _ := settings.Get(name); v.Source == config.SourceDefault && slices.ContainsFunc(stores, objstore.ChargesForReads) {
+		return rareVerification
+	}
+	return settings.Millis(name)
+}
+
 // verificationIsDue counts the first interval from the first use of the store.
 func (n *Node) verificationIsDue(ctx context.Context) bool {
-	interval, s := n.o.Settings.Resolved().Millis("backup.verify.interval.ms"), state.Of(n.o.Meta.Image(), state.Backups)
+	interval, s := verifyInterval(n.o.Settings.Resolved(), n.o.Store.Store, n.o.Tiered.Store), state.Of(n.o.Meta.Image(), state.Backups)
 	switch {
 	case n.verification().Running:
 		return true

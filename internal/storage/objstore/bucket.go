@@ -14,6 +14,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/minio/minio-go/v7"
@@ -58,6 +59,7 @@ type bucket struct {
 	name, prefix      string // the prefix is empty or ends in a slash
 	location          string
 	patience, backoff time.Duration
+	versioned         atomic.Bool // a response has had a version id
 }
 
 func (b *bucket) String() string { return b.location }
@@ -174,6 +176,13 @@ func (b *bucket) List(ctx context.Context, prefix string) iter.Seq2[Object, erro
 		options := minio.ListObjectsOptions{Prefix: b.prefix + prefix, Recursive: true}
 		list := func(ctx context.Context, progress, stop func()) error {
 			defer stop()
+			last := ""
+			ctx = context.WithValue(ctx, pageKey{}, func(token string) {
+				if token != last { // a store that repeats its token would never end
+					last = token
+					progress()
+				}
+			})
 			for o := range b.client.ListObjectsIter(ctx, b.name, options) {
 				if o.Err != nil {
 					return o.Err
@@ -208,4 +217,29 @@ func (b *bucket) Delete(ctx context.Context, key string) error {
 		return nil
 	}
 	return err
+}
+
+// KeepsVersions reports whether a store is known to keep the objects that are deleted. The credentials may not allow asking a
+// bucket, so the responses to earlier requests count too.
+func KeepsVersions(ctx context.Context, store Store) bool {
+	b, ok := store.(*bucket)
+	if !ok {
+		return false
+	}
+	if b.versioned.Load() {
+		return true
+	}
+	ctx, cancel := context.WithTimeout(ctx, b.patience)
+	defer cancel()
+	if b.keys.refresh(ctx) != nil {
+		return false
+	}
+	versioning, err := b.client.GetBucketVersioning(ctx, b.name)
+	return err == nil && versioning.Status != "" // suspending it keeps the versions that exist
+}
+
+// ChargesForReads reports whether a store's storage class is only cheap for objects that are rarely read.
+func ChargesForReads(store Store) bool {
+	b, ok := store.(*bucket)
+	return ok && !slices.Contains([]string{"", "STANDARD", "REDUCED_REDUNDANCY"}, b.put.StorageClass)
 }

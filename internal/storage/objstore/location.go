@@ -8,6 +8,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"sync/atomic"
 
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
@@ -44,7 +45,7 @@ func openBucket(location string) (Store, error) {
 		b.keys, err = newKeys(query)
 	}
 	if err == nil {
-		b.client, err = newClient(query, b.keys)
+		b.client, err = newClient(query, b.keys, &b.versioned)
 	}
 	if err != nil {
 		return nil, err
@@ -68,7 +69,7 @@ func putOptions(query url.Values) (o minio.PutObjectOptions, err error) {
 	return o, err
 }
 
-func newClient(query url.Values, keys *keys) (*minio.Core, error) {
+func newClient(query url.Values, keys *keys, versioned *atomic.Bool) (*minio.Core, error) {
 	endpoint, err := url.Parse(cmp.Or(query.Get("endpoint"), os.Getenv("AWS_ENDPOINT_URL_S3"), os.Getenv("AWS_ENDPOINT_URL"),
 		"https://s3.amazonaws.com"))
 	if err != nil || endpoint.Scheme != "http" && endpoint.Scheme != "https" || endpoint.User != nil ||
@@ -88,7 +89,7 @@ func newClient(query url.Values, keys *keys) (*minio.Core, error) {
 	}
 	transport.MaxIdleConnsPerHost = idleConnections
 	client, err := minio.NewCore(endpoint.Host, &minio.Options{
-		Creds: credentials.New(keys), Secure: secure, Transport: onlyS3{transport}, BucketLookup: lookup, MaxRetries: 1,
+		Creds: credentials.New(keys), Secure: secure, Transport: onlyS3{transport, versioned}, BucketLookup: lookup, MaxRetries: 1,
 		Region: cmp.Or(query.Get("region"), s3utils.GetRegionFromURL(*endpoint), os.Getenv("AWS_REGION"),
 			os.Getenv("AWS_DEFAULT_REGION"), "us-east-1"),
 	})

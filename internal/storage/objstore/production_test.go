@@ -9,6 +9,7 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -189,5 +190,49 @@ func TestAProfileIsReadAgain(t *testing.T) {
 	got = append(got, put())
 	if !strings.Contains(got[0], "no credentials") || !strings.Contains(got[1], "InvalidAccessKeyId") || got[2] != "rotated" {
 		t.Errorf("%q", got)
+	}
+}
+
+func TestEmptyPagesAreProgress(t *testing.T) {
+	for _, stuck := range []bool{false, true} {
+		const pages = 12
+		b, _ := serving(t, func(n int32, w http.ResponseWriter, r *http.Request) {
+			page, _ := strconv.Atoi(r.URL.Query().Get("continuation-token")) // 0 for the first
+			if page == pages {
+				fmt.Fprint(w, "<ListBucketResult><Contents><Key>a/key</Key></Contents></ListBucketResult>")
+				return
+			}
+			time.Sleep(100 * time.Millisecond)
+			if !stuck || page == 0 {
+				page++
+			}
+			fmt.Fprintf(w, "<ListBucketResult><IsTruncated>true</IsTruncated><NextContinuationToken>%d</NextContinuationToken></ListBucketResult>", page)
+		})
+		b.patience = time.Second
+		if sizes, err := Sizes(t.Context(), b, "a/"); (err != nil) != stuck || !stuck && len(sizes) != 1 {
+			t.Errorf("with a token that repeats (%v): %v, %v", stuck, sizes, err)
+		}
+	}
+}
+
+func TestVersionsAreNoticed(t *testing.T) {
+	for _, c := range []struct {
+		status, versionID string // without a status, the credentials may not ask for it
+		want              bool
+	}{{"<Status>Enabled</Status>", "", true}, {"<Status>Suspended</Status>", "null", true}, {" ", "null", false}, {"", "v1", true}, {"", "", false}} {
+		b, _ := serving(t, func(_ int32, w http.ResponseWriter, r *http.Request) {
+			switch {
+			case r.Method == http.MethodPut:
+				w.Header().Set("X-Amz-Version-Id", c.versionID)
+			case c.status == "":
+				refuse(w, http.StatusForbidden, "AccessDenied", "Access Denied")
+			default:
+				fmt.Fprintf(w, "<VersioningConfiguration>%s</VersioningConfiguration>", c.status)
+			}
+		})
+		testutil.Must(t, b.Put(t.Context(), "key", Bytes(nil)))
+		if got := KeepsVersions(t.Context(), b); got != c.want {
+			t.Errorf("%+v: %v", c, got)
+		}
 	}
 }

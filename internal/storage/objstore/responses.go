@@ -9,13 +9,21 @@ import (
 	"io"
 	"net/http"
 	"strings"
+	"sync/atomic"
 
 	"github.com/minio/minio-go/v7"
 )
 
 // onlyS3 rejects responses from proxies and web servers that minio-go would mistake for S3 responses. It takes any 404
 // for a missing object, any 200 for a stored one, and any XML for an empty listing. Chronik deletes data based on each.
-type onlyS3 struct{ http.RoundTripper }
+// It also passes on what minio-go hides: empty pages of a listing, and the version ids of objects.
+type onlyS3 struct {
+	http.RoundTripper
+	versioned *atomic.Bool
+}
+
+// pageKey is the context key of a func(token string), which is called for each page of a listing.
+type pageKey struct{}
 
 func (t onlyS3) RoundTrip(r *http.Request) (*http.Response, error) {
 	response, err := t.RoundTripper.RoundTrip(r)
@@ -25,6 +33,12 @@ func (t onlyS3) RoundTrip(r *http.Request) (*http.Response, error) {
 	if err := checkResponse(r, response); err != nil {
 		_ = response.Body.Close() // it was only read
 		return nil, err
+	}
+	if id := response.Header.Get("X-Amz-Version-Id"); id != "" && id != "null" {
+		t.versioned.Store(true)
+	}
+	if page, ok := r.Context().Value(pageKey{}).(func(string)); ok {
+		page(r.URL.Query().Get("continuation-token"))
 	}
 	return response, nil
 }
