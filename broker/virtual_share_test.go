@@ -1,7 +1,9 @@
 package broker
 
 import (
+	"errors"
 	"fmt"
+	"os"
 	"slices"
 	"strings"
 	"sync"
@@ -223,6 +225,51 @@ func TestVirtualDeadLettersSurvive(t *testing.T) {
 		}
 		if got := c.worker("reader", "dlq").deadLetters("dlq"); !slices.Equal(got, slices.Repeat(letters, 2)) {
 			t.Errorf("dead letters:\n%s", strings.Join(got, "\n"))
+		}
+	})
+}
+
+// A leader whose disk fills up hands over while a worker rejects its jobs. A confirmed rejection must lead to a dead letter, and
+// any other job must be delivered again.
+func TestVirtualDeadLettersDuringAFullLeadersHandOver(t *testing.T) {
+	virtually(t, func(t *testing.T, c *virtualCluster) {
+		const jobs = 100
+		old := c.node(c.leader("t"))
+		testutil.Must(t, old.b.propose(t.Context(), "create", &raftmeta.CreateTopic{
+			ID: [16]byte{7}, Name: "dlq", Assignments: [][]int32{{1, 2, 3}}, Config: map[string]string{config.DeadLetterTarget: "true"},
+		}))
+		c.mustProduce("t", nil, time.Second, numbers(jobs)...)
+		old.b.openQueue(t, "", "t", config.DeadLetterTopic+"=dlq")
+		w := c.worker("a", "t")
+		w.expect(jobs, "0-99/1")
+		w.ack(0, 0, ackReject)
+		usage, err := old.disk.Usage("/")
+		testutil.Must(t, err)
+		old.disk.SetCapacity(usage.Total - usage.Free + 64<<20)
+		filler, err := old.disk.OpenFile("/filler", os.O_CREATE|os.O_RDWR)
+		testutil.Must(t, err)
+		testutil.Must(t, errors.Join(filler.Preallocate(63<<20), filler.Close()))
+
+		confirmed, code := int64(1), ""
+		for ; confirmed < jobs; confirmed++ {
+			code = w.tryAck(confirmed, confirmed, ackReject)
+			if code != "" {
+				break
+			}
+			time.Sleep(50 * time.Millisecond)
+		}
+		if code != kerr.NotLeaderForPartition.Message || c.leader("t") == old.id {
+			t.Fatalf("acknowledgment %d ends with %q, and node %d leads", confirmed, code, c.leader("t"))
+		}
+		w = c.worker("a", "t")
+		w.expect(jobs, fmt.Sprintf("%d-99/1", confirmed))
+		w.ack(confirmed, jobs-1, ackReject)
+		c.eventually(time.Minute, "dead letters are still owed", func() bool { return old.b.queueState("", "t").Start() == jobs })
+		letters := strings.Join(c.worker("reader", "dlq").deadLetters("dlq"), "\n")
+		for offset := range jobs {
+			if !strings.Contains(letters, fmt.Sprintf(" offset=%d ", offset)) {
+				t.Errorf("job %d has no dead letter", offset)
+			}
 		}
 	})
 }

@@ -72,6 +72,7 @@ func exampleCommands() []Command {
 		&RemoveBroker{2, 301},
 		&RaiseFeatureLevel{2},
 		&ReportDamage{testID(4), 1, 2, 301, 5, false},
+		&ReportDamage{testID(4), 1, 2, 301, 5, true},
 		&AlterUser{"tenant", "alice", []Credential{exampleCredential(ScramSHA256, 3)}, []ScramMechanism{ScramSHA512}, DecoyKey{9}, 2000, true},
 		&AlterACLs{[]ACL{exampleACL(2)}, []ACL{exampleACL(3), {}}},
 		&PutToken{exampleToken("id"), true, true},
