@@ -453,14 +453,14 @@ func TestMirrorAbortsATransactionThatLostItsRecords(t *testing.T) {
 func TestDryRunMakesTheChecksThatNeedNoStoppedClients(t *testing.T) {
 	t.Parallel()
 	s := newMirrorSite(t, 1)
-	s.source.createTopic("t", 1, "compression.type", "zstd")
+	s.source.createTopic("t", 1, "flush.ms", "5")
 	p := s.source.transactor("p", time.Minute)
 	p.want(nil, p.write(12, "t", "open"))
 	s.add(`"topics":"t"`)
 	s.awaitCopy("t")
 	const dryRun = `"topics":"t.*","dry_run":true`
 	s.command("/promote", dryRun, http.StatusOK, `for the cut-over: t:0 has an open transaction`)
-	s.command("/promote", dryRun, http.StatusOK, `{"config":"compression.type","source":"zstd","here":"producer","topics":["t"]}`)
+	s.command("/promote", dryRun, http.StatusOK, `{"config":"flush.ms","source":"5","here":"`)
 	s.command("/promote", dryRun+`,"force":true`, http.StatusOK, `"topics":["t"]`)
 	s.source.createTopic("two", 1)
 	s.command("/promote", dryRun, http.StatusConflict, "two matches at the source, but is not mirrored")

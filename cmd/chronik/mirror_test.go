@@ -3,6 +3,7 @@ package main
 import (
 	"net/http"
 	"net/http/httptest"
+	"net/netip"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -11,6 +12,7 @@ import (
 	"time"
 
 	"github.com/chronik-stream/chronik/broker"
+	"github.com/chronik-stream/chronik/integration/fleet"
 )
 
 func awaitMirrorStatus(t *testing.T, part string, flags ...string) {
@@ -129,12 +131,7 @@ func TestInterruptedPromotionAsksForARepeat(t *testing.T) {
 func TestConsumeDoubtsALocalSchemaInAPromotedMirror(t *testing.T) {
 	source, _ := nodeOn(t, t.TempDir())
 	ok(t, "\x00\x00\x00\x00\x01\x06tea", append([]string{"produce", "orders"}, source...)...)
-	sources := t.TempDir()
-	if err := os.WriteFile(filepath.Join(sources, "old.yaml"), []byte("bootstrap-server: "+source[1]), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	flags, _ := nodeOn(t, t.TempDir(), func(o *broker.Options) { o.MirrorSources, o.Config["mirror.promote.quiet.ms"] = sources, "0" })
-	t.Setenv("CHRONIK_BOOTSTRAP_SERVER", flags[1])
+	mirrorNode(t, source[1])
 	ok(t, `"string"`, "schema", "register", "orders-value", "-")
 	ok(t, "\x00\x00\x00\x00\x01\x06tea", "produce", "local")
 	ok(t, "", "mirror", "add", "old", "orders")
@@ -158,4 +155,59 @@ func TestConsumeDoubtsALocalSchemaInAPromotedMirror(t *testing.T) {
 	ok(t, exported, "schema", "import", "-")
 	consume("orders", "")
 	consume("local", "a deleted schema")
+}
+
+// mirrorNode starts a node that has the source "old" at an address, and makes it the default of commands.
+func mirrorNode(t *testing.T, address string) {
+	sources := t.TempDir()
+	if err := os.WriteFile(filepath.Join(sources, "old.yaml"), []byte("bootstrap-server: "+address), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	flags, _ := nodeOn(t, t.TempDir(), func(o *broker.Options) {
+		o.MirrorSources = sources
+		o.Config["mirror.promote.quiet.ms"] = "0"
+	})
+	t.Setenv("CHRONIK_BOOTSTRAP_SERVER", flags[1])
+}
+
+func TestPromotionTakesOrNamesWhatTheSourceHas(t *testing.T) {
+	source, _ := nodeOn(t, t.TempDir())
+	ok(t, "", append(strings.Fields("topic create orders -c segment.ms=2000 -c compression.type=zstd -c segment.bytes=2000000 -c flush.ms=5"), source...)...)
+	ok(t, "\x00\x00\x00\x00\x01\x0ccoffee", append([]string{"produce", "orders"}, source...)...)
+	ok(t, `"string"`, "schema", "register", "orders-value", "-")
+	exported := ok(t, "", "schema", "export")
+	mirrorNode(t, source[1])
+	ok(t, "", "mirror", "add", "old", "orders", "--config", "segment.bytes=3000000")
+	awaitMirrorStatus(t, `"high_watermark": 1`, "--json")
+	const missing = "schema id 1, which was not imported"
+	if r := command(t, "", "mirror", "promote", "old", "orders", "--dry-run"); r.code != 0 || !strings.Contains(r.stderr, missing) {
+		t.Errorf("before the import: %+v", r)
+	}
+	ok(t, exported, "schema", "import", "-")
+	r := command(t, "", "mirror", "promote", "old", "orders")
+	if r.code != 0 || strings.Contains(r.stderr, missing) || !strings.Contains(r.stderr, "of its source: flush.ms=5, segment.bytes=2000000;") {
+		t.Errorf("promote: %+v", r)
+	}
+	described := ok(t, "", "topic", "describe", "orders")
+	for _, want := range []string{"segment.ms=2000", "compression.type=zstd", "segment.bytes=3000000"} {
+		if !strings.Contains(described, want) {
+			t.Errorf("want %s in %s", want, described)
+		}
+	}
+}
+
+func TestMirrorNamesAnUnreachableAddress(t *testing.T) {
+	advertised, err := fleet.FreeAddress("127.0.0.1")
+	if err != nil {
+		t.Fatal(err)
+	}
+	dir := t.TempDir()
+	source, stop := nodeOn(t, dir)
+	ok(t, "", append([]string{"topic", "create", "visits"}, source...)...)
+	stop()
+	source, _ = nodeOn(t, dir, func(o *broker.Options) { o.AdvertisePort = int(netip.MustParseAddrPort(advertised).Port()) })
+	mirrorNode(t, source[1])
+	if r := command(t, "", "mirror", "add", "old", "visits"); r.code != 1 || !strings.Contains(r.stdout+r.stderr, "cannot reach the source's broker at "+advertised) {
+		t.Errorf("%+v", r)
+	}
 }

@@ -55,7 +55,7 @@ func (n *Node) Add(ctx context.Context, req AddRequest) (AddResult, error) {
 	defer r.Close()
 	found, err := r.matching(ctx, req.Selection)
 	if err != nil {
-		return result, err
+		return result, r.explain(err)
 	}
 	names := slices.Sorted(maps.Keys(found.topics))
 	if len(names) == 0 {
@@ -69,7 +69,7 @@ func (n *Node) Add(ctx context.Context, req AddRequest) (AddResult, error) {
 		if t, exists := n.o.Meta.Image().Topic(req.Tenant, name); exists {
 			a.Result, a.Reason = outcomeFor(t, found, req)
 		} else if err := n.create(ctx, req, found.clusterID, found.topics[name], configs[name], starts[name]); err != nil {
-			a.Result, a.Reason = "failed", err.Error()
+			a.Result, a.Reason = "failed", r.explain(err).Error()
 		}
 		result.Topics = append(result.Topics, a)
 	}
@@ -148,7 +148,7 @@ func (n *Node) create(
 		return errors.New("the source has no topic ids, which need Kafka 2.8 or later and the same inter.broker.protocol.version")
 	}
 	if len(starts) < len(origin.Partitions) {
-		return fmt.Errorf("the source lists the offsets of only %d partitions; the others may have no leader", len(starts))
+		return fmt.Errorf("the source lists the offsets of only %d of %d partitions", len(starts), len(origin.Partitions))
 	}
 	want := admin.NewTopic{
 		Name: text(origin.Topic), Partitions: len(origin.Partitions), ReplicationFactor: cmp.Or(req.ReplicationFactor, admin.Default),

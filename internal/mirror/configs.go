@@ -19,8 +19,9 @@ import (
 
 // sourceConfigs are the configs that were read of a topic, or why they are unknown.
 type sourceConfigs struct {
-	values map[string]string
-	err    error
+	values    map[string]string
+	overrides []string // the names of those that the topic itself sets
+	err       error
 }
 
 // The configs to ask a source for. All of them would be ten times the traffic.
@@ -58,9 +59,14 @@ func configsOf(resource *kmsg.DescribeConfigsResponseResource) sourceConfigs {
 		err = stop(Permission, errors.New("the source's user needs the permission DescribeConfigs on the topic"))
 	}
 	all := map[string]string{}
+	var overrides []string
 	for _, c := range resource.Configs {
-		if c.Value != nil {
-			all[c.Name] = *c.Value
+		if c.Value == nil {
+			continue
+		}
+		all[c.Name] = *c.Value
+		if c.Source == kmsg.ConfigSourceDynamicTopicConfig {
+			overrides = append(overrides, c.Name)
 		}
 	}
 	for _, name := range []string{"message.timestamp.before.max.ms", "message.timestamp.after.max.ms"} {
@@ -69,7 +75,32 @@ func configsOf(resource *kmsg.DescribeConfigsResponseResource) sourceConfigs {
 			all[name] = older
 		}
 	}
-	return sourceConfigs{all, err}
+	return sourceConfigs{all, overrides, err}
+}
+
+// portableConfigs mean the same in any cluster. Those for durability, replication, search and tiered storage do not.
+var portableConfigs = []string{
+	"compression.type", "compression.gzip.level", "compression.lz4.level", "compression.zstd.level", "segment.ms", "segment.bytes",
+	"segment.jitter.ms", "segment.index.bytes", "index.interval.bytes", "file.delete.delay.ms", "message.downconversion.enable",
+}
+
+// atPromotion divides the source's overrides that a topic does not follow: it takes the portable ones unless it has a value of its
+// own, and leaves out the others that differ here, which are returned as NAME=VALUE.
+func (c sourceConfigs) atPromotion(t *raftmeta.Topic, layers config.Layers) (taken []raftmeta.ConfigOp, left []string) {
+	here := config.ResolveTopic(t.Config, layers)
+	for _, name := range slices.Sorted(slices.Values(c.overrides)) {
+		value := c.values[name]
+		_, own := t.Config[name]
+		_, isState := config.Mirror.Lookup(name)
+		switch v, known := here.Get(name); {
+		case isState || config.FollowsSource(t.Config, name):
+		case !own && slices.Contains(portableConfigs, name) && config.Topic.ValidateAll(map[string]string{name: value}) == nil:
+			taken = append(taken, raftmeta.ConfigOp{Key: name, Value: value})
+		case !known || v.Value != value:
+			left = append(left, name+"="+value)
+		}
+	}
+	return taken, left
 }
 
 // isInherited reports whether a new mirror topic starts with this config of its source.

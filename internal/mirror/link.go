@@ -118,7 +118,7 @@ func (l *link) refresh(ctx context.Context, topics []*raftmeta.Topic) (complete 
 		return false, nil // the request went to a broker that is down, which must not stop the others
 	}
 	if err != nil {
-		return false, err
+		return false, l.remote.explain(err)
 	}
 	if routes := l.plan(topics, found); !maps.Equal(routes, l.routes) {
 		l.restart(ctx, routes)

@@ -19,6 +19,7 @@ import (
 type peerRequest struct {
 	CatchUp  bool      // apply all committed metadata first
 	Describe []uuid.ID // topics, of which the node reports the partitions that it leads
+	Sample   []uuid.ID // topics, of which it reports some schema ids. Release 0.5 ignores this
 
 	// Offsets are committed for a group that the node coordinates.
 	Tenant, Group string
@@ -27,7 +28,8 @@ type peerRequest struct {
 
 type peerResponse struct {
 	Topics     map[uuid.ID]Topic
-	HasMembers bool // so the commit was rejected
+	SchemaIDs  map[uuid.ID][]int32 `json:",omitempty"`
+	HasMembers bool                // so the commit was rejected
 }
 
 // Serve serves cluster.MethodMirror.
@@ -46,7 +48,7 @@ func (n *Node) Serve(ctx context.Context, body []byte) ([]byte, error) {
 func (n *Node) handle(ctx context.Context, req *peerRequest) (peerResponse, error) {
 	ctx, cancel := context.WithTimeout(ctx, proposalWait)
 	defer cancel()
-	resp := peerResponse{Topics: map[uuid.ID]Topic{}}
+	resp := peerResponse{Topics: map[uuid.ID]Topic{}, SchemaIDs: map[uuid.ID][]int32{}}
 	if req.CatchUp {
 		if err := n.o.Meta.CatchUp(ctx); err != nil {
 			return resp, err
@@ -57,6 +59,11 @@ func (n *Node) handle(ctx context.Context, req *peerRequest) (peerResponse, erro
 	for _, id := range req.Describe {
 		if t, ok := img.TopicByID(id); ok {
 			resp.Topics[id], _ = n.describeLed(t)
+		}
+	}
+	for _, id := range req.Sample {
+		if t, ok := img.TopicByID(id); ok && ctx.Err() == nil {
+			resp.SchemaIDs[id] = n.sampleSchemas(t)
 		}
 	}
 	if len(req.Offsets) == 0 {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/config"
@@ -70,7 +71,7 @@ func (n *Node) Promote(ctx context.Context, req PromoteRequest) (PromoteResult, 
 	}
 	if len(mirrors) > 0 {
 		if err := p.promote(ctx, err); err != nil {
-			return p.PromoteResult, err
+			return p.PromoteResult, r.explain(err)
 		}
 	}
 	if !req.DryRun {
@@ -105,6 +106,7 @@ func (p *promotion) promote(ctx context.Context, err error) error {
 		p.compareConfigs(t)
 		p.warnOfTopic(i)
 	}
+	p.warnOfSchemas(ctx)
 	if err := p.copyOffsets(ctx); err != nil {
 		return err
 	}
@@ -215,6 +217,14 @@ func (p *promotion) offsetsToCopy(group string, topic int) (offsets []raftmeta.C
 	return offsets
 }
 
+// overrides is atPromotion, if the source still has the topic.
+func (p *promotion) overrides(t *raftmeta.Topic) (taken []raftmeta.ConfigOp, left []string) {
+	if p.found.checkOrigin(t) != nil {
+		return nil, nil
+	}
+	return p.configs[t.Name].atPromotion(t, p.node.o.Settings.Layers())
+}
+
 // compareConfigs adds the settings in which a topic will differ from its source.
 func (p *promotion) compareConfigs(t *raftmeta.Topic) {
 	origin := p.found.topics[t.Name]
@@ -222,7 +232,13 @@ func (p *promotion) compareConfigs(t *raftmeta.Topic) {
 		return
 	}
 	all := []Difference{{"replication factor", fmt.Sprint(len(origin.Partitions[0].Replicas)), fmt.Sprint(t.ReplicationFactor()), nil}}
-	for _, v := range config.ResolveTopic(t.Config, p.node.o.Settings.Layers()).Values() {
+	taken, left := p.overrides(t)
+	if len(left) > 0 {
+		p.Warnings = append(p.Warnings, fmt.Sprintf("%s does not get these configs of its source: %s; set those that you need with `chronik topic alter`",
+			t.Name, strings.Join(left, ", ")))
+	}
+	change := raftmeta.ConfigChange{Ops: taken}
+	for _, v := range config.ResolveTopic(change.Applied(t.Config), p.node.o.Settings.Layers()).Values() {
 		if there, known := p.configs[t.Name].values[v.Name]; known && !config.FollowsSource(t.Config, v.Name) {
 			all = append(all, Difference{v.Name, there, v.Value, nil})
 		}
@@ -274,6 +290,8 @@ func (p *promotion) detach(ctx context.Context) error {
 					len(p.Topics), len(p.topics), t.Name, err)
 			}
 		}
+		taken, _ := p.overrides(t)
+		ops = append(ops, taken...)
 		if p.holdsRetention(i) {
 			ops = append(ops, raftmeta.ConfigOp{Key: "retention.ms", Value: "-1"}, raftmeta.ConfigOp{Key: "retention.bytes", Value: "-1"})
 		}

@@ -5,7 +5,9 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"maps"
 	"net"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -21,17 +23,54 @@ import (
 // remote is a client of a source.
 type remote struct {
 	*kgo.Client
-	digest  string       // of the source's files when it connected
-	starved *atomic.Bool // the budget has denied it a connection
+	digest  string        // of the source's files when it connected
+	starved *atomic.Bool  // the budget has denied it a connection
+	dials   *dialFailures // nil without a client
+}
+
+// dialFailures has the last error of each address that the client cannot connect to.
+type dialFailures struct {
+	mu sync.Mutex
+	of map[string]error
+}
+
+// maxDialFailures bounds what a source's metadata can make a node remember.
+const maxDialFailures = 3
+
+func (d *dialFailures) note(address string, err error) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	delete(d.of, address)
+	if err != nil && len(d.of) < maxDialFailures {
+		d.of[address] = err
+	}
+}
+
+// explain adds the addresses that cannot be reached to an error, which may be nil. A request that has waited for one of them
+// often ends with a bare timeout, or only lacks some partitions.
+func (r remote) explain(err error) error {
+	if err == nil || r.dials == nil {
+		return err
+	}
+	r.dials.mu.Lock()
+	defer r.dials.mu.Unlock()
+	for _, address := range slices.Sorted(maps.Keys(r.dials.of)) {
+		err = fmt.Errorf("%w; this node cannot reach the source's broker at %s (%v)", err, address, r.dials.of[address])
+	}
+	if len(r.dials.of) > 0 {
+		err = fmt.Errorf("%w. If that broker is up, check the source's advertised.listeners", err)
+	}
+	return err
 }
 
 // connect returns a client that has authenticated. The client stops working when life ends.
 func (s *source) connect(life context.Context, n *Node, tenant string) (_ remote, failure error) {
 	for _, mechanism := range s.mechanisms {
 		starved := new(atomic.Bool)
-		client, err := s.try(life, mechanism, s.dialer(n, tenant, starved))
+		dials := &dialFailures{of: map[string]error{}}
+		client, err := s.try(life, mechanism, s.dialer(n, tenant, starved, dials))
 		if err == nil {
-			return remote{client, s.digest, starved}, nil
+			return remote{client, s.digest, starved, dials}, nil
 		}
 		if failure == nil || !errors.Is(err, kerr.UnsupportedSaslMechanism) {
 			failure = err
@@ -49,7 +88,7 @@ func (s *source) connect(life context.Context, n *Node, tenant string) (_ remote
 var errStarved = errors.New("no connection is left in the budget mirror_connections; raise this node's limit on open files")
 
 // dialer counts each connection, so that sources cannot take all descriptors, and all its traffic against the rate limit.
-func (s *source) dialer(n *Node, tenant string, starved *atomic.Bool) kgo.Opt {
+func (s *source) dialer(n *Node, tenant string, starved *atomic.Bool, dials *dialFailures) kgo.Opt {
 	plain := &net.Dialer{Timeout: requestWait / 2}
 	dial := plain.DialContext
 	if s.tls != nil {
@@ -62,6 +101,9 @@ func (s *source) dialer(n *Node, tenant string, starved *atomic.Bool) kgo.Opt {
 			return nil, stop(Paused, fmt.Errorf("%w: %w", errStarved, err))
 		}
 		conn, err := dial(ctx, network, address)
+		if ctx.Err() == nil {
+			dials.note(address, err)
+		}
 		if err != nil {
 			held.Release()
 			return nil, err
