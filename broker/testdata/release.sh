@@ -85,6 +85,18 @@ with ShareConsumer(config) as consumer:
 END
 fi
 
+if (($("$chronik" cluster features 2>/dev/null | awk '/^Feature level/ { print $3 }') + 0 >= 6)); then
+  put() { curl -fsS -o /dev/null -X PUT "$CHRONIK_HTTP/$1" -H 'Content-Type: application/json' -d "$2"; }
+  policy() { put _ilm/policy/long '{"policy":{"phases":{"delete":{"min_age":"'"$1"'","actions":{"delete":{}}}}}}'; }
+  policy 36500d
+  fields=$(seq -f '"label%g":{"type":"keyword"},' 600 | tr -d '\n') # too many for search.fields
+  put _index_template/wide '{"index_patterns":"wide","template":{"settings":{"lifecycle.name":"long"},
+    "mappings":{"properties":{'"$fields"'"client":{"type":"ip"},"message":{"type":"text"}}}}}'
+  put wide/_doc/a '{"label600":"Two Words","client":"10.1.2.3","message":"Two Words"}'
+  put wide/_doc/b '{"label600":"Two","client":"192.168.0.1","message":"One"}'
+  policy 73000d
+fi
+
 sleep 20 # for compaction, sealing and uploads
 if [[ -n ${format3-} ]]; then
   [[ ! -e $dir/log/cold-0/00000000000000000000.log ]] # only the object store has the first records
