@@ -5,6 +5,7 @@ import (
 	"maps"
 	"net/http"
 	"net/http/httptest"
+	"net/url"
 	"regexp"
 	"runtime"
 	"runtime/debug"
@@ -296,19 +297,39 @@ func TestWorstHTTPRequests(t *testing.T) {
 	until(t, "memory stays reserved", func() bool { return n.b.budget.Memory.Used() == 0 })
 }
 
-// TestRecordTooLargeToIndexIsReported checks that the node keeps running, and that any search which could match the
-// record is reported as incomplete.
+// A record that is too large to index makes only those searches incomplete that may need its large values. The status and
+// the health say so.
 func TestRecordTooLargeToIndexIsReported(t *testing.T) {
 	n := &testNode{t: t, dir: t.TempDir()}
 	n.options.process = budget.Process{MemoryBytes: worstMemory, CPUs: 2, Descriptors: 1024}
 	n.start()
-	n.createTopic("t", 1, "search.enable", "true")
-	for _, value := range []string{"hello " + strings.Repeat("a ", 400_000), "hello"} {
-		n.raw().produce(9, -1, "t", 0, testBatch(t, nil, value))
+	long := "hello " + strings.Repeat("a ", 400_000)
+	for topic, line := range map[string]string{
+		"text":  long,
+		"json":  `{"@timestamp":"2020-01-01T00:00:00Z","level":"error","error":{"kind":"overflow","trace":"` + long + `"}}`,
+		"large": `{"@timestamp":"2020-01-01T00:00:00Z","level":"error","error":{"trace":"` + strings.Repeat(long, 4) + `"}}`,
+	} {
+		n.createTopic(topic, 1, "search.enable", "true", "max.message.bytes", "10000000")
+		for _, value := range []string{line, `{"level":"error","text":"hello"}`} {
+			n.raw().produce(9, -1, topic, 0, testBatch(t, nil, value))
+		}
 	}
-	w := httptest.NewRecorder()
-	n.b.web.ServeHTTP(w, httptest.NewRequest(http.MethodGet, "/t/_count?q=hello&wait=hw&wait_timeout=20s", nil))
-	if body := w.Body.String(); !strings.Contains(body, `"count":1,`) || !strings.Contains(body, "offsets 0 to 0 could not be indexed") {
-		t.Errorf("want one hit and a failure for offset 0, got %s", body)
+	for _, test := range []struct {
+		topic, query string
+		count        int
+		complete     bool
+	}{
+		{"text", "hello", 1, false}, {"text", "level:error", 1, false}, {"text", "@timestamp:>2021-01-01", 2, true},
+		{"json", "level:error", 2, true}, {"json", "error.kind:overflow", 1, true}, {"large", "level:error", 2, true},
+		{"json", "hello", 1, false}, {"json", "error.trace:hello", 0, false}, {"json", "NOT error.trace:hello", 2, false},
+		{"json", "_exists_:error", 1, false}, {"json", "err\\*:hello", 0, false}, {"large", "hello", 1, false},
+		{"json", "hello AND @timestamp:>2021-01-01", 1, true},
+	} {
+		body := n.askAs("GET", "/"+test.topic+"/_count?wait=hw&wait_timeout=20s&q="+url.QueryEscape(test.query), "", "").Body.String()
+		if !strings.Contains(body, fmt.Sprintf(`"count":%d,`, test.count)) || strings.Contains(body, "offsets 0 to 0 could not be indexed") == test.complete {
+			t.Errorf("%+v: %s", test, body)
+		}
 	}
+	n.expectWeb("", "GET /_cluster/health", "", 200, `"status":"yellow"`)
+	n.expectWeb("", "GET /v1/cluster", "", 200, "some searches of json, large, text are incomplete")
 }

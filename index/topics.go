@@ -161,6 +161,11 @@ type ShardStatus struct {
 	follow.Status
 }
 
+// Complete reports whether every search of this index has a complete result.
+func (s *ShardStatus) Complete() bool {
+	return len(s.Missing) == 0 && s.Lag <= tolerableLag && !s.Degraded
+}
+
 // Topics returns the status of the topics that match patterns, as in Request.Topics, and that who may read. The error
 // is a *dsl.Error if a named topic does not exist or may not be read.
 func (s *Searcher) Topics(ctx context.Context, who Principal, patterns []string, options dsl.Options) ([]TopicStatus, error) {

@@ -8,6 +8,7 @@ import (
 	"math"
 	"runtime/debug"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -113,14 +114,18 @@ func (v *visit) addShard(shard *follow.Shard, plan *exec.Plan, mapping *schema.M
 	f := finished{Skipped: true, End: status.IndexedTo, IndexedTo: status.IndexedTo, HighWatermark: status.HighWatermark, Lag: status.Lag}
 	info.LogStart = shard.Partition().Replica.Offsets().Start
 	current := mapping.String()
-	var omitted []chunk.Range
+	type omission struct {
+		chunk.Range
+		lacks schema.Omission
+	}
+	var omitted []omission
 	var stale, remapped chunk.Range // cover the chunks that cannot answer until they are rebuilt
 	start, missing, cover := info.LogStart, view.Missing, shard.Cover(view)
 	if cover != nil {
 		missing, v.tiered = cover.Missing, true
 		v.addStored(&f, cover, piece{plan: plan, info: info, from: shard, of: len(v.parts)}, mapping)
 		for _, stored := range cover.Stored {
-			omitted = append(omitted, stored.Omitted)
+			omitted = append(omitted, omission{stored.Omitted, stored.Omission})
 		}
 	}
 	for _, part := range view.Parts {
@@ -134,7 +139,7 @@ func (v *visit) addShard(shard *follow.Shard, plan *exec.Plan, mapping *schema.M
 		f.End = max(f.End, part.End)
 		f.LacksSchemas = f.LacksSchemas || part.Decoding.Lacks.Affect(plan.UsesKey) // before pruning, which trusts the fields
 		f.DoubtsSchemas = f.DoubtsSchemas || part.Decoding.Doubts.Affect(plan.UsesKey)
-		omitted = append(omitted, part.Omitted)
+		omitted = append(omitted, omission{part.Omitted, part.Omission})
 		_ = v.memory.Add(partitionCost + fieldCost*int64(len(part.Mapping.Learned()))) // searchHere checks the Meter
 		info.Base, info.End = part.Base, part.End
 		info.MinTimestamp, info.MaxTimestamp, info.Untimed = part.MinTimestamp, part.MaxTimestamp, part.Untimed
@@ -177,7 +182,13 @@ func (v *visit) addShard(shard *follow.Shard, plan *exec.Plan, mapping *schema.M
 		}
 	}
 	for _, r := range omitted {
-		if matters(r.From, r.End) {
+		info.Base, info.End = r.From, r.End
+		switch {
+		case r.From >= r.End || !plan.Needs(info, r.lacks):
+		case r.lacks.Paths != nil:
+			f.fail("large values (%.200s) at offsets %d to %d could not be indexed; search other fields or another time range, or "+
+				"give the node more memory and rebuild the index", strings.Join(r.lacks.Paths, ", "), r.From, r.End-1)
+		default:
 			f.fail("records among offsets %d to %d could not be indexed; if the node's log says that they are too "+
 				"large, give it more memory and rebuild the index", r.From, r.End-1)
 		}

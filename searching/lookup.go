@@ -28,12 +28,18 @@ func (s keySearcher) SavedSearches() *savedsearch.Service { return s.n.saved }
 
 // Search adds the warnings about the topics that it has searched.
 func (s keySearcher) Search(ctx context.Context, r index.Request) (*index.Answer, error) {
+	wasStale := s.n.o.Stale()
 	answer, err := s.Searcher.Search(ctx, r)
-	if err == nil {
-		answer.Warnings = slices.Concat(s.Warnings(ctx, r.Who.Tenant, topicsOf(answer.Shards)...), answer.Warnings)
-		s.n.explainGaps(r, answer)
+	if err != nil {
+		return answer, err
 	}
-	return answer, err
+	warnings := []string{staleWarning}
+	if !wasStale {
+		warnings = s.Warnings(ctx, r.Who.Tenant, topicsOf(answer.Shards)...)
+	}
+	answer.Warnings = slices.Concat(warnings, answer.Warnings)
+	s.n.explainGaps(r, answer)
+	return answer, nil
 }
 
 // Describe returns the searchable topic with a name or an index name, or nil. It is for the requests with which a shipper
@@ -58,8 +64,8 @@ func (s keySearcher) Describe(ctx context.Context, who index.Principal, name str
 
 // Warnings says why the logs of topics may lack records.
 func (s keySearcher) Warnings(ctx context.Context, tenant string, topics ...string) []string {
-	if s.n.o.Isolated() {
-		return []string{"this node has no contact with the cluster, so it may lack new records; use another node"}
+	if s.n.o.Isolated() || s.n.o.Stale() {
+		return []string{staleWarning}
 	}
 	if s.n.o.Warnings == nil {
 		return nil

@@ -5,6 +5,7 @@ package searching
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"net/http"
 	"slices"
@@ -48,7 +49,8 @@ type Options struct {
 	Host     *hosting.Host
 	Schemas  func(tenant string) serde.Registry // nil decodes nothing
 	Tier     *tier.Node
-	Isolated func() bool                                                            // this node's metadata may be stale
+	Isolated func() bool                                                            // this node has had no contact with the cluster for a while
+	Stale    func() bool                                                            // the cluster may have fenced this node without its knowing
 	Ready    func() error                                                           // nil while clients are served
 	Call     func(ctx context.Context, address string, body []byte) ([]byte, error) // calls Serve on another node
 	Tasks    *tasks.Group                                                           // of the searches
@@ -71,16 +73,17 @@ type Options struct {
 
 // Node is the search service of one node.
 type Node struct {
-	o        Options
-	settings *inForce
-	fresh    *fresh.Metadata
-	topics   *topics
-	keeper   *follow.Keeper
-	searcher *index.Searcher
-	saved    *savedsearch.Service
-	api      http.Handler
-	life     context.Context // of searches; it ends when the node begins to stop
-	due      chan struct{}   // has a token when the replicas have changed
+	staleness staleness
+	o         Options
+	settings  *inForce
+	fresh     *fresh.Metadata
+	topics    *topics
+	keeper    *follow.Keeper
+	searcher  *index.Searcher
+	saved     *savedsearch.Service
+	api       http.Handler
+	life      context.Context // of searches; it ends when the node begins to stop
+	due       chan struct{}   // has a token when the replicas have changed
 
 	mu   sync.Mutex // held while updating the keeper, so that a replica that is being closed is not added again
 	kept map[hosting.Key]bool
@@ -111,6 +114,7 @@ func New(life context.Context, o Options) (*Node, error) {
 		life: life, due: make(chan struct{}, 1), kept: map[hosting.Key]bool{}, wanted: map[hosting.Key]bool{},
 		fresh: fresh.New(life, o.Tasks, o.Meta.CatchUp),
 	}
+	n.staleness.stale = o.Stale
 	waits := new(schedulerWaits)
 	keeper, err := follow.New(follow.Options{
 		Dir: o.Dir, Settings: func() follow.Settings { return n.settings.now().indexing },
@@ -158,6 +162,7 @@ func (n *Node) brokers() (ids []int32) {
 
 // who authenticates the sender of a search.
 func (n *Node) who(r *http.Request) (index.Principal, error) {
+	n.staleness.await(r.Context()) // Warnings reports a failure
 	c, err := n.o.Who(r)
 	if judged := c.Tenant != "" || n.o.Settings.Broker().Security == config.SecurityEnforcing; judged && c.Principal != rights.Local && n.o.Isolated() {
 		err = search.ErrOutOfTouch
@@ -310,6 +315,9 @@ func (n *Node) search(ctx context.Context, r index.Request, window time.Duration
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
+	if n.staleness.await(ctx) {
+		return nil, errors.New(staleWarning)
+	}
 	answer, err := n.searcher.Search(ctx, r)
 	if err != nil {
 		return nil, err
@@ -337,5 +345,8 @@ func (n *Node) enter(ctx context.Context) (_ context.Context, leave func()) {
 	}
 }
 
-// Inspect adds what is wrong with the indexes on this node.
-func (n *Node) Inspect(report finding.Report) { n.keeper.Inspect(report) }
+// Inspect adds what is wrong with the indexes and the saved searches on this node.
+func (n *Node) Inspect(report finding.Report) {
+	n.keeper.Inspect(report)
+	n.saved.Inspect(report)
+}

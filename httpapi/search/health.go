@@ -24,15 +24,15 @@ const (
 
 var states = []string{red, yellow, green}
 
-// stateOf returns the health of a topic's index. Lag does not count against it, because every response reports how far
-// it searched.
+// stateOf returns the health of a topic's index.
 func stateOf(t index.TopicStatus) (state string, missing int) {
 	state = green
 	for p := range t.Topic.Partitions {
 		found, whole := false, false
 		for _, s := range t.Shards {
 			if int(s.Partition) == p {
-				found, whole = true, whole || len(s.Missing) == 0 && !s.Degraded
+				found = true
+				whole = whole || s.Complete()
 			}
 		}
 		switch {

@@ -22,6 +22,7 @@ type Summary struct {
 	Layout       uint32          `json:"layout"`     // see Set.Layout
 	Docs         int64           `json:"docs"`
 	Omitted      Range           `json:"omitted,omitzero"`
+	Omission     schema.Omission `json:"omission,omitzero"`
 	MinTimestamp int64           `json:"min_timestamp"`
 	MaxTimestamp int64           `json:"max_timestamp"`
 	Untimed      bool            `json:"untimed,omitempty"`
@@ -92,7 +93,7 @@ func (s *Set) Export(offset int64) *Export {
 		p := c.partLocked()
 		e := &Export{
 			Summary: Summary{
-				Base: p.Base, End: p.End, Layout: s.layoutLocked(), Docs: p.Docs, Omitted: p.Omitted,
+				Base: p.Base, End: p.End, Layout: s.layoutLocked(), Docs: p.Docs, Omitted: p.Omitted, Omission: p.Omission,
 				MinTimestamp: p.MinTimestamp, MaxTimestamp: p.MaxTimestamp, Untimed: p.Untimed, EventTimes: p.EventTimes,
 			},
 			Epoch: c.state.Epoch, Learned: c.state.Learned, set: s, manifest: c.manifestLocked(),

@@ -74,9 +74,13 @@ func (c *chunk) addRecords(p piece, b *Batch, st *state, done *Indexed) (n int, 
 			st.InputBytes += size(r)
 		case done.Docs > 0:
 			return n, nil
+		case budget.IsPermanent(err) && r.LeftOut == nil:
+			b.Memory.Rewind(used)
+			*r = r.Abridged()
+			n-- // try it again
 		case budget.IsPermanent(err):
 			b.Memory.Rewind(used)
-			st.Omitted = st.Omitted.Cover(Range{r.Offset, r.Offset + 1})
+			st.omit(Range{r.Offset, r.Offset + 1}, schema.Omission{})
 			done.TooLarge++
 		default:
 			return n, err
@@ -110,13 +114,22 @@ func (c *chunk) add(p piece, r *schema.Record, memory *budget.Meter, st *state, 
 	if err != nil {
 		c.set.opt.Logger.Error("record left out of the index", "dir", c.set.opt.Dir, "offset", r.Offset, "err", err)
 		c.builder = c.mapping.With(c.builder.Learned()).NewBuilder() // the old one stopped midway
-		st.Omitted = st.Omitted.Cover(Range{r.Offset, r.Offset + 1})
+		st.omit(Range{r.Offset, r.Offset + 1}, schema.Omission{})
 		done.Poisoned++
 		return nil
 	}
 	st.addTimestamp(r.Timestamp)
+	lacks := schema.Omission{Paths: r.LeftOut}
 	if ms, ok := c.builder.EventTime(); ok {
 		st.EventTimes.Add(ms)
+		lacks.EventTimes.Add(ms)
+	}
+	if r.LeftOut != nil {
+		if r.Timestamp != schema.NoTimestamp {
+			lacks.Timestamps.Add(r.Timestamp)
+		}
+		st.omit(Range{r.Offset, r.Offset + 1}, lacks)
+		done.TooLarge++
 	}
 	done.Docs++
 	for i, n := range skipped {

@@ -24,7 +24,7 @@ type Batch struct {
 	// Omitted covers the records in [From, To) that the caller could not read within its memory budget. A search that
 	// could match them is incomplete.
 	Omitted Range
-	// Memory accounts for documents until they are written. A record that can never fit is omitted. If one does not fit
+	// Memory accounts for documents until they are written. A record that can never fit is abridged. If one does not fit
 	// now, Index fails after committing the records before it. nil means no limit.
 	Memory *budget.Meter
 	// Schemas records what the schema IDs in the records resolved to when they were decoded.
@@ -36,7 +36,7 @@ type Indexed struct {
 	Docs     int
 	Skipped  schema.Skipped
 	Poisoned int // records for which no document could be built
-	TooLarge int // records that were omitted because they can never fit into Batch.Memory
+	TooLarge int // records that were abridged or omitted because they can never fit into Batch.Memory
 }
 
 // Index adds a batch. The batch is searchable when Index returns, and reaches the disk some time later. If Index fails,

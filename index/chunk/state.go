@@ -39,7 +39,8 @@ type state struct {
 	DeletedSince int64           `json:"deleted_since,omitempty"` // when the first document was deleted, in ms
 	InputBytes   int64           `json:"input_bytes"`             // of keys, values and headers
 	Epochs       []EpochStart    `json:"epochs,omitempty"`        // below Next, ascending
-	Omitted      Range           `json:"omitted,omitzero"`        // covers the records that have no document
+	Omitted      Range           `json:"omitted,omitzero"`        // covers the records that have no document, or an abridged one
+	Omission     schema.Omission `json:"omission,omitzero"`       // of the records in Omitted
 	Learned      []schema.Field  `json:"learned,omitempty"`
 	Schemas      schemaid.Uses   `json:"schemas,omitzero"` // the schemas that its records were decoded with
 
@@ -64,9 +65,21 @@ func (s *state) advance(b *Batch) {
 	if n := len(s.Epochs); b.To > b.From && b.Epoch >= 0 && (n == 0 || s.Epochs[n-1].Epoch != b.Epoch) {
 		s.Epochs = append(s.Epochs, EpochStart{b.Epoch, b.From})
 	}
-	s.Omitted = s.Omitted.Cover(Range{max(b.Omitted.From, b.From), min(b.Omitted.End, b.To)})
+	s.omit(Range{max(b.Omitted.From, b.From), min(b.Omitted.End, b.To)}, schema.Omission{})
 	s.Schemas = s.Schemas.Union(b.Schemas)
 	s.Checkpoint = Checkpoint{Next: b.To, Epoch: b.Epoch, LastStable: b.LastStable}
+}
+
+// omit records that the index lacks something of the records in r, which may be empty.
+func (s *state) omit(r Range, lacks schema.Omission) {
+	if r.From >= r.End {
+		return
+	}
+	if s.Omitted.From < s.Omitted.End {
+		lacks = lacks.Union(s.Omission)
+	}
+	s.Omitted = s.Omitted.Cover(r)
+	s.Omission = lacks
 }
 
 // cut records that everything from end on is deleted.

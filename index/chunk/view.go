@@ -23,7 +23,8 @@ type Info struct {
 	Checkpoint Checkpoint
 	Docs       int64
 	InputBytes int64
-	Omitted    Range // covers the records that were left out of the index; see Batch.Omitted
+	Omitted    Range           // covers the records that were left out of the index; see Batch.Omitted
+	Omission   schema.Omission // of the records in Omitted
 	// StaleSchemas means that schemas that its records refer to were added or removed. The chunk is then rebuilt.
 	StaleSchemas bool
 	// Decoding has the parts of its records that were not decoded, or perhaps wrongly.
@@ -124,7 +125,7 @@ func (c *chunk) mappingLocked(st *state) *schema.Mapping {
 func (p *Part) describe(st state, mapping *schema.Mapping, end int64, sealed bool) {
 	c := p.chunk
 	p.Info = Info{
-		Base: max(c.base, st.Low), End: min(st.Next, end), Sealed: sealed, Omitted: st.Omitted,
+		Base: max(c.base, st.Low), End: min(st.Next, end), Sealed: sealed, Omitted: st.Omitted, Omission: st.Omission,
 		Checkpoint: st.Checkpoint, StaleSchemas: c.decodedOtherwise(&st), Decoding: st.Schemas.Faults,
 		Docs: st.Docs, InputBytes: st.InputBytes,
 		MinTimestamp: st.MinTimestamp, MaxTimestamp: st.MaxTimestamp, Untimed: st.Untimed,

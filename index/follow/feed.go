@@ -216,11 +216,14 @@ func (f *feed) add(r *record.Record) error {
 	if err != nil && !budget.IsPermanent(err) {
 		return err
 	}
-	size += len(text.Key) + len(text.Value)
-	if err != nil || int64(size) > f.memory.Most()/8 { // its document would be at least eight times as large
+	most := f.memory.Most() / 8 // a document is at least eight times as large as its record
+	if err != nil || int64(size) > most {
 		f.omitted = f.omitted.Cover(chunk.Range{From: r.Offset, End: r.Offset + 1})
 		f.shard.leaveOut("too_large", r.Offset, 1, errTooLarge)
 		return nil
+	}
+	if int64(size+len(text.Key)+len(text.Value)) > most {
+		text = text.Abridged()
 	}
 	if len(f.records) >= 2*f.maxDocs || f.keptBytes() >= 2*f.maxBytes {
 		if err := f.commit(r.Offset); err != nil {
@@ -233,7 +236,7 @@ func (f *feed) add(r *record.Record) error {
 	}
 	f.records = append(f.records, schema.Record{
 		Offset: r.Offset, Timestamp: r.Timestamp, Key: f.keep(text.Key), Value: f.keep(text.Value),
-		Headers: f.headers[first:len(f.headers):len(f.headers)],
+		Headers: f.headers[first:len(f.headers):len(f.headers)], LeftOut: text.LeftOut,
 	})
 	return nil
 }

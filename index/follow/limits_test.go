@@ -36,7 +36,7 @@ func limitedWorld(t *testing.T) (w *world, rejections func() float64) {
 	}
 }
 
-func TestRecordsThatCanNeverFitAreOmitted(t *testing.T) {
+func TestRecordsThatCanNeverFitAreAbridgedOrOmitted(t *testing.T) {
 	for name, large := range map[string]record.Record{
 		"many values":  {Value: []byte(`{"a":[` + strings.Repeat("1,", 200_000) + `1]}`)},
 		"many words":   {Value: []byte(strings.Repeat("a ", 200_000))},
@@ -51,8 +51,12 @@ func TestRecordsThatCanNeverFitAreOmitted(t *testing.T) {
 			w.append(record.Spec{}, text("after")...)
 			s := w.run(Settings{})
 			w.wait(s, 3)
-			if offsets, _ := indexed(t, s); !slices.Equal(offsets, []int64{0, 2}) {
-				t.Errorf("offsets %v are indexed, want 0 and 2", offsets)
+			want := []int64{0, 1, 2}
+			if name == "large batch" || name == "many headers" { // these cannot even be read
+				want = []int64{0, 2}
+			}
+			if offsets, _ := indexed(t, s); !slices.Equal(offsets, want) {
+				t.Errorf("offsets %v are indexed, want %v", offsets, want)
 			}
 			w.halt()
 			if used := w.budget.Memory.Used(); used != 0 {
@@ -66,6 +70,9 @@ func TestRecordsThatCanNeverFitAreOmitted(t *testing.T) {
 			defer view.Release()
 			if got := view.Parts[0].Omitted; got != (chunk.Range{From: 1, End: 2}) {
 				t.Errorf("omitted = %v, want offset 1", got)
+			}
+			if got := view.Parts[0].Omission; (got.Paths != nil) != slices.Contains(want, 1) {
+				t.Errorf("the omission is %+v", got)
 			}
 		})
 	}

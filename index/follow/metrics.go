@@ -154,11 +154,14 @@ func (c levels) Collect(ch chan<- prometheus.Metric) {
 	gauge(memory, float64(c.keeper.memory.Load()))
 }
 
-// Inspect adds the topics whose index on this node is behind.
+// Inspect adds the topics whose index on this node is behind or incomplete.
 func (k *Keeper) Inspect(report finding.Report) {
 	for _, s := range k.Shards() {
 		if p, _, age := s.lag(); p.Active && age > 15*time.Second {
 			report.Add(finding.SearchBehind, p.Tenant, p.Topic, "")
+		}
+		if p := s.Partition(); p.Active && (s.Status().Degraded || len(s.index().Missing()) > 0) {
+			report.Add(finding.SearchIncomplete, p.Tenant, p.Topic, "")
 		}
 	}
 }

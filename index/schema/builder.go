@@ -30,6 +30,8 @@ type Record struct {
 	Headers   []Header
 	// Undecoded explains why a key or value that names a schema was not decoded. Such data is not indexed.
 	Undecoded string
+	// LeftOut has the paths of the values that Abridged has removed. It is nil in a whole record.
+	LeftOut []string
 }
 
 // Header is one header of a record.

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"path"
 	"slices"
 	"strings"
 	"sync"
@@ -19,6 +20,7 @@ import (
 	"github.com/chronik-stream/chronik/index/schema"
 	"github.com/chronik-stream/chronik/internal/deadline"
 	"github.com/chronik-stream/chronik/internal/fanout"
+	"github.com/chronik-stream/chronik/internal/finding"
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
@@ -233,6 +235,19 @@ func (s *Service) current() map[raftmeta.ConfigKey]Result {
 		}
 	}
 	return all
+}
+
+// Inspect adds the saved searches whose last evaluation on this node has failed.
+func (s *Service) Inspect(report finding.Report) {
+	var failing []string
+	for key, r := range s.current() {
+		if r.Error != "" {
+			failing = append(failing, path.Join(key.Tenant, strings.TrimPrefix(key.Name, namePrefix)))
+		}
+	}
+	if len(failing) > 0 {
+		report.Explain(finding.SavedSearchFails, slices.Min(failing))
+	}
 }
 
 // PeerPrefix begins a request for ServePeer. No message of package index begins with it.
