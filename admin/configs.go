@@ -27,7 +27,11 @@ func (s *Service) AlterTopicConfig(ctx context.Context, e ConfigEdit) error {
 		if err != nil {
 			return nil, err
 		}
-		old, change := config.WithoutMirror(topic.Config), e.Change
+		old := config.WithoutMirror(topic.Config)
+		change, err := withPolicyRules(img, topic, e.Change)
+		if err != nil {
+			return nil, err
+		}
 		if config.IsMirror(topic.Config) {
 			change, err = localChange(topic.Config, change)
 			if err != nil {

@@ -202,6 +202,9 @@ func (b *Batch) planTopic(t NewTopic) (*raftmeta.CreateTopic, error) {
 		}
 		overrides[key] = *value
 	}
+	if policy := PolicyOf(img, b.tenant, overrides[config.LifecyclePolicy]); policy.Retention("") != "" && overrides[retentionKey] == "" {
+		overrides[retentionKey] = policy.Retention("")
+	}
 	if err := config.Topic.ValidateAll(overrides); err != nil {
 		return nil, reject(ErrInvalidConfig, "%v", err)
 	}

@@ -402,7 +402,7 @@ func (b *Broker) initServices(background, requests context.Context) (err error) 
 	})
 	b.status = status.New(status.Options{
 		NodeID: b.nodeID, Meta: b.meta, Cluster: b.cluster, Host: b.host, Groups: b.groups, Txns: b.txns, Index: b.searching.IndexOf,
-		Logger: b.logger, Logs: b.logs, Inspect: []func(finding.Report){b.inspect, b.inspectClock, b.searching.Inspect, b.api.Inspect, b.mirrors.Inspect},
+		Logger: b.logger, Logs: b.logs, Inspect: []func(finding.Report){b.inspect, b.inspectClock, b.inspectRetention, b.searching.Inspect, b.api.Inspect, b.mirrors.Inspect},
 		StartupWarnings: b.startupWarnings, StoreHealth: b.backups.Health, MaxGroups: func() int { return b.settings.Broker().MetricsMaxGroups }, Now: b.now, Registerer: b.options.Registry,
 	})
 	b.status.SetBounds(survey.Node{

@@ -14,6 +14,7 @@ import (
 	"github.com/chronik-stream/chronik/httpapi/ingest"
 	"github.com/chronik-stream/chronik/httpapi/registry"
 	"github.com/chronik-stream/chronik/internal/endpoint"
+	"github.com/chronik-stream/chronik/internal/finding"
 	"github.com/chronik-stream/chronik/internal/httpport"
 	"github.com/chronik-stream/chronik/internal/limits/httpconn"
 	"github.com/chronik-stream/chronik/internal/security/tlsport"
@@ -107,4 +108,9 @@ func (b *Broker) serveLocally(ctx, serving context.Context, nc net.Conn) error {
 	}
 	b.web.ServeLocal(serving, nc, b.dialBroker)
 	return io.EOF
+}
+
+// inspectRetention adds the topics that keep less than their lifecycle policy.
+func (b *Broker) inspectRetention(report finding.Report) {
+	ingest.InspectRetention(report, b.meta.Image(), b.settings.Layers())
 }

@@ -82,7 +82,7 @@ func TestIngestNeedsAProducersPermissions(t *testing.T) {
 	n.stop()
 	audited, err := os.ReadFile(n.options.AuditLog)
 	for _, want := range []string{
-		`"client_id":"http","act":"CreateTopics","resource":"topic missing","change":"search.enable=true","outcome":"ok"`,
+		`"client_id":"http","act":"CreateTopics","resource":"topic missing","change":"retention.ms=-1, search.enable=true","outcome":"ok"`,
 		`"act":"PutTemplate","resource":"index template a","change":"components=, fields=, partitions=2, patterns=*,`,
 	} {
 		if !strings.Contains(string(audited), want) {

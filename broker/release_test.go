@@ -24,7 +24,7 @@ import (
 // with open and sealed index chunks. The second start reads what this release made of it.
 func TestADirectoryOfEachReleaseOpensWhole(t *testing.T) {
 	t.Parallel()
-	for i, release := range []string{"bf47705", "a2363dc", "eacab0f", "87bed4a2"} {
+	for i, release := range []string{"bf47705", "a2363dc", "eacab0f", "87bed4a2", "48af009f"} {
 		format := i + 1
 		t.Run(release, func(t *testing.T) {
 			n := &testNode{t: t, dir: t.TempDir()}
@@ -35,8 +35,11 @@ func TestADirectoryOfEachReleaseOpensWhole(t *testing.T) {
 			for range 2 {
 				n.start()
 				n.holdsTheRelease()
-				for _, holds := range []func(){n.holdsFormat2, n.holdsFormat3, n.holdsFormat4}[:format-1] {
+				for _, holds := range []func(){n.holdsFormat2, n.holdsFormat3, n.holdsFormat4, n.holdsFormat5}[:format-1] {
 					holds()
+				}
+				if level, want := n.b.meta.Image().FeatureLevel(), uint16(format+1); format >= 4 && level != want {
+					t.Errorf("the feature level is %d, want %d", level, want)
 				}
 				n.stop()
 			}
@@ -50,7 +53,7 @@ func TestADirectoryOfEachReleaseOpensWhole(t *testing.T) {
 
 // TestABackupOfEachReleaseRestores restores the backup in the fixture's object store into a new node.
 func TestABackupOfEachReleaseRestores(t *testing.T) {
-	for _, release := range []string{"eacab0f", "87bed4a2"} {
+	for _, release := range []string{"eacab0f", "87bed4a2", "48af009f"} {
 		t.Run(release, func(t *testing.T) {
 			old := t.TempDir()
 			if err := unpack(filepath.Join("testdata", release+".tar.gz"), old); err != nil {
@@ -66,20 +69,29 @@ func TestABackupOfEachReleaseRestores(t *testing.T) {
 			if release != "eacab0f" {
 				n.holdsFormat4()
 			}
+			if release == "48af009f" {
+				n.holdsFormat5()
+			}
+			if level := n.b.meta.Image().FeatureLevel(); level != raftmeta.SupportedLevels.Max { // a restore founds a new cluster
+				t.Errorf("the feature level is %d", level)
+			}
 		})
 	}
+}
+
+// holdsFormat5 checks a topic with a large mapping, whose lifecycle policy was extended after its creation.
+func (n *testNode) holdsFormat5() {
+	n.t.Helper()
+	n.finds("wide", "label600:Two", "0-1")
+	n.finds("wide", "message:two", "0-0")
+	n.finds("wide", `client:"10.0.0.0/8"`, "0-0")
+	n.expectDays("wide", 36500)
+	n.expectShortRetention("chronik topic alter wide --set retention.ms=6307200000000")
 }
 
 func (n *testNode) holdsFormat4() {
 	t, img := n.t, n.b.meta.Image()
 	t.Helper()
-	want := uint16(5)
-	if n.b.restored { // a restore founds a new cluster
-		want = raftmeta.SupportedLevels.Max
-	}
-	if level := img.FeatureLevel(); level != want {
-		t.Errorf("the feature level is %d", level)
-	}
 	n.expectWeb("", "GET /v1/searches/errors", "", http.StatusOK, `"topics":["found"],"query":"level:error"`)
 
 	if got := n.partitionValues("copied", 0); len(got) != 30 || got[29] != "copied-30" {

@@ -52,6 +52,15 @@ func (p *Producer) SetTopicConfigs(ctx context.Context, name string, configs, ex
 	return p.audited("IncrementalAlterConfigs", name, strings.Join(changes, ", "), err)
 }
 
+// FollowPolicy gives a topic the retention of its lifecycle policy. The permission was checked when the policy was stored.
+func (p *Producer) FollowPolicy(ctx context.Context, name string) error {
+	retention, err := p.api.admin.FollowPolicy(ctx, p.who.Tenant, name)
+	if retention == "" && err == nil {
+		return nil
+	}
+	return p.audited("IncrementalAlterConfigs", name, "retention.ms="+retention+", from its lifecycle policy", err)
+}
+
 // audited notes the outcome of a change in the audit log, and returns err with its Kafka code.
 func (p *Producer) audited(act, topic, change string, err error) error {
 	err = p.api.withCode(err)

@@ -44,6 +44,7 @@ type Producer interface {
 	Topic(ctx context.Context, name string) (*raftmeta.Topic, error)
 	MayCreate(name string) error
 	CreateTopic(ctx context.Context, t admin.NewTopic) (*raftmeta.Topic, error)
+	FollowPolicy(ctx context.Context, name string) error
 	Rules(t *raftmeta.Topic) record.Rules
 	Produce(ctx context.Context, t *raftmeta.Topic, partition int32, batches [][]byte) (bases []int64, errs []error)
 }
@@ -105,12 +106,13 @@ func New(life context.Context, o Options) http.Handler {
 // request is the argument of an endpoint.
 type request struct {
 	target
-	method string
-	header http.Header
-	values url.Values
-	filter filter
-	body   []byte
-	limit  int // of the body
+	endpoint string // its name
+	method   string
+	header   http.Header
+	values   url.Values
+	filter   filter
+	body     []byte
+	limit    int // of the body
 
 	who      rights.Caller
 	may      rights.Rights
@@ -149,7 +151,7 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		http.NotFound(w, r)
 		return
 	}
-	q := &request{target: to, method: r.Method, header: r.Header, level: h.Meta.Image().FeatureLevel()}
+	q := &request{target: to, endpoint: e.name, method: r.Method, header: r.Header, level: h.Meta.Image().FeatureLevel()}
 	defer func() { q.memory.Release() }()
 	response, err := h.serve(w, r, e, q)
 	if err != nil {

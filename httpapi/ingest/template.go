@@ -17,14 +17,15 @@ import (
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
-// template is what Chronik keeps of an index template, of a lifecycle policy, or of the body of PUT /{index}. It
-// applies only when a topic is created. A zero field is not set.
+// template is what Chronik keeps of an index template, of a lifecycle policy, or of the body of PUT /{index}. A
+// template applies only when a topic is created. A zero field is not set.
 type template struct {
-	patterns   []string
-	priority   int
-	partitions int
-	policy     string // its retention applies
-	retention  time.Duration
+	patterns     []string
+	priority     int
+	partitions   int
+	policy       string // its retention applies
+	retention    time.Duration
+	preferPolicy string // "false" if retention applies although there is a policy
 
 	fields     string   // its mapping, as entries
 	components []string // of a composable template; its own settings and fields replace theirs
@@ -39,17 +40,21 @@ var validPattern = regexp.MustCompile(`^[a-zA-Z0-9._*-]+$`)
 
 // values is the form in which the metadata holds a template. See docs/internals/format/metadata.md.
 func (t *template) values() map[string]string {
-	return map[string]string{
+	values := map[string]string{
 		"patterns": strings.Join(t.patterns, ","), "priority": strconv.Itoa(t.priority),
 		"partitions": strconv.Itoa(t.partitions), "policy": t.policy,
 		"retention.ms": strconv.FormatInt(t.retention.Milliseconds(), 10),
 		"fields":       t.fields, "components": strings.Join(t.components, ","),
 	}
+	if t.preferPolicy != "" {
+		values["prefer_ilm"] = t.preferPolicy
+	}
+	return values
 }
 
 // templateOf is the inverse of values. A value that is missing is not set.
 func templateOf(values map[string]string) *template {
-	t := &template{patterns: strings.Split(values["patterns"], ","), policy: values["policy"]}
+	t := &template{patterns: strings.Split(values["patterns"], ","), policy: values["policy"], preferPolicy: values["prefer_ilm"]}
 	t.fields, t.components = values["fields"], strings.FieldsFunc(values["components"], func(c rune) bool { return c == ',' })
 	t.priority, _ = strconv.Atoi(values["priority"])
 	t.partitions, _ = strconv.Atoi(values["partitions"])
@@ -122,11 +127,6 @@ func (q *request) mappingOf(templates []*template) (map[string]string, error) {
 
 func matchesAny(patterns []string, name string) bool {
 	return slices.ContainsFunc(patterns, func(pattern string) bool { return glob(pattern, name) })
-}
-
-// retentionIn prefers the policy, as Elasticsearch does.
-func (t *template) retentionIn(img *raftmeta.Image, tenant string) time.Duration {
-	return cmp.Or(templateOf(img.ConfigOf(policies.key(tenant, t.policy))).retention, t.retention)
 }
 
 // reading is the state of parsing a body into a template.
@@ -254,10 +254,12 @@ func (r *reading) setting(name string, value []byte) (err error) {
 	case name == "number_of_shards":
 		r.partitions, err = integer(name, value, 1, admin.MaxPartitions)
 	case name == "lifecycle.name":
-		r.policy = string(jsonlex.Scalar(value))
+		r.policy = cmp.Or(string(jsonlex.Scalar(value)), noPolicy)
 		if len(r.policy) >= maxName {
 			return invalid("[%s] is too long", name)
 		}
+	case name == "lifecycle.prefer_ilm":
+		r.preferPolicy = strconv.FormatBool(string(jsonlex.Scalar(value)) != "false")
 	case name == "default_pipeline" || name == "final_pipeline":
 		if f := checkPipeline(jsonlex.Scalar(value)); f != nil {
 			return f

@@ -11,6 +11,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/chronik-stream/chronik/admin"
 	"github.com/chronik-stream/chronik/auth"
 	"github.com/chronik-stream/chronik/internal/security/audit"
 	"github.com/chronik-stream/chronik/raftmeta"
@@ -29,7 +30,7 @@ var (
 	indexTemplates  = &kind{"index/", "index template", (*request).readIndexTemplate, describeComposable}
 	legacyTemplates = &kind{"legacy/", "legacy template", (*request).readIndexTemplate, describeLegacy}
 	components      = &kind{"component/", "component template", (*request).readTemplate, describeComponents}
-	policies        = &kind{"policy/", "lifecycle policy", (*request).readPolicy, describePolicies}
+	policies        = &kind{admin.PolicyPrefix, "lifecycle policy", (*request).readPolicy, describePolicies}
 )
 
 // maxTemplates bounds the templates and policies of a tenant, which are all read when it creates a topic.
@@ -123,7 +124,16 @@ func (k *kind) change(h *handler, ctx context.Context, q *request, e *audit.Entr
 		changes = append(changes, fmt.Sprintf("%s=%.500s", name, values[name]))
 	}
 	e.Change = strings.Join(changes, ", ")
-	return h.propose(ctx, cmd)
+	if k != policies {
+		return h.propose(ctx, cmd)
+	}
+	if err := h.checkPolicy(q, values); err != nil {
+		return err
+	}
+	if err := h.propose(ctx, cmd); err != nil {
+		return err
+	}
+	return h.applyPolicy(ctx, q)
 }
 
 // countTemplates leaves out the saved searches, which have the same resource type.
@@ -212,8 +222,15 @@ func (t *template) settings() object {
 	if t.partitions > 0 {
 		index["number_of_shards"] = strconv.Itoa(t.partitions)
 	}
+	lifecycle := object{}
 	if t.policy != "" {
-		index["lifecycle"] = object{"name": t.policy}
+		lifecycle["name"] = t.policy
+	}
+	if t.preferPolicy != "" {
+		lifecycle["prefer_ilm"] = t.preferPolicy
+	}
+	if len(lifecycle) > 0 {
+		index["lifecycle"] = lifecycle
 	}
 	return object{"index": index}
 }

@@ -26,7 +26,7 @@ func TestTemplatesApplyToNewTopics(t *testing.T) {
 	w.expect("PUT /logs-c", `{"settings":{"number_of_shards":5}}`, 200, "")
 	w.expect("PUT /%3Clogs-%7Bnow%2Fd%7D-000001%3E", `{"aliases":{"logs":{"is_write_index":true}}}`, 200, "")
 	for name, want := range map[string]string{
-		"logs-a": "2 2592000000", "logs-b": "3 3600000", "metrics-a": "4 ", "other": "1 ", "logs-c": "5 2592000000",
+		"logs-a": "2 2592000000", "logs-b": "3 -1", "metrics-a": "4 -1", "other": "1 -1", "logs-c": "5 2592000000",
 		"logs": "2 2592000000",
 	} {
 		topic, ok := w.img.Topic("", name)

@@ -5,9 +5,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"net/http"
-	"strconv"
 	"strings"
 	"time"
 
@@ -104,20 +102,13 @@ func (h *handler) create(
 		if from.partitions > 0 {
 			t.Partitions = from.partitions
 		}
-		if retention := from.retentionIn(h.Meta.Image(), q.who.Tenant); retention > 0 {
-			t.Config["retention.ms"] = new(strconv.FormatInt(retention.Milliseconds(), 10))
-		} else if from.policy != "" && len(h.Meta.Image().ConfigOf(policies.key(q.who.Tenant, from.policy))) == 0 {
-			q.warning = fmt.Sprintf("lifecycle policy [%s] does not exist, so topic [%s] has the default retention", from.policy, name)
-			h.Logger.Warn("a template names a lifecycle policy that does not exist; the new topic has the default retention",
-				"topic", name, "policy", from.policy)
-		} else if from.policy != "" && t.Config["retention.ms"] == nil {
-			q.warning = fmt.Sprintf("lifecycle policy [%s] has no delete phase with a min_age, but topic [%s] has the default retention",
-				from.policy, name)
-			h.Logger.Warn("a lifecycle policy sets no age for deletion, but the new topic has the default retention",
-				"topic", name, "policy", from.policy)
-		}
 	}
-	return q.producer.CreateTopic(ctx, t)
+	h.setRetention(q, &t, templates)
+	topic, err := q.producer.CreateTopic(ctx, t)
+	if err != nil {
+		return nil, err
+	}
+	return topic, q.producer.FollowPolicy(ctx, name) // which may have changed meanwhile
 }
 
 // createIndex creates a topic. Shippers that use index lifecycle management create their first index with a write

@@ -123,6 +123,8 @@ func (w *world) CreateTopic(ctx context.Context, t admin.NewTopic) (*raftmeta.To
 	return result.Topic, err
 }
 
+func (w *world) FollowPolicy(context.Context, string) error { return nil } // package broker tests the real one
+
 func (w *world) DeleteTopic(ctx context.Context, name string) error {
 	t, err := w.Topic(ctx, name)
 	if err == nil {

@@ -191,6 +191,9 @@ func TestTopicConfigFields(t *testing.T) {
 		if strings.HasPrefix(k.Name, "search.") {
 			continue // index/schema reads them; see TestSearchConfigsAct
 		}
+		if k.Name == LifecyclePolicy {
+			continue // package admin reads it; see TestTopicsFollowTheirPolicyUntilTheyAreAltered
+		}
 		if _, set := overrides[k.Name]; !set && k.unsupported == "" {
 			t.Errorf("topic config %s is accepted but has no field: nothing can act on it", k.Name)
 		}

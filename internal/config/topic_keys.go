@@ -20,6 +20,9 @@ func topicKeys() []*Key {
 	return slices.Concat(retentionKeys(), tierTopicKeys(), messageKeys(), storageKeys(), searchTopicKeys(), schemaTopicKeys())
 }
 
+// LifecyclePolicy is the topic config with the name of the lifecycle policy that sets its retention.ms.
+const LifecyclePolicy = "lifecycle.policy"
+
 func retentionKeys() []*Key {
 	return []*Key{
 		key("cleanup.policy", TypeList, "delete",
@@ -29,6 +32,9 @@ func retentionKeys() []*Key {
 			"How long records are kept under the delete policy, in ms. -1 keeps them forever.",
 			atLeast(-1), from("log.retention.ms"),
 			fromUnit("log.retention.minutes", time.Minute), fromUnit("log.retention.hours", time.Hour)),
+		key(LifecyclePolicy, TypeString, "",
+			"The lifecycle policy of the Elasticsearch API whose changes set retention.ms. Any other change of retention.ms removes it.",
+			since(7)),
 		key("retention.bytes", TypeLong, "-1",
 			"How large a partition may grow before old segments are dropped under the delete policy, in bytes. Negative: no limit.",
 			from("log.retention.bytes")),

@@ -378,7 +378,9 @@ func (n *Node) placeTopic(ctx context.Context, source *raftmeta.Topic, req Topic
 			t.ReplicationFactor = min(t.ReplicationFactor+1, source.ReplicationFactor())
 		}
 	}
-	for _, configs := range []map[string]string{config.WithoutMirror(source.Config), req.Config} {
+	inherited := config.WithoutMirror(source.Config)
+	delete(inherited, config.LifecyclePolicy) // a change of the policy must not delete what was restored
+	for _, configs := range []map[string]string{inherited, req.Config} {
 		for key, value := range configs {
 			if !strings.HasSuffix(key, ".replication.throttled.replicas") { // they name the old replicas
 				t.Config[key] = &value

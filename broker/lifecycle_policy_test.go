@@ -1,0 +1,176 @@
+package broker
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/chronik-stream/chronik/admin"
+	"github.com/chronik-stream/chronik/auth"
+	"github.com/chronik-stream/chronik/internal/config"
+	"github.com/chronik-stream/chronik/kafkaapi"
+	"github.com/chronik-stream/chronik/raftmeta"
+)
+
+const (
+	keepsForever   = -1
+	policyTemplate = `{"index_patterns":"logs-*","template":{"settings":{"index.lifecycle.name":"p"}}}`
+)
+
+// policyOf returns a lifecycle policy that deletes after some days, or never.
+func policyOf(days int) string {
+	if days == keepsForever {
+		return `{"policy":{"phases":{"hot":{"actions":{"rollover":{"max_age":"30d"}}}}}}`
+	}
+	return fmt.Sprintf(`{"policy":{"phases":{"delete":{"min_age":"%dd","actions":{"delete":{}}}}}}`, days)
+}
+
+func (n *testNode) expectDays(topic string, want int) {
+	n.t.Helper()
+	t, ok := n.b.meta.Image().Topic("", topic)
+	if !ok {
+		n.t.Fatalf("there is no topic %s", topic)
+	}
+	got := keepsForever
+	if retention := n.b.settings.Topic(t).Retention; retention >= 0 && retention != config.NoLimit {
+		got = int(retention / day)
+	}
+	if got != want {
+		n.t.Errorf("%s keeps %d days, want %d: %v", topic, got, want, t.Config)
+	}
+}
+
+// Each way to create a topic over HTTP, under each thing that can set its retention.
+func TestNewTopicsKeepWhatElasticsearchWouldKeep(t *testing.T) {
+	t.Parallel()
+	const line = `{"resourceLogs":[{"scopeLogs":[{"logRecords":[{}]}]}]}`
+	ways := []struct{ request, body string }{
+		{"POST /%s/_bulk", oneItem}, {"POST /%s/_doc", "{}"}, {"PUT /%s", ""}, {"PUT /_data_stream/%s", ""}, {"POST /%s/v1/logs", line},
+	}
+	const unset = 0
+	templates := []struct {
+		template string
+		days     int
+	}{
+		{`{}`, unset},
+		{`{"settings":{"lifecycle.name":"month"}}`, 30},
+		{`{"settings":{"lifecycle.name":"never"}}`, keepsForever},
+		{`{"settings":{"lifecycle.name":"missing"}}`, keepsForever},
+		{`{"lifecycle":{"data_retention":"2d"}}`, 2},
+		{`{"lifecycle":{"data_retention":"2d"},"settings":{"lifecycle.name":"month"}}`, 30},
+		{`{"lifecycle":{"data_retention":"90d"},"settings":{"lifecycle":{"name":"month","prefer_ilm":false}}}`, 90},
+		{`{"settings":{"lifecycle.name":""}},"composed_of":["monthly"]`, unset},
+		{`{},"composed_of":["monthly"]`, 30},
+	}
+	for _, clusterDefault := range []map[string]string{nil, {"log.retention.hours": "168"}} {
+		n := startNode(t, clusterDefault)
+		n.expectWeb("", "PUT /_ilm/policy/month", policyOf(30), 200, "")
+		n.expectWeb("", "PUT /_ilm/policy/never", policyOf(keepsForever), 200, "")
+		n.expectWeb("", "PUT /_component_template/monthly", `{"template":{"settings":{"lifecycle.name":"month"}}}`, 200, "")
+		for i, test := range templates {
+			n.expectWeb("", "PUT /_index_template/t", `{"index_patterns":"*","template":`+test.template+`}`, 200, "")
+			for j, way := range ways {
+				topic := fmt.Sprintf("t%d-%d", i, j)
+				method, path, _ := strings.Cut(fmt.Sprintf(way.request, topic), " ")
+				n.askAs(method, path, "", way.body)
+				want := test.days
+				switch {
+				case want <= unset && clusterDefault != nil, want == unset && way.body == line:
+					want = 7
+				case want == unset:
+					want = keepsForever
+				}
+				n.expectDays(topic, want)
+			}
+		}
+		n.expectWeb("", "PUT /_ilm/policy/never", policyOf(keepsForever), 200, "") // as a shipper does at each start
+		if clusterDefault != nil {
+			n.expectDays("t2-0", 7)
+		}
+		n.expectWeb("", "DELETE /_index_template/t", "", 200, "")
+		n.expectShortRetention("")
+	}
+}
+
+// expectShortRetention checks the command that the status gives for topics that keep too little, or that there are none.
+func (n *testNode) expectShortRetention(command string) {
+	n.t.Helper()
+	until(n.t, "the status is wrong about "+command, func() bool {
+		status := n.askAs("GET", "/v1/cluster", "", "").Body.String()
+		return strings.Contains(status, "lifecycle policy") == (command != "") && strings.Contains(status, command)
+	})
+}
+
+func TestTopicsFollowTheirPolicyUntilTheyAreAltered(t *testing.T) {
+	t.Parallel()
+	n := startNode(t, nil)
+	n.expectWeb("", "PUT /_index_template/t", policyTemplate, 200, "")
+	for _, topic := range []string{"logs-a", "logs-b", "other"} {
+		n.expectWeb("", "PUT /"+topic, "", 200, "")
+	}
+	setPolicy := func(days, wantB int) {
+		t.Helper()
+		n.expectWeb("", "PUT /_ilm/policy/p", policyOf(days), 200, "")
+		n.expectDays("logs-a", days)
+		n.expectDays("logs-b", wantB)
+		n.expectDays("other", keepsForever)
+	}
+	for _, days := range []int{30, 365, keepsForever, 1} {
+		setPolicy(days, days)
+	}
+	n.alterTopic("logs-a", "segment.ms", "60000")
+	n.alterTopic("logs-b", "retention.ms", "86400000") // the same value, but now the operator's
+	setPolicy(2, 1)
+	n.expectShortRetention("`chronik topic alter logs-b --set retention.ms=172800000 --set lifecycle.policy=p`")
+
+	if got := n.alterTopic("logs-b", config.LifecyclePolicy, "p"); got.ErrorCode != kerr.InvalidConfig.Code {
+		t.Errorf("a policy without its retention: %+v", got)
+	}
+	err := n.b.newAdmin().AlterTopicConfig(t.Context(), admin.ConfigEdit{Name: "logs-b", Change: raftmeta.ConfigChange{
+		Ops: []raftmeta.ConfigOp{{Key: "retention.ms", Value: "172800000"}, {Key: config.LifecyclePolicy, Value: "p"}},
+	}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	n.expectShortRetention("")
+	setPolicy(3, 3)
+	n.expectWeb("", "DELETE /_ilm/policy/p", "", 200, "")
+	n.expectDays("logs-a", 3)
+}
+
+func TestShorteningAPolicyNeedsThePermissionOfEachTopic(t *testing.T) {
+	t.Parallel()
+	n := startNode(t, nil)
+	n.addUser("alice", "right")
+	n.expectWeb("", "PUT /_ilm/policy/p", policyOf(30), 200, "")
+	n.expectWeb("", "PUT /_index_template/t", policyTemplate, 200, "")
+	n.expectWeb("", "PUT /logs-a", "", 200, "")
+	n.stop()
+	n.options.Config = map[string]string{"chronik.security": "enforcing", "super.users": "User:root"}
+	n.start()
+	alice, create := basic("alice"), kafkaapi.Right{Operation: auth.Create, Kind: auth.Cluster}
+	n.allow(create)
+	n.expectWeb(alice, "PUT /_ilm/policy/p", policyOf(365), 200, "")
+	n.expectWeb(alice, "PUT /_ilm/policy/p", policyOf(1), 403, "ALTER_CONFIGS permission on each topic")
+	n.expectWeb(alice, "DELETE /_ilm/policy/p", "", 200, "")
+	n.expectWeb(alice, "PUT /_ilm/policy/p", policyOf(1), 403, "ALTER_CONFIGS")
+	n.expectDays("logs-a", 365)
+	n.allow(create, kafkaapi.Right{Operation: auth.AlterConfigs, Kind: auth.Topic})
+	n.expectWeb(alice, "PUT /_ilm/policy/p", policyOf(1), 200, "")
+	n.expectDays("logs-a", 1)
+}
+
+// Until the feature level is raised, a topic has only configs that release 0.5 knows.
+func TestBelowLevelSevenTheStatusNamesATopicBehindItsPolicy(t *testing.T) {
+	t.Parallel()
+	n := &testNode{t: t, dir: t.TempDir(), options: Options{levels: raftmeta.Levels{Min: 1, Max: raftmeta.AvailabilityLevel}}}
+	n.start()
+	n.expectWeb("", "PUT /_ilm/policy/p", policyOf(30), 200, "")
+	n.expectWeb("", "PUT /_index_template/t", policyTemplate, 200, "")
+	n.expectWeb("", "PUT /logs-a", "", 200, "")
+	n.expectWeb("", "PUT /_ilm/policy/p", policyOf(keepsForever), 200, "")
+	n.expectDays("logs-a", 30)
+	n.expectShortRetention("`chronik topic alter logs-a --set retention.ms=-1`")
+}
