@@ -46,6 +46,7 @@ func (b *Broker) answerNodes() {
 	b.cluster.Register(cluster.MethodBackup, whileServing(func() cluster.Handler { return b.backups.Serve }))
 	b.cluster.Register(cluster.MethodMirror, whileServing(func() cluster.Handler { return b.mirrors.Serve }))
 	b.cluster.Register(cluster.MethodProduce, whileServing(func() cluster.Handler { return b.api.ServeProduce }))
+	b.cluster.Register(cluster.MethodShare, whileServing(func() cluster.Handler { return b.api.ServeShare }))
 	b.cluster.Register(cluster.MethodConsole, whileServing(func() cluster.Handler { return b.console.ServePeer }))
 }
 

@@ -51,6 +51,7 @@ const (
 	MethodMirror     Method = 74 // the state of mirrored partitions, or a group's offsets to commit; see package mirror
 	MethodReport     Method = 75 // what a node finds wrong with itself; see package status
 	MethodSpace      Method = 76 // the free space and the sizes of replicas, for a drain; see Space
+	MethodShare      Method = 77 // whether a member of a share group gets records from a node; see package share
 )
 
 func (m Method) String() string {

@@ -11,7 +11,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-stream/chronik/auth"
+	"github.com/chronik-stream/chronik/cluster"
 	"github.com/chronik-stream/chronik/hosting"
+	"github.com/chronik-stream/chronik/internal/fanout"
 	"github.com/chronik-stream/chronik/internal/finding"
 	"github.com/chronik-stream/chronik/internal/share"
 	"github.com/chronik-stream/chronik/raftmeta"
@@ -33,6 +35,7 @@ func (a *API) newShares(life context.Context, o Options) *share.Node {
 				return open(limits)
 			})
 		},
+		Peers:    fanout.New(o.NodeID, o.Meta.Image, o.Cluster.Call, cluster.MethodShare),
 		Sessions: a.sessions.memory, Memory: a.memory,
 		Deadlines: o.Deadlines, Tasks: o.Tasks, Now: o.Now, Logger: o.Logger, Registerer: o.Registerer,
 	}
@@ -40,6 +43,11 @@ func (a *API) newShares(life context.Context, o Options) *share.Node {
 		options.Records = o.Budget.NewPool("share_record_bytes", o.Budget.Process.ScalableBytes()/32)
 	}
 	return share.New(life, options)
+}
+
+// ServeShare serves cluster.MethodShare.
+func (a *API) ServeShare(ctx context.Context, body []byte) ([]byte, error) {
+	return a.shares.ServePeer(ctx, body)
 }
 
 // shareOp is a ShareFetch or a ShareAcknowledge. One goroutine uses it at a time.

@@ -82,18 +82,7 @@ func TestEqualWorkersFinishTogether(t *testing.T) {
 // lock to expire, and must then be delivered for the second and last time.
 func TestHungWorkerDelaysJobsByOneLock(t *testing.T) {
 	s := startSite(t, t.TempDir())
-	brokers := strings.Join(s.Bootstrap(), ",")
-	clients := map[string]func(name string) worker{
-		"java": func(name string) worker {
-			return s.launch(exec.CommandContext(s.bounded(), "java", "-Xmx128m", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC",
-				"-Dorg.slf4j.simpleLogger.defaultLogLevel=error", "-cp", cacheDir+"/jars/*", "Hanging.java", name, brokers))
-		},
-		"python": func(name string) worker {
-			config := fmt.Sprintf(`{"bootstrap.servers": %q, "group.id": %q}`, brokers, name)
-			return s.launch(exec.CommandContext(s.bounded(), cacheDir+"/venv/bin/python", "hanging.py", name, config))
-		},
-		"franz": s.hangingFranz,
-	}
+	clients := s.hangingClients()
 	workers := map[string][]worker{}
 	printed := func(name string) (all []string) {
 		for _, w := range workers[name] {
@@ -124,6 +113,49 @@ func TestHungWorkerDelaysJobsByOneLock(t *testing.T) {
 			return lacking(name, inTime, append(want, "hangs"))
 		})
 	}
+}
+
+// TestABacklogInOnePartitionIsNotHeldUpByEmptyBrokers has a worker of each client, on three brokers. A client that asks one
+// broker at a time would need a second for each job, and so longer than the test waits, if the two empty brokers held it.
+func TestABacklogInOnePartitionIsNotHeldUpByEmptyBrokers(t *testing.T) {
+	s := startSite(t, t.TempDir())
+	clients := s.hangingClients()
+	clients["java"] = func(name string) worker { return s.hangingJava(name, "record_limit") }
+	producer := s.client(kgo.RecordPartitioner(kgo.ManualPartitioner()))
+	workers := map[string]worker{}
+	var want []string
+	for name, start := range clients {
+		s.createQueue(name, 3)
+		want = nil
+		var records []*kgo.Record
+		for _, job := range jobs("job", int(2*timeout/time.Second)) {
+			records = append(records, &kgo.Record{Topic: name, Value: []byte(job)})
+			want = append(want, job+":1")
+		}
+		testutil.Must(t, producer.ProduceSync(s.bounded(), records...).FirstErr())
+		workers[name] = start(name)
+	}
+	for name, w := range workers {
+		s.eventually(func() error { return lacking(name, w.accepted(), want) })
+	}
+}
+
+// hangingClients returns the functions that start a worker for the topic and group of a name, which takes one job at a time.
+func (s *site) hangingClients() map[string]func(name string) worker {
+	brokers := strings.Join(s.Bootstrap(), ",")
+	return map[string]func(name string) worker{
+		"java": func(name string) worker { return s.hangingJava(name, "batch_optimized") },
+		"python": func(name string) worker {
+			config := fmt.Sprintf(`{"bootstrap.servers": %q, "group.id": %q}`, brokers, name)
+			return s.launch(exec.CommandContext(s.bounded(), cacheDir+"/venv/bin/python", "hanging.py", name, config))
+		},
+		"franz": s.hangingFranz,
+	}
+}
+
+func (s *site) hangingJava(name, acquireMode string) worker {
+	return s.launch(exec.CommandContext(s.bounded(), "java", "-Xmx128m", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC",
+		"-Dorg.slf4j.simpleLogger.defaultLogLevel=error", "-cp", cacheDir+"/jars/*", "Hanging.java", name, strings.Join(s.Bootstrap(), ","), acquireMode))
 }
 
 // hangingFranz behaves as hanging.py does.

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -24,6 +25,8 @@ type Session struct {
 	holder    *holder // shared with the session that it has replaced, whose records it keeps
 	ended     context.Context
 	markEnded context.CancelFunc
+
+	served, servedElsewhere atomic.Int64 // fetches that have acquired records; see isBusyElsewhere
 
 	// These are guarded by Node.mu.
 	epoch      int32                     // of the next request
@@ -240,10 +243,17 @@ func (s *Session) Fetch(ctx context.Context, req Request) []Fetched {
 	}
 	timeout := time.NewTimer(wait)
 	defer timeout.Stop()
-	for last := false; ; {
+	for first, last := true, false; ; first = false {
 		found := f.look(ctx)
+		if slices.ContainsFunc(found, func(p Fetched) bool { return len(p.Acquired) > 0 }) {
+			s.served.Add(1)
+		}
 		if last || slices.ContainsFunc(found, func(p Fetched) bool { return p.Err == nil || !req.Lasting(p.Err) }) {
 			return found
+		}
+		if first && wait > 0 && len(f.order) > 0 && s.isBusyElsewhere(ctx) {
+			last = true // a record may have arrived meanwhile
+			continue
 		}
 		select {
 		case <-f.wake:

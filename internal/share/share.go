@@ -25,6 +25,7 @@ import (
 	"github.com/chronik-stream/chronik/hosting"
 	"github.com/chronik-stream/chronik/internal/config"
 	"github.com/chronik-stream/chronik/internal/deadline"
+	"github.com/chronik-stream/chronik/internal/fanout"
 	"github.com/chronik-stream/chronik/internal/limits/budget"
 	"github.com/chronik-stream/chronik/internal/storage/tier"
 	"github.com/chronik-stream/chronik/internal/tasks"
@@ -42,6 +43,7 @@ type Options struct {
 	Tier        *tier.Node
 	Settings    *settings.Settings
 	MayBeFenced func() bool
+	Peers       fanout.Peers // for ServePeer
 
 	// Produce appends a batch with acks=all, on any node.
 	Produce func(ctx context.Context, t *raftmeta.Topic, partition int32, batch []byte) error

@@ -87,7 +87,7 @@ var components = map[string]component{
 	"internal/storage/backup": {5, `internal/storage/logread internal/storage/tier internal/storage/objstore internal/storage/batches
 		internal/storage/owner internal/storage/state admin hosting settings cluster partition partition/log raftmeta wire/record internal/fanout`},
 	"internal/mirror": {5, "internal/schemas/schemaid internal/storage/logread admin hosting groups settings cluster partition partition/log raftmeta wire/record internal/fanout internal/storage/batches internal/storage/state"},
-	"internal/share":  {5, "internal/storage/logread hosting settings partition partition/log raftmeta wire/record internal/storage/batches internal/storage/epochs internal/storage/tier internal/schemas/schemaid"},
+	"internal/share":  {5, "internal/fanout internal/storage/logread hosting settings partition partition/log raftmeta wire/record internal/storage/batches internal/storage/epochs internal/storage/tier internal/schemas/schemaid"},
 	"kafkaapi": {5, `internal/share internal/schemas internal/storage/batches internal/storage/tier admin authn auth rights quota hosting groups txn settings cluster
 		partition partition/core partition/log raftmeta wire wire/record internal/lag internal/fanout internal/survey`},
 	"searching": {5, `internal/storage/tier internal/schemas/serde auth rights hosting httpapi httpapi/search
