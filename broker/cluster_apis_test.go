@@ -165,6 +165,10 @@ func TestReassignments(t *testing.T) {
 	if got := list([]kmsg.ListPartitionReassignmentsRequestTopic{{Topic: "t", Partitions: []int32{0}}, {Topic: "none", Partitions: []int32{0}}}); len(got) != 0 {
 		t.Errorf("partition 0 does not move: %+v", got)
 	}
+	sameFactor := func(req *kmsg.AlterPartitionAssignmentsRequest) { req.AllowReplicationFactorChange = false }
+	n.reassign(t, "t", 1, []int32{1, stranger}, 0) // now the target has two replicas
+	n.reassign(t, "t", 1, []int32{1}, kerr.InvalidReplicationFactor.Code, sameFactor)
+	n.reassign(t, "t", 1, []int32{stranger, 1}, 0, sameFactor)
 	n.reassign(t, "t", 1, nil, 0)
 	if got := list(nil); len(got) != 0 {
 		t.Errorf("after cancelling: %+v", got)

@@ -94,7 +94,8 @@ func checkTarget(img *raftmeta.Image, p *raftmeta.Partition, target []int32, oth
 			return refuse(kerr.InvalidReplicaAssignment, fmt.Sprintf("broker %d is not registered", id))
 		}
 	}
-	if factor := len(p.Replicas) - len(p.Adding); !otherFactor && len(target) != factor {
+	// During a move, Kafka compares with the replicas that the partition is heading for.
+	if factor := len(p.Replicas) - len(p.Removing); !otherFactor && len(target) != factor {
 		return refuse(kerr.InvalidReplicationFactor, fmt.Sprintf("the partition has %d replicas, %d are given, and the request forbids to change the number", factor, len(target)))
 	}
 	return nil
