@@ -16,7 +16,7 @@ func (u *unread) endAt(ctx context.Context, adm *kadm.Client, to place) error {
 	var ends kadm.ListedOffsets
 	if !to.at.IsZero() {
 		var err error
-		ends, err = ofAll(adm.ListOffsetsAfterMilli(ctx, to.at.UnixMilli(), u.topic))
+		ends, err = ofAll(ctx, offsetsAfter(adm, to.at), u.topic)
 		if err != nil {
 			return topicError(u.topic, err)
 		}

@@ -2,7 +2,6 @@ package main
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"encoding/hex"
 	"errors"
@@ -119,7 +118,7 @@ func (c *topicEraseCmd) checkIndexed(a *app, client *kgo.Client, found []int32) 
 	if err := c.get(ctx, c.Timeout, "/"+url.PathEscape(literalTopic(c.Name))+"/_chronik/status", &index); err != nil {
 		return err
 	}
-	starts, err := ofAll(kadm.NewClient(client).ListStartOffsets(ctx, c.Name))
+	starts, err := ofAll(ctx, kadm.NewClient(client).ListStartOffsets, c.Name)
 	if err != nil {
 		return topicError(c.Name, err)
 	}
@@ -142,16 +141,16 @@ func (c *topicEraseCmd) awaitStable(a *app, client *kgo.Client) error {
 	ctx, cancel := context.WithTimeout(a.ctx, c.Timeout)
 	defer cancel()
 	admin := kadm.NewClient(client)
-	ends, err := admin.ListEndOffsets(ctx, c.Name)
-	if err := cmp.Or(err, ends.Error()); err != nil {
+	ends, err := ofAll(ctx, admin.ListEndOffsets, c.Name)
+	if err != nil {
 		return topicError(c.Name, err)
 	}
 	for held := []int32(nil); ; {
-		stable, err := admin.ListCommittedOffsets(ctx, c.Name)
+		stable, err := ofAll(ctx, admin.ListCommittedOffsets, c.Name)
 		if ctx.Err() != nil && len(held) > 0 {
 			return fmt.Errorf("an open transaction hides the newest records of partition %d, so nothing was written. Repeat the "+
 				"command when it has ended; `chronik txn list` shows it", slices.Min(held))
-		} else if err := cmp.Or(err, stable.Error()); err != nil {
+		} else if err != nil {
 			return topicError(c.Name, err)
 		}
 		held = nil

@@ -85,16 +85,16 @@ func resolvePlace(ctx context.Context, a *app, adm *kadm.Client, q placeRequest)
 	if to.at.After(q.now.Add(time.Minute)) { // clocks differ a little
 		return nil, fmt.Errorf("%s %s is in the future. For the end of the topic, write %[1]s latest", q.flag, q.text)
 	}
-	starts, err := ofAll(adm.ListStartOffsets(ctx, q.topic))
+	starts, err := ofAll(ctx, adm.ListStartOffsets, q.topic)
 	var listed kadm.ListedOffsets
 	switch {
 	case err != nil:
 	case to.earliest:
 		listed = starts
 	case !to.at.IsZero():
-		listed, err = ofAll(adm.ListOffsetsAfterMilli(ctx, to.at.UnixMilli(), q.topic))
+		listed, err = ofAll(ctx, offsetsAfter(adm, to.at), q.topic)
 	default:
-		listed, err = ofAll(adm.ListEndOffsets(ctx, q.topic))
+		listed, err = ofAll(ctx, adm.ListEndOffsets, q.topic)
 	}
 	if err != nil {
 		return nil, topicError(q.topic, err)

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/chronik-stream/chronik/internal/deadline"
 	"github.com/chronik-stream/chronik/internal/lag"
 )
 
@@ -43,19 +44,19 @@ func (u *unread) begin(ctx context.Context, adm *kadm.Client, only int32, from p
 	if err != nil { // before the ends, which another member could pass meanwhile
 		return err
 	}
-	ends, err := ofAll(adm.ListEndOffsets(ctx, u.topic))
+	ends, err := ofAll(ctx, adm.ListEndOffsets, u.topic)
 	if err != nil {
 		return topicError(u.topic, err)
 	}
 	if _, ok := ends.Lookup(u.topic, only); !ok && only >= 0 {
 		return fmt.Errorf("topic %s has no partition %d, only 0 to %d", u.topic, only, len(ends[u.topic])-1)
 	}
-	starts, err := ofAll(adm.ListStartOffsets(ctx, u.topic))
+	starts, err := ofAll(ctx, adm.ListStartOffsets, u.topic)
 	firsts := starts
 	if from.latest {
 		firsts = ends
 	} else if err == nil && !from.at.IsZero() {
-		firsts, err = ofAll(adm.ListOffsetsAfterMilli(ctx, from.at.UnixMilli(), u.topic))
+		firsts, err = ofAll(ctx, offsetsAfter(adm, from.at), u.topic)
 	}
 	if err != nil {
 		return topicError(u.topic, err)
@@ -83,12 +84,28 @@ func (u *unread) begin(ctx context.Context, adm *kadm.Client, only int32, from p
 	return nil
 }
 
-// ofAll returns the first partition error as the error of the whole list.
-func ofAll(listed kadm.ListedOffsets, err error) (kadm.ListedOffsets, error) {
-	if err == nil {
-		err = listed.Error()
+// offsetLister is a method of kadm.Client that lists offsets.
+type offsetLister func(ctx context.Context, topics ...string) (kadm.ListedOffsets, error)
+
+func offsetsAfter(adm *kadm.Client, at time.Time) offsetLister {
+	return func(ctx context.Context, topics ...string) (kadm.ListedOffsets, error) {
+		return adm.ListOffsetsAfterMilli(ctx, at.UnixMilli(), topics...)
 	}
-	return listed, err
+}
+
+// ofAll lists an offset of each partition of a topic, or returns the first error. It waits for a new leader to learn its end
+// offset, which franz-go does not.
+func ofAll(ctx context.Context, list offsetLister, topic string) (kadm.ListedOffsets, error) {
+	for {
+		listed, err := list(ctx, topic)
+		if err == nil {
+			err = listed.Error()
+		}
+		moving := errors.Is(err, kerr.OffsetNotAvailable) || errors.Is(err, kerr.NotLeaderForPartition)
+		if !moving || deadline.Sleep(ctx, pollPause) != nil {
+			return listed, err
+		}
+	}
 }
 
 // committed returns the group's committed offsets by partition.
