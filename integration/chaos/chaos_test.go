@@ -135,6 +135,9 @@ func breakCluster(t *testing.T, seed uint64, n int, kinds []FaultKind) {
 	if q := report.queue; n > 5 && min(q.deadLetters, q.deliveries-q.unconfirmed) == 0 {
 		t.Error("the share group has no dead letter, or no confirmed acknowledgment")
 	}
+	if report.lines.acked == 0 {
+		t.Error("no line of _bulk was acknowledged")
+	}
 	if t.Failed() {
 		t.Logf("the schedule:\n%s", describe(Schedule(report.Seed, kinds, n+5)))
 	}

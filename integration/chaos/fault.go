@@ -18,6 +18,7 @@ type World struct {
 	// Transacted holds two more topics: the one that transactions write to, and the one that they copy to.
 	Transacted  []Topic
 	Tiered      []Topic // these get the same load as Topics, but no fault targets their files
+	Shipped     []Topic // these get lines through _bulk
 	storeDir    string
 	logsCopied  bool    // a node has started on a copy of its logs, so the cluster may take itself for a copy
 	faultTopics []Topic // that the present fault has created
@@ -29,7 +30,9 @@ type World struct {
 	}
 }
 
-func (w *World) allTopics() []Topic { return slices.Concat(w.Topics, w.Transacted, w.Tiered) }
+func (w *World) allTopics() []Topic {
+	return slices.Concat(w.Topics, w.Transacted, w.Tiered, w.Shipped)
+}
 
 // Fault is a failure that is applied, lasts for a while, and is healed.
 type Fault struct {

@@ -102,7 +102,7 @@ func (r *run) judgeStore(ctx context.Context) error {
 // judgeOrphans deletes all topics, and waits until tiered storage has nothing left of them.
 func (r *run) judgeOrphans(ctx context.Context) error {
 	w := r.world
-	w.Ledger, w.Topics, w.Transacted, w.Tiered = NewLedger(), nil, nil, nil
+	w.Ledger, w.Topics, w.Transacted, w.Tiered, w.Shipped = NewLedger(), nil, nil, nil, nil
 	if err := errors.Join(startAll(ctx, w.Fleet), w.AwaitWhole(ctx), w.DeleteTopics(ctx)); err != nil {
 		return err
 	}

@@ -12,7 +12,7 @@ import (
 const drainDeadline = 30 * time.Second
 
 // judge stops the load of a round, and checks its history and the files of every node.
-func (r *run) judge(ctx context.Context, load *Workload) error {
+func (r *run) judge(ctx context.Context, load *Workload, shippers []*shipper) error {
 	w := r.world
 	draining, cancel := context.WithTimeout(ctx, drainDeadline)
 	defer cancel()
@@ -34,6 +34,9 @@ func (r *run) judge(ctx context.Context, load *Workload) error {
 	final, err := ReadAll(reading, w.Fleet.Bootstrap(), slices.Concat(w.Topics, w.Tiered))
 	if err != nil {
 		return r.broken(ctx, "I1", err)
+	}
+	if err := r.judgeShipped(reading, shippers); err != nil {
+		return r.broken(ctx, ingestPromise, err)
 	}
 	deadLetters, err := load.queue.settle(ctx, final)
 	if err != nil {

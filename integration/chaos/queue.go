@@ -197,5 +197,5 @@ func (q *queueLoad) settle(ctx context.Context, final map[Partition][]Read) ([]R
 	if err != nil {
 		return nil, err
 	}
-	return readWhole(ctx, q.seeds, q.deadLetters.partitions()[0])
+	return readWhole(ctx, q.seeds, q.deadLetters.partitions()[0], ParseValue)
 }

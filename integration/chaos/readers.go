@@ -147,7 +147,7 @@ func ReadAll(ctx context.Context, seeds []string, topics []Topic) (map[Partition
 		logs := make([][]Read, t.Partitions)
 		for _, p := range t.partitions() {
 			all.Go(func() (err error) {
-				logs[p.Index], err = readWhole(ctx, seeds, p)
+				logs[p.Index], err = readWhole(ctx, seeds, p, ParseValue)
 				return err
 			})
 		}
@@ -161,7 +161,7 @@ func ReadAll(ctx context.Context, seeds []string, topics []Topic) (map[Partition
 	return final, nil
 }
 
-func readWhole(ctx context.Context, seeds []string, p Partition) ([]Read, error) {
+func readWhole(ctx context.Context, seeds []string, p Partition, parse func([]byte) (ID, error)) ([]Read, error) {
 	r, err := newRouter(seeds, p.Topic)
 	if err != nil {
 		return nil, err
@@ -190,7 +190,7 @@ func readWhole(ctx context.Context, seeds []string, p Partition) ([]Read, error)
 		}
 		for it := fetches.RecordIter(); !it.Done(); {
 			rec := it.Next()
-			id, err := ParseValue(rec.Value)
+			id, err := parse(rec.Value)
 			if err != nil {
 				return nil, fmt.Errorf("%v, offset %d: %w", p, rec.Offset, err)
 			}

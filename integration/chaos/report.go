@@ -17,6 +17,7 @@ type Report struct {
 	kinds  map[string]*kindReport
 	totals struct{ sent, acked, refused, unknown, reads, commits, admin int }
 	queue  struct{ records, deliveries, unconfirmed, deadLetters int }
+	lines  struct{ sent, acked int }
 	txns   map[Outcome]int
 	held   time.Duration // the longest that a last stable offset lagged
 }
@@ -130,5 +131,6 @@ func (r *Report) String() string {
 		r.txns[Acked], r.txns[Refused], r.txns[Unknown], r.held)
 	fmt.Fprintf(&b, "share group: %d records in %d deliveries, of which %d had no confirmed acknowledgment; %d dead letters\n",
 		r.queue.records, r.queue.deliveries, r.queue.unconfirmed, r.queue.deadLetters)
+	fmt.Fprintf(&b, "_bulk: %d lines sent, %d acknowledged\n", r.lines.sent, r.lines.acked)
 	return b.String()
 }

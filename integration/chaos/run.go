@@ -117,7 +117,7 @@ func (r *run) round(ctx context.Context, number int) error {
 	if err := startAll(ctx, w.Fleet); err != nil {
 		return err
 	}
-	w.Ledger, w.Topics, w.Transacted, w.Tiered = NewLedger(), nil, nil, nil
+	w.Ledger, w.Topics, w.Transacted, w.Tiered, w.Shipped = NewLedger(), nil, nil, nil, nil
 	if err := w.AwaitWhole(ctx); err != nil {
 		return fmt.Errorf("a cluster without topics is not whole: %w\n%s", err, w.state(ctx))
 	}
@@ -128,6 +128,7 @@ func (r *run) round(ctx context.Context, number int) error {
 		w.Topics = append(w.Topics, Topic{fmt.Sprintf("round-%d-%s", number, mode), partitionsEach})
 		w.Transacted = append(w.Transacted, Topic{fmt.Sprintf("round-%d-%s-transacted", number, mode), partitionsEach})
 	}
+	w.Shipped = []Topic{{fmt.Sprintf("round-%d-shipped", number), partitionsEach}}
 	if r.Tiered {
 		w.Tiered = []Topic{{fmt.Sprintf("round-%d-tiered", number), partitionsEach}}
 		w.Transacted[0].Name += "-tiered"
@@ -140,10 +141,11 @@ func (r *run) round(ctx context.Context, number int) error {
 		return err
 	}
 	defer load.Stop()
+	shippers := load.ship(ctx, w.Fleet.Nodes(), w.Shipped[0])
 	if err := r.cycles(ctx, number); err != nil {
 		return r.broken(ctx, "I27", err)
 	}
-	return r.judge(ctx, load)
+	return r.judge(ctx, load, shippers)
 }
 
 // cycles takes steps until the round is full.

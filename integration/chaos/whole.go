@@ -146,6 +146,9 @@ func (w *World) CreateTopics(ctx context.Context) error {
 			insync, segment, keep := fmt.Sprint(max(1, w.replicas()-1)), "1048576", "-1"
 			configs := map[string]*string{
 				"flush.mode": &mode, "min.insync.replicas": &insync, "segment.bytes": &segment, "retention.ms": &keep}
+			if slices.Contains(w.Shipped, t) {
+				configs["max.message.bytes"] = new(shippedBatchBytes)
+			}
 			for key, value := range tieredConfigs {
 				if t.isTiered() {
 					configs[key] = &value

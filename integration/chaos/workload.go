@@ -47,6 +47,7 @@ type Workload struct {
 	topics []Topic
 
 	writing, reading context.CancelFunc // stop the writers, and all clients
+	writable         context.Context    // ends when the writers must stop
 	writers, readers errgroup.Group
 	closing          []func()
 	admin            *adminLoad
@@ -66,6 +67,7 @@ func StartWorkload(ctx context.Context, seeds []string, topics, transacted []Top
 	reading, stop := context.WithCancel(ctx)
 	writing, drain := context.WithCancel(reading)
 	w.reading, w.writing = stop, drain
+	w.writable = writing
 	for _, start := range []func(ctx, writing context.Context) error{w.startWriters, w.startReaders, w.startGroups, w.startProbes, w.startAdmins, w.startTransactions, w.startQueue} {
 		if err := start(reading, writing); err != nil {
 			w.Stop()
