@@ -154,14 +154,14 @@ test-background: # work that no delay disturbs, in the CPU time that the integra
 hours: test-long
 aside: test-background
 
-lint: ## gofmt, style, vet, staticcheck, and apidiff against the releases
+lint: ## gofmt, style, vet, staticcheck, and apidiff against the last release
 	@test -z "$$(gofmt -l $$(git ls-files '*.go'))" || { gofmt -l $$(git ls-files '*.go'); echo 'run gofmt'; exit 1; }
 	@! git grep -nE '^\s*go \w|\.Go\b|"sync' -- $(SEQUENTIAL:%='%/*.go') ':!index/schema/intern.go' || { echo 'these packages are tested without the race detector: see SEQUENTIAL'; exit 1; }
 	@! git grep -n 'f\.Fuzz(' -- '*_test.go' || { echo 'call testutil.Fuzz, or fuzz-seeded runs only the corpus'; exit 1; }
 	$(TEST) -count=1 -run '^TestHeadersHaveNoSideEffects$$' ./internal/testkit/repocheck
 	$(GO) vet ./...
 	$(GO) tool staticcheck ./...
-	./internal/testkit/repocheck/apidiff.sh a2363dc eacab0f 87bed4a2
+	./internal/testkit/repocheck/apidiff.sh 48af009f
 	$(GO) vet -tags deployed ./integration/deployed/... && $(GO) tool staticcheck -tags deployed ./integration/deployed
 	staticcheck=$$($(GO) tool -n staticcheck) && cd deploy/release && $(GO) vet . && "$$staticcheck" .
 	staticcheck=$$($(GO) tool -n staticcheck) && cd deploy/operator && $(GO) vet ./... && "$$staticcheck" ./...
