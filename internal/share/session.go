@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"math"
 	"slices"
-	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -26,14 +25,15 @@ type Session struct {
 	ended     context.Context
 	markEnded context.CancelFunc
 
-	served, servedElsewhere atomic.Int64 // fetches that have acquired records; see isBusyElsewhere
-
 	// These are guarded by Node.mu.
-	epoch      int32                     // of the next request
-	partitions []raftmeta.TopicPartition // ascending; replaced, never modified
-	turn       int                       // counts the fetches, so that each partition is the first in turn
-	memory     budget.Reservation
-	unwatch    func() bool
+	epoch          int32                     // of the next request
+	partitions     []raftmeta.TopicPartition // ascending; replaced, never modified
+	turn           int                       // counts the fetches, so that each partition is the first in turn
+	servedTurn     int                       // the last that has acquired records
+	turnsElsewhere int                       // see busyElsewhere
+	elsewhereSince time.Time
+	memory         budget.Reservation
+	unwatch        func() bool
 }
 
 type sessionKey struct{ group, member string }
@@ -246,14 +246,17 @@ func (s *Session) Fetch(ctx context.Context, req Request) []Fetched {
 	for first, last := true, false; ; first = false {
 		found := f.look(ctx)
 		if slices.ContainsFunc(found, func(p Fetched) bool { return len(p.Acquired) > 0 }) {
-			s.served.Add(1)
+			n.mu.Lock()
+			s.servedTurn = f.first
+			n.mu.Unlock()
 		}
 		if last || slices.ContainsFunc(found, func(p Fetched) bool { return p.Err == nil || !req.Lasting(p.Err) }) {
 			return found
 		}
-		if first && wait > 0 && len(f.order) > 0 && s.isBusyElsewhere(ctx) {
-			last = true // a record may have arrived meanwhile
-			continue
+		if first && wait > 0 && len(f.order) > 0 {
+			if known, busy := s.busyElsewhere(ctx); busy {
+				timeout.Reset(min(max(known, minWait), req.Until.Sub(n.o.Now())))
+			}
 		}
 		select {
 		case <-f.wake:
