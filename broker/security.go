@@ -14,6 +14,7 @@ import (
 	"github.com/chronik-stream/chronik/cluster"
 	"github.com/chronik-stream/chronik/httpapi/console"
 	"github.com/chronik-stream/chronik/internal/config"
+	"github.com/chronik-stream/chronik/internal/deadline"
 	"github.com/chronik-stream/chronik/internal/localsocket"
 	"github.com/chronik-stream/chronik/internal/security/principal"
 	"github.com/chronik-stream/chronik/internal/security/tlsport"
@@ -194,10 +195,20 @@ func (b *Broker) meet(ctx context.Context, p *clientPort, nc net.Conn) (secured 
 		}
 	}
 	peer, err = b.api.Receive(terms, who)
+	if len(shown.VerifiedChains) > 0 {
+		peer.Ended = p.tls.Distrusts(shown.PeerCertificates)
+	}
 	if b.settings.Broker().Safest[p.authSetting()] == config.Required { // on another node
 		peer.LoginFirst = true
 	}
 	return nc, peer, err
+}
+
+// closeEnded closes the connections whose credentials were revoked or have expired, until ctx ends.
+func (b *Broker) closeEnded(ctx context.Context) {
+	for deadline.Sleep(ctx, time.Second) == nil {
+		b.server.CloseEnded()
+	}
 }
 
 // runTLS reloads changed certificates until ctx ends.

@@ -54,6 +54,7 @@ func (b *Broker) serve(ctx context.Context) error {
 	var locally sync.WaitGroup
 	locally.Go(func() { _ = b.server.Serve(serving, b.cluster.Peers().Relayed()) }) // it fails only when the peer port closes
 	locally.Go(func() { _ = b.server.Serve(serving, b.console.Listener()) })        // it cannot fail
+	locally.Go(func() { b.closeEnded(serving) })
 	if b.options.AdvertiseFile != "" {
 		locally.Go(func() { b.watchAdvertiseFile(serving) })
 	}

@@ -7,7 +7,9 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"maps"
 	"net"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -54,6 +56,7 @@ type Peers struct {
 	raft, kafka, relayed *acceptQueue
 	library              connSet // Raft's connections
 	plaintext            connSet // plaintext connections that were accepted while mixed was set
+	secured              connSet // the connections below TLS
 	greeting             pendingConns
 	maxGreeting          atomic.Int32
 	running              sync.WaitGroup
@@ -268,20 +271,33 @@ type connSet struct {
 type ownedConn struct {
 	net.Conn
 	set *connSet
+	// These are set only in Peers.secured.
+	secured *tls.Conn
+	opened  time.Time
 }
 
 func (s *connSet) add(conn net.Conn) net.Conn {
-	owned := &ownedConn{conn, s}
+	owned := &ownedConn{Conn: conn, set: s}
+	s.insert(owned)
+	return owned
+}
+
+func (s *connSet) all() []*ownedConn {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.Collect(maps.Keys(s.open))
+}
+
+func (s *connSet) insert(owned *ownedConn) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.closed {
-		_ = conn.Close()
+		_ = owned.Conn.Close()
 	}
 	if s.open == nil {
 		s.open = map[*ownedConn]struct{}{}
 	}
 	s.open[owned] = struct{}{}
-	return owned
 }
 
 // Read reports a connection that this side closed as a normal end of input, which the library does not treat as an

@@ -8,6 +8,7 @@ import (
 	"io"
 	"net"
 	"syscall"
+	"time"
 
 	"github.com/chronik-stream/chronik/internal/security/tlsport"
 )
@@ -22,8 +23,29 @@ var (
 	errPlaintextPeer = errors.New("the peer does not use TLS; --peer-tls optional allows that during a migration")
 )
 
-// SetTLS replaces the certificate and the CAs of a port that has TLS. Open connections stay.
-func (p *Peers) SetTLS(config *tls.Config) { p.security.Store(config) }
+// SetTLS replaces the certificate and the CAs of a port that has TLS. It closes the connections whose other end the
+// new CAs reject. An expiry closes none, because it would cut off a cluster that has just missed a renewal.
+func (p *Peers) SetTLS(config *tls.Config) {
+	p.security.Store(config)
+	for _, conn := range p.secured.all() {
+		shown := conn.secured.ConnectionState().PeerCertificates // this waits for a handshake in progress
+		if len(shown) == 0 {
+			continue
+		}
+		if _, err := tlsport.Verify(config, shown, conn.opened); err != nil {
+			p.logger.Warn("closing a peer connection whose certificate is no longer trusted", "remote", conn.RemoteAddr(), "err", err)
+			_ = conn.Close()
+		}
+	}
+}
+
+// startTLS wraps a connection with tls.Client or tls.Server, so that SetTLS can find it.
+func (p *Peers) startTLS(conn net.Conn, side func(net.Conn, *tls.Config) *tls.Conn, config *tls.Config) *tls.Conn {
+	below := &ownedConn{Conn: conn, set: &p.secured, opened: time.Now()}
+	below.secured = side(below, config)
+	p.secured.insert(below)
+	return below.secured
+}
 
 // RequireTLS stops allowing plaintext, and closes the existing plaintext connections.
 func (p *Peers) RequireTLS() {
@@ -68,7 +90,7 @@ func (p *Peers) secure(conn net.Conn) (net.Conn, error) {
 			return p.plaintext.add(conn), nil
 		}
 	}
-	return tls.Server(conn, config), nil
+	return p.startTLS(conn, tls.Server, config), nil
 }
 
 // open connects to a peer port, with TLS if both ends have it.
@@ -98,9 +120,9 @@ func (p *Peers) openTLS(ctx context.Context, address string) (net.Conn, error) {
 	if host, _, err := net.SplitHostPort(address); err == nil && config.ServerName == "" {
 		config.ServerName = host
 	}
-	secured := tls.Client(conn, config)
+	secured := p.startTLS(conn, tls.Client, config)
 	if err := secured.HandshakeContext(ctx); err != nil {
-		_ = conn.Close() // the handshake's error is more useful
+		_ = secured.Close() // the handshake's error is more useful
 		if _, notTLS := errors.AsType[tls.RecordHeaderError](err); notTLS {
 			err = errPlaintextPeer
 		}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/testkit/testca"
+	"github.com/chronik-stream/chronik/internal/testkit/testutil"
 	"github.com/chronik-stream/chronik/internal/uuid"
 )
 
@@ -77,5 +78,37 @@ func TestPeersDuringAMigrationToTLS(t *testing.T) {
 	}
 	if _, err := plain.DialRelay(t.Context(), last.Address()); err == nil {
 		t.Error("plaintext was accepted after the migration")
+	}
+}
+
+func TestReloadClosesOnlyDistrustedPeers(t *testing.T) {
+	kept, removed := testca.Authority(t, "kept"), testca.Authority(t, "removed")
+	both := kept.Pool()
+	both.AddCert(removed.Certificate)
+	open := func(ca *testca.Certificate) *Peers {
+		p := openPeers(t, newKeyring(noKey))
+		p.SetTLS(&tls.Config{Certificates: []tls.Certificate{ca.Node(t).TLS()}, RootCAs: both, ClientCAs: both, ClientAuth: tls.RequireAndVerifyClientCert})
+		return p
+	}
+	own := open(kept)
+	ends := map[net.Conn]bool{} // this node's, and whether they stay open
+	for _, ca := range []*testca.Certificate{kept, removed} {
+		other := open(ca)
+		for _, pair := range [][2]*Peers{{own, other}, {other, own}} {
+			dialed, _, err := pair[0].dial(t.Context(), kindKafka, pair[1].Address(), identity{})
+			testutil.Must(t, err)
+			accepted, err := pair[1].Kafka().Accept()
+			testutil.Must(t, err)
+			t.Cleanup(func() { _ = errors.Join(dialed.Close(), accepted.Close()) })
+			ends[map[bool]net.Conn{true: dialed, false: accepted}[pair[0] == own]] = ca == kept
+		}
+	}
+	config := own.security.Load().Clone()
+	config.ClientCAs = kept.Pool()
+	own.SetTLS(config)
+	for conn, stays := range ends {
+		if _, err := conn.Write([]byte{0}); (err == nil) != stays {
+			t.Errorf("a connection that should stay open (%v): %v", stays, err)
+		}
 	}
 }

@@ -1,6 +1,7 @@
 package kafkaapi
 
 import (
+	"context"
 	"crypto/rand"
 	"encoding/binary"
 	"errors"
@@ -15,6 +16,7 @@ import (
 
 	"github.com/chronik-stream/chronik/auth"
 	"github.com/chronik-stream/chronik/authn"
+	"github.com/chronik-stream/chronik/internal/security/keyscope"
 	"github.com/chronik-stream/chronik/raftmeta"
 	"github.com/chronik-stream/chronik/wire"
 )
@@ -30,6 +32,7 @@ func (a *API) alterUserScramCredentials(r *wire.Request) {
 	var work errgroup.Group
 	work.SetLimit(concurrentProposals)
 	for _, change := range changes {
+		_, exists := a.meta.Image().User(who.tenant, change.command.Name)
 		if change.err == nil && a.isSuperUser(who.tenant, change.command.Name) && !who.MayAsSuper() {
 			change.fail(kerr.ClusterAuthorizationFailed, "only a super user may change a super user's password")
 		}
@@ -48,6 +51,9 @@ func (a *API) alterUserScramCredentials(r *wire.Request) {
 			if errors.Is(change.err, raftmeta.ErrLevelTooLow) {
 				change.err = needsUpgrade("users")
 			}
+			if change.err == nil && exists && len(change.command.Put) > 0 {
+				change.err = a.endConsoleSessions(ctx, who.tenant, change.command.Name)
+			}
 			return nil
 		})
 	}
@@ -62,6 +68,21 @@ func (a *API) alterUserScramCredentials(r *wire.Request) {
 		}
 	}
 	r.Reply(&resp)
+}
+
+// endConsoleSessions deletes the sessions that a user has opened with an earlier password.
+func (a *API) endConsoleSessions(ctx context.Context, tenant, user string) error {
+	end := &raftmeta.RemoveTokens{Tenant: tenant}
+	for t := range a.meta.Image().Tokens(tenant) {
+		if t.Key && t.Name == keyscope.SessionName && t.Owner == "User:"+user {
+			end.IDs = append(end.IDs, t.ID)
+		}
+	}
+	if len(end.IDs) == 0 {
+		return nil
+	}
+	_, err := a.meta.Propose(ctx, end)
+	return err
 }
 
 // userChange is the requested change to one user.
@@ -125,7 +146,7 @@ const (
 	// KeepOldTag keeps the old password valid for a number of milliseconds, as a big-endian uint64.
 	KeepOldTag = 10_003
 	// EndLoginsTag, which is empty, ends the connections, tokens and API keys of the user.
-	EndLoginsTag = 10_004
+	EndLoginsTag = auth.EndLoginsTag
 )
 
 // maxKeepOld is more than enough time to roll out a new password to all clients.

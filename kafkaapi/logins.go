@@ -88,13 +88,22 @@ func (a *API) openSession(r *wire.Request, m auth.Mechanism, session *authn.Sess
 		expires = r.Received.Add(life)
 	}
 	r.UpdateSession(func(s *wire.Session) {
-		s.Tenant, s.Principal, s.Expires, s.Ended = session.Tenant, session.Principal, expires, session.Revoked
+		s.Tenant, s.Principal, s.Expires = session.Tenant, session.Principal, expires
+		s.Ended = ended(session, s.PeerEnded)
 	})
 	how := string(m)
 	if session.Token != "" {
 		how += " by token " + session.Token
 	}
 	a.note(r, "login", how, "ok")
+}
+
+// ended returns wire.Session.Ended for a session on a connection whose certificate may end too.
+func ended(session *authn.Session, certificateEnded func() bool) func() bool {
+	return func() bool {
+		expired := !session.Expires.IsZero() && time.Now().After(session.Expires)
+		return expired || session.Revoked != nil && session.Revoked() || certificateEnded != nil && certificateEnded()
+	}
 }
 
 // CheckPassword forwards to authn.Authenticator.CheckPassword.

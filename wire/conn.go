@@ -6,6 +6,7 @@ import (
 	"net"
 	"runtime/debug"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -30,6 +31,8 @@ type conn struct {
 	// readCtx ends when nothing more is to be read; ctx ends later, or with it.
 	readCtx    context.Context
 	cancelRead context.CancelFunc
+
+	published atomic.Pointer[Session] // a recent session, for other goroutines; may be nil
 
 	// These belong to the reader goroutine.
 	session  *Session
@@ -203,7 +206,7 @@ func (c *conn) request(frame []byte) (end *closeError) {
 		return closing(closedNoLogin, "%s came after the login had expired", kmsg.NameForKey(h.key))
 	}
 	if c.session.Ended != nil && c.session.Ended() {
-		return closing(closedNoLogin, "%s came after the user or token was deleted", kmsg.NameForKey(h.key))
+		return closing(closedNoLogin, "%s came after the user, token or certificate was revoked or had expired", kmsg.NameForKey(h.key))
 	}
 	api := c.srv.lookup(h.key)
 	if api == nil || h.version < api.Min || h.version > api.Max {

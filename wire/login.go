@@ -58,11 +58,23 @@ func (c *conn) secure() (Peer, *closeError) {
 	}
 	s := *c.session
 	s.Tenant, s.Principal, s.Terms, s.Encrypted = peer.Tenant, peer.Principal, peer.Terms, nc != c.nc
+	s.Ended = peer.Ended
+	s.PeerEnded = peer.Ended
 	c.session = &s
+	c.published.Store(&s)
 	if s.Encrypted {
 		c.useLocked(nc)
 	}
 	return peer, nil
+}
+
+// CloseEnded closes the connections whose authentication has ended; see Session.Ended. It finds those that send no request.
+func (s *Server) CloseEnded() {
+	s.eachConn(func(c *conn) {
+		if session := c.published.Load(); session != nil && session.Ended != nil && session.Ended() {
+			c.stopReading(closing(closedNoLogin, "its user, token or certificate was revoked or has expired"))
+		}
+	})
 }
 
 // receiveGuest tightens the limits of a connection that must authenticate first.

@@ -78,10 +78,11 @@ type Options struct {
 
 // Peer is the client identity that Options.Secure established. The zero value means unknown.
 type Peer struct {
-	Tenant, Principal string // its authenticated identity
-	Terms             any    // for Session.Terms
-	LoginFirst        bool   // as Options.LoginFirst, for this connection
-	Gone              func() // called when the connection has closed; may be nil
+	Tenant, Principal string      // its authenticated identity
+	Terms             any         // for Session.Terms
+	LoginFirst        bool        // as Options.LoginFirst, for this connection
+	Ended             func() bool // for Session.PeerEnded; may be nil
+	Gone              func()      // called when the connection has closed; may be nil
 }
 
 // Port holds the per-listener settings of Options, for a server with several listeners.

@@ -96,6 +96,7 @@ func (r *Request) UpdateSession(change func(*Session)) {
 	s := *r.Session
 	change(&s)
 	r.Session, r.conn.session = &s, &s
+	r.conn.published.Store(&s)
 }
 
 // OnReply calls watch with the response that is passed to Reply, before it is sent. Call it only inside Handle.

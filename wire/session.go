@@ -38,6 +38,8 @@ type Session struct {
 	// Ended reports whether the authentication has since been revoked. It is called before each request, and from any
 	// goroutine by handlers that have waited. nil means that it is never revoked.
 	Ended func() bool
+	// PeerEnded is the part of Ended that is about what Options.Secure established. A later authentication must include it.
+	PeerEnded func() bool
 
 	// Rights caches the client's permissions. It belongs to the handlers that authorize requests.
 	Rights any

@@ -22,7 +22,10 @@ import (
 // setPassword creates a user or changes a password. The node derives the SCRAM credentials, because a browser offers
 // its cryptography only to pages that came over HTTPS.
 func (c *Console) setPassword(ctx context.Context, q *request) (any, error) {
-	var user credentials
+	var user struct {
+		credentials
+		Revoke bool `json:"revoke"` // as `chronik user password --revoke`
+	}
 	if err := q.decode(&user); err != nil {
 		return nil, err
 	}
@@ -43,6 +46,9 @@ func (c *Console) setPassword(ctx context.Context, q *request) (any, error) {
 		req.Upsertions = append(req.Upsertions, kmsg.AlterUserSCRAMCredentialsRequestUpsertion{
 			Name: user.User, Mechanism: int8(i + 1), Iterations: auth.LeastIterations, Salt: salt, SaltedPassword: salted,
 		})
+		if user.Revoke {
+			req.Upsertions[i].UnknownTags.Set(auth.EndLoginsTag, nil)
+		}
 	}
 	q.charge(began)
 	resp, err := ask[kmsg.Response](ctx, c, q, c.o.NodeID, req)

@@ -174,6 +174,11 @@ func (c *Console) signIn(ctx context.Context, q *request) (any, error) {
 	if err != nil {
 		return nil, fmt.Errorf("failed to create a session: %w", err)
 	}
+	// A change of the password during this sign-in has not seen the new session.
+	if _, err := c.o.Account(q.WithContext(ctx)); err != nil {
+		_, _ = account.EndKeys(ctx, search.KeyQuery{IDs: []string{key.ID}}) // no client gets its secret anyway
+		return nil, refuse(httpapi.LoginStatus(err), "%s", err)
+	}
 	q.setCookie(base64.StdEncoding.EncodeToString([]byte(key.ID + ":" + secret)))
 	return struct{}{}, nil
 }

@@ -3,7 +3,7 @@
 //
 // The certificate files are compared by content every ten seconds, because containers replace them by swapping a link,
 // which raises no file event. An invalid new certificate is logged, and the old one stays in use. Existing connections
-// are not affected.
+// stay, unless the new files revoke the other end's certificate.
 package tlsport
 
 import (
@@ -218,6 +218,11 @@ func (p *Port) load(cert, key, clientCA []byte) (*loaded, error) {
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", p.o.ClientCA, err)
 		}
+		listed, err := parseCRLs(clientCA)
+		if err != nil {
+			return nil, fmt.Errorf("%s: %w", p.o.ClientCA, err)
+		}
+		config.VerifyConnection = listed.check
 		config.ClientAuth = tls.VerifyClientCertIfGiven
 		if p.o.Demand || p.o.Mutual {
 			config.ClientAuth = tls.RequireAndVerifyClientCert

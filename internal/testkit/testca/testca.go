@@ -30,7 +30,7 @@ type Certificate struct {
 // Authority returns a CA certificate.
 func Authority(t T, name string) *Certificate {
 	t.Helper()
-	return newCertificate(t, nil, &x509.Certificate{Subject: pkix.Name{CommonName: name}, NotAfter: inAnHour(), IsCA: true, KeyUsage: x509.KeyUsageCertSign})
+	return newCertificate(t, nil, &x509.Certificate{Subject: pkix.Name{CommonName: name}, NotAfter: inAnHour(), IsCA: true, KeyUsage: x509.KeyUsageCertSign | x509.KeyUsageCRLSign})
 }
 
 // Issue signs a client and server certificate for 127.0.0.1, .2 and .3, or for the given names.
@@ -46,6 +46,19 @@ func (a *Certificate) Issue(t T, subject pkix.Name, until time.Time, names ...st
 func (a *Certificate) Node(t T) *Certificate {
 	t.Helper()
 	return a.Issue(t, pkix.Name{CommonName: "node"}, inAnHour())
+}
+
+// BundleRevoking returns a's certificate and a CRL that lists c, in PEM format.
+func (a *Certificate) BundleRevoking(t T, c *Certificate) []byte {
+	t.Helper()
+	der, err := x509.CreateRevocationList(rand.Reader, &x509.RevocationList{
+		Number: big.NewInt(1), NextUpdate: inAnHour(),
+		RevokedCertificateEntries: []x509.RevocationListEntry{{SerialNumber: c.SerialNumber, RevocationTime: time.Now()}},
+	}, a.Certificate, a.key)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return append(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: a.Raw}), pem.EncodeToMemory(&pem.Block{Type: "X509 CRL", Bytes: der})...)
 }
 
 func inAnHour() time.Time { return time.Now().Add(time.Hour) }
