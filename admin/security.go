@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/chronik-stream/chronik/internal/config"
+	"github.com/chronik-stream/chronik/internal/security/principal"
 	"github.com/chronik-stream/chronik/raftmeta"
 	"github.com/chronik-stream/chronik/rights"
 )
@@ -81,6 +82,11 @@ func (s *Service) checkSecurity(
 	after := change.Applied(before)
 	changed := slices.IndexFunc(securityKeys, func(key string) bool { return before[key] != after[key] })
 	mode := strings.TrimSpace(after[config.Security])
+	for _, name := range config.Principals(after[config.SuperUsers]) {
+		if err := principal.CheckNew(name); err != nil && !slices.Contains(config.Principals(before[config.SuperUsers]), name) {
+			return reject(ErrInvalidConfig, "%s: %v", config.SuperUsers, err)
+		}
+	}
 	switch {
 	case changed < 0:
 		return nil

@@ -1,6 +1,7 @@
 package kafkaapi
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"math"
@@ -11,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/chronik-stream/chronik/internal/security/principal"
 	"github.com/chronik-stream/chronik/raftmeta"
 	"github.com/chronik-stream/chronik/wire"
 )
@@ -71,6 +73,9 @@ func quotaChange(tenant string, entry *kmsg.AlterClientQuotasRequestEntry) (chan
 			limit.Value = op.Value
 			if !ok || (key == raftmeta.ConnectionCreationRate) != change.Entity.IP.Given {
 				return change, refuse(kerr.InvalidRequest, fmt.Sprintf("%q is no quota for %s", op.Key, entityText(entry.Entity)))
+			}
+			if err := cmp.Or(principal.CheckVisible(change.Entity.User.Name), principal.CheckVisible(change.Entity.Client.Name)); err != nil {
+				return change, refuse(kerr.InvalidRequest, err.Error())
 			}
 			if err := checkLimit(limit); err != nil {
 				return change, err

@@ -17,6 +17,7 @@ import (
 	"github.com/chronik-stream/chronik/auth"
 	"github.com/chronik-stream/chronik/authn"
 	"github.com/chronik-stream/chronik/internal/security/keyscope"
+	"github.com/chronik-stream/chronik/internal/security/principal"
 	"github.com/chronik-stream/chronik/raftmeta"
 	"github.com/chronik-stream/chronik/wire"
 )
@@ -33,6 +34,9 @@ func (a *API) alterUserScramCredentials(r *wire.Request) {
 	work.SetLimit(concurrentProposals)
 	for _, change := range changes {
 		_, exists := a.meta.Image().User(who.tenant, change.command.Name)
+		if err := principal.CheckNewUser(change.command.Name); err != nil && !exists && len(change.command.Put) > 0 {
+			change.fail(kerr.UnacceptableCredential, err.Error())
+		}
 		if change.err == nil && a.isSuperUser(who.tenant, change.command.Name) && !who.MayAsSuper() {
 			change.fail(kerr.ClusterAuthorizationFailed, "only a super user may change a super user's password")
 		}

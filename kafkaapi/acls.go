@@ -1,6 +1,7 @@
 package kafkaapi
 
 import (
+	"cmp"
 	"fmt"
 	"iter"
 	"strings"
@@ -9,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-stream/chronik/auth"
+	"github.com/chronik-stream/chronik/internal/security/principal"
 	"github.com/chronik-stream/chronik/raftmeta"
 	"github.com/chronik-stream/chronik/rights"
 )
@@ -36,6 +38,9 @@ func checkACL(a *raftmeta.ACL, level uint16) error {
 			fmt.Sprintf("%q is not an IP address or CIDR network; host names are not resolved", a.Host))
 	case strings.Contains(a.Host, "/") && level < raftmeta.ComparisonLevel: // an older node would ignore a DENY
 		return needsUpgrade("ACLs for networks")
+	}
+	if err := cmp.Or(principal.CheckNew(a.Principal), principal.CheckVisible(a.Name)); err != nil {
+		return refuse(kerr.InvalidRequest, err.Error())
 	}
 	return nil
 }

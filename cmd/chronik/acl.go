@@ -13,6 +13,7 @@ import (
 
 	"github.com/chronik-stream/chronik/auth"
 	"github.com/chronik-stream/chronik/internal/security/aclpattern"
+	"github.com/chronik-stream/chronik/internal/security/principal"
 )
 
 type aclCmd struct {
@@ -116,6 +117,9 @@ func (c *aclCreateCmd) Run(a *app) error {
 	resources := c.all()
 	if len(resources) == 0 {
 		return wrongUse("name a resource: --topic, --group, --transactional-id or --cluster")
+	}
+	if err := principal.CheckNew(principalOf(c.Principal)); err != nil {
+		return wrongUse("%w", err)
 	}
 	a.warnOfOddUser(c.Principal)
 	operations, err := parseOperations(c.Operations)
@@ -245,7 +249,7 @@ func tableOfACLs(lines []aclLine) *table {
 		if l.rule.Deny {
 			may = "no"
 		}
-		t.add(l.Principal, may, strings.ToLower(l.Operation), l.about(), l.Host)
+		t.add(principal.Show(l.Principal), may, strings.ToLower(l.Operation), l.about(), l.Host)
 	}
 	return t
 }

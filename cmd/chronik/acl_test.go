@@ -28,7 +28,7 @@ func TestEveryStoredACLCanBeDeletedAsItIsListed(t *testing.T) {
 		})
 	}
 	const literal, prefixed = kmsg.ACLResourcePatternTypeLiteral, kmsg.ACLResourcePatternTypePrefixed
-	for _, name := range []string{"secret", "secret*", "*", `"secret*"`, "a\nb"} {
+	for _, name := range []string{"secret", "secret*", "*", `"secret*"`, `a\b`} {
 		store("User:bob", kmsg.ACLResourceTypeTopic, name, literal)
 		store("User:bob", kmsg.ACLResourceTypeTopic, name, prefixed)
 	}

@@ -49,8 +49,10 @@ func TestCommandsDoNoMoreThanWasMeant(t *testing.T) {
 	if code, said := try(fullDisk{}, "user", "create", "alice"); code != 1 || !strings.Contains(said, "output is lost") {
 		t.Errorf("a password that cannot be shown: exit code %d, %s", code, said)
 	}
-	if _, said := try(io.Discard, "acl", "create", "ali*", "read", "--deny", "--topic", "a"); !strings.Contains(said, "no wildcards") {
-		t.Errorf("a DENY that matches no user: %q", said)
+	for name, why := range map[string]string{"ali*": "no wildcards", "alice ": "white space"} {
+		if code, said := try(io.Discard, "acl", "create", name, "read", "--deny", "--topic", "a"); code != 2 || !strings.Contains(said, why) {
+			t.Errorf("a DENY that matches no user: exit code %d, %s", code, said)
+		}
 	}
 	ok(t, "", append([]string{"acl", "create", "alice", "read", "--topic", "a", "--topic", "b"}, flags...)...)
 	for _, args := range [][]string{
@@ -94,6 +96,7 @@ func TestThePasswordIsReadOnceAndLeavesTheRecords(t *testing.T) {
 	if got := ok(t, "", append([]string{"consume", "t"}, flags...)...); got != "1\n2\n" {
 		t.Errorf("the topic has %q", got)
 	}
+	ok(t, "", append([]string{"user", "promote", "gone"}, flags...)...) // it has no password, so it is of no help
 	var said strings.Builder
 	run(t.Context(), append([]string{"user", "delete", "root"}, flags...), nil, io.Discard, &said)
 	if !strings.Contains(said.String(), "no super user is left") {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/security/keyscope"
+	"github.com/chronik-stream/chronik/internal/security/principal"
 )
 
 type keyCmd struct {
@@ -152,7 +153,7 @@ func (c *keyListCmd) Run(a *app) error {
 		if k.Expiration != 0 {
 			expires = time.UnixMilli(k.Expiration).UTC().Format(time.DateTime)
 		}
-		t.add(k.ID, k.Name, k.User, time.UnixMilli(k.Creation).UTC().Format(time.DateTime), expires, k.scope())
+		t.add(k.ID, k.Name, principal.Show(k.User), time.UnixMilli(k.Creation).UTC().Format(time.DateTime), expires, k.scope())
 	}
 	return a.printTable(t)
 }

@@ -12,6 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/chronik-stream/chronik/internal/security/principal"
 )
 
 type quotaCmd struct {
@@ -162,7 +164,7 @@ func (c *quotaListCmd) Run(a *app) error {
 		t := newTable("USER", "CLIENT ID", "ADDRESS", "LIMIT", "A SECOND")
 		for _, l := range lines {
 			for _, key := range slices.Sorted(maps.Keys(l.Limits)) {
-				t.add(l.User, l.ClientID, l.IP, key, strconv.FormatFloat(l.Limits[key], 'f', -1, 64))
+				t.add(principal.Show(l.User), principal.Show(l.ClientID), l.IP, key, strconv.FormatFloat(l.Limits[key], 'f', -1, 64))
 			}
 		}
 		return a.printTable(t)

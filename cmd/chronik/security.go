@@ -15,6 +15,7 @@ import (
 
 	"github.com/chronik-stream/chronik/auth"
 	"github.com/chronik-stream/chronik/internal/config"
+	"github.com/chronik-stream/chronik/internal/security/principal"
 )
 
 type securityCmd struct {
@@ -71,6 +72,9 @@ func (c *securityShowCmd) Run(a *app) error {
 		}
 		if a.json {
 			return a.printJSON(map[string]any{"security": mode, "super_users": super})
+		}
+		for i, name := range super {
+			super[i] = principal.Show(name)
 		}
 		t := newTable("SECURITY", "SUPER USERS")
 		t.add(mode, strings.Join(super, ", "))

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/chronik-stream/chronik/auth"
+	"github.com/chronik-stream/chronik/internal/security/principal"
 )
 
 type userCmd struct {
@@ -86,11 +87,11 @@ type userCreateCmd struct {
 }
 
 func (c *userCreateCmd) Run(a *app) error {
-	if c.Name == "*" || strings.HasPrefix(c.Name, "User:") {
-		return wrongUse("in ACLs and quotas, * and User:NAME stand for other clients: choose another name")
-	}
 	if err := c.checkSuperName(c.Name); c.Super && err != nil {
 		return err
+	}
+	if err := principal.CheckNewUser(c.Name); err != nil {
+		return wrongUse("%w", err)
 	}
 	return c.admin(a, func(ctx context.Context, adm *kadm.Client) error {
 		if exists, err := hasUser(ctx, adm, c.Name); err != nil {
@@ -149,7 +150,7 @@ func (c *userListCmd) Run(a *app) error {
 		}
 		t := newTable("USER", "LOGS IN BY")
 		for _, l := range lines {
-			t.add(l.User, strings.Join(l.Mechanisms, ", "))
+			t.add(principal.Show(l.User), strings.Join(l.Mechanisms, ", "))
 		}
 		return a.printTable(t)
 	})
@@ -163,7 +164,39 @@ type userDeleteCmd struct {
 
 func (c *userDeleteCmd) question() string { return "Delete " + named("user", c.Names) }
 
+// lastSuperUser is the second question of a deletion that leaves no super user.
+type lastSuperUser struct{ *confirmFlags }
+
+func (lastSuperUser) question() string { return "Delete the last super user" }
+
+// deletesLastSuperUser reports whether no super user with a password or a certificate would be left.
+func (c *userDeleteCmd) deletesLastSuperUser(ctx context.Context, adm *kadm.Client) bool {
+	super := slices.Concat(c.startupSuperUsers(ctx, adm), c.dynamicSuperUsers(ctx, adm))
+	deletes := false
+	for _, one := range super {
+		name := strings.TrimPrefix(one, "User:")
+		if slices.Contains(c.Names, name) {
+			deletes = true
+		} else if exists, _ := hasUser(ctx, adm, name); exists || strings.Contains(name, "=") { // in doubt, warn
+			return false
+		}
+	}
+	return deletes
+}
+
 func (c *userDeleteCmd) Run(a *app) error {
+	last := false
+	err := c.admin(a, func(ctx context.Context, adm *kadm.Client) error {
+		last = c.deletesLastSuperUser(ctx, adm)
+		return nil
+	})
+	if err == nil && last {
+		a.note("warning", "no super user is left after this; only `chronik user create NAME --super` through a node's admin.sock makes a new one")
+		err = c.confirm(a, lastSuperUser{&c.confirmFlags})
+	}
+	if err != nil {
+		return err
+	}
 	return c.inTime(a, func(ctx context.Context, client *kgo.Client) error {
 		adm := kadm.NewClient(client)
 		users, err := adm.DescribeUserSCRAMs(ctx, c.Names...)
@@ -185,7 +218,6 @@ func (c *userDeleteCmd) Run(a *app) error {
 			return err
 		}
 		static, done := c.startupSuperUsers(ctx, adm), []string{}
-		super := c.dynamicSuperUsers(ctx, adm)
 		if len(keys) > 0 {
 			altered, err := adm.AlterUserSCRAMs(ctx, keys, nil)
 			if err != nil {
@@ -198,10 +230,6 @@ func (c *userDeleteCmd) Run(a *app) error {
 				}
 				done = append(done, u.User)
 			}
-		}
-		stays := func(principal string) bool { return !slices.Contains(done, strings.TrimPrefix(principal, "User:")) }
-		if len(super) > 0 && len(static) == 0 && !slices.ContainsFunc(super, stays) {
-			a.note("warning", "no super user is left; run `chronik user create NAME --super` through a node's admin.sock")
 		}
 		return errors.Join(append(failed, c.report(a, done, acls, static))...)
 	})

@@ -320,6 +320,15 @@ browserTest("access is granted and explained", "root", async (page) => {
       .waitFor();
   };
   await create("users", "Create user", { Name: "reader", Password: password });
+  const userAction = (user, name) => page.locator("tr", { hasText: user }).getByRole("button", { name }).click();
+  await userAction("root", "Delete");
+  await see(page, "This is your own account");
+  await page.keyboard.press("Escape");
+  await userAction("reader", "Change password");
+  await fill(page, "Password", password);
+  await page.getByRole("checkbox", { name: "delete the API keys" }).check();
+  await submit(page);
+  await see(page, "Changed the password of reader");
   await create("quotas", "Set quota", { User: "reader", Value: "1048576" });
   await create("tenants", "Create tenant", { Name: "acme", Partitions: "10" });
   await create("keys", "Create API key", { Name: "grafana", "Your password": password });

@@ -1,5 +1,5 @@
 // Package principal implements Kafka's ssl.principal.mapping.rules, which map the subject of a certificate to a user
-// name.
+// name, and the rules for new names.
 package principal
 
 import (

@@ -1,7 +1,7 @@
 import { useState } from "preact/hooks";
 import { call, get } from "../api/client";
 import { encodeText } from "../lib/bytes";
-import { toSecond } from "../lib/format";
+import { exact, toSecond } from "../lib/format";
 import { reloadAll, useResource } from "../lib/resource";
 import { hrefWith } from "../lib/router";
 import { useSession } from "../session";
@@ -107,7 +107,7 @@ function KeyList() {
                 title: "Name",
                 cell: (k) => (isSession(k) ? <span class="muted">Console session</span> : <b>{k.name}</b>),
               },
-              { title: "Owner", cell: (k) => k.username },
+              { title: "Owner", cell: (k) => exact(k.username) },
               {
                 title: "Scope",
                 minor: true,

@@ -1,5 +1,5 @@
 import { kafka } from "../api/kafka";
-import { bytes, count } from "../lib/format";
+import { bytes, count, exact } from "../lib/format";
 import { useResource } from "../lib/resource";
 import { useSession } from "../session";
 import { Button, Card, Loaded } from "../ui/basics";
@@ -30,7 +30,7 @@ async function list(signal: AbortSignal): Promise<Quota[]> {
 const alter = ({ Entity, Key, Value }: Quota, Remove: boolean) =>
   kafka("AlterClientQuotas", { Entries: [{ Entity, Ops: [{ Key, Value, Remove }] }] });
 const nameOf = (entity: Entity) =>
-  entity.map(({ Type, Name }) => (Name === null ? `default ${Type}` : `${Type} ${Name}`)).join(", ");
+  entity.map(({ Type, Name }) => (Name === null ? `default ${Type}` : `${Type} ${exact(Name)}`)).join(", ");
 
 async function set(values: Values) {
   const Entity = ["user", "client-id"]

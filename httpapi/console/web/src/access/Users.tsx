@@ -1,10 +1,11 @@
 import { post } from "../api/client";
 import { kafka } from "../api/kafka";
+import { exact } from "../lib/format";
 import { useResource } from "../lib/resource";
 import { href, replaceParams, useParams } from "../lib/router";
 import { useSession } from "../session";
-import { Badge, Button, Card, FilterInput, Loaded } from "../ui/basics";
-import { confirm, FormDialog, Input, openDialog, type Values } from "../ui/Dialog";
+import { Badge, Button, Card, FilterInput, Loaded, Notice } from "../ui/basics";
+import { Checkbox, confirm, FormDialog, Input, openDialog, type Values } from "../ui/Dialog";
 import { Table } from "../ui/Table";
 
 interface User {
@@ -13,29 +14,50 @@ interface User {
 }
 
 function Password({ user, taken = [] }: { user?: string; taken?: User[] }) {
-  const save = async (values: Values) => {
+  const save = async (values: Values, data: FormData) => {
     const name = user ?? values("user");
     if (taken.some((one) => one.User === name)) throw new Error(`User ${name} exists already`);
-    await post("users", { user: name, password: values("password") });
+    await post("users", { user: name, password: values("password"), revoke: data.has("revoke") });
     return user ? `Changed the password of ${name}` : `Created user ${name}`;
   };
   return (
     <FormDialog
-      title={user ? `Change the password of ${user}` : "Create user"}
+      title={user ? `Change the password of ${exact(user)}` : "Create user"}
       submit={user ? "Save" : "Create"}
       onSubmit={save}
     >
       {!user && <Input label="Name" name="user" required />}
       <Input label="Password" name="password" type="password" autocomplete="new-password" required />
+      {user && (
+        <>
+          <p class="muted">
+            The user's console sessions end. Kafka connections, API keys and delegation tokens keep working.
+          </p>
+          <Checkbox name="revoke">
+            Revoke them too: close the connections, and delete the API keys and tokens. Do this after a leak.
+          </Checkbox>
+        </>
+      )}
     </FormDialog>
   );
 }
 
-const confirmDelete = ({ User, CredentialInfos }: User) =>
+const confirmDelete = ({ User, CredentialInfos }: User, own: boolean) =>
   confirm({
-    title: `Delete user ${User}`,
+    title: `Delete user ${exact(User)}`,
     submit: "Delete",
-    body: "The user's connections, sessions and API keys stop working. ACLs that name the user stay.",
+    body: (
+      <>
+        <p>The user's connections, sessions and API keys stop working. ACLs that name the user stay.</p>
+        {own && (
+          <Notice tone="warn">
+            This is your own account. If you are the only super user, a new one can then be created only through a
+            node's admin.sock.
+          </Notice>
+        )}
+      </>
+    ),
+    retype: own ? User : undefined,
     run: () =>
       kafka("AlterUserSCRAMCredentials", {
         Deletions: CredentialInfos.map(({ Mechanism }) => ({ Name: User, Mechanism })),
@@ -44,7 +66,7 @@ const confirmDelete = ({ User, CredentialInfos }: User) =>
   });
 
 export function Users() {
-  const { can } = useSession();
+  const { can, user: self } = useSession();
   const match = useParams().get("match") ?? "";
   const users = useResource(
     async (signal) =>
@@ -56,7 +78,7 @@ export function Users() {
       <Button kind="quiet" onClick={() => openDialog(<Password user={user.User} />)}>
         Change password
       </Button>
-      <Button kind="quiet" onClick={() => confirmDelete(user)}>
+      <Button kind="quiet" onClick={() => confirmDelete(user, user.User === self)}>
         Delete
       </Button>
     </>
@@ -86,7 +108,7 @@ export function Users() {
                 title: "Name",
                 cell: (u) => (
                   <a href={href("access", { tab: "acls", match: `User:${u.User}` })} title="Show the user's ACLs">
-                    {u.User}
+                    {exact(u.User)}
                   </a>
                 ),
               },

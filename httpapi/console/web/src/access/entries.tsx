@@ -1,7 +1,7 @@
 import { useState } from "preact/hooks";
 import { kafka } from "../api/kafka";
 import type { Acl } from "../api/types";
-import { label } from "../lib/format";
+import { exact, label } from "../lib/format";
 import { Badge } from "../ui/basics";
 import { Input, Select, type Values } from "../ui/Dialog";
 import type { Column } from "../ui/Table";
@@ -78,7 +78,7 @@ export async function listAcls(signal: AbortSignal): Promise<Acl[]> {
 const permissionOf = (a: Acl) => <Badge tone={a.permission === "DENY" ? "bad" : "good"}>{label(a.permission)}</Badge>;
 
 export const aclColumns: Column<Acl>[] = [
-  { title: "Principal", cell: (a) => <b>{a.principal}</b> },
+  { title: "Principal", cell: (a) => <b>{exact(a.principal)}</b> },
   { title: "Permission", minor: true, cell: permissionOf },
   {
     title: "Operation",

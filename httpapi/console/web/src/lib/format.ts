@@ -16,6 +16,16 @@ export const neutral = (text: string) =>
     (c) => `⟨U+${c.charCodeAt(0).toString(16).toUpperCase().padStart(4, "0")}⟩`,
   );
 
+const invisible = /[\p{C}\p{Default_Ignorable_Code_Point}]|(?! )\p{Z}/gu;
+/** Shows a name or a principal. Where it could be taken for another, it is in quotes, with its spaces and hidden characters visible. */
+export const exact = (name: string) => {
+  const spelled = name.replace(
+    invisible,
+    (c) => `⟨U+${c.codePointAt(0)?.toString(16).toUpperCase().padStart(4, "0")}⟩`,
+  );
+  return spelled !== name || /^[ "]| $|: | {2}/.test(name) ? `"${spelled.replaceAll(" ", "␣")}"` : name;
+};
+
 export const clip = (text: string, most: number) => neutral(text.length > most ? `${text.slice(0, most)}…` : text);
 
 export function bytes(n: number | null | undefined): string {
