@@ -270,6 +270,7 @@ export interface Votes {
   waiting: number[];
   wanted: number;
   safe: boolean;
+  leaving?: number[];
   critical_racks?: string[];
 }
 
