@@ -40,6 +40,11 @@ func TestQuotaThatStatfsHides(t *testing.T) {
 			t.Fatal(err)
 		}
 		expect("within the quota", 1<<39)
+		segment, err := q.OpenFile("/data/log/a", os.O_RDWR)
+		if err != nil || !NoSpace(segment.Preallocate(100*mebibyte)) || segment.Close() != nil {
+			t.Fatal("the preallocation has not failed: ", err)
+		}
+		expect("after a preallocation that was too large", 1<<39)
 		if err := write("/data/log/b", 13*mebibyte); !NoSpace(err) {
 			t.Fatal(err)
 		}

@@ -109,7 +109,13 @@ func (l *Log) expiredBelow(cfg *Config, now time.Time, roll bool) (int64, error)
 		if size == 0 || i == len(list)-1 && !roll {
 			break
 		}
-		old, err := l.expired(s, cfg, now)
+		// A segment that has been closed for the whole retention is old whatever the clock says. Otherwise a short retention
+		// would fill the disk while a jump is held.
+		by := now
+		if i < len(list)-1 && l.dir.elapsed()-list[i+1].opened > cfg.Retention {
+			by = l.dir.now()
+		}
+		old, err := l.expired(s, cfg, by)
 		if err != nil {
 			return border, err
 		}

@@ -124,6 +124,24 @@ func TestRetentionIgnoresClockJumps(t *testing.T) {
 	}
 }
 
+func TestRetentionGoesOnWhileAJumpIsHeld(t *testing.T) {
+	cfg := testConfig()
+	cfg.Retention = time.Hour
+	w, _ := newTestWorld(t, cfg)
+	w.d.options.ClockAhead = func() time.Duration { return 1000 * time.Hour }
+	appendTimed(t, w.l, w.now.Add(-1000*time.Hour), 10)
+	for _, want := range []int64{0, 0, 1, 2} {
+		must(t, w.l.Roll())
+		appendTimed(t, w.l, w.now, 10)
+		must(t, w.sync())
+		must(t, w.d.retain())
+		if got := w.l.StartOffset(); got != want {
+			t.Errorf("at %v, the log starts at %d, want %d", w.now, got, want)
+		}
+		w.now = w.now.Add(40 * time.Minute)
+	}
+}
+
 func TestRetentionBySize(t *testing.T) {
 	cfg := testConfig()
 	cfg.RetentionBytes = 3000

@@ -53,9 +53,10 @@ type segment struct {
 	baseEntries     int         // in the base index of those bytes; 0 if there is none
 	timeVerified    atomic.Bool // largest comes from the batches, or was compared with them
 
-	interval int64       // index.interval.bytes when the segment was opened
-	sealed   atomic.Bool // closed to appends; its indexes can then be rebuilt during reads
-	indexing sync.Mutex  // guards checked; held while the indexes are rebuilt
+	opened   time.Duration // Dir.elapsed when it was created or opened; the segment before it has not grown since
+	interval int64         // index.interval.bytes when the segment was opened
+	sealed   atomic.Bool   // closed to appends; its indexes can then be rebuilt during reads
+	indexing sync.Mutex    // guards checked; held while the indexes are rebuilt
 	checked  indexCheck
 
 	// syncedIndex counts the entries of both indexes that are on disk; -1 if their files have to be synced
@@ -84,6 +85,7 @@ func newSegment(l *Log, base int64) (*segment, error) {
 	cfg := l.config()
 	s := &segment{log: l, base: base, dir: l.path, fs: l.dir.fs, interval: cfg.IndexIntervalBytes, created: l.dir.now(), firstTime: record.NoTimestamp}
 	s.largest = timeAt{record.NoTimestamp, base}
+	s.opened = l.dir.elapsed()
 	if cfg.SegmentJitter > 0 {
 		s.jitter = rand.N(cfg.SegmentJitter)
 	}
