@@ -10,7 +10,6 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
-	"runtime"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -85,7 +84,7 @@ func (s *specimen) corruptions(t *testing.T) (cases []corruption) {
 		}
 	}
 	for _, f := range killed {
-		if matters(f, "commit-journal-", "chronik.run") {
+		if matters(f, "commit-journal-", "chronik.run", "raft.db") {
 			cases = append(cases, corruption{f, whileKilled})
 		}
 	}
@@ -146,7 +145,8 @@ func (s *specimen) try(t *testing.T, fault corruption) {
 	v.checkMessages(fault)
 }
 
-// watch keeps the victim's log, and takes it off the network where a real node would end its process.
+// watch keeps the victim's log, and takes it off the network where a real node would end its process. It
+// returns, so that Raft's goroutine still completes the calls that are queued for it.
 func (v *victim) watch(o *Options) {
 	if o.NodeID != 1 {
 		return
@@ -157,7 +157,6 @@ func (v *victim) watch(o *Options) {
 		v.up.Store(nil)
 		v.crashed = true
 		v.machine.die(killed)
-		runtime.Goexit()
 	}
 }
 

@@ -10,10 +10,13 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync"
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/chronik-stream/chronik/internal/limits/budget"
 )
 
 // Node is one server of the metadata's Raft group. It holds the image and the log, and proposes changes. Its methods are
@@ -64,7 +67,15 @@ func Open(o Options) (*Node, error) {
 		return nil, err
 	}
 	o = o.withDefaults()
-	inner, err := openStore(o.Dir)
+	var ballast *budget.Ballast
+	if o.Budget != nil {
+		ballast = o.Budget.Ballast
+	}
+	var inner store
+	err := ballast.WriteMetadata(0, func() (err error) {
+		inner, err = openStore(o.Dir)
+		return err
+	})
 	if err != nil {
 		return nil, err
 	}
@@ -85,7 +96,7 @@ func Open(o Options) (*Node, error) {
 	disk := newDiskSpace(o.diskUsage, n.Image, o.Budget)
 	if disk != nil {
 		inner = newTrimmedStore(inner, o.Dir, disk.backlogLimit, o.Logger)
-		inner = ballastStore{inner, o.Budget.Ballast}
+		inner = ballastStore{inner, ballast}
 	}
 	if o.wrapStore != nil {
 		inner = o.wrapStore(inner)
@@ -209,19 +220,24 @@ func HasState(dir string) (bool, error) {
 	if err != nil {
 		return false, fmt.Errorf("look for Raft state: %w", err)
 	}
-	inner, err := openStore(dir)
+	name := filepath.Join(dir, storeFile)
+	if err := checkStore(name); err != nil {
+		return false, damaged(name, err)
+	}
+	found, err := rewriteStore(name, nil)
 	if err != nil {
 		return false, err
 	}
 	snapshots, err := openSnapshots(dir, nil)
 	if err != nil {
-		return false, errors.Join(err, inner.Close())
+		return false, err
 	}
-	exists, err := raft.HasExistingState(inner, inner, snapshots)
+	kept, err := snapshots.List()
 	if err != nil {
-		err = fmt.Errorf("look for Raft state: %w", err)
+		return false, fmt.Errorf("look for Raft state: %w", err)
 	}
-	return exists, errors.Join(err, inner.Close())
+	hasTerm := slices.ContainsFunc(found.Values["CurrentTerm"], func(b byte) bool { return b != 0 })
+	return hasTerm || len(found.Entries) > 0 || len(kept) > 0, nil
 }
 
 // bootstrap writes the first configuration into an empty store.

@@ -1,7 +1,6 @@
 package raftmeta
 
 import (
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -112,21 +111,18 @@ func readableEntries(name string) (map[uint64]*raft.Log, error) {
 	}
 	defer func() { _ = f.Close() }() // it was only read
 	boltpages.Scavenge(f, func(key, value []byte) {
-		if len(key) != 8 {
-			return
-		}
-		entry, err := decodeLog(value)
-		if index := binary.BigEndian.Uint64(key); err == nil && entry.Index == index && (found[index] == nil || found[index].Term <= entry.Term) {
-			found[index] = entry
+		entry, err := decodeLog(key, value)
+		if err == nil && entry.Index != sealIndex && (found[entry.Index] == nil || found[entry.Index].Term <= entry.Term) {
+			found[entry.Index] = entry
 		}
 	})
 	return found, nil
 }
 
 // decodeLog reads an entry as the store writes it.
-func decodeLog(value []byte) (entry *raft.Log, err error) {
+func decodeLog(key, value []byte) (entry *raft.Log, err error) {
 	entry = new(raft.Log)
-	if _, err := decodeStored(value, entry); err != nil {
+	if _, err := decodeStored(key, value, entry); err != nil {
 		return nil, err
 	}
 	if entry.Type == raft.LogCommand {
