@@ -211,8 +211,9 @@ type Broker struct {
 	tier      *tier.Node
 	open      chan struct{} // closed once the services exist; other nodes can send requests earlier
 
-	audit        *audit.Log      // nil if there is none
-	ports        []*clientPort   // for Kafka clients, the main one first
+	audit        *audit.Log    // nil if there is none
+	ports        []*clientPort // for Kafka clients, the main one first
+	http2        *httpport.HTTP2Log
 	httpTLS      *tlsport.Port   // nil if HTTP clients use plaintext
 	certificates []*tlsport.Port // of all ports
 	advertise    advertiseFile
@@ -297,6 +298,7 @@ func newBroker(o Options) (*Broker, error) {
 		b.files.connections = max(b.files.connections-share, leastConnections)
 		b.mirrorConnections = b.budget.NewPool("mirror_connections", int64(share))
 	}
+	b.http2 = &httpport.HTTP2Log{Logger: b.logger}
 	b.web = httpport.New(httpapi.Options{
 		Health: &b.health, Metrics: withTotals(o.Registry), Memory: b.budget.Memory, Bundle: b.bundleOfAll,
 		Rebalance: func() any { return placement.PlanFor(b.meta.Image()) },

@@ -33,7 +33,7 @@ func (b *Broker) startHTTP() (stop func() error) {
 	}
 	server := httpport.Server{
 		Limiter: httpconn.New(b.budget, b.files.http), TLS: b.httpTLS, RequireTLS: b.options.Security.HTTPTLS == "required",
-		Hosts: b.ownHosts(), StopWait: stopWait, Logger: b.logger,
+		Hosts: b.ownHosts(), StopWait: stopWait, HTTP2: b.http2,
 	}
 	stopWeb := server.Serve(b.options.HTTP, b.web)
 	stopRegistry := server.Serve(b.options.SchemaRegistry, http.HandlerFunc(b.web.ServeRegistry))

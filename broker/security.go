@@ -96,7 +96,7 @@ func (b *Broker) openTLS() (err error) {
 		return err
 	}
 	if s := &b.options.Security; s.CertFile != "" {
-		b.httpTLS, err = b.openPort(tlsport.Options{Cert: s.CertFile, Key: s.KeyFile, Plain: true, Listener: "HTTP"})
+		b.httpTLS, err = b.openPort(tlsport.Options{Cert: s.CertFile, Key: s.KeyFile, Plain: true, Listener: "HTTP", Hello: b.http2.NoteHello})
 		if err != nil {
 			return err
 		}

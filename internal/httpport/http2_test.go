@@ -1,6 +1,7 @@
 package httpport
 
 import (
+	"crypto/tls"
 	"log/slog"
 	"net"
 	"net/http"
@@ -11,7 +12,7 @@ import (
 
 func TestTheLogNamesGRPC(t *testing.T) {
 	var logged strings.Builder
-	server := Server{Logger: slog.New(slog.NewTextHandler(&logged, nil))}
+	server := Server{HTTP2: &HTTP2Log{Logger: slog.New(slog.NewTextHandler(&logged, nil))}}
 	web := httptest.NewServer(server.guard(http.NotFoundHandler()))
 	conn, err := net.Dial("tcp", web.Listener.Addr().String())
 	if err != nil {
@@ -27,5 +28,17 @@ func TestTheLogNamesGRPC(t *testing.T) {
 	web.Close()
 	if !strings.Contains(logged.String(), "OTEL_EXPORTER_OTLP_PROTOCOL=http/protobuf") {
 		t.Errorf("the log has %q", logged.String())
+	}
+}
+
+func TestTheLogNamesGRPCOverTLS(t *testing.T) {
+	conn, _ := net.Pipe()
+	for offered, want := range map[string]bool{"": false, "h2 http/1.1": false, "h2": true, "grpc-exp h2": true} {
+		var logged strings.Builder
+		log := HTTP2Log{Logger: slog.New(slog.NewTextHandler(&logged, nil))}
+		log.NoteHello(&tls.ClientHelloInfo{SupportedProtos: strings.Fields(offered), Conn: conn})
+		if strings.Contains(logged.String(), "gRPC") != want {
+			t.Errorf("for %q, the log has %q", offered, logged.String())
+		}
 	}
 }

@@ -5,13 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"log/slog"
 	"net"
 	"net/http"
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/limits/httpconn"
-	"github.com/chronik-stream/chronik/internal/limits/lograte"
 	"github.com/chronik-stream/chronik/internal/localsocket"
 	"github.com/chronik-stream/chronik/internal/security/tlsport"
 )
@@ -23,9 +21,7 @@ type Server struct {
 	RequireTLS bool
 	Hosts      []string      // the names under which a browser may reach the port without TLS
 	StopWait   time.Duration // for the requests that are in progress
-	Logger     *slog.Logger
-
-	http2Warnings lograte.Gate
+	HTTP2      *HTTP2Log
 }
 
 type (
@@ -66,7 +62,7 @@ func (s *Server) guard(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch {
 		case r.Method == "PRI": // the preface of HTTP/2
-			s.warnOfHTTP2(r.RemoteAddr)
+			s.HTTP2.note(r.RemoteAddr)
 			w.WriteHeader(http.StatusHTTPVersionNotSupported)
 			return
 		case IsEncrypted(r):
@@ -85,14 +81,6 @@ func (s *Server) guard(next http.Handler) http.Handler {
 		}
 		next.ServeHTTP(w, r)
 	})
-}
-
-// warnOfHTTP2 logs what the client cannot be told. gRPC is the default of several OpenTelemetry SDKs.
-func (s *Server) warnOfHTTP2(address string) {
-	if suppressed, ok := s.http2Warnings.Allow(time.Now(), time.Minute); ok {
-		s.Logger.Warn("a client sent gRPC or HTTP/2, which this port does not serve; for OTLP, set "+
-			"OTEL_EXPORTER_OTLP_PROTOCOL=http/protobuf, or use the Collector's exporter otlp_http", "client", address, "suppressed", suppressed)
-	}
 }
 
 func isProbe(r *http.Request) bool {

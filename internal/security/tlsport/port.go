@@ -48,6 +48,8 @@ type Options struct {
 	Peers *Port
 	// Replaced is called with each configuration after the first. It may be nil.
 	Replaced func(*tls.Config)
+	// Hello is called with the first message of each client. It may be nil.
+	Hello func(*tls.ClientHelloInfo)
 
 	Listener   string // its name, for the metrics
 	Now        func() time.Time
@@ -207,6 +209,12 @@ func (p *Port) load(cert, key, clientCA []byte) (*loaded, error) {
 	config := &tls.Config{
 		Certificates: []tls.Certificate{pair}, MinVersion: tls.VersionTLS12,
 		SessionTicketsDisabled: true, // a session ticket would stay valid after its client's CA is removed
+	}
+	if p.o.Hello != nil {
+		config.GetConfigForClient = func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
+			p.o.Hello(hello)
+			return nil, nil // this one
+		}
 	}
 	l := &loaded{config: config}
 	if p.o.ClientCA != "" {
