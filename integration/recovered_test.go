@@ -23,7 +23,7 @@ import (
 const highEpoch = 1 << 24
 
 // restoredBy04 is the data directory of a node that release 0.4 (commit 87bed4a2) has restored. With that binary in
-// CHRONIK_PREVIOUS, -update writes it again.
+// CHRONIK_RELEASE_04, -update writes it again.
 const restoredBy04 = "testdata/restored-by-0.4.tar.gz"
 
 var (
@@ -145,7 +145,7 @@ func startRecovered(t *testing.T) *fleet.Fleet {
 }
 
 func startRestoredBy04(t *testing.T) *fleet.Fleet {
-	if previous := os.Getenv("CHRONIK_PREVIOUS"); previous != "" && *update {
+	if previous := os.Getenv("CHRONIK_RELEASE_04"); previous != "" && *update {
 		old := startRestored(t, previous, 1)
 		stopCluster(t, old)
 		mustRun(t, "tar", "-C", old.Node(1).DataDir, "--sort=name", "--owner=0", "--group=0", "--numeric-owner", "-czf", restoredBy04, ".")

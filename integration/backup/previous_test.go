@@ -10,8 +10,8 @@ import (
 	"github.com/chronik-stream/chronik/internal/testkit/testutil"
 )
 
-// TestStoreOfThePreviousRelease reads and restores a store that release 0.4 wrote, and has 0.4 read the objects that
-// this release adds.
+// TestStoreOfThePreviousRelease reads and restores a store that the previous release wrote, and has that release read
+// the objects that this one adds.
 func TestStoreOfThePreviousRelease(t *testing.T) {
 	previous, current := os.Getenv("CHRONIK_PREVIOUS"), binary
 	if previous == "" {

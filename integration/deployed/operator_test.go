@@ -24,10 +24,7 @@ import (
 // whether a higher one is pending.
 type origin struct{ commit, level string }
 
-var (
-	previous = origin{"87bed4a2", "5 True"} // 0.4
-	older    = origin{"eacab0f", "4 True"}  // 0.3
-)
+var previous = origin{"48af009f", "6 True"} // 0.5
 
 func scenario(t *testing.T, hosts int, run func(*operated, *testing.T)) {
 	withOperator(t, hosts, func(o *operated) {
@@ -55,8 +52,8 @@ func TestKubeOperatorKilled(t *testing.T) {
 	withOperator(t, 3, func(o *operated) {
 		stop := o.killAtEachStep(t)
 		defer stop()
-		o.install(t, `{image: "chronik:`+older.commit+`"}`)
-		o.upgrade(t, older) // which is a roll, too
+		o.install(t, `{image: "chronik:`+previous.commit+`"}`)
+		o.upgrade(t, previous) // which is a roll, too
 		o.scale(t)
 		o.evict(t)
 		o.breakImage(t)
@@ -67,7 +64,7 @@ func TestKubeOperatorKilled(t *testing.T) {
 		if kills < 20 {
 			t.Error("the scenarios have more steps than that")
 		}
-	}, older.prepare)
+	}, previous.prepare)
 }
 
 // prepare adds the release's image to the lab's registry.
@@ -243,7 +240,7 @@ func (o *operated) upgrade(t *testing.T, from origin) {
 		same(t, "version", sh(t, versions), sh(t, `chronik version`))
 		same(t, "feature level, and whether an upgrade is pending", status(t, ".featureLevel")+" "+status(t, pending), from.level)
 		change(t, `{upgrade: auto}`)
-		same(t, "the same with upgrade: auto", status(t, ".featureLevel")+" "+status(t, pending), "6 False")
+		same(t, "the same with upgrade: auto", status(t, ".featureLevel")+" "+status(t, pending), "7 False")
 		healthy(t, 3)
 	}, o.login...)
 	same(t, "containers that stopped", fmt.Sprint(o.cleanExits(t)), "3")

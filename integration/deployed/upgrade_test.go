@@ -11,7 +11,7 @@ import (
 )
 
 // These tests roll a cluster from the previous release to this one, and change nothing but the binary or the image. Each cluster
-// has a config file with a year of retention, which must apply afterward. Release 0.4 ignored it where CHRONIK_SET was set.
+// has a config file with a year of retention, which must apply afterward.
 
 const yearOfRetention = "set: {log.retention.hours: 8760}"
 
