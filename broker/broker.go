@@ -378,7 +378,7 @@ func (b *Broker) initServices(background, requests context.Context) (err error) 
 			return b.mirrors.CheckWindow(ctx, tenant, topics, window)
 		},
 		Epoch: b.brokerEpoch.Load, Meta: b.meta, Settings: b.settings, Host: b.host, Ready: b.health.Ready, Call: b.callSearch, Tasks: &b.tasks,
-		Stale:    func() bool { return !b.cluster.Leased() && b.cluster.MayBeFenced() },
+		Stale:    b.cluster.MayBeStale,
 		Isolated: b.cluster.Isolated, Who: gate.Searcher, Account: apiKeys.Account, Rights: b.rights, Searching: b.quotas.Searching, Indexing: b.quotas.Indexing,
 		Now: b.now, Logger: b.logger, Audit: b.audit, Registerer: b.options.Registry,
 	})

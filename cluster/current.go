@@ -30,3 +30,13 @@ func (n *Node) MayBeFenced() bool {
 	at := n.current()
 	return at == nil || n.o.Now().Sub(*at) > n.o.SessionTimeout/2
 }
+
+// MayBeStale reports whether this node may lack metadata that was committed more than a session ago. The lease alone does not
+// rule that out: the controller can activate a returning broker before Raft has caught it up.
+func (n *Node) MayBeStale() bool {
+	if n.metadata().LedWithin(n.o.SessionTimeout) {
+		return false
+	}
+	at := n.current()
+	return at == nil || n.o.Now().Sub(*at) > n.o.SessionTimeout
+}

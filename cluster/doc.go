@@ -15,12 +15,13 @@
 //
 // # Leases
 //
-// A partitioned or paused node does not learn at once that others have taken over. Four methods bound how long it keeps
+// A partitioned or paused node does not learn at once that others have taken over. Five methods bound how long it keeps
 // serving. Safety does not depend on them, but on epochs (replication.md 1). From strictest to mildest:
 //
 //	method       reports that                              for             used by
 //	Leased       the controller acknowledged a heartbeat   a session       reads of committed offsets
 //	MayBeFenced  the node has lagged behind the controller half a session  fetches that would return out of range or diverging
+//	MayBeStale   the node has lagged behind the controller a session       searches, which then carry a warning
 //	OutOfTouch   there has been no sign of a Raft leader   a session       acks=all, empty fetches, Metadata, coordinators
 //	Isolated     there has been no sign of a Raft leader   IsolationGrace  all other requests for partitions led here
 //
