@@ -43,8 +43,9 @@ AREAS := test-replication test-clients test-search test-console test-deploy test
 # What CI leaves out, apart from the benchmarks. The first group has larger sizes of tests that CI runs.
 RELEASE := sim virtual week corruption chaos exactly-once security-matrix examples schema-test mirror-test queue-test
 RELEASE += fuzz drills differential shippers bucket-test store-upgrade-test compose-test testcontainers dist-test kube-test
+RELEASE += upgrade-test scale-test
 # CHRONIK_FULL turns on the tests and sizes that are too slow for CI.
-FULL := chaos exactly-once security-matrix examples schema-test mirror-test queue-test drills differential shippers bucket-test
+FULL := chaos exactly-once security-matrix examples schema-test mirror-test queue-test drills differential shippers bucket-test scale-test
 $(FULL) bench-console bench-tier bench-stalls: export CHRONIK_FULL = 1
 
 # The same random numbers every time, so that only a change turns a run red. For others: make test CHRONIK_SEED=$RANDOM
@@ -224,7 +225,13 @@ schema-test: # The schema registry against Confluent's clients, Avro's Java libr
 bucket-test: # Back up and tier to real S3 servers, SeaweedFS and rclone, which micromamba installs (one test needs root)
 	$(TEST) -count=1 -v -timeout 20m -skip '^Test(TieredFigures|ReplayDownloadsOnce)$$' ./integration/backup
 
-.PHONY: store-upgrade-test
+.PHONY: upgrade-test store-upgrade-test scale-test
+scale-test: build # Run 15 nodes with a searchable topic, kill two under load, and find every record
+	$(SUITE) -v -run '^TestFifteenNodes$$' ./integration/rolling
+
+upgrade-test: build $(PREVIOUS) # Roll three nodes from PREVIOUS to this build, back and forward, under load and with authentication
+	CHRONIK_PREVIOUS=$(PREVIOUS) $(SUITE) -v -run '^TestUpgradeAndRollback$$' ./integration/rolling
+
 store-upgrade-test: build $(PREVIOUS) # Share an object store between this build and PREVIOUS, the binary of the release before
 	CHRONIK_PREVIOUS=$(PREVIOUS) $(SUITE) -v -run '^TestStoreOfThePreviousRelease$$' ./integration/backup
 
