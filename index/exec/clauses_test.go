@@ -81,14 +81,13 @@ func checkClause(t *testing.T, model *brute.Model, c *Chunk, q, same dsl.Query) 
 	for _, h := range found.Hits {
 		hits[h.Offset] = true
 	}
-	v, matches := plan.NewVerifier(), 0
+	matches := 0
 	for _, r := range model.Indexed {
 		want, _ := model.Match(same, r)
 		if want {
 			matches++
 		}
-		record := r.Schema()
-		if verified := v.Matches(0, &record); verified != want || want && !hits[r.Offset] || !want && hits[r.Offset] && !plan.NeedsVerify() {
+		if verified := recordMatches(plan, r); verified != want || hits[r.Offset] != want {
 			t.Errorf("%T%+v of record %d: %t; the index says %t, the record %t", q, q, r.Offset, want, hits[r.Offset], verified)
 		}
 	}

@@ -68,42 +68,25 @@ func TestAgreesWithBruteForce(t *testing.T) {
 		d := brute.Drawer{T: t}
 		for range 10 {
 			s := d.Search()
-			plan, found, err := trySearch(s, w.mapping, w.chunks...)
+			_, found, err := trySearch(s, w.mapping, w.chunks...)
 			if err != nil {
 				t.Fatalf("%v: %s", err, show(s))
 			}
 			want, forAggs := w.Hits(s)
-			got := verified(plan, found, want, w)
-			checkHits(t, s, plan, found, got, want)
+			checkHits(t, s, found, want)
 			w.checkAggs(t, s, found, forAggs)
 		}
 	})
 }
 
-// verified are the hits of found that their records confirm.
-func verified(plan *Plan, found *Partial, want []brute.Hit, w *world) (hits []Hit) {
-	v := plan.NewVerifier()
-	for _, h := range found.Hits {
-		at := slices.IndexFunc(w.Indexed, func(r *brute.Record) bool { return r.Partition == h.Partition && r.Offset == h.Offset })
-		s := w.Indexed[at].Schema()
-		if !plan.NeedsVerify() || v.Matches(h.Partition, &s) {
-			hits = append(hits, h)
-		}
-	}
-	return hits
-}
-
-func checkHits(t *rapid.T, s *dsl.Search, plan *Plan, found *Partial, got []Hit, want []brute.Hit) {
+func checkHits(t *rapid.T, s *dsl.Search, found *Partial, want []brute.Hit) {
 	t.Helper()
+	got := found.Hits
 	size := s.From + s.Size
 	if s.Size == 0 {
 		size = 0
 	}
-	verify := plan.NeedsVerify()
-	if verify && size == 0 {
-		return // nothing is verified, and the total is marked as an estimate
-	}
-	if exact := !verify && !found.AtLeast; exact && found.Total != int64(len(want)) || found.Total > int64(len(want)) && !verify {
+	if !found.AtLeast && found.Total != int64(len(want)) || found.Total > int64(len(want)) {
 		t.Fatalf("%d hits, not %d: %s", found.Total, len(want), show(s))
 	}
 	for i := range want { // round to our precision, so that equal scores compare equal
@@ -111,7 +94,7 @@ func checkHits(t *rapid.T, s *dsl.Search, plan *Plan, found *Partial, got []Hit,
 		if at < 0 || math.IsNaN(got[at].Score) {
 			continue
 		}
-		if !verify && !near(got[at].Score, want[i].Score) {
+		if !near(got[at].Score, want[i].Score) {
 			t.Fatalf("%s scores %v, not %v: %s", want[i].ID(), got[at].Score, want[i].Score, show(s))
 		}
 		want[i].Score = got[at].Score

@@ -183,12 +183,6 @@ func (p *Plan) NeedsStatistics() bool {
 	return p.scores() && !p.search.Options.LocalStatistics && len(weighedTerms(p.program.query)) > 0
 }
 
-// NeedsVerify reports whether the index alone cannot decide all hits. Chunks that can read their records (Chunk.Record)
-// return only real matches. Hits from other chunks must be checked (Verifier).
-func (p *Plan) NeedsVerify() bool {
-	return unsure(p.program.query) || p.program.post != nil && unsure(p.program.post)
-}
-
 // window returns how many hits a chunk contributes.
 func (p *Plan) window() int {
 	if p.search.Size == 0 {

@@ -14,28 +14,6 @@ import (
 	"github.com/chronik-stream/chronik/internal/limits/budget"
 )
 
-// Verifier checks records against a search where the index cannot decide (Plan.NeedsVerify). It is for one goroutine.
-type Verifier struct {
-	plan   *Plan
-	record recordReader
-}
-
-// NewVerifier makes a Verifier.
-func (p *Plan) NewVerifier() *Verifier {
-	nodes := []node{p.program.query}
-	if p.program.post != nil {
-		nodes = append(nodes, p.program.post)
-	}
-	return &Verifier{p, newRecordReader(p.topic, p.mapping, fieldsOf(nodes), p.limits.Memory)}
-}
-
-// Matches reports whether the record of a partition matches the query and the post filter. The result is invalid if
-// Limits.Memory has an error afterward.
-func (v *Verifier) Matches(partition int32, r *schema.Record) bool {
-	v.record.read(partition, r)
-	return v.record.matches(v.plan.program.query) && (v.plan.program.post == nil || v.record.matches(v.plan.program.post))
-}
-
 // decider reads a chunk's records to check what the index cannot decide.
 type decider struct {
 	opener *opener

@@ -2,6 +2,7 @@ package exec
 
 import (
 	"context"
+	"slices"
 	"testing"
 
 	"github.com/chronik-stream/chronik/index/exec/brute"
@@ -30,31 +31,28 @@ func TestPhrasesWithoutPositions(t *testing.T) {
 	} {
 		s := parse(t, `{"sort":["_offset"],"query":`+query+`}`)
 		plan, found := search(t, s, m, c)
-		if !plan.NeedsVerify() {
+		if !plan.program.unsure {
 			t.Errorf("%s: the index is believed", query)
 		}
-		v := plan.NewVerifier()
 		var got []int64
 		for _, h := range found.Hits {
-			r := records[h.Offset].Schema()
-			if v.Matches(h.Partition, &r) {
-				got = append(got, h.Offset)
-			}
+			got = append(got, h.Offset)
 		}
-		if len(got) != len(want) {
+		if !slices.Equal(got, want) {
 			t.Errorf("%s: %v, not %v", query, got, want)
-			continue
-		}
-		for i := range got {
-			if got[i] != want[i] {
-				t.Errorf("%s: %v, not %v", query, got, want)
-			}
 		}
 	}
 	plan, err := NewPlan(parse(t, `{"query":{"match_phrase":{"said":"is full"}}}`), "t", m, DefaultLimits())
-	if err != nil || plan.NeedsVerify() {
+	if err != nil || plan.program.unsure {
 		t.Error("positions decide a phrase", err)
 	}
+}
+
+// recordMatches judges a record by the query alone, as a decider does where the index cannot.
+func recordMatches(p *Plan, r *brute.Record) bool {
+	reader := newRecordReader(p.topic, p.mapping, fieldsOf([]node{p.program.query}), p.limits.Memory)
+	reader.read(r.Partition, new(r.Schema()))
+	return reader.matches(p.program.query)
 }
 
 // The record confirms every hit from the index, because both interpret the tree in the same way.
@@ -67,14 +65,13 @@ func TestRecordsConfirmTheIndex(t *testing.T) {
 		`{"constant_score":{"filter":{"wildcard":{"msg":"2?"}},"boost":3}}`, `{"range":{"_timestamp":{"lt":1010000,"format":"epoch_millis"}}}`,
 	} {
 		plan, found := search(t, parse(t, `{"size":100,"query":`+query+`}`), m, c...)
-		v, hits := plan.NewVerifier(), map[int64]bool{}
+		hits := map[int64]bool{}
 		for _, h := range found.Hits {
 			hits[h.Offset] = true
 		}
 		for _, r := range records {
-			s := r.Schema()
-			if v.Matches(0, &s) != hits[r.Offset] {
-				t.Errorf("%s: the index says %t of %s, the record does not", query, hits[r.Offset], s.Value)
+			if recordMatches(plan, r) != hits[r.Offset] {
+				t.Errorf("%s: the index says %t of %s, the record does not", query, hits[r.Offset], r.Schema().Value)
 			}
 		}
 	}

@@ -44,12 +44,12 @@ const (
 	inMemory storage = iota
 	onDisk           // in several segments
 	sealed           // in one segment
-	foreign          // in Bleve's own format, which only Bleve reads
+	foreign          // in Bleve's own format, as release 0.1 wrote it
 	sparse           // in tiered storage: each search gets only the bytes that it asks for
 )
 
 // storages is the list to choose from. Writing files is slow, so most chunks are in memory.
-var storages = []storage{inMemory, sealed, foreign, inMemory, onDisk, foreign, inMemory, sealed, sparse}
+var storages = []storage{inMemory, sealed, inMemory, inMemory, onDisk, foreign, inMemory, sealed, sparse}
 
 // openChunk indexes records in a few batches so that there are several segments, and deletes some. The chunk's storage
 // depends on its content.
@@ -88,39 +88,23 @@ func openRecords(t cleanTB, m *schema.Mapping, info Info, records []schema.Recor
 	if err != nil {
 		t.Fatal(err)
 	}
+	advanced, err := idx.Advanced()
+	if err != nil {
+		t.Fatal(err)
+	}
 	c := &Chunk{Info: info, Fields: map[string]schema.FieldCount{}}
 	c.MinTimestamp, c.MaxTimestamp = 1<<62, -1
-	builder, batch := m.NewBuilder(), idx.NewBatch()
-	for i, s := range records {
-		if s.Timestamp == schema.NoTimestamp {
-			c.Untimed = true
-		} else {
-			c.MinTimestamp, c.MaxTimestamp = min(c.MinTimestamp, s.Timestamp), max(c.MaxTimestamp, s.Timestamp)
-		}
-		document, _ := builder.Build(&s)
-		if ms, ok := builder.EventTime(); ok {
-			c.EventTimes.Add(ms)
-		}
-		if err := batch.IndexAdvanced(document); err != nil {
+	builder := m.NewBuilder()
+	for piece := range slices.Chunk(records, max(5, len(records)/8)) {
+		if err := advanced.Batch(batchOf(t, builder, c, piece, how)); err != nil {
 			t.Fatal(err)
 		}
-		document.VisitFields(func(f index.Field) { f.Analyze() })
-		schema.Count(document, c.Fields)
-		if i%max(5, len(records)/8) == 4 {
-			if err := idx.Batch(batch); err != nil {
-				t.Fatal(err)
-			}
-			batch.Reset()
-		}
 	}
+	batch := idx.NewBatch()
 	for _, offset := range deleted {
 		batch.Delete(schema.OffsetTerm(offset))
 	}
 	if err := idx.Batch(batch); err != nil {
-		t.Fatal(err)
-	}
-	advanced, err := idx.Advanced()
-	if err != nil {
 		t.Fatal(err)
 	}
 	if dir != "" {
@@ -149,6 +133,40 @@ func openRecords(t cleanTB, m *schema.Mapping, info Info, records []schema.Recor
 		makeSparse(t, c)
 	}
 	return c
+}
+
+// batchOf builds the documents of records as package chunk does, and adds their times and fields to c.
+func batchOf(t cleanTB, builder *schema.Builder, c *Chunk, records []schema.Record, how storage) *index.Batch {
+	t.Helper()
+	batch, direct := index.NewBatch(), invert.NewBatch()
+	defer direct.Release()
+	for _, r := range records {
+		if r.Timestamp == schema.NoTimestamp {
+			c.Untimed = true
+		} else {
+			c.MinTimestamp, c.MaxTimestamp = min(c.MinTimestamp, r.Timestamp), max(c.MaxTimestamp, r.Timestamp)
+		}
+		if how == foreign {
+			document, _ := builder.Build(&r)
+			document.VisitFields(func(f index.Field) { f.Analyze() })
+			schema.Count(document, c.Fields)
+			batch.Update(document)
+		} else if _, err := builder.AddTo(direct, &r, nil); err != nil {
+			t.Fatal(err)
+		}
+		if ms, ok := builder.EventTime(); ok {
+			c.EventTimes.Add(ms)
+		}
+	}
+	schema.CountBatch(direct, c.Fields)
+	all, err := direct.Document()
+	if err != nil {
+		t.Fatal(err)
+	}
+	if all != nil {
+		batch.Update(all)
+	}
+	return batch
 }
 
 // store waits until all segments are on disk, and merges them into one if whole.
