@@ -19,7 +19,7 @@ export CGO_ENABLED := 0
 export GOFLAGS := $(filter-out $(FLAGS),$(shell $(GO) env GOFLAGS)) $(FLAGS)
 
 # Vetting is left to lint, which does it once. .ci/run sets RECORD, to find the tests that were only skipped.
-TEST := $(RECORD) $(GO) test -vet=off
+TEST = $(RECORD) $(GO) test -vet=off
 # SUITE runs tests of real nodes, with the binary that build has made. They share the cores, so one package at a time.
 SUITE = CHRONIK_BIN=$${CHRONIK_BIN:-$(CURDIR)/$(BIN)} $(TEST) -count=1 -p 1 -timeout 25m
 UNITS = $$($(GO) list ./... | grep -v -e /integration -e /bench)
@@ -86,6 +86,7 @@ bench-console: clients # Time the console in Chromium on 1 million records and 1
 demo: build # Start a broker, produce and consume with stock clients, show it
 	./docs/demo.sh
 
+test: RECORD ?= $(GO) run ./internal/testkit/testlog run
 test: tools build ## Unit tests, and Go clients against real nodes; needs only Go
 	$(TEST) -short -p 4 -parallel 3 -timeout 20m -skip '^($(LONG)|$(SLOW))$$' $(UNITS)
 	$(SUITE) -short -p 3 -run '^Test(ClientsOnThreeNodes|TransactionsOnThreeNodes|Crash|SearchSurvives|DisasterRecovery)$$' \

@@ -25,6 +25,10 @@ func record(out io.Writer, dir string, command []string) error {
 		return err
 	}
 	defer results.Close()
+	return runTests(out, results, command)
+}
+
+func runTests(out, results io.Writer, command []string) error {
 	cmd := exec.Command(command[0], slices.Insert(command[1:], 1, "-json")...)
 	cmd.Stderr = os.Stderr
 	events, err := cmd.StdoutPipe()
@@ -38,12 +42,14 @@ func record(out io.Writer, dir string, command []string) error {
 }
 
 // follow prints the last line of a package that passes. Of one that fails it prints the output of each test that failed or did not
-// end, and then the package's own.
+// end, and then the package's own. It ends with the names of those tests and packages.
 func follow(out, results io.Writer, events io.Reader) (failure error) {
 	printed := map[string]map[string][]string{} // by package and test
+	var failed strings.Builder
 	for lines := bufio.NewReader(events); ; {
 		line, err := lines.ReadBytes('\n')
 		if err != nil && len(line) == 0 {
+			fmt.Fprint(out, failed.String())
 			return failure
 		}
 		var e event
@@ -60,8 +66,10 @@ func follow(out, results io.Writer, events io.Reader) (failure error) {
 		case e.Action == "output" && !strings.HasPrefix(e.Output, "=== "):
 			tests[e.Test] = append(own, e.Output)
 		case e.Action == "fail" && e.Test == "":
+			fmt.Fprintln(&failed, "Failed:", e.Package)
 			for _, test := range slices.Sorted(maps.Keys(tests)) {
 				if test != "" {
+					fmt.Fprintln(&failed, "   ", test)
 					fmt.Fprint(out, strings.Join(tests[test], ""))
 				}
 			}

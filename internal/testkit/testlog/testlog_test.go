@@ -59,7 +59,9 @@ func TestWithGoTest(t *testing.T) {
 	check("sample.TestNeverRuns/.*\n", true, "")
 
 	run("-run Passes|Fails", true, "wrong answer")
+	run("-run Passes|Fails", true, "Failed: sample\n    TestFails\n")
 	run("-run Hangs -timeout 1s", true, "last words")
+	run("-run Hangs -timeout 1s", true, "Failed: sample\n    TestHangs\n")
 	write("broken.go", "package sample\nvar x = y\n")
 	run("", true, "undefined: y")
 }
