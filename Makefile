@@ -30,7 +30,7 @@ UNITS = $$($(GO) list ./... | grep -v -e /integration -e /bench)
 # repocheck tests no product code, so the race detector skips it too.
 SEQUENTIAL := index/dsl index/exec index/schema partition/core txn/sim
 RACED = $$($(GO) list ./... | grep -v -e /integration -e /bench -e /repocheck $(SEQUENTIAL:%=-e %$$))
-LONG := TestVirtual(Random|Retention|Restarts|Stall|Blackout|Return|Ready|RecoveryByHand|PowerModeOS|IdleCluster)
+LONG := TestVirtual(Random|Retention|Restarts|Stall|Blackout|Return|Ready|RecoveryByHand|PowerModeOS|IdleCluster|Uptime)
 LONG := $(LONG)|TestCleaner(Crash|AgainstModel)|TestCrashOfTheJournal|TestBombsStayInTheirCap|TestWorstRequestsStayWithinTheBudget
 LONG := $(LONG)|TestEveryBitOfASegmentFlipped|TestLargestNumbersAnywhereInASegment
 LONG := $(LONG)|TestLargestObjectsSurviveASnapshot|TestSnapshotWithAGroupOfOver256MiBOpens|TestWorstHTTPRequests
@@ -283,7 +283,8 @@ soak: MINUTES = 80
 soak: # Add MINUTES under load and faults, on CLUSTERS at once, to docs/internals/soak.tsv, and say what its hours allow; RELEASE=TAG starts over
 	$(GO) run ./bench/soak --minutes $(MINUTES) --clusters $(CLUSTERS) --release '$(RELEASE)'
 
-week: # One broker through seven days of virtual time, and a little more: 10 to 20 minutes
+week: # Simulate seven days in virtual time: three brokers with faults, and their downtime; then what expires on one. 45 minutes
+	CHRONIK_VIRTUAL_TIME=168h GOGC=800 $(TEST) -count=1 -v -timeout 0 -cpu 1 -run '^TestVirtualUptime$$' ./broker
 	CHRONIK_VIRTUAL_TIME=171h $(TEST) -count=1 -v -timeout 0 -cpu 1 -run '^TestVirtualWeek$$' ./broker
 
 security-matrix: clients # All stock clients in two tenants at once, on a node that observes, and after a restore

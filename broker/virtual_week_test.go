@@ -19,8 +19,8 @@ const day = 24 * time.Hour
 // the first minute expires on time, and no sooner. Long-lived clients are always served within a second, no leader is
 // elected, and nothing accumulates.
 //
-// Every heartbeat is simulated, so `make test` runs only the beginning, and `make week` all of it. Three brokers would
-// take hours.
+// Every heartbeat is simulated, so `make test` runs only the beginning, and `make week` all of it. Restarts would reset the
+// age of a producer, so the faults are in TestVirtualUptime.
 func TestVirtualWeek(t *testing.T) {
 	length, err := time.ParseDuration(cmp.Or(os.Getenv("CHRONIK_VIRTUAL_TIME"), "10m"))
 	if err != nil {
