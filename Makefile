@@ -28,7 +28,7 @@ UNITS = $$($(GO) list ./... | grep -v -e /integration -e /bench)
 # checks that), and the LONG tests, whose shorter siblings it runs. test-long runs those without it. The one shared
 # table in those packages, index/schema/intern.go, is covered by the tests of the packages that index.
 # repocheck tests no product code, so the race detector skips it too.
-SEQUENTIAL := index/dsl index/exec index/schema partition/core txn/sim
+SEQUENTIAL := index/dsl index/exec index/schema partition/core partition/txn/sim
 RACED = $$($(GO) list ./... | grep -v -e /integration -e /bench -e /repocheck $(SEQUENTIAL:%=-e %$$))
 LONG := TestVirtual(Random|Retention|Restarts|Stall|Blackout|Return|Ready|RecoveryByHand|PowerModeOS|IdleCluster|Uptime)
 LONG := $(LONG)|TestCleaner(Crash|AgainstModel)|TestCrashOfTheJournal|TestBombsStayInTheirCap|TestWorstRequestsStayWithinTheBudget
@@ -74,8 +74,8 @@ cluster: build ## Run three nodes on loopback that form a cluster, data in ./dat
 	./deploy/cluster.sh
 
 .PHONY: console console-pictures bench-console
-console: ## Type-check the web console and bundle it into httpapi/console/dist, which is committed (needs Node.js)
-	./httpapi/console/web/build.sh
+console: ## Type-check the web console and bundle it into internal/api/console/dist, which is committed (needs Node.js)
+	./internal/api/console/web/build.sh
 
 console-pictures: clients # Take a picture of each screen of the console, light and dark, wide and narrow, into .cache/pictures
 	CHRONIK_PICTURES=$(CURDIR)/.cache/pictures $(TEST) -count=1 -run '^TestPictures$$' ./integration/console
@@ -138,7 +138,7 @@ test-race: ## The unit tests with the race detector (needs a C compiler)
 
 test-long: # the LONG tests, and those that the race detector runs with smaller inputs
 	$(TEST) -timeout 30m -run '^($(LONG)|TestCrashAtEveryOperation|TestCrashWhileForming|TestTurnsInAnyOrder)$$' \
-		./partition/log ./wire/record ./cluster ./broker ./index/inverted ./raftmeta ./internal/schemas/serde
+		./partition/log ./wire/record ./cluster ./broker ./index/inverted ./raftmeta ./wire/serde
 
 test-modules: # the operator's decisions have no goroutines for the race detector to watch
 	cd deploy/release && $(TEST) .
@@ -147,8 +147,8 @@ test-modules: # the operator's decisions have no goroutines for the race detecto
 .PHONY: test-portable
 test-portable: # Type-check the macOS build and vet its system calls, and test its fallbacks on Linux
 	$(TEST) -count=1 -run '^TestProgramTypeChecksForMacOS$$' ./internal/testkit/repocheck
-	GOOS=darwin GOARCH=arm64 $(GO) vet ./internal/platform ./internal/vfs
-	$(TEST) -short -tags portable ./internal/platform ./internal/vfs ./internal/localsocket ./wire
+	GOOS=darwin GOARCH=arm64 $(GO) vet ./internal/base/platform ./internal/base/vfs
+	$(TEST) -short -tags portable ./internal/base/platform ./internal/base/vfs ./internal/base/localsocket ./wire
 
 test-background: # work that no delay disturbs, in the CPU time that the integration tests leave
 	$$(chrt --idle 0 echo chrt --idle 0 || echo nice -n 19) $(MAKE) lint test-modules test-portable fuzz-seeded test-long sim mutants SEEDS=2000
@@ -171,7 +171,7 @@ lint: ## gofmt, style, vet, staticcheck, and apidiff against the last release
 lint-scripts: # the Python, JavaScript and TypeScript files, and whether the console's bundle is current
 	./integration/setup.sh scripts
 	./internal/testkit/repocheck/scripts.sh
-	./httpapi/console/web/build.sh --check
+	./internal/api/console/web/build.sh --check
 
 integration: build clients
 	$(SUITE) ./integration/...
@@ -183,10 +183,10 @@ clients: # that the integration tests use
 	./integration/setup.sh
 
 sim: # Play SEEDS seeds of the replication simulator, and a tenth as many of transactions, and fewer of backups, tiered storage and share groups
-	CHRONIK_SIM_SEEDS=$(SEEDS) $(TEST) -count=1 -timeout 0 -v -run TestSeeds ./partition/sim ./txn/sim ./internal/storage/backup ./internal/storage/tier ./internal/share
+	CHRONIK_SIM_SEEDS=$(SEEDS) $(TEST) -count=1 -timeout 0 -v -run TestSeeds ./partition/sim ./partition/txn/sim ./internal/service/backup ./partition/tier ./groups/share
 
 mutants: # Let the simulator catch every seeded bug
-	$(TEST) -count=1 -tags mutant -run TestMutants ./partition/sim ./txn/sim ./internal/storage/backup ./internal/storage/tier ./internal/share
+	$(TEST) -count=1 -tags mutant -run TestMutants ./partition/sim ./partition/txn/sim ./internal/service/backup ./partition/tier ./groups/share
 	cd deploy/operator && $(TEST) -count=1 -tags mutant -run TestMutants ./internal/plan
 
 fuzz: # Run every fuzz target for FUZZTIME, guided by coverage
@@ -221,7 +221,7 @@ differential: # Compare 10,000 generated searches with a real OpenSearch, which 
 .PHONY: schema-test
 schema-test: # The schema registry against Confluent's clients, Avro's Java library and Wire, which it installs, and under faults
 	./integration/setup.sh schemas
-	$(TEST) -count=1 -v -p 1 -timeout 20m -bench . ./internal/schemas/serde ./internal/schemas ./integration/schemas
+	$(TEST) -count=1 -v -p 1 -timeout 20m -bench . ./wire/serde ./internal/service/schemaregistry ./integration/schemas
 
 bucket-test: # Back up and tier to real S3 servers, SeaweedFS and rclone, which micromamba installs (one test needs root)
 	$(TEST) -count=1 -v -timeout 20m -skip '^Test(TieredFigures|ReplayDownloadsOnce)$$' ./integration/backup
@@ -246,7 +246,7 @@ deletion-test: # Search all files of three nodes and their store for erased valu
 	$(TEST) -count=1 -v -timeout 20m -run '^TestVirtualDeletionRemovesTheBytes$$' ./broker
 
 bench-tier: # Measure tiered storage against SeaweedFS, with 30 ms added to each request: about 10 minutes
-	$(TEST) -count=1 -v -timeout 20m -p 1 -run '^Test(TieredFigures|MillionObjects|ReplayDownloadsOnce)$$' ./integration/backup ./internal/storage/tier
+	$(TEST) -count=1 -v -timeout 20m -p 1 -run '^Test(TieredFigures|MillionObjects|ReplayDownloadsOnce)$$' ./integration/backup ./partition/tier
 
 shippers: # Run real log shippers, Java clients, alerting and export tools against a node; installs them, and compiles the OpenTelemetry Collector (needs root)
 	./integration/setup.sh monitoring

@@ -10,7 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/chronik-stream/chronik/hosting"
+	"github.com/chronik-stream/chronik/partition/manager"
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
@@ -19,7 +19,7 @@ import (
 func TestAProducerThatComesEarlyWaits(t *testing.T) {
 	n := startNode(t, nil)
 	n.createTopic("t", 1)
-	h := n.b.host.Get(hosting.Key{Topic: n.topicID("t"), Number: 0})
+	h := n.b.host.Get(manager.Key{Topic: n.topicID("t"), Number: 0})
 	h.Replica.Resign(0)
 	c := n.raw()
 	release := n.b.host.Hold()
@@ -80,7 +80,7 @@ func TestEveryRejectionNamesALeader(t *testing.T) {
 	defer stop()
 	var refusals atomic.Int64
 	for _, n := range nodes {
-		until(t, "a node lacks the replica", func() bool { return n.b.host.Get(hosting.Key{Topic: id}) != nil })
+		until(t, "a node lacks the replica", func() bool { return n.b.host.Get(manager.Key{Topic: id}) != nil })
 		for acks := range 2 {
 			c := n.raw()
 			producers.Go(func() {

@@ -8,9 +8,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/chronik-stream/chronik/hosting"
 	"github.com/chronik-stream/chronik/internal/testkit/testutil"
 	"github.com/chronik-stream/chronik/partition/log"
+	"github.com/chronik-stream/chronik/partition/manager"
 	"github.com/chronik-stream/chronik/wire/record"
 )
 
@@ -23,7 +23,7 @@ func undecodableBatch(t *testing.T, times ...int64) record.Batch {
 
 // storeUndecodable appends what an earlier release, or a trusted connection, may have stored.
 func (n *testNode) storeUndecodable(topic string, times ...int64) {
-	l := n.b.host.Get(hosting.Key{Topic: n.topicID(topic)}).Replica.Log()
+	l := n.b.host.Get(manager.Key{Topic: n.topicID(topic)}).Replica.Log()
 	_, err := l.Append(undecodableBatch(n.t, times...), log.AppendOptions{LeaderEpoch: l.LatestEpoch()})
 	testutil.Must(n.t, err)
 }

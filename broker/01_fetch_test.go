@@ -8,7 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/chronik-stream/chronik/hosting"
+	"github.com/chronik-stream/chronik/partition/manager"
 	"github.com/chronik-stream/chronik/wire/record"
 )
 
@@ -120,7 +120,7 @@ func TestFetchErrors(t *testing.T) {
 		change(req, &req.Topics[0].Partitions[0])
 		return n.raw().ask(req, 13).(*kmsg.FetchResponse).Topics[0].Partitions[0]
 	}
-	epoch := n.b.host.Get(hosting.Key{Topic: n.topicID("t"), Number: 0}).Replica.Offsets().LeaderEpoch
+	epoch := n.b.host.Get(manager.Key{Topic: n.topicID("t"), Number: 0}).Replica.Offsets().LeaderEpoch
 	for _, c := range []struct {
 		name   string
 		change func(*kmsg.FetchRequest, *kmsg.FetchRequestTopicPartition)

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/chronik-stream/chronik/hosting"
+	"github.com/chronik-stream/chronik/partition/manager"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -32,7 +32,7 @@ func TestDeletedRecordsAreGoneEverywhere(t *testing.T) {
 	})
 	starts := func(topic string) (list []int64) {
 		for _, n := range nodes {
-			if h := n.b.host.Get(hosting.Key{Topic: nodes[0].topicID(topic), Number: 0}); h != nil {
+			if h := n.b.host.Get(manager.Key{Topic: nodes[0].topicID(topic), Number: 0}); h != nil {
 				list = append(list, h.Replica.Log().StartOffset())
 			}
 		}
@@ -55,7 +55,7 @@ func TestDeletedRecordsAreGoneEverywhere(t *testing.T) {
 	if follower == leader {
 		follower = nodeOf(t, nodes, leader.partitionOn("t0", 0).Replicas[0])
 	}
-	h := follower.b.host.Get(hosting.Key{Topic: follower.topicID("t0"), Number: 0})
+	h := follower.b.host.Get(manager.Key{Topic: follower.topicID("t0"), Number: 0})
 	if code := leader.raw().produce(9, -1, "t0", 0, testBatch(t, nil, "b")).ErrorCode; code != 0 {
 		t.Fatalf("produce: code %d", code)
 	}

@@ -11,10 +11,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/chronik-stream/chronik/auth"
-	"github.com/chronik-stream/chronik/kafkaapi"
+	"github.com/chronik-stream/chronik/internal/api/kafka"
+	"github.com/chronik-stream/chronik/internal/security/acl"
+	"github.com/chronik-stream/chronik/internal/security/authz"
 	"github.com/chronik-stream/chronik/raftmeta"
-	"github.com/chronik-stream/chronik/rights"
 )
 
 // enforcing starts a node that enforces ACLs and has the topic "there". Unauthenticated clients may do everything, and
@@ -44,19 +44,19 @@ func (n *testNode) login(user string) *rawConn {
 }
 
 // allow gives alice exactly these permissions, on all resources.
-func (n *testNode) allow(list ...kafkaapi.Right) {
+func (n *testNode) allow(list ...kafka.Right) {
 	n.t.Helper()
 	change := &raftmeta.AlterACLs{}
 	for a := range n.b.meta.Image().ACLs().About("", "User:alice") {
 		change.Remove = append(change.Remove, *a)
 	}
 	for _, r := range list {
-		name := auth.AnyName
-		if r.Kind == auth.Cluster {
-			name = auth.TheCluster
+		name := acl.AnyName
+		if r.Kind == acl.Cluster {
+			name = acl.TheCluster
 		}
 		change.Add = append(change.Add, raftmeta.ACL{
-			Principal: "User:alice", Host: auth.AnyHost, Resource: byte(r.Kind), Pattern: rights.Literal, Name: name, Operation: byte(r.Operation), Permission: rights.Allow,
+			Principal: "User:alice", Host: acl.AnyHost, Resource: byte(r.Kind), Pattern: authz.Literal, Name: name, Operation: byte(r.Operation), Permission: authz.Allow,
 		})
 	}
 	n.propose(change)
@@ -79,16 +79,16 @@ var silent = map[string]bool{"ElectLeaders-v0": true, "DescribeLogDirs-v0": true
 func TestAccessMatrix(t *testing.T) {
 	t.Parallel()
 	n := enforcing(t)
-	needs := kafkaapi.Needs()
+	needs := kafka.Needs()
 	for _, r := range n.ranges() {
 		key, wanted := r.Key, needs[r.Key]
 		for v := r.Min; v <= r.Max; v++ {
 			name := fmt.Sprintf("%s-v%d", kmsg.NameForKey(key), v)
 			if key == int16(kmsg.AddPartitionsToTxn) && v >= 4 {
-				wanted = []kafkaapi.Right{{Operation: auth.ClusterAction, Kind: auth.Cluster}}
+				wanted = []kafka.Right{{Operation: acl.ClusterAction, Kind: acl.Cluster}}
 			}
 			req := plausible(n, key, v)
-			ask := func(rights ...kafkaapi.Right) kmsg.Response {
+			ask := func(rights ...kafka.Right) kmsg.Response {
 				if key == int16(kmsg.ShareAcknowledge) { // a denied one may have advanced the session
 					req = plausible(n, key, v)
 				}
@@ -133,7 +133,7 @@ func TestListsShowWhatOneMaySee(t *testing.T) {
 	if topics, groups := see(); topics != 0 || groups != 0 {
 		t.Errorf("without a right one sees %d topics, %d groups", topics, groups)
 	}
-	n.allow(kafkaapi.Right{Operation: auth.Read, Kind: auth.Topic}, kafkaapi.Right{Operation: auth.Describe, Kind: auth.Group})
+	n.allow(kafka.Right{Operation: acl.Read, Kind: acl.Topic}, kafka.Right{Operation: acl.Describe, Kind: acl.Group})
 	if topics, groups := see(); topics != 2 || groups != 1 {
 		t.Errorf("with the right to read one sees %d topics, %d groups", topics, groups)
 	}
@@ -152,7 +152,7 @@ func TestListsShowWhatOneMaySee(t *testing.T) {
 // TestPermissionsAreRevokedAtOnce includes existing connections and a waiting fetch.
 func TestPermissionsAreRevokedAtOnce(t *testing.T) {
 	n := enforcing(t)
-	n.allow(kafkaapi.Right{Operation: auth.Read, Kind: auth.Topic})
+	n.allow(kafka.Right{Operation: acl.Read, Kind: acl.Topic})
 	c := n.login("alice")
 	req := fetchRequest("there", n.topicID("there"), 0, 5)
 	req.MaxWaitMillis, req.MinBytes = 5000, 1
@@ -173,7 +173,7 @@ func TestPermissionsAreRevokedAtOnce(t *testing.T) {
 func TestOnlySuperUsersAlterSecurity(t *testing.T) {
 	n := enforcing(t)
 	n.addUser("root", "right")
-	n.allow(kafkaapi.Right{Operation: auth.All, Kind: auth.Cluster}, kafkaapi.Right{Operation: auth.All, Kind: auth.Topic})
+	n.allow(kafka.Right{Operation: acl.All, Kind: acl.Cluster}, kafka.Right{Operation: acl.All, Kind: acl.Topic})
 	alter := func(c *rawConn, broker, key, value string) int16 {
 		req := kmsg.NewPtrIncrementalAlterConfigsRequest()
 		req.Resources = []kmsg.IncrementalAlterConfigsRequestResource{{ResourceType: kmsg.ConfigResourceTypeBroker, ResourceName: broker, Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: key, Value: &value}}}}
@@ -259,22 +259,22 @@ func TestTheHTTPPortHasTheSamePermissions(t *testing.T) {
 		n.b.web.ServeHTTP(w, req)
 		return w.Code
 	}
-	describe, read := kafkaapi.Right{Operation: auth.Describe, Kind: auth.Cluster}, kafkaapi.Right{Operation: auth.Read, Kind: auth.Topic}
+	describe, read := kafka.Right{Operation: acl.Describe, Kind: acl.Cluster}, kafka.Right{Operation: acl.Read, Kind: acl.Topic}
 	for _, c := range []struct {
 		path, user, password string
-		has                  []kafkaapi.Right
+		has                  []kafka.Right
 		want                 int
 	}{
 		{"/v1/cluster", "", "", nil, 401},
-		{"/v1/cluster", "alice", "wrong", []kafkaapi.Right{describe}, 401},
+		{"/v1/cluster", "alice", "wrong", []kafka.Right{describe}, 401},
 		{"/v1/cluster", "alice", "right", nil, 403},
-		{"/v1/cluster", "alice", "right", []kafkaapi.Right{describe}, 200},
+		{"/v1/cluster", "alice", "right", []kafka.Right{describe}, 200},
 		{"/there/_search", "", "", nil, 401},
-		{"/there/_search", "alice", "wrong", []kafkaapi.Right{read}, 401},
-		{"/there/_search", "alice", "right", []kafkaapi.Right{describe}, 403},
-		{"/there/_search", "alice", "right", []kafkaapi.Right{read}, 200},
+		{"/there/_search", "alice", "wrong", []kafka.Right{read}, 401},
+		{"/there/_search", "alice", "right", []kafka.Right{describe}, 403},
+		{"/there/_search", "alice", "right", []kafka.Right{read}, 200},
 		{"/absent/_search", "alice", "right", nil, 403},
-		{"/absent/_search", "alice", "right", []kafkaapi.Right{read}, 404},
+		{"/absent/_search", "alice", "right", []kafka.Right{read}, 404},
 		{"/there/_doc/0-0", "alice", "right", nil, 403},
 		{"/th*/_search", "", "", nil, 401},
 		{"/absent*/_count", "", "", nil, 401},

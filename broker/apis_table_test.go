@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
 
-	"github.com/chronik-stream/chronik/kafkaapi"
+	"github.com/chronik-stream/chronik/internal/api/kafka"
 	"github.com/chronik-stream/chronik/wire"
 )
 
@@ -33,7 +33,7 @@ func apisTable(t *testing.T) string {
 	old := kversion.V2_8_0()
 	var out strings.Builder
 	out.WriteString("| key | API | versions | Kafka 2.8 | needs | code |\n| --: | --- | :-: | :-: | --- | --- |\n")
-	needs := kafkaapi.Needs()
+	needs := kafka.Needs()
 	for _, r := range registry.Ranges() {
 		then := "–"
 		if newest, ok := old.LookupMaxKeyVersion(r.Key); ok {
@@ -44,7 +44,7 @@ func apisTable(t *testing.T) string {
 		for _, right := range needs[r.Key] {
 			rights = append(rights, strings.ToLower(fmt.Sprintf("%v %v", right.Operation, right.Kind)))
 		}
-		fmt.Fprintf(&out, "| %d | %s | %d–%d | %s | %s | [%s](../../kafkaapi/%s) |\n",
+		fmt.Fprintf(&out, "| %d | %s | %d–%d | %s | %s | [%s](../../internal/api/kafka/%s) |\n",
 			r.Key, kmsg.NameForKey(r.Key), r.Min, r.Max, then, strings.Join(rights, ", "), file, file)
 	}
 	var absent []string
@@ -63,7 +63,7 @@ func apisTable(t *testing.T) string {
 
 // handlerFile finds the numbered file of a key.
 func handlerFile(t *testing.T, key int16) string {
-	matches, err := filepath.Glob(filepath.Join("..", "kafkaapi", fmt.Sprintf("%02d_*.go", key)))
+	matches, err := filepath.Glob(filepath.Join("../internal/api/kafka", fmt.Sprintf("%02d_*.go", key)))
 	if err != nil || len(matches) == 0 {
 		t.Fatalf("api key %d has no file %02d_*.go: %v", key, key, err)
 	}

@@ -8,12 +8,12 @@ import (
 	"slices"
 	"time"
 
-	"github.com/chronik-stream/chronik/admin"
-	"github.com/chronik-stream/chronik/internal/platform"
-	"github.com/chronik-stream/chronik/internal/storage/backup"
-	"github.com/chronik-stream/chronik/internal/storage/objstore"
-	"github.com/chronik-stream/chronik/internal/storage/owner"
-	"github.com/chronik-stream/chronik/internal/storage/tier"
+	"github.com/chronik-stream/chronik/cluster/storeowner"
+	"github.com/chronik-stream/chronik/internal/base/objstore"
+	"github.com/chronik-stream/chronik/internal/base/platform"
+	"github.com/chronik-stream/chronik/internal/service/admin"
+	"github.com/chronik-stream/chronik/internal/service/backup"
+	"github.com/chronik-stream/chronik/partition/tier"
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
@@ -34,7 +34,7 @@ func (o *Options) openStores() (first, second objstore.Store, err error) {
 
 // guardStores makes the guards through which tiered storage and backups use their stores.
 func (b *Broker) guardStores() {
-	o := owner.Options{
+	o := storeowner.Options{
 		Name: "store", Store: b.store, Private: b.options.ObjectStore == "", Meta: b.meta,
 		LogID: b.logs.ID().String(), Origin: platform.OriginOf(b.options.DataDir), Remembered: slices.Contains(b.options.Kept, "object-store"),
 		Controller: b.isController, HasData: b.hasData, Logger: b.logger,
@@ -42,17 +42,17 @@ func (b *Broker) guardStores() {
 		FindLosses:    func(ctx context.Context) error { return b.tier.InspectAll(ctx) },
 		SweepInterval: func() time.Duration { return b.settings.Resolved().Millis("remote.sweep.interval.ms") },
 	}
-	b.tierStore = owner.New(o)
+	b.tierStore = storeowner.New(o)
 	b.backupStore = b.tierStore
 	if b.secondStore != nil {
 		o.Name, o.Store, o.Private, o.HasData, o.InUse = "backup-store", b.secondStore, false, backup.HasData, backup.InUse
 		o.BackupsOnly = true
 		o.Remembered = slices.Contains(b.options.Kept, "backup-store")
-		b.backupStore = owner.New(o)
+		b.backupStore = storeowner.New(o)
 	}
 }
 
-// hasData is owner.Options.HasData for --object-store. Tiered records identify it, or else the backups.
+// hasData is storeowner.Options.HasData for --object-store. Tiered records identify it, or else the backups.
 func (b *Broker) hasData(ctx context.Context, store objstore.Store, img *raftmeta.Image, wasHere bool) error {
 	if img.HasTiers() || b.secondStore != nil {
 		return tier.HasData(ctx, store, img, wasHere)

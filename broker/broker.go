@@ -16,47 +16,47 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"golang.org/x/sync/errgroup"
 
-	"github.com/chronik-stream/chronik/authn"
 	"github.com/chronik-stream/chronik/broker/internal/bundle"
 	"github.com/chronik-stream/chronik/cluster"
+	"github.com/chronik-stream/chronik/cluster/fanout"
+	"github.com/chronik-stream/chronik/cluster/liveconfig"
+	"github.com/chronik-stream/chronik/cluster/placement"
+	"github.com/chronik-stream/chronik/cluster/storeowner"
 	"github.com/chronik-stream/chronik/groups"
-	"github.com/chronik-stream/chronik/hosting"
-	"github.com/chronik-stream/chronik/httpapi"
-	"github.com/chronik-stream/chronik/httpapi/console"
-	"github.com/chronik-stream/chronik/httpapi/status"
-	"github.com/chronik-stream/chronik/internal/config"
-	"github.com/chronik-stream/chronik/internal/deadline"
-	"github.com/chronik-stream/chronik/internal/fanout"
-	"github.com/chronik-stream/chronik/internal/finding"
-	"github.com/chronik-stream/chronik/internal/httpport"
-	"github.com/chronik-stream/chronik/internal/limits/budget"
-	"github.com/chronik-stream/chronik/internal/limits/lograte"
-	"github.com/chronik-stream/chronik/internal/loglevel"
-	"github.com/chronik-stream/chronik/internal/mirror"
-	"github.com/chronik-stream/chronik/internal/placement"
-	"github.com/chronik-stream/chronik/internal/platform"
-	"github.com/chronik-stream/chronik/internal/schemas"
+	"github.com/chronik-stream/chronik/internal/api/apikey"
+	"github.com/chronik-stream/chronik/internal/api/console"
+	"github.com/chronik-stream/chronik/internal/api/httpserver"
+	"github.com/chronik-stream/chronik/internal/api/kafka"
+	"github.com/chronik-stream/chronik/internal/api/rest"
+	"github.com/chronik-stream/chronik/internal/base/budget"
+	"github.com/chronik-stream/chronik/internal/base/config"
+	"github.com/chronik-stream/chronik/internal/base/deadline"
+	"github.com/chronik-stream/chronik/internal/base/finding"
+	"github.com/chronik-stream/chronik/internal/base/loglevel"
+	"github.com/chronik-stream/chronik/internal/base/lograte"
+	"github.com/chronik-stream/chronik/internal/base/objstore"
+	"github.com/chronik-stream/chronik/internal/base/platform"
+	"github.com/chronik-stream/chronik/internal/base/principal"
+	"github.com/chronik-stream/chronik/internal/base/tasks"
+	"github.com/chronik-stream/chronik/internal/base/tlsport"
+	"github.com/chronik-stream/chronik/internal/base/uuid"
+	"github.com/chronik-stream/chronik/internal/base/vfs"
 	"github.com/chronik-stream/chronik/internal/security/audit"
-	"github.com/chronik-stream/chronik/internal/security/principal"
-	"github.com/chronik-stream/chronik/internal/security/tlsport"
-	"github.com/chronik-stream/chronik/internal/storage/backup"
-	"github.com/chronik-stream/chronik/internal/storage/objstore"
-	"github.com/chronik-stream/chronik/internal/storage/owner"
-	"github.com/chronik-stream/chronik/internal/storage/tier"
-	"github.com/chronik-stream/chronik/internal/survey"
-	"github.com/chronik-stream/chronik/internal/tasks"
-	"github.com/chronik-stream/chronik/internal/uuid"
-	"github.com/chronik-stream/chronik/internal/vfs"
-	"github.com/chronik-stream/chronik/kafkaapi"
-	"github.com/chronik-stream/chronik/keys"
+	"github.com/chronik-stream/chronik/internal/security/authn"
+	"github.com/chronik-stream/chronik/internal/security/authz"
+	"github.com/chronik-stream/chronik/internal/security/quota"
+	"github.com/chronik-stream/chronik/internal/service/backup"
+	"github.com/chronik-stream/chronik/internal/service/leaderstats"
+	"github.com/chronik-stream/chronik/internal/service/mirror"
+	"github.com/chronik-stream/chronik/internal/service/schemaregistry"
+	"github.com/chronik-stream/chronik/internal/service/search"
+	"github.com/chronik-stream/chronik/internal/service/status"
+	"github.com/chronik-stream/chronik/internal/service/tenants"
 	"github.com/chronik-stream/chronik/partition/log"
-	"github.com/chronik-stream/chronik/quota"
+	"github.com/chronik-stream/chronik/partition/manager"
+	"github.com/chronik-stream/chronik/partition/tier"
+	"github.com/chronik-stream/chronik/partition/txn"
 	"github.com/chronik-stream/chronik/raftmeta"
-	"github.com/chronik-stream/chronik/rights"
-	"github.com/chronik-stream/chronik/searching"
-	"github.com/chronik-stream/chronik/settings"
-	"github.com/chronik-stream/chronik/tenants"
-	"github.com/chronik-stream/chronik/txn"
 	"github.com/chronik-stream/chronik/wire"
 )
 
@@ -177,32 +177,33 @@ type Broker struct {
 	logDirPath string
 	budget     *budget.Node
 	files      fileShares
-	settings   *settings.Settings
+	settings   *liveconfig.Settings
 
 	mirrorConnections *budget.Pool // nil without Options.MirrorSources
 
-	store, secondStore     objstore.Store // see Options.openStores
-	tierStore, backupStore *owner.Guard   // see guardStores
+	store, secondStore     objstore.Store    // see Options.openStores
+	tierStore, backupStore *storeowner.Guard // see guardStores
 
 	pinned *vfs.Pinned        // Options.FS, if that is the operating system's; otherwise nil
 	abort  context.CancelFunc // ends run
 
 	logs    *log.Dir
-	losses  *hosting.Losses
+	losses  *manager.Losses
 	cluster *cluster.Node
 	meta    *raftmeta.Node
 
 	// The services that handle requests; see initServices.
-	rights    *rights.Judge
+	rights    *authz.Judge
 	authn     *authn.Authenticator
 	quotas    *quota.Keeper
-	host      *hosting.Host
+	host      *manager.Host
 	groups    *groups.Coordinator
 	txns      *txn.Coordinator
 	owners    *groups.Ownership
-	searching *searching.Node
-	api       *kafkaapi.API
-	schemas   *schemas.Registry
+	searching *search.Node
+	searchAPI http.Handler
+	api       *kafka.API
+	schemas   *schemaregistry.Registry
 	console   *console.Console
 	status    *status.Node
 	tenants   *tenants.Keeper
@@ -213,15 +214,15 @@ type Broker struct {
 
 	audit        *audit.Log    // nil if there is none
 	ports        []*clientPort // for Kafka clients, the main one first
-	http2        *httpport.HTTP2Log
+	http2        *httpserver.HTTP2Log
 	httpTLS      *tlsport.Port   // nil if HTTP clients use plaintext
 	certificates []*tlsport.Port // of all ports
 	advertise    advertiseFile
 	peerTLS      peerTLS
-	noSubjectLog lograte.Gate    // for client certificates without a subject
-	principals   principal.Rules // for the certificates of clients
-	web          *httpport.Port  // serves the HTTP port and the local socket
-	local        net.Listener    // the socket in the data directory; nil if it cannot be created
+	noSubjectLog lograte.Gate     // for client certificates without a subject
+	principals   principal.Rules  // for the certificates of clients
+	web          *httpserver.Port // serves the HTTP port and the local socket
+	local        net.Listener     // the socket in the data directory; nil if it cannot be created
 	server       *wire.Server
 	peerServer   *wire.Server
 	deadlines    *deadline.Queue // for all delayed requests except fetches
@@ -298,8 +299,8 @@ func newBroker(o Options) (*Broker, error) {
 		b.files.connections = max(b.files.connections-share, leastConnections)
 		b.mirrorConnections = b.budget.NewPool("mirror_connections", int64(share))
 	}
-	b.http2 = &httpport.HTTP2Log{Logger: b.logger}
-	b.web = httpport.New(httpapi.Options{
+	b.http2 = &httpserver.HTTP2Log{Logger: b.logger}
+	b.web = httpserver.New(rest.Options{
 		Health: &b.health, Metrics: withTotals(o.Registry), Memory: b.budget.Memory, Bundle: b.bundleOfAll,
 		Rebalance: func() any { return placement.PlanFor(b.meta.Image()) },
 	})
@@ -309,7 +310,7 @@ func newBroker(o Options) (*Broker, error) {
 // initServices creates the services that handle requests, lower layers first. Delayed requests end with the context
 // requests, and replication ends with background.
 func (b *Broker) initServices(background, requests context.Context) (err error) {
-	b.host = hosting.New(background, hosting.Options{
+	b.host = manager.New(background, manager.Options{
 		NodeID: b.nodeID, Epoch: b.brokerEpoch.Load, Meta: b.meta, Settings: b.settings, LogDir: b.logDirPath, Logs: b.logs, Losses: b.losses,
 		Link: b.cluster.Peers().Link, Call: b.cluster.Call, OutOfTouch: b.cluster.OutOfTouch, Deadlines: b.deadlines, Tasks: &b.tasks,
 		SharesStore: func(other *raftmeta.Broker) bool { return b.tier.SharesStore(other) },
@@ -334,7 +335,7 @@ func (b *Broker) initServices(background, requests context.Context) (err error) 
 		Config: func() config.TransactionConfig { return b.settings.Broker().Transactions },
 		Now:    b.now, ClockAhead: b.clockExcess, Logger: b.logger, Registerer: b.options.Registry,
 	})
-	b.rights = rights.New(rights.Options{
+	b.rights = authz.New(authz.Options{
 		Image: b.meta.Image, Settings: b.settings, LoginRequired: b.requiresLogin(),
 		Now: b.now, Logger: b.logger, Audit: b.audit, Registerer: b.options.Registry,
 	})
@@ -342,16 +343,16 @@ func (b *Broker) initServices(background, requests context.Context) (err error) 
 		Image: b.meta.Image, Rights: b.rights, Tokens: b.settings.Broker().Tokens,
 		Now: b.now, Logger: b.logger, Audit: b.audit, Registerer: b.options.Registry,
 	})
-	gate := &httpport.Gate{
+	gate := &httpserver.Gate{
 		Authn: b.authn, Rights: b.rights, Settings: b.settings,
 		LoginRequired: b.requiresLogin(), AnonymousSearch: b.options.Security.AnonymousSearch,
 	}
-	apiKeys := keys.New(keys.Options{
-		Login: func(r *http.Request) (keys.Login, error) {
+	apiKeys := apikey.New(apikey.Options{
+		Login: func(r *http.Request) (apikey.Login, error) {
 			login, err := gate.User(r)
-			return keys.Login(login), err
+			return apikey.Login(login), err
 		},
-		Meta: b.meta, Rights: b.rights, IsSuper: func(principal string) bool { return rights.SuperUsers(b.settings.Layers())[principal] },
+		Meta: b.meta, Rights: b.rights, IsSuper: func(principal string) bool { return authz.SuperUsers(b.settings.Layers())[principal] },
 		Now: b.now, Audit: b.audit,
 	})
 	b.quotas = quota.New(quota.Options{
@@ -360,7 +361,7 @@ func (b *Broker) initServices(background, requests context.Context) (err error) 
 			b.cluster.AskOthers(ctx, cluster.MethodWants, take)
 		}, Logger: b.logger, Registerer: b.options.Registry,
 	})
-	b.schemas, err = schemas.New(requests, schemas.Options{
+	b.schemas, err = schemaregistry.New(requests, schemaregistry.Options{
 		Meta: b.meta, Config: b.settings.Resolved().SchemaRegistry(), Budget: b.budget, Tasks: &b.tasks,
 		Logger: b.logger, Registerer: b.options.Registry,
 	})
@@ -368,8 +369,8 @@ func (b *Broker) initServices(background, requests context.Context) (err error) 
 		return err
 	}
 	indexDir := filepath.Join(b.options.DataDir, "index")
-	b.searching, err = searching.New(requests, searching.Options{
-		NodeID: b.nodeID, Version: b.options.Version, Dir: indexDir, MaxOpen: b.files.chunks,
+	b.searching, err = search.New(requests, search.Options{
+		NodeID: b.nodeID, Dir: indexDir, MaxOpen: b.files.chunks,
 		Budget: b.budget, Schemas: b.schemas.Of, Tier: b.tier,
 		Warnings: func(ctx context.Context, tenant string, topics []string) []string {
 			return b.mirrors.Warnings(ctx, tenant, topics)
@@ -379,7 +380,7 @@ func (b *Broker) initServices(background, requests context.Context) (err error) 
 		},
 		Epoch: b.brokerEpoch.Load, Meta: b.meta, Settings: b.settings, Host: b.host, Ready: b.health.Ready, Call: b.callSearch, Tasks: &b.tasks,
 		Stale:    b.cluster.MayBeStale,
-		Isolated: b.cluster.Isolated, Who: gate.Searcher, Account: apiKeys.Account, Rights: b.rights, Searching: b.quotas.Searching, Indexing: b.quotas.Indexing,
+		Isolated: b.cluster.Isolated, Who: gate.Searcher, Rights: b.rights, Searching: b.quotas.Searching, Indexing: b.quotas.Indexing,
 		Now: b.now, Logger: b.logger, Audit: b.audit, Registerer: b.options.Registry,
 	})
 	if err != nil {
@@ -389,7 +390,7 @@ func (b *Broker) initServices(background, requests context.Context) (err error) 
 		NodeID: b.nodeID, Meta: b.meta, Cluster: b.cluster, Host: b.host, Groups: b.groups, Now: b.now, Logger: b.logger, Registerer: b.options.Registry,
 		IndexDir: indexDir, Index: b.searching.IndexOf, Budget: b.budget,
 	})
-	b.api = kafkaapi.New(requests, kafkaapi.Options{
+	b.api = kafka.New(requests, kafka.Options{
 		NodeID: b.nodeID, Epoch: b.brokerEpoch.Load, Rack: b.options.Rack, Levels: b.options.levels, Settings: b.settings, Rights: b.rights, Quotas: b.quotas,
 		Tenants: b.shareConnections(b.tenants), HTTPAddress: b.httpAddress(), Authn: b.authn, Schemas: b.schemas,
 		Meta: b.meta, Cluster: b.cluster, Host: b.host, LogDir: b.logDirPath, Logs: b.logs, Groups: b.groups, Owners: b.owners, Txns: b.txns,
@@ -407,7 +408,7 @@ func (b *Broker) initServices(background, requests context.Context) (err error) 
 		Logger: b.logger, Logs: b.logs, Inspect: []func(finding.Report){b.inspect, b.inspectClock, b.inspectRetention, b.searching.Inspect, b.api.Inspect, b.mirrors.Inspect},
 		StartupWarnings: b.startupWarnings, StoreHealth: b.backups.Health, MaxGroups: func() int { return b.settings.Broker().MetricsMaxGroups }, Now: b.now, Registerer: b.options.Registry,
 	})
-	b.status.SetBounds(survey.Node{
+	b.status.SetBounds(leaderstats.Node{
 		Peers: fanout.New(b.nodeID, b.meta.Image, b.cluster.Call, cluster.MethodConsole),
 		Host:  b.host, Isolated: b.cluster.Isolated, Memory: b.budget.Memory, Logger: b.logger,
 	}.Bounds)
@@ -499,14 +500,14 @@ func (b *Broker) GossipAddress() string { return b.cluster.GossipAddress() }
 // APIs lists what a broker serves to Kafka clients.
 func (b *Broker) APIs() []wire.API { return b.api.List() }
 
-// Chronik's own names for features and configs in the Kafka protocol; see package kafkaapi.
+// Chronik's own names for features and configs in the Kafka protocol; see package kafka.
 const (
-	MetadataLog   = kafkaapi.MetadataLog
-	ControllerTag = kafkaapi.ControllerTag
-	FeatureLevel  = kafkaapi.FeatureLevel
-	VerifierTag   = kafkaapi.VerifierTag
-	SaltTag       = kafkaapi.SaltTag
-	KeepOldTag    = kafkaapi.KeepOldTag
-	EndLoginsTag  = kafkaapi.EndLoginsTag
-	LevelsForTag  = kafkaapi.LevelsForTag
+	MetadataLog   = kafka.MetadataLog
+	ControllerTag = kafka.ControllerTag
+	FeatureLevel  = kafka.FeatureLevel
+	VerifierTag   = kafka.VerifierTag
+	SaltTag       = kafka.SaltTag
+	KeepOldTag    = kafka.KeepOldTag
+	EndLoginsTag  = kafka.EndLoginsTag
+	LevelsForTag  = kafka.LevelsForTag
 )

@@ -8,7 +8,7 @@ import (
 
 	"github.com/chronik-stream/chronik/broker/internal/bundle"
 	"github.com/chronik-stream/chronik/cluster"
-	"github.com/chronik-stream/chronik/internal/fanout"
+	"github.com/chronik-stream/chronik/cluster/fanout"
 )
 
 // bundleWait is how long a node may take for its part of a bundle.

@@ -14,9 +14,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-stream/chronik/cluster"
-	"github.com/chronik-stream/chronik/hosting"
 	"github.com/chronik-stream/chronik/integration/fleet"
 	"github.com/chronik-stream/chronik/internal/testkit/testutil"
+	"github.com/chronik-stream/chronik/partition/manager"
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
@@ -96,7 +96,7 @@ func TestAThirdNodeTakesOver(t *testing.T) {
 		return leader.raw().produce(9, -1, "t0", 0, testBatch(t, nil, "a", "b")).ErrorCode == 0
 	})
 	for _, n := range nodes {
-		h := n.b.host.Get(hosting.Key{Topic: n.topicID("t0"), Number: 0})
+		h := n.b.host.Get(manager.Key{Topic: n.topicID("t0"), Number: 0})
 		if end := h.Replica.Offsets().End; end < 2 {
 			t.Errorf("node %d has %d records of an acknowledged batch", n.b.nodeID, end)
 		}
@@ -156,7 +156,7 @@ func TestCorruptReplicaIsRebuilt(t *testing.T) {
 	}
 	victim.start()
 	until(t, "the damaged replica is not in sync again", func() bool {
-		h := victim.b.host.Get(hosting.Key{Topic: victim.topicID("t"), Number: 0})
+		h := victim.b.host.Get(manager.Key{Topic: victim.topicID("t"), Number: 0})
 		return h != nil && len(leader.partitionOn("t", 0).ISR) == 3 && h.Replica.Offsets().End == 40
 	})
 	kept, err := filepath.Glob(filepath.Join(victim.dir, "log", "t-0.*-damaged"))

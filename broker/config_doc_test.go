@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/chronik-stream/chronik/internal/config"
+	"github.com/chronik-stream/chronik/internal/base/config"
 )
 
 // TestConfigTablesInDocs compares docs/reference/configuration.md with the schemas.

@@ -15,11 +15,11 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/chronik-stream/chronik/auth"
-	"github.com/chronik-stream/chronik/httpapi/console"
-	"github.com/chronik-stream/chronik/internal/limits/budget"
+	"github.com/chronik-stream/chronik/internal/api/console"
+	"github.com/chronik-stream/chronik/internal/api/kafka"
+	"github.com/chronik-stream/chronik/internal/base/budget"
+	"github.com/chronik-stream/chronik/internal/security/acl"
 	"github.com/chronik-stream/chronik/internal/testkit/testutil"
-	"github.com/chronik-stream/chronik/kafkaapi"
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
@@ -116,7 +116,7 @@ func TestConsoleHasThePermissionsOfItsUser(t *testing.T) {
 	} {
 		as(request, body, 403, "")
 	}
-	n.allow(kafkaapi.Right{Operation: auth.Write, Kind: auth.Topic})
+	n.allow(kafka.Right{Operation: acl.Write, Kind: acl.Topic})
 	as("POST topics/there/records", record, 200, `"offset":0`)
 	as("GET topics", "", 200, `"can":{"read":false,"write":true,"alter":false`)
 	as("GET /v1/cluster", "", 401, "") // the cookie is of no use elsewhere

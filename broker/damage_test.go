@@ -11,8 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/chronik-stream/chronik/hosting"
-	"github.com/chronik-stream/chronik/internal/uuid"
+	"github.com/chronik-stream/chronik/internal/base/uuid"
+	"github.com/chronik-stream/chronik/partition/manager"
 	"github.com/chronik-stream/chronik/raftmeta"
 	"github.com/chronik-stream/chronik/wire/record"
 )
@@ -125,7 +125,7 @@ func TestBitRotIsRepaired(t *testing.T) {
 			}
 			id := victim.topicID("t")
 			for _, n := range nodes {
-				p, err := n.b.host.Find(hosting.Key{Topic: id})
+				p, err := n.b.host.Find(manager.Key{Topic: id})
 				if err != nil {
 					t.Fatal(err)
 				}

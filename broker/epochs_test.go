@@ -3,7 +3,7 @@ package broker
 import (
 	"testing"
 
-	"github.com/chronik-stream/chronik/hosting"
+	"github.com/chronik-stream/chronik/partition/manager"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -12,12 +12,12 @@ import (
 func TestOffsetForLeaderEpochOfClients(t *testing.T) {
 	n := startNode(t, nil)
 	n.createTopic("t", 1)
-	first := n.b.host.Get(hosting.Key{Topic: n.topicID("t"), Number: 0}).Replica.Offsets().LeaderEpoch
+	first := n.b.host.Get(manager.Key{Topic: n.topicID("t"), Number: 0}).Replica.Offsets().LeaderEpoch
 	n.raw().produce(9, -1, "t", 0, testBatch(t, nil, "a"))
 	n.stop()
 	n.start()
 	n.raw().produce(9, -1, "t", 0, testBatch(t, nil, "b"))
-	second := n.b.host.Get(hosting.Key{Topic: n.topicID("t"), Number: 0}).Replica.Offsets().LeaderEpoch
+	second := n.b.host.Get(manager.Key{Topic: n.topicID("t"), Number: 0}).Replica.Offsets().LeaderEpoch
 	if second <= first {
 		t.Fatalf("the epoch was %d and is %d", first, second)
 	}

@@ -7,8 +7,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/chronik-stream/chronik/hosting"
 	"github.com/chronik-stream/chronik/partition/log"
+	"github.com/chronik-stream/chronik/partition/manager"
 	"github.com/chronik-stream/chronik/wire/record"
 )
 
@@ -31,7 +31,7 @@ func TestFetchOfWhatIsCompactedAway(t *testing.T) {
 	if got := c.produce(9, -1, "t", 0, batch); got.ErrorCode != 0 {
 		t.Fatalf("produce: code %d", got.ErrorCode)
 	}
-	l := n.b.host.Get(hosting.Key{Topic: n.topicID("t"), Number: 0}).Replica.Log()
+	l := n.b.host.Get(manager.Key{Topic: n.topicID("t"), Number: 0}).Replica.Log()
 	n.compact("t", l)
 	for version := int16(0); version <= kmsg.NewPtrFetchRequest().MaxVersion(); version++ {
 		for from := range int64(3) {

@@ -9,9 +9,9 @@ import (
 	"strings"
 
 	"github.com/chronik-stream/chronik/cluster"
-	"github.com/chronik-stream/chronik/internal/config"
+	"github.com/chronik-stream/chronik/cluster/liveconfig"
+	"github.com/chronik-stream/chronik/internal/base/config"
 	"github.com/chronik-stream/chronik/raftmeta"
-	"github.com/chronik-stream/chronik/settings"
 )
 
 // nameCluster makes sure that the metadata log has a cluster id. When it returns, this node has applied everything that
@@ -43,7 +43,7 @@ func (b *Broker) beginBootstrap(ctx context.Context) error {
 	}
 	if len(founders) >= 3 {
 		op := raftmeta.ConfigOp{Kind: raftmeta.ConfigSet, Key: "default.replication.factor", Value: "3"}
-		if err := b.changeConfig(ctx, settings.Bootstrap, op); err != nil {
+		if err := b.changeConfig(ctx, liveconfig.Bootstrap, op); err != nil {
 			return err
 		}
 	}

@@ -11,8 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-stream/chronik/groups"
-	"github.com/chronik-stream/chronik/httpapi"
-	"github.com/chronik-stream/chronik/internal/uuid"
+	"github.com/chronik-stream/chronik/internal/base/uuid"
+	"github.com/chronik-stream/chronik/internal/service/apitypes"
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
@@ -161,16 +161,16 @@ func TestGroupsOfOthersAreShownAsSaved(t *testing.T) {
 		Members: []raftmeta.GroupMember{{ID: "m", ClientID: "c", ClientHost: "/h", SessionTimeout: 60_000, Protocols: []raftmeta.GroupProtocol{{Name: "range"}}}},
 	}})
 	n.propose(&raftmeta.CommitOffsets{CoordEpoch: epoch, Group: "g", MemberID: "m", Generation: 1, Offsets: []raftmeta.CommittedOffset{{TopicID: uuid.ID(n.topicID("logs")), Offset: 7}}})
-	line := httpapi.Group{Name: "g", State: "Stable", Type: "classic", ProtocolType: "consumer", Coordinator: 1}
-	want := httpapi.GroupDetail{
-		Group: line, Protocol: "range", Members: []httpapi.GroupMember{{ID: "m", ClientID: "c", ClientHost: "/h"}},
-		Offsets: []httpapi.GroupOffset{{Topic: "logs", Offset: 7}},
+	line := apitypes.Group{Name: "g", State: "Stable", Type: "classic", ProtocolType: "consumer", Coordinator: 1}
+	want := apitypes.GroupDetail{
+		Group: line, Protocol: "range", Members: []apitypes.GroupMember{{ID: "m", ClientID: "c", ClientHost: "/h"}},
+		Offsets: []apitypes.GroupOffset{{Topic: "logs", Offset: 7}},
 	}
 	for _, where := range []string{"here", "elsewhere"} {
 		if where == "elsewhere" {
 			n.b.groups.SetShards(nil)
 		}
-		if diff := cmp.Diff([]httpapi.Group{line}, n.b.status.Groups()); diff != "" {
+		if diff := cmp.Diff([]apitypes.Group{line}, n.b.status.Groups()); diff != "" {
 			t.Errorf("%s: %s", where, diff)
 		}
 		got, ok := n.b.status.Group("g")

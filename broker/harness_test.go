@@ -28,7 +28,7 @@ import (
 
 const defaultTenant = ""
 
-// These match the constants of the same names in package kafkaapi.
+// These match the constants of the same names in package kafka.
 const (
 	latestTimestamp   = -1
 	earliestTimestamp = -2

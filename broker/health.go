@@ -8,8 +8,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/chronik-stream/chronik/internal/deadline"
-	"github.com/chronik-stream/chronik/internal/finding"
+	"github.com/chronik-stream/chronik/internal/base/deadline"
+	"github.com/chronik-stream/chronik/internal/base/finding"
 	"github.com/chronik-stream/chronik/partition/log"
 	"github.com/chronik-stream/chronik/raftmeta"
 )
@@ -22,7 +22,7 @@ type health struct {
 	hitBug  atomic.Bool  // see wire.Options.HitBug
 }
 
-// Alive implements httpapi.Health.
+// Alive implements rest.Health.
 func (h *health) Alive() error {
 	if !h.serving.Load() {
 		return nil // a node that is starting or stopping is alive
@@ -33,7 +33,7 @@ func (h *health) Alive() error {
 	return nil
 }
 
-// Ready implements httpapi.Health.
+// Ready implements rest.Health.
 func (h *health) Ready() error {
 	if !h.serving.Load() {
 		return errors.New("the node is starting or stopping")
@@ -41,7 +41,7 @@ func (h *health) Ready() error {
 	return h.Alive()
 }
 
-// Settled implements httpapi.Health.
+// Settled implements rest.Health.
 func (h *health) Settled() error {
 	if err := h.Ready(); err != nil {
 		return err

@@ -9,17 +9,18 @@ import (
 	"slices"
 
 	"github.com/chronik-stream/chronik/cluster"
-	"github.com/chronik-stream/chronik/httpapi"
-	"github.com/chronik-stream/chronik/httpapi/console"
-	"github.com/chronik-stream/chronik/httpapi/ingest"
-	"github.com/chronik-stream/chronik/httpapi/registry"
-	"github.com/chronik-stream/chronik/internal/endpoint"
-	"github.com/chronik-stream/chronik/internal/finding"
-	"github.com/chronik-stream/chronik/internal/httpport"
-	"github.com/chronik-stream/chronik/internal/limits/httpconn"
-	"github.com/chronik-stream/chronik/internal/security/tlsport"
-	"github.com/chronik-stream/chronik/keys"
-	"github.com/chronik-stream/chronik/rights"
+	"github.com/chronik-stream/chronik/internal/api/apikey"
+	"github.com/chronik-stream/chronik/internal/api/console"
+	"github.com/chronik-stream/chronik/internal/api/elastic"
+	"github.com/chronik-stream/chronik/internal/api/httpserver"
+	"github.com/chronik-stream/chronik/internal/api/ingest"
+	"github.com/chronik-stream/chronik/internal/api/registry"
+	"github.com/chronik-stream/chronik/internal/api/rest"
+	"github.com/chronik-stream/chronik/internal/base/endpoint"
+	"github.com/chronik-stream/chronik/internal/base/finding"
+	"github.com/chronik-stream/chronik/internal/base/httpconn"
+	"github.com/chronik-stream/chronik/internal/base/tlsport"
+	"github.com/chronik-stream/chronik/internal/security/authz"
 )
 
 // ingestClientID is the client id of records that arrive over HTTP, for quotas and the audit log.
@@ -31,7 +32,7 @@ func (b *Broker) startHTTP() (stop func() error) {
 	if b.options.HTTP == nil && b.options.SchemaRegistry == nil {
 		return func() error { return nil }
 	}
-	server := httpport.Server{
+	server := httpserver.Server{
 		Limiter: httpconn.New(b.budget, b.files.http), TLS: b.httpTLS, RequireTLS: b.options.Security.HTTPTLS == "required",
 		Hosts: b.ownHosts(), StopWait: stopWait, HTTP2: b.http2,
 	}
@@ -40,29 +41,48 @@ func (b *Broker) startHTTP() (stop func() error) {
 	return func() error { return errors.Join(stopRegistry(), stopWeb()) }
 }
 
+// newSearchAPI returns Elasticsearch's API for searches and API keys.
+func (b *Broker) newSearchAPI(apiKeys *apikey.Keeper) http.Handler {
+	api := elastic.New(elastic.Options{
+		Searcher: b.searching.Searcher(), Who: b.searching.Who, Await: b.searching.Await, Brokers: b.searching.Brokers,
+		Ready: b.health.Ready, Account: apiKeys.Account, Budget: b.budget, Isolated: b.cluster.Isolated,
+		Identity: func(tenant string) elastic.Identity {
+			return elastic.Identity{Node: b.nodeID, ClusterID: b.meta.Image().ClusterIDOf(tenant).String(), Version: b.options.Version}
+		},
+		Settings: func() elastic.Settings { return elastic.Settings(b.searching.Bodies()) },
+		Now:      b.now, Logger: b.logger, Registerer: b.options.Registry,
+	})
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		ctx, leave := b.searching.Enter(r.Context())
+		defer leave()
+		api.ServeHTTP(w, r.WithContext(ctx))
+	})
+}
+
 // openHTTP creates the APIs of the HTTP port. Requests are canceled when life ends.
-func (b *Broker) openHTTP(life context.Context, gate *httpport.Gate, apiKeys *keys.Keeper) {
+func (b *Broker) openHTTP(life context.Context, gate *httpserver.Gate, apiKeys *apikey.Keeper) {
 	b.console = console.New(life, console.Options{
 		Mode: b.options.Console, Loopback: isLoopback(b.options.HTTP), Hosts: b.ownHosts(), LoginRequired: gate.LoginRequired,
 		NodeID: b.nodeID, Version: b.options.Version, KafkaAddress: b.kafkaAddress(),
-		Encrypted: httpport.IsEncrypted, Login: gate.User, Account: apiKeys.Account, Port: b.web,
-		Client: func(who rights.Caller, clientID string) console.Client { return b.api.NewProducer(who, clientID) },
+		Encrypted: httpserver.IsEncrypted, Login: gate.User, Account: apiKeys.Account, Port: b.web,
+		Client: func(who authz.Caller, clientID string) console.Client { return b.api.NewProducer(who, clientID) },
 		Call: func(ctx context.Context, address string, body []byte) ([]byte, error) {
 			return b.cluster.Call(ctx, address, cluster.MethodConsole, body)
 		},
 		Meta: b.meta, Host: b.host, Rights: b.rights, Settings: b.settings, Isolated: b.cluster.Isolated,
 		Mirrors: b.mirrors.Describe, Schemas: b.schemas.Of, Budget: b.budget, Tasks: &b.tasks, Now: b.now, Logger: b.logger, Audit: b.audit,
 	})
-	b.web.Open(httpport.APIs{
-		Gate: gate, Console: b.console, Search: b.searching, Tenants: b.tenants, Backups: b.backups, Mirrors: b.mirrors, Audit: b.audit,
-		Status: func(tenant string) httpapi.Source { return b.status.In(tenant) },
+	b.searchAPI = b.newSearchAPI(apiKeys)
+	b.web.Open(httpserver.APIs{
+		Gate: gate, Console: b.console, Search: b.searchAPI, Tenants: b.tenants, Backups: b.backups, Mirrors: b.mirrors, Audit: b.audit,
+		Status: func(tenant string) rest.Source { return b.status.In(tenant) },
 		Registry: registry.New(life, registry.Options{
 			Schemas: b.schemas, Who: gate.Caller, Rights: b.rights, Settings: b.settings, Isolated: b.cluster.Isolated,
 			Memory: b.budget.Memory, Tasks: &b.tasks, Audit: b.audit, Registerer: b.options.Registry,
 		}),
 		Ingest: ingest.New(life, ingest.Options{
 			Who: gate.Caller, Rights: b.rights, Await: b.searching.Await,
-			Producer: func(who rights.Caller) ingest.Producer { return b.api.NewProducer(who, ingestClientID) },
+			Producer: func(who authz.Caller) ingest.Producer { return b.api.NewProducer(who, ingestClientID) },
 			Meta:     b.meta, Isolated: b.cluster.Isolated, Settings: b.settings, Memory: b.budget.Memory,
 			Tasks: &b.tasks, Working: &b.ingesting, Now: b.now, Logger: b.logger, Audit: b.audit, Registerer: b.options.Registry,
 		}),

@@ -7,8 +7,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/prometheus/client_golang/prometheus/testutil"
 
-	"github.com/chronik-stream/chronik/httpapi"
-	"github.com/chronik-stream/chronik/internal/uuid"
+	"github.com/chronik-stream/chronik/internal/base/uuid"
+	"github.com/chronik-stream/chronik/internal/service/apitypes"
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
@@ -17,7 +17,7 @@ func TestClusterView(t *testing.T) {
 	n := startNode(t, nil)
 	n.createTopic("healthy", 1)
 	n.createTopic("moving", 1)
-	if got := (n.b.status).Cluster(); got.Counts != (httpapi.ClusterCounts{}) || got.Partitions != 2 || len(got.Lag) != 0 {
+	if got := (n.b.status).Cluster(); got.Counts != (apitypes.ClusterCounts{}) || got.Partitions != 2 || len(got.Lag) != 0 {
 		t.Errorf("a healthy node: %+v", got)
 	}
 	stranger := n.activeStranger()
@@ -35,7 +35,7 @@ func TestClusterView(t *testing.T) {
 	if got.Node != 1 || got.Controller != 1 || got.ClusterID != n.b.meta.Image().ClusterID().String() || got.Topics != 4 || got.Partitions != 4 || got.Truncated {
 		t.Errorf("%+v", got)
 	}
-	want := httpapi.ClusterCounts{UnderReplicated: 2, Offline: 1, UnderMinISR: 1, Reassignments: 1}
+	want := apitypes.ClusterCounts{UnderReplicated: 2, Offline: 1, UnderMinISR: 1, Reassignments: 1}
 	if diff := cmp.Diff(want, got.Counts); diff != "" {
 		t.Error(diff)
 	}
@@ -57,7 +57,7 @@ chronik_cluster_under_replicated_partitions 2
 		"chronik_broker_leading_partitions", "chronik_cluster_offline_partitions", "chronik_cluster_under_min_isr_partitions", "chronik_cluster_under_replicated_partitions"); err != nil {
 		t.Error(err)
 	}
-	names := func(list []httpapi.ClusterPartition) (names []string) {
+	names := func(list []apitypes.ClusterPartition) (names []string) {
 		for _, p := range list {
 			names = append(names, p.Topic)
 		}
@@ -65,7 +65,7 @@ chronik_cluster_under_replicated_partitions 2
 	}
 	for _, c := range []struct {
 		what string
-		list []httpapi.ClusterPartition
+		list []apitypes.ClusterPartition
 		want []string
 	}{
 		{"under-replicated", got.UnderReplicated, []string{"lagging", "lost"}},
@@ -80,7 +80,7 @@ chronik_cluster_under_replicated_partitions 2
 	if p := got.Offline[0]; !cmp.Equal(p.ELR, []int32{stranger}) || p.Leader != raftmeta.NoLeader {
 		t.Errorf("the partition that waits: %+v", p)
 	}
-	if diff := cmp.Diff([]httpapi.ReplicaLag{{Topic: "lagging", Replica: stranger, Lag: -1}, {Topic: "moving", Replica: stranger, Lag: -1}}, got.Lag); diff != "" {
+	if diff := cmp.Diff([]apitypes.ReplicaLag{{Topic: "lagging", Replica: stranger, Lag: -1}, {Topic: "moving", Replica: stranger, Lag: -1}}, got.Lag); diff != "" {
 		t.Errorf("lag: %s", diff)
 	}
 	if len(got.Brokers) != 2 {
@@ -94,7 +94,7 @@ chronik_cluster_under_replicated_partitions 2
 		t.Errorf("the other: %+v", other)
 	}
 	detail, ok := n.b.status.Topic("lagging")
-	if p := detail.Partition[0]; !ok || !cmp.Equal(p.Lag, []httpapi.FollowerLag{{Replica: stranger, Lag: -1}}) || p.ELR == nil || p.Adding == nil {
+	if p := detail.Partition[0]; !ok || !cmp.Equal(p.Lag, []apitypes.FollowerLag{{Replica: stranger, Lag: -1}}) || p.ELR == nil || p.Adding == nil {
 		t.Errorf("the topic: %+v", detail)
 	}
 }

@@ -9,11 +9,11 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/chronik-stream/chronik/httpapi"
-	"github.com/chronik-stream/chronik/httpapi/console"
-	"github.com/chronik-stream/chronik/httpapi/ingest"
-	"github.com/chronik-stream/chronik/httpapi/registry"
-	"github.com/chronik-stream/chronik/httpapi/search"
+	"github.com/chronik-stream/chronik/internal/api/console"
+	"github.com/chronik-stream/chronik/internal/api/elastic"
+	"github.com/chronik-stream/chronik/internal/api/ingest"
+	"github.com/chronik-stream/chronik/internal/api/registry"
+	"github.com/chronik-stream/chronik/internal/api/rest"
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
@@ -27,7 +27,7 @@ func TestRequiredAuthenticationCoversEveryRoute(t *testing.T) {
 	n.createTopic("t", 1, "search.enable", "true")
 	public := []string{"GET /metrics", "GET /console/api/session", "DELETE /console/api/session"}
 	closedInSearch := []string{"GET /_security/_authenticate", "GET /_security/api_key", "POST /{topic}/_chronik/rebuild"}
-	routes := slices.Concat(httpapi.Routes(), search.Endpoints(), ingest.Endpoints(), console.Routes(), registry.Routes())
+	routes := slices.Concat(rest.Routes(), elastic.Endpoints(), ingest.Endpoints(), console.Routes(), registry.Routes())
 	for _, security := range []Security{{KafkaAuth: "required"}, {KafkaAuth: "required", AnonymousSearch: true}} {
 		n.stop()
 		n.options.Security = security
@@ -40,7 +40,7 @@ func TestRequiredAuthenticationCoversEveryRoute(t *testing.T) {
 				if route == "POST /console/api/session" {
 					continue // it has the credentials in its body
 				}
-				searches := slices.Contains(search.Endpoints(), route) && !slices.Contains(closedInSearch, route)
+				searches := slices.Contains(elastic.Endpoints(), route) && !slices.Contains(closedInSearch, route)
 				open := slices.Contains(public, route) || searches && security.AnonymousSearch
 				method, path, _ := strings.Cut(pathVariable.ReplaceAllString(route, "t"), " ")
 				w := n.askAs(method, path, "", "{}")

@@ -16,12 +16,12 @@ import (
 	"testing"
 	"time"
 
-	"github.com/chronik-stream/chronik/httpapi"
-	"github.com/chronik-stream/chronik/httpapi/console"
-	"github.com/chronik-stream/chronik/httpapi/ingest"
-	"github.com/chronik-stream/chronik/httpapi/registry"
-	"github.com/chronik-stream/chronik/httpapi/search"
-	"github.com/chronik-stream/chronik/internal/limits/budget"
+	"github.com/chronik-stream/chronik/internal/api/console"
+	"github.com/chronik-stream/chronik/internal/api/elastic"
+	"github.com/chronik-stream/chronik/internal/api/ingest"
+	"github.com/chronik-stream/chronik/internal/api/registry"
+	"github.com/chronik-stream/chronik/internal/api/rest"
+	"github.com/chronik-stream/chronik/internal/base/budget"
 )
 
 // worstMemory is the memory of the node that gets the worst requests. Without its budget most of them take gigabytes.
@@ -266,7 +266,7 @@ func TestWorstHTTPRequests(t *testing.T) {
 	plain := strings.NewReplacer("{topics}", "t", "{topic}", "t", "{id}", "0-0", "{index}", "in", "{name}", "in", "{subject}", "in")
 	legal := []int{http.StatusOK, http.StatusCreated, http.StatusRequestEntityTooLarge, http.StatusTooManyRequests}
 	names, variable := list(50_000, "t"), regexp.MustCompile(`\{\w+\}`)
-	for _, route := range slices.Concat(search.Endpoints(), httpapi.Routes(), ingest.Endpoints(), console.Routes(), registry.Routes()) {
+	for _, route := range slices.Concat(elastic.Endpoints(), rest.Routes(), ingest.Endpoints(), console.Routes(), registry.Routes()) {
 		requests, listed := byRoute[route]
 		if !listed {
 			t.Errorf("%s: list its worst requests in worstByRoute", route)

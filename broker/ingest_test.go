@@ -12,9 +12,9 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/chronik-stream/chronik/auth"
-	"github.com/chronik-stream/chronik/httpapi/ingest"
-	"github.com/chronik-stream/chronik/kafkaapi"
+	"github.com/chronik-stream/chronik/internal/api/ingest"
+	"github.com/chronik-stream/chronik/internal/api/kafka"
+	"github.com/chronik-stream/chronik/internal/security/acl"
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
@@ -60,17 +60,17 @@ func TestIngestNeedsAProducersPermissions(t *testing.T) {
 	n.expectWeb(alice, "GET /_data_stream/there", "", 403, "")
 	n.expectWeb(alice, "GET /_data_stream", "", 200, `[]`)
 
-	write := kafkaapi.Right{Operation: auth.Write, Kind: auth.Topic}
+	write := kafka.Right{Operation: acl.Write, Kind: acl.Topic}
 	n.allow(write)
 	n.expectWeb(alice, "POST /there/_bulk?refresh", oneItem, 200, `"_id":"0-0"`)
 	n.expectWeb(alice, "POST /missing/_doc", "{}", 404, "CREATE permission")
 	n.expectWeb(alice, "PUT /missing", "", 403, "CREATE permission")
 	n.expectWeb(alice, "HEAD /_index_template/a", "", 404, "")
 
-	n.allow(write, kafkaapi.Right{Operation: auth.Create, Kind: auth.Topic})
+	n.allow(write, kafka.Right{Operation: acl.Create, Kind: acl.Topic})
 	n.expectWeb(alice, "POST /missing/_doc?refresh", "{}", 201, "")
 	n.expectWeb(alice, "PUT /_index_template/a", oneTemplate, 403, "on the cluster")
-	n.allow(write, kafkaapi.Right{Operation: auth.Create, Kind: auth.Cluster})
+	n.allow(write, kafka.Right{Operation: acl.Create, Kind: acl.Cluster})
 	n.expectWeb(alice, "PUT /_index_template/a", oneTemplate, 200, "")
 
 	_, full := n.web("POST", "/_security/api_key", alice, `{"name":"full"}`)

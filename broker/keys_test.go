@@ -9,8 +9,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/chronik-stream/chronik/auth"
-	"github.com/chronik-stream/chronik/kafkaapi"
+	"github.com/chronik-stream/chronik/internal/api/kafka"
+	"github.com/chronik-stream/chronik/internal/security/acl"
 )
 
 // ask sends a request to the search API with the given Authorization header.
@@ -21,7 +21,7 @@ func (n *testNode) ask(method, path, authorization, body string) *httptest.Respo
 		r.Header.Set("Authorization", authorization)
 	}
 	w := httptest.NewRecorder()
-	n.b.searching.ServeHTTP(w, r)
+	n.b.searchAPI.ServeHTTP(w, r)
 	return w
 }
 
@@ -53,7 +53,7 @@ func basic(user string) string {
 func TestAPIKeys(t *testing.T) {
 	n := enforcing(t)
 	n.addUser("bob", "right")
-	n.allow(kafkaapi.Right{Operation: auth.Read, Kind: auth.Topic})
+	n.allow(kafka.Right{Operation: acl.Read, Kind: acl.Topic})
 	const keys, search = "/_security/api_key", "/there/_search"
 	status, key := n.web("POST", keys, basic("alice"), `{"name":"job","expiration":"1h"}`)
 	if status != http.StatusOK || key.Encoded == "" {

@@ -7,10 +7,10 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/chronik-stream/chronik/admin"
-	"github.com/chronik-stream/chronik/auth"
-	"github.com/chronik-stream/chronik/internal/config"
-	"github.com/chronik-stream/chronik/kafkaapi"
+	"github.com/chronik-stream/chronik/internal/api/kafka"
+	"github.com/chronik-stream/chronik/internal/base/config"
+	"github.com/chronik-stream/chronik/internal/security/acl"
+	"github.com/chronik-stream/chronik/internal/service/admin"
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
@@ -150,14 +150,14 @@ func TestShorteningAPolicyNeedsThePermissionOfEachTopic(t *testing.T) {
 	n.stop()
 	n.options.Config = map[string]string{"chronik.security": "enforcing", "super.users": "User:root"}
 	n.start()
-	alice, create := basic("alice"), kafkaapi.Right{Operation: auth.Create, Kind: auth.Cluster}
+	alice, create := basic("alice"), kafka.Right{Operation: acl.Create, Kind: acl.Cluster}
 	n.allow(create)
 	n.expectWeb(alice, "PUT /_ilm/policy/p", policyOf(365), 200, "")
 	n.expectWeb(alice, "PUT /_ilm/policy/p", policyOf(1), 403, "ALTER_CONFIGS permission on each topic")
 	n.expectWeb(alice, "DELETE /_ilm/policy/p", "", 200, "")
 	n.expectWeb(alice, "PUT /_ilm/policy/p", policyOf(1), 403, "ALTER_CONFIGS")
 	n.expectDays("logs-a", 365)
-	n.allow(create, kafkaapi.Right{Operation: auth.AlterConfigs, Kind: auth.Topic})
+	n.allow(create, kafka.Right{Operation: acl.AlterConfigs, Kind: acl.Topic})
 	n.expectWeb(alice, "PUT /_ilm/policy/p", policyOf(1), 200, "")
 	n.expectDays("logs-a", 1)
 }

@@ -6,8 +6,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/chronik-stream/chronik/internal/limits/budget"
-	"github.com/chronik-stream/chronik/kafkaapi"
+	"github.com/chronik-stream/chronik/internal/api/kafka"
+	"github.com/chronik-stream/chronik/internal/base/budget"
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
@@ -55,17 +55,17 @@ func shareFiles(p budget.Process) fileShares {
 
 // sharedConnections adds to the limits of tenants a share of this node's Kafka connections.
 type sharedConnections struct {
-	kafkaapi.Tenants
+	kafka.Tenants
 	pool *budget.Pool
 }
 
 // shareConnections divides what one address may have among the tenants, which often come through the same proxy.
-func (b *Broker) shareConnections(tenants kafkaapi.Tenants) kafkaapi.Tenants {
+func (b *Broker) shareConnections(tenants kafka.Tenants) kafka.Tenants {
 	ofOneAddress := budget.Share(int64(b.files.connections), 0)
 	return sharedConnections{tenants, b.budget.NewPool("tenant_connections", ofOneAddress)}
 }
 
-// Enter implements kafkaapi.Tenants.
+// Enter implements kafka.Tenants.
 func (s sharedConnections) Enter(tenant string) (func(), error) {
 	held, err := s.pool.Reserve(tenant, 1)
 	if err != nil {

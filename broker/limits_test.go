@@ -3,8 +3,8 @@ package broker
 import (
 	"testing"
 
-	"github.com/chronik-stream/chronik/internal/limits/budget"
-	"github.com/chronik-stream/chronik/kafkaapi"
+	"github.com/chronik-stream/chronik/internal/api/kafka"
+	"github.com/chronik-stream/chronik/internal/base/budget"
 )
 
 // TestFilesAreShared checks that the shares fit into any descriptor limit, and stop growing at a large one.
@@ -24,7 +24,7 @@ func TestFilesAreShared(t *testing.T) {
 	}
 }
 
-type unlimitedTenants struct{ kafkaapi.Tenants }
+type unlimitedTenants struct{ kafka.Tenants }
 
 func (unlimitedTenants) Enter(string) (func(), error) { return func() {}, nil }
 

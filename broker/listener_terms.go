@@ -7,15 +7,15 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/chronik-stream/chronik/auth"
-	"github.com/chronik-stream/chronik/internal/security/principal"
-	"github.com/chronik-stream/chronik/kafkaapi"
+	"github.com/chronik-stream/chronik/internal/api/kafka"
+	"github.com/chronik-stream/chronik/internal/base/principal"
+	"github.com/chronik-stream/chronik/internal/security/sasl"
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
 // portTerms restricts the tenants and mechanisms that the clients of a listener can authenticate with.
 type portTerms struct {
-	kafkaapi.Terms
+	kafka.Terms
 	domains   []string // the first label of a server name under one of these selects the tenant
 	certifies string   // the tenant in which client certificates are valid
 }
@@ -23,11 +23,11 @@ type portTerms struct {
 // checkTerms validates the listener's restrictions. secured is the listener's effective Security.
 func (l *Listener) checkTerms(secured *Security) error {
 	for _, m := range l.Mechanisms {
-		if known := []auth.Mechanism{auth.SCRAM256, auth.SCRAM512, auth.Plain, auth.Bearer}; !slices.Contains(known, auth.Mechanism(m)) {
+		if known := []sasl.Mechanism{sasl.SCRAM256, sasl.SCRAM512, sasl.Plain, sasl.Bearer}; !slices.Contains(known, sasl.Mechanism(m)) {
 			return fmt.Errorf("mechanisms: %q is none of %v", m, known)
 		}
 	}
-	host, labelled := strings.CutPrefix(l.AdvertiseHost, kafkaapi.TenantLabel)
+	host, labelled := strings.CutPrefix(l.AdvertiseHost, kafka.TenantLabel)
 	switch {
 	case l.Tenant != "" && !raftmeta.ValidTenantName(l.Tenant):
 		return fmt.Errorf("tenant %q: a name has 1 to 63 of a-z, 0-9 and -", l.Tenant)
@@ -44,12 +44,12 @@ func (l *Listener) checkTerms(secured *Security) error {
 }
 
 func (l *Listener) terms() portTerms {
-	t := portTerms{Terms: kafkaapi.Terms{Tenant: l.Tenant}}
+	t := portTerms{Terms: kafka.Terms{Tenant: l.Tenant}}
 	for _, m := range l.Mechanisms {
-		t.Mechanisms = append(t.Mechanisms, auth.Mechanism(m))
+		t.Mechanisms = append(t.Mechanisms, sasl.Mechanism(m))
 	}
 	if l.TenantDomain != "" {
-		t.domains = []string{strings.ToLower(l.TenantDomain), strings.ToLower(strings.TrimPrefix(l.AdvertiseHost, kafkaapi.TenantLabel))}
+		t.domains = []string{strings.ToLower(l.TenantDomain), strings.ToLower(strings.TrimPrefix(l.AdvertiseHost, kafka.TenantLabel))}
 	}
 	if l.Security.ClientCAFile != "" { // the node's CAs are trusted only for the default tenant
 		t.certifies = l.Tenant
@@ -59,7 +59,7 @@ func (l *Listener) terms() portTerms {
 
 // of returns the restrictions for a client after its TLS handshake, and the principal of its certificate, or "" if it
 // has no valid one.
-func (p *portTerms) of(shown *tls.ConnectionState, rules principal.Rules) (t kafkaapi.Terms, who string, err error) {
+func (p *portTerms) of(shown *tls.ConnectionState, rules principal.Rules) (t kafka.Terms, who string, err error) {
 	t = p.Terms
 	server := strings.ToLower(shown.ServerName)
 	if label, domain, _ := strings.Cut(server, "."); slices.Contains(p.domains, domain) && !slices.Contains(p.domains, server) {
@@ -71,7 +71,7 @@ func (p *portTerms) of(shown *tls.ConnectionState, rules principal.Rules) (t kaf
 	if len(shown.VerifiedChains) == 0 || t.Tenant != p.certifies {
 		return t, "", nil
 	}
-	subject, err := auth.DistinguishedName(shown.VerifiedChains[0][0].RawSubject)
+	subject, err := sasl.DistinguishedName(shown.VerifiedChains[0][0].RawSubject)
 	if err != nil {
 		return t, "", err
 	}

@@ -11,8 +11,8 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/chronik-stream/chronik/internal/security/tlsport"
-	"github.com/chronik-stream/chronik/kafkaapi"
+	"github.com/chronik-stream/chronik/internal/api/kafka"
+	"github.com/chronik-stream/chronik/internal/base/tlsport"
 	"github.com/chronik-stream/chronik/raftmeta"
 	"github.com/chronik-stream/chronik/wire"
 )
@@ -45,7 +45,7 @@ var listenerName = regexp.MustCompile(`^[A-Z0-9_-]{1,64}$`)
 
 // checkListeners validates the additional listeners.
 func (o *Options) checkListeners() error {
-	seen := map[string]bool{kafkaapi.MainListener: true, peerListener: true}
+	seen := map[string]bool{kafka.MainListener: true, peerListener: true}
 	for i := range o.Listeners {
 		l := &o.Listeners[i]
 		switch {
@@ -100,7 +100,7 @@ func newPort(l *Listener, security Security) *clientPort {
 
 // ports returns the main listener, followed by the others.
 func (o *Options) ports() []*clientPort {
-	all := []*clientPort{newPort(&Listener{Name: kafkaapi.MainListener, Port: o.Kafka, AdvertiseHost: o.AdvertiseHost, AdvertisePort: o.AdvertisePort}, o.Security)}
+	all := []*clientPort{newPort(&Listener{Name: kafka.MainListener, Port: o.Kafka, AdvertiseHost: o.AdvertiseHost, AdvertisePort: o.AdvertisePort}, o.Security)}
 	for i := range o.Listeners {
 		l := &o.Listeners[i]
 		p := newPort(l, l.Security.within(&o.Security))

@@ -11,8 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/chronik-stream/chronik/hosting"
-	"github.com/chronik-stream/chronik/internal/uuid"
+	"github.com/chronik-stream/chronik/internal/base/uuid"
+	"github.com/chronik-stream/chronik/partition/manager"
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
@@ -104,7 +104,7 @@ func TestARejectionNamesTheLeader(t *testing.T) {
 	nodes[0].createReplicated("t", 1, 3)
 	until(t, "not every node has the replica", func() bool {
 		return !slices.ContainsFunc(nodes, func(n *testNode) bool {
-			return n.b.meta.Image().TopicCount() == 0 || n.b.host.Get(hosting.Key{Topic: n.topicID("t"), Number: 0}) == nil
+			return n.b.meta.Image().TopicCount() == 0 || n.b.host.Get(manager.Key{Topic: n.topicID("t"), Number: 0}) == nil
 		})
 	})
 	leader := nodes[0].partitionOn("t", 0).Leader

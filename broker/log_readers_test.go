@@ -8,12 +8,12 @@ import (
 	"testing"
 	"time"
 
-	"github.com/chronik-stream/chronik/hosting"
-	"github.com/chronik-stream/chronik/internal/storage/backup"
-	"github.com/chronik-stream/chronik/internal/storage/logread"
-	"github.com/chronik-stream/chronik/internal/storage/tier"
+	"github.com/chronik-stream/chronik/internal/service/backup"
 	"github.com/chronik-stream/chronik/internal/testkit/testutil"
 	"github.com/chronik-stream/chronik/partition/log"
+	"github.com/chronik-stream/chronik/partition/logread"
+	"github.com/chronik-stream/chronik/partition/manager"
+	"github.com/chronik-stream/chronik/partition/tier"
 	"github.com/chronik-stream/chronik/wire/record"
 )
 
@@ -186,7 +186,7 @@ func readByBackup(n *testNode) func() []string {
 }
 
 func readByRepair(n *testNode) func() []string {
-	request, err := json.Marshal(map[string]any{"Key": hosting.Key{Topic: n.topicID("t")}, "From": 0, "Size": log.MaxRepairBytes})
+	request, err := json.Marshal(map[string]any{"Key": manager.Key{Topic: n.topicID("t")}, "From": 0, "Size": log.MaxRepairBytes})
 	testutil.Must(n.t, err)
 	return func() (values []string) {
 		data, err := n.b.host.Batches(n.t.Context(), request)

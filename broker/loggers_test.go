@@ -6,8 +6,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/chronik-stream/chronik/auth"
-	"github.com/chronik-stream/chronik/kafkaapi"
+	"github.com/chronik-stream/chronik/internal/api/kafka"
+	"github.com/chronik-stream/chronik/internal/security/acl"
 )
 
 // TestWhoMayAlterLoggers also checks that a rejected change leaves all levels unchanged.
@@ -36,13 +36,13 @@ func TestWhoMayAlterLoggers(t *testing.T) {
 	if sees(alice) || sees(tenant) {
 		t.Error("loggers are shown without a right, or to a tenant")
 	}
-	n.allow(kafkaapi.Right{Operation: auth.DescribeConfigs, Kind: auth.Cluster}, kafkaapi.Right{Operation: auth.Alter, Kind: auth.Cluster})
+	n.allow(kafka.Right{Operation: acl.DescribeConfigs, Kind: acl.Cluster}, kafka.Right{Operation: acl.Alter, Kind: acl.Cluster})
 	if !sees(alice) {
 		t.Error("describe_configs shows no loggers")
 	}
 	alter(alice, kerr.ClusterAuthorizationFailed, "WARN", func(*request) {})
 	alter(tenant, kerr.ClusterAuthorizationFailed, "WARN", func(*request) {})
-	n.allow(kafkaapi.Right{Operation: auth.AlterConfigs, Kind: auth.Cluster})
+	n.allow(kafka.Right{Operation: acl.AlterConfigs, Kind: acl.Cluster})
 	alter(alice, kerr.InvalidConfig, "WARN", func(r *request) { r.Resources[0].Configs[1].Name = "kafka.server" })
 	alter(alice, kerr.InvalidConfig, "WARN", func(r *request) { r.Resources[0].Configs[1].Value = new("LOUD") })
 	alter(alice, kerr.InvalidRequest, "WARN", func(r *request) { r.Resources[0].Configs[1].Op = kmsg.IncrementalAlterConfigOpAppend })

@@ -30,7 +30,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
-	"github.com/chronik-stream/chronik/auth"
+	ownsasl "github.com/chronik-stream/chronik/internal/security/sasl"
 )
 
 // credential is what Kafka's tools send for a new password.
@@ -293,7 +293,7 @@ func TestNoSecretIsKept(t *testing.T) {
 	request := &http.Request{Header: http.Header{}}
 	request.SetBasicAuth("alice", canary)
 	status, key := n.web("POST", "/_security/api_key", request.Header.Get("Authorization"), `{"name":"job"}`)
-	_, secret, given := auth.ParseKey("ApiKey " + key.Encoded)
+	_, secret, given := ownsasl.ParseKey("ApiKey " + key.Encoded)
 	if status != http.StatusOK || !given {
 		t.Fatalf("no API key: %d", status)
 	}

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/chronik-stream/chronik/hosting"
-	"github.com/chronik-stream/chronik/httpapi"
+	"github.com/chronik-stream/chronik/internal/service/apitypes"
+	"github.com/chronik-stream/chronik/partition/manager"
 )
 
 // TestALoneNodeSaysWhatIsMissing checks that a node that lost records and has no peer to restore them from serves the
@@ -44,7 +44,7 @@ func TestALoneNodeSaysWhatIsMissing(t *testing.T) {
 				}
 			}
 			says := func() bool {
-				return slices.ContainsFunc(n.b.status.Cluster().Incomplete, func(p httpapi.Incomplete) bool {
+				return slices.ContainsFunc(n.b.status.Cluster().Incomplete, func(p apitypes.Incomplete) bool {
 					return p.Topic == "t" && p.Broker == n.b.nodeID && strings.Contains(p.Missing, test.missing)
 				})
 			}
@@ -62,7 +62,7 @@ func TestALoneNodeSaysWhatIsMissing(t *testing.T) {
 			if !says() {
 				t.Error("a further start makes the partition look whole")
 			}
-			if err := os.Remove(filepath.Join(n.dir, hosting.LossesFile)); err != nil {
+			if err := os.Remove(filepath.Join(n.dir, manager.LossesFile)); err != nil {
 				t.Fatal(err)
 			}
 			until(t, "the node does not hear that somebody has seen to it", func() bool { return !says() })

@@ -14,12 +14,12 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/chronik-stream/chronik/auth"
-	"github.com/chronik-stream/chronik/hosting"
-	"github.com/chronik-stream/chronik/internal/config"
-	"github.com/chronik-stream/chronik/internal/mirror"
+	"github.com/chronik-stream/chronik/internal/api/kafka"
+	"github.com/chronik-stream/chronik/internal/base/config"
+	"github.com/chronik-stream/chronik/internal/security/acl"
+	"github.com/chronik-stream/chronik/internal/service/mirror"
 	"github.com/chronik-stream/chronik/internal/testkit/testutil"
-	"github.com/chronik-stream/chronik/kafkaapi"
+	"github.com/chronik-stream/chronik/partition/manager"
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
@@ -61,10 +61,10 @@ func TestMirrorIsNotPromotedWithoutTheOffsetsOfARunningGroup(t *testing.T) {
 func TestMirrorNoticesHiddenGroups(t *testing.T) {
 	t.Parallel()
 	s := newMirrorSiteOf(t, enforcing(t), 1)
-	allow := func(kinds ...auth.Kind) {
-		list := []kafkaapi.Right{{Operation: auth.Read, Kind: auth.Topic}, {Operation: auth.DescribeConfigs, Kind: auth.Topic}}
+	allow := func(kinds ...acl.Kind) {
+		list := []kafka.Right{{Operation: acl.Read, Kind: acl.Topic}, {Operation: acl.DescribeConfigs, Kind: acl.Topic}}
 		for _, kind := range kinds {
-			list = append(list, kafkaapi.Right{Operation: auth.Describe, Kind: kind})
+			list = append(list, kafka.Right{Operation: acl.Describe, Kind: kind})
 		}
 		s.source.allow(list...)
 	}
@@ -74,13 +74,13 @@ func TestMirrorNoticesHiddenGroups(t *testing.T) {
 	s.mirrorWithGroup("t", "u")
 	s.command("/move-group", `"group":"g"`, http.StatusConflict, "lacks the permission Describe")
 	s.command("/promote", `"topics":"t"`, http.StatusConflict, "Describe on the cluster")
-	allow(auth.Cluster)
+	allow(acl.Cluster)
 	s.command("/promote", `"topics":"t"`, http.StatusConflict, "needs the permission Describe: g;")
-	allow(auth.Group)
+	allow(acl.Group)
 	s.command("/promote", `"topics":"t","visible_groups_only":true`, http.StatusOK, "only the visible groups")
-	s.source.allow(kafkaapi.Right{Operation: auth.Describe, Kind: auth.Group})
+	s.source.allow(kafka.Right{Operation: acl.Describe, Kind: acl.Group})
 	s.command("/move-group", `"group":"g"`, http.StatusConflict, "topic u: the source's user needs the permission Describe")
-	allow(auth.Cluster, auth.Group)
+	allow(acl.Cluster, acl.Group)
 	s.awaitCopy("u")
 	s.command("/promote", `"topics":"u"`, http.StatusOK, `"g"`)
 	for _, topic := range []string{"t", "u"} {
@@ -378,7 +378,7 @@ func TestCutOverComparesTheStartsOfTheLogs(t *testing.T) {
 	s.add(`"topics":"keeps","keep":true`)
 	s.awaitCopy("keeps")
 	for _, topic := range []string{"follows", "keeps"} { // as turning off tiered storage and a shorter retention do
-		h := s.b.host.Get(hosting.Key{Topic: s.topicID(topic)})
+		h := s.b.host.Get(manager.Key{Topic: s.topicID(topic)})
 		testutil.Must(t, s.b.host.DeleteBefore(t.Context(), h, 2, s.partitionOn(topic, 0).LeaderEpoch))
 	}
 	s.command("/move-group", `"group":"g"`, http.StatusConflict, "group g has not read offsets 1 to 1 of follows:0")
@@ -419,7 +419,7 @@ func TestDamagedMirrorIsNotPromoted(t *testing.T) {
 		return here.Config[config.MirrorDamaged] == "0"
 	})
 	s.stop()
-	testutil.Must(t, os.Remove(filepath.Join(s.dir, hosting.LossesFile)))
+	testutil.Must(t, os.Remove(filepath.Join(s.dir, manager.LossesFile)))
 	s.start()
 	s.awaitCopy("t")
 	s.command("/promote", `"topics":"t"`, http.StatusConflict, "is damaged here")

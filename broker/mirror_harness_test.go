@@ -16,12 +16,12 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/chronik-stream/chronik/hosting"
-	"github.com/chronik-stream/chronik/internal/mirror"
+	"github.com/chronik-stream/chronik/internal/base/vfs"
+	"github.com/chronik-stream/chronik/internal/service/mirror"
 	"github.com/chronik-stream/chronik/internal/testkit/testutil"
-	"github.com/chronik-stream/chronik/internal/vfs"
 	"github.com/chronik-stream/chronik/partition"
 	"github.com/chronik-stream/chronik/partition/log"
+	"github.com/chronik-stream/chronik/partition/manager"
 	"github.com/chronik-stream/chronik/raftmeta"
 	"github.com/chronik-stream/chronik/wire/record"
 )
@@ -129,7 +129,7 @@ func (s *mirrorSite) awaitCopy(topic string) {
 func (n *testNode) replicaOf(topic string) *partition.Replica {
 	n.t.Helper()
 	n.b.host.CatchUp()
-	return n.b.host.Get(hosting.Key{Topic: n.topicID(topic)}).Replica
+	return n.b.host.Get(manager.Key{Topic: n.topicID(topic)}).Replica
 }
 
 func (n *testNode) write(topic string, values ...string) {

@@ -9,9 +9,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/chronik-stream/chronik/internal/config"
-	"github.com/chronik-stream/chronik/internal/schemas/schemaid"
+	"github.com/chronik-stream/chronik/internal/base/config"
 	"github.com/chronik-stream/chronik/raftmeta"
+	"github.com/chronik-stream/chronik/wire/serde/schemaid"
 )
 
 // shows waits until a response has a part, and has or lacks a warning.

@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"github.com/chronik-stream/chronik/cluster"
-	"github.com/chronik-stream/chronik/kafkaapi"
+	"github.com/chronik-stream/chronik/internal/api/kafka"
 	"github.com/chronik-stream/chronik/wire"
 )
 
@@ -57,7 +57,7 @@ func (b *Broker) callSearch(ctx context.Context, address string, body []byte) ([
 
 // peerAPIs returns the Kafka APIs that are served to other brokers.
 func (b *Broker) peerAPIs() []wire.API {
-	return append(b.cluster.APIs(), kafkaapi.Peer(b.options.levels, func() *kafkaapi.API {
+	return append(b.cluster.APIs(), kafka.Peer(b.options.levels, func() *kafka.API {
 		if !b.isOpen() {
 			return nil
 		}

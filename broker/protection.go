@@ -9,8 +9,8 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/chronik-stream/chronik/internal/config"
-	"github.com/chronik-stream/chronik/kafkaapi"
+	"github.com/chronik-stream/chronik/internal/api/kafka"
+	"github.com/chronik-stream/chronik/internal/base/config"
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
@@ -144,7 +144,7 @@ func (b *Broker) start() config.Start {
 
 // authSetting names the protection that says whether the port requires authentication.
 func (p *clientPort) authSetting() string {
-	if p.name == kafkaapi.MainListener {
+	if p.name == kafka.MainListener {
 		return config.KafkaAuth
 	}
 	return config.ListenerAuth(p.name)

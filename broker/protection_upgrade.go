@@ -8,8 +8,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/chronik-stream/chronik/hosting"
-	"github.com/chronik-stream/chronik/internal/config"
+	"github.com/chronik-stream/chronik/internal/base/config"
+	"github.com/chronik-stream/chronik/partition/manager"
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
@@ -61,7 +61,7 @@ func (b *Broker) checkUnrecorded() error {
 
 // outlivedRetention reports whether the default retention would have deleted a replica's oldest segment during the last run. The
 // segment's file must be as old as its records, because a client can write old timestamps just before a shutdown.
-func (b *Broker) outlivedRetention(t *raftmeta.Topic, p *hosting.Partition) bool {
+func (b *Broker) outlivedRetention(t *raftmeta.Topic, p *manager.Partition) bool {
 	c, l := p.Config(), p.Replica.Log()
 	if _, own := t.Config["retention.ms"]; own || !c.CleanupDelete || c.Tier.Enabled || c.Retention < 0 {
 		return false

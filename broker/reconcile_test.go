@@ -11,8 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/chronik-stream/chronik/hosting"
-	"github.com/chronik-stream/chronik/internal/uuid"
+	"github.com/chronik-stream/chronik/internal/base/uuid"
+	"github.com/chronik-stream/chronik/partition/manager"
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
@@ -49,7 +49,7 @@ func TestCorruptPartition(t *testing.T) {
 	if got := n.raw().ask(req, 5).(*kmsg.DeleteTopicsResponse).Topics[0].ErrorCode; got != 0 {
 		t.Fatalf("delete: code %d", got)
 	}
-	if _, err := n.b.host.Find(hosting.Key{Topic: id, Number: 0}); err != nil {
+	if _, err := n.b.host.Find(manager.Key{Topic: id, Number: 0}); err != nil {
 		t.Errorf("after the deletion: %v", err)
 	}
 }
@@ -57,7 +57,7 @@ func TestCorruptPartition(t *testing.T) {
 // TestRecreatedBetweenTwoLooks deletes and recreates a topic between two reconciliations. The node must remove the old
 // directories before it creates the new ones.
 func TestRecreatedBetweenTwoLooks(t *testing.T) {
-	for name, look := range map[string]func(*hosting.Host){"changes": (*hosting.Host).CatchUp, "everything": (*hosting.Host).Registered} {
+	for name, look := range map[string]func(*manager.Host){"changes": (*manager.Host).CatchUp, "everything": (*manager.Host).Registered} {
 		t.Run(name, func(t *testing.T) {
 			n := startNode(t, nil)
 			n.createTopic("again", 2)
@@ -68,7 +68,7 @@ func TestRecreatedBetweenTwoLooks(t *testing.T) {
 			release()
 			look(n.b.host)
 			for number := range int32(2) {
-				if h, err := n.b.host.Find(hosting.Key{Topic: uuid.ID{1}, Number: number}); err != nil || h == nil {
+				if h, err := n.b.host.Find(manager.Key{Topic: uuid.ID{1}, Number: number}); err != nil || h == nil {
 					t.Errorf("partition %d of the new topic: %v", number, err)
 				}
 			}
@@ -84,7 +84,7 @@ func TestRecreatedBetweenTwoLooks(t *testing.T) {
 func TestAStartDoesNotLiveThroughThePast(t *testing.T) {
 	n := startNode(t, nil)
 	ctx, end := context.WithCancel(t.Context())
-	past := hosting.New(ctx, hosting.Options{
+	past := manager.New(ctx, manager.Options{
 		NodeID: n.b.nodeID, Epoch: n.b.brokerEpoch.Load, Meta: n.b.meta, Settings: n.b.settings, Logs: n.b.logs, Losses: n.b.losses,
 		Link: n.b.cluster.Peers().Link, OutOfTouch: n.b.cluster.OutOfTouch, Deadlines: n.b.deadlines, Tasks: &n.b.tasks,
 		Now: n.b.now, Logger: n.b.logger, Registerer: prometheus.NewRegistry(),
@@ -92,7 +92,7 @@ func TestAStartDoesNotLiveThroughThePast(t *testing.T) {
 	ended := make(chan error, 1)
 	go func() { ended <- past.Run(ctx) }()
 	n.propose(&raftmeta.CreateTopic{ID: uuid.ID{1}, Name: "past", Assignments: [][]int32{{n.b.nodeID}}})
-	until(t, "the node does not hold the new topic", func() bool { return n.b.host.Get(hosting.Key{Topic: uuid.ID{1}}) != nil })
+	until(t, "the node does not hold the new topic", func() bool { return n.b.host.Get(manager.Key{Topic: uuid.ID{1}}) != nil })
 	<-time.After(100 * time.Millisecond)
 	if held := past.All(); len(held) > 0 {
 		t.Errorf("%d replicas were taken", len(held))

@@ -15,7 +15,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/chronik-stream/chronik/hosting"
+	"github.com/chronik-stream/chronik/partition/manager"
 	"github.com/chronik-stream/chronik/raftmeta"
 	"github.com/chronik-stream/chronik/wire/record"
 )
@@ -170,7 +170,7 @@ func (n *testNode) holdsFormat2() {
 			t.Fatalf("%+v is gone", c)
 		}
 		until(t, fmt.Sprintf("%+v has another last stable offset", c), func() bool {
-			return n.b.host.Get(hosting.Key{Topic: topic.ID}).Replica.Offsets().LastStable == c.stable
+			return n.b.host.Get(manager.Key{Topic: topic.ID}).Replica.Offsets().LastStable == c.stable
 		})
 	}
 }
@@ -188,7 +188,7 @@ func (n *testNode) holdsTheRelease() {
 		if got := n.partitionValues("plain", p); !slices.Equal(got, want) {
 			t.Errorf("plain-%d has %d records %.200v", p, len(got), got)
 		}
-		h := n.b.host.Get(hosting.Key{Topic: n.topicID("plain"), Number: p})
+		h := n.b.host.Get(manager.Key{Topic: n.topicID("plain"), Number: p})
 		if producers := h.Replica.Log().Producers(); len(producers) != 5 {
 			t.Errorf("plain-%d knows %d producers, want 5", p, len(producers))
 		}
@@ -217,7 +217,7 @@ func (n *testNode) holdsTheRelease() {
 		}
 	}
 	n.finds("found", "level:error AND ms:[90 TO 200]", "0-11", "0-14", "0-8", "1-2") // 0-8 and 1-2 are in sealed chunks
-	if _, err := os.Stat(filepath.Join(n.dir, hosting.LossesFile)); !errors.Is(err, os.ErrNotExist) {
+	if _, err := os.Stat(filepath.Join(n.dir, manager.LossesFile)); !errors.Is(err, os.ErrNotExist) {
 		t.Errorf("false alarm: %v", err)
 	}
 }
@@ -225,7 +225,7 @@ func (n *testNode) holdsTheRelease() {
 // partitionValues returns the values that a consumer reads from the start of a partition on this node.
 func (n *testNode) partitionValues(topic string, partition int32) []string {
 	n.t.Helper()
-	return n.valuesAfter(topic, partition, n.b.host.Get(hosting.Key{Topic: n.topicID(topic), Number: partition}).Replica.Offsets().Start)
+	return n.valuesAfter(topic, partition, n.b.host.Get(manager.Key{Topic: n.topicID(topic), Number: partition}).Replica.Offsets().Start)
 }
 
 // valuesAfter returns the values from an offset up to the high watermark.

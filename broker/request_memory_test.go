@@ -11,11 +11,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/chronik-stream/chronik/httpapi"
-	"github.com/chronik-stream/chronik/httpapi/console"
-	"github.com/chronik-stream/chronik/httpapi/ingest"
-	"github.com/chronik-stream/chronik/httpapi/registry"
-	"github.com/chronik-stream/chronik/httpapi/search"
+	"github.com/chronik-stream/chronik/internal/api/console"
+	"github.com/chronik-stream/chronik/internal/api/elastic"
+	"github.com/chronik-stream/chronik/internal/api/ingest"
+	"github.com/chronik-stream/chronik/internal/api/registry"
+	"github.com/chronik-stream/chronik/internal/api/rest"
 	"github.com/chronik-stream/chronik/wire/record"
 )
 
@@ -152,7 +152,7 @@ func TestDeletingOverHTTPWorksWithoutMemory(t *testing.T) {
 	n.expectRegistry("", "DELETE /subjects/s", "", "200 [1]")
 	n.expectConsole("POST kafka/DeleteTopics", `{"TopicNames":["t"],"TimeoutMillis":5000}`, http.StatusOK, "")
 	variable := regexp.MustCompile(`\{\w+\}`)
-	for _, route := range slices.Concat(search.Endpoints(), httpapi.Routes(), ingest.Endpoints(), console.Routes(), registry.Routes()) {
+	for _, route := range slices.Concat(elastic.Endpoints(), rest.Routes(), ingest.Endpoints(), console.Routes(), registry.Routes()) {
 		_, path, _ := strings.Cut(variable.ReplaceAllString(route, "1"), " ")
 		if w := n.askAs(http.MethodDelete, path, "", "{}"); w.Code == http.StatusTooManyRequests {
 			t.Errorf("DELETE %s: %s", path, w.Body)

@@ -13,10 +13,10 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/chronik-stream/chronik/httpapi/registry"
-	"github.com/chronik-stream/chronik/internal/schemas/confluent"
-	"github.com/chronik-stream/chronik/internal/schemas/schemaid"
+	"github.com/chronik-stream/chronik/internal/api/registry"
+	"github.com/chronik-stream/chronik/internal/service/schemaregistry/confluent"
 	"github.com/chronik-stream/chronik/raftmeta"
+	"github.com/chronik-stream/chronik/wire/serde/schemaid"
 )
 
 // expectRegistry sends "METHOD PATH" to the registry, and checks that the status and the body together contain want.

@@ -16,8 +16,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/chronik-stream/chronik/hosting"
 	"github.com/chronik-stream/chronik/index"
+	"github.com/chronik-stream/chronik/partition/manager"
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
@@ -25,7 +25,7 @@ import (
 func (n *testNode) find(topic, query string) ([]string, error) {
 	ask := url.Values{"q": {query}, "size": {"1000"}, "allow_partial_search_results": {"false"}}
 	w := httptest.NewRecorder()
-	n.b.searching.ServeHTTP(w, httptest.NewRequestWithContext(n.t.Context(), http.MethodGet, "/"+topic+"/_search?"+ask.Encode(), nil))
+	n.b.searchAPI.ServeHTTP(w, httptest.NewRequestWithContext(n.t.Context(), http.MethodGet, "/"+topic+"/_search?"+ask.Encode(), nil))
 	var answer struct {
 		Hits struct {
 			Hits []struct {
@@ -190,7 +190,7 @@ func TestSearchOnThreeNodes(t *testing.T) {
 		}
 	}
 	active := func(n *testNode) bool {
-		index := n.b.searching.IndexOf(hosting.Key{Topic: n.topicID("logs")})
+		index := n.b.searching.IndexOf(manager.Key{Topic: n.topicID("logs")})
 		return index != nil && index.Active
 	}
 	until(t, "the leader goes on with its index", func() bool { return !active(leader) })

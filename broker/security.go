@@ -12,14 +12,14 @@ import (
 	"time"
 
 	"github.com/chronik-stream/chronik/cluster"
-	"github.com/chronik-stream/chronik/httpapi/console"
-	"github.com/chronik-stream/chronik/internal/config"
-	"github.com/chronik-stream/chronik/internal/deadline"
-	"github.com/chronik-stream/chronik/internal/localsocket"
-	"github.com/chronik-stream/chronik/internal/security/principal"
-	"github.com/chronik-stream/chronik/internal/security/tlsport"
-	"github.com/chronik-stream/chronik/kafkaapi"
-	"github.com/chronik-stream/chronik/rights"
+	"github.com/chronik-stream/chronik/internal/api/console"
+	"github.com/chronik-stream/chronik/internal/api/kafka"
+	"github.com/chronik-stream/chronik/internal/base/config"
+	"github.com/chronik-stream/chronik/internal/base/deadline"
+	"github.com/chronik-stream/chronik/internal/base/localsocket"
+	"github.com/chronik-stream/chronik/internal/base/principal"
+	"github.com/chronik-stream/chronik/internal/base/tlsport"
+	"github.com/chronik-stream/chronik/internal/security/authz"
 	"github.com/chronik-stream/chronik/wire"
 )
 
@@ -160,13 +160,13 @@ func (b *Broker) listenLocally() net.Listener {
 // from the console.
 func (b *Broker) secure(ctx, serving context.Context, nc net.Conn) (net.Conn, wire.Peer, error) {
 	if _, local := nc.(*net.UnixConn); local {
-		return nc, wire.Peer{Principal: rights.Local}, b.serveLocally(ctx, serving, nc)
+		return nc, wire.Peer{Principal: authz.Local}, b.serveLocally(ctx, serving, nc)
 	}
 	if cluster.IsRelayed(nc) {
-		return nc, wire.Peer{Principal: rights.Local}, nil
+		return nc, wire.Peer{Principal: authz.Local}, nil
 	}
 	if who, ok := console.CallerOf(nc); ok {
-		peer, err := b.api.Receive(kafkaapi.Terms{Tenant: who.Tenant}, who.Principal)
+		peer, err := b.api.Receive(kafka.Terms{Tenant: who.Tenant}, who.Principal)
 		return nc, peer, err
 	}
 	return b.meet(ctx, b.ports[0], nc)

@@ -15,8 +15,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
-	"github.com/chronik-stream/chronik/auth"
-	"github.com/chronik-stream/chronik/kafkaapi"
+	"github.com/chronik-stream/chronik/internal/api/kafka"
+	"github.com/chronik-stream/chronik/internal/security/acl"
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
@@ -138,7 +138,7 @@ func TestSecurityStepByStep(t *testing.T) {
 	until(t, "nobody notes what would be refused", func() bool { return refused() > 0 })
 	w.goOn()
 
-	nodes[0].allow(kafkaapi.Right{Operation: auth.Read, Kind: auth.Topic}, kafkaapi.Right{Operation: auth.Write, Kind: auth.Topic}, kafkaapi.Right{Operation: auth.Read, Kind: auth.Group})
+	nodes[0].allow(kafka.Right{Operation: acl.Read, Kind: acl.Topic}, kafka.Right{Operation: acl.Write, Kind: acl.Topic}, kafka.Right{Operation: acl.Read, Kind: acl.Group})
 	for _, n := range nodes {
 		until(t, "a node does not know alice", func() bool { _, known := n.b.meta.Image().User("", "alice"); return known })
 	}

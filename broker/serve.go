@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/chronik-stream/chronik/kafkaapi"
+	"github.com/chronik-stream/chronik/internal/api/kafka"
 	"github.com/chronik-stream/chronik/wire"
 )
 
@@ -34,7 +34,7 @@ func (b *Broker) serve(ctx context.Context) error {
 	defer stopServing()
 	limits := b.settings.Broker()
 	options := wire.Options{
-		Registry: registry, Listener: kafkaapi.MainListener, Logger: b.logger, Registerer: b.options.Registry,
+		Registry: registry, Listener: kafka.MainListener, Logger: b.logger, Registerer: b.options.Registry,
 		Secure:              func(ctx context.Context, nc net.Conn) (net.Conn, wire.Peer, error) { return b.secure(ctx, serving, nc) },
 		Budget:              b.budget,
 		LoginFirst:          b.options.Security.KafkaAuth == "required",

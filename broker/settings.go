@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/chronik-stream/chronik/groups"
-	"github.com/chronik-stream/chronik/internal/config"
+	"github.com/chronik-stream/chronik/internal/base/config"
 	"github.com/chronik-stream/chronik/partition/log"
 	"github.com/chronik-stream/chronik/raftmeta"
 )

@@ -12,10 +12,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/chronik-stream/chronik/hosting"
-	"github.com/chronik-stream/chronik/httpapi"
-	"github.com/chronik-stream/chronik/internal/lag"
+	"github.com/chronik-stream/chronik/internal/service/apitypes"
 	"github.com/chronik-stream/chronik/internal/testkit/testutil"
+	"github.com/chronik-stream/chronik/partition/lag"
+	"github.com/chronik-stream/chronik/partition/manager"
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
@@ -121,11 +121,11 @@ func TestTheLagOfAShareGroupIsTheSameEverywhere(t *testing.T) {
 	w.ack(0, 7, ackAccept, ackRelease, ackAccept, ackAccept, ackReject, ackReject, ackAccept, ackAccept)
 
 	n.wantShareOffsets("q", "1 5 2", "0 0 0")
-	var detail httpapi.GroupDetail
+	var detail apitypes.GroupDetail
 	if err := json.Unmarshal(n.askWeb(http.MethodGet, "/v1/groups/q", "").Body.Bytes(), &detail); err != nil {
 		t.Fatal(err)
 	}
-	want := []httpapi.GroupOffset{{Topic: "there", Offset: 1, Lag: 5, DeadLettersOwed: 2}, {Topic: "there", Partition: 1}}
+	want := []apitypes.GroupOffset{{Topic: "there", Offset: 1, Lag: 5, DeadLettersOwed: 2}, {Topic: "there", Partition: 1}}
 	if detail.Type != "share" || !slices.Equal(detail.Offsets, want) {
 		t.Errorf("/v1/groups/q: %+v", detail)
 	}
@@ -161,15 +161,15 @@ func TestShareLagComesFromTheLeaders(t *testing.T) {
 	coordinator.propose(reset)
 	for i, n := range nodes {
 		until(t, "the leader is not ready", func() bool {
-			return n.b.host.Get(hosting.Key{Topic: reset.Positions[0].TopicID, Number: int32(i)}) != nil
+			return n.b.host.Get(manager.Key{Topic: reset.Positions[0].TopicID, Number: int32(i)}) != nil
 		})
 		n.raw().produce(9, -1, "there", int32(i), testBatch(t, nil, slices.Repeat([]string{"job"}, i+1)...))
 	}
 	shows := func(want ...string) func() bool { // only the coordinator lists partitions
 		return func() bool {
-			var detail httpapi.GroupDetail
+			var detail apitypes.GroupDetail
 			testutil.Must(t, json.Unmarshal(nodes[0].askWeb(http.MethodGet, "/v1/groups/q", "").Body.Bytes(), &detail))
-			sameLine := func(o httpapi.GroupOffset, line string) bool {
+			sameLine := func(o apitypes.GroupOffset, line string) bool {
 				return fmt.Sprint(o.Offset, o.Lag, o.DeadLettersOwed) == line
 			}
 			return slices.EqualFunc(detail.Offsets, want, sameLine) &&

@@ -10,14 +10,14 @@ import (
 	"time"
 
 	"github.com/chronik-stream/chronik/cluster"
-	"github.com/chronik-stream/chronik/hosting"
-	"github.com/chronik-stream/chronik/internal/limits/budget"
+	"github.com/chronik-stream/chronik/cluster/liveconfig"
+	"github.com/chronik-stream/chronik/internal/base/budget"
+	"github.com/chronik-stream/chronik/internal/base/uuid"
+	"github.com/chronik-stream/chronik/internal/base/vfs"
 	"github.com/chronik-stream/chronik/internal/security/audit"
-	"github.com/chronik-stream/chronik/internal/uuid"
-	"github.com/chronik-stream/chronik/internal/vfs"
 	"github.com/chronik-stream/chronik/partition/log"
+	"github.com/chronik-stream/chronik/partition/manager"
 	"github.com/chronik-stream/chronik/raftmeta"
-	"github.com/chronik-stream/chronik/settings"
 	"github.com/chronik-stream/chronik/wire"
 )
 
@@ -53,7 +53,7 @@ func (b *Broker) run(ctx context.Context, ready func(*Broker)) (err error) {
 		return err
 	}
 	b.nodeID = identity.nodeID
-	b.settings = settings.New(b.nodeID, b.staticConfig())
+	b.settings = liveconfig.New(b.nodeID, b.staticConfig())
 	if err := b.openTLS(); err != nil {
 		return err
 	}
@@ -82,7 +82,7 @@ func (b *Broker) run(ctx context.Context, ready func(*Broker)) (err error) {
 			return err
 		}
 	}
-	b.losses, err = hosting.OpenLosses(b.options.FS, b.options.DataDir, b.logger)
+	b.losses, err = manager.OpenLosses(b.options.FS, b.options.DataDir, b.logger)
 	if err != nil {
 		return err
 	}

@@ -10,9 +10,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/chronik-stream/chronik/auth"
-	"github.com/chronik-stream/chronik/httpapi"
-	"github.com/chronik-stream/chronik/kafkaapi"
+	"github.com/chronik-stream/chronik/internal/api/kafka"
+	"github.com/chronik-stream/chronik/internal/api/rest"
+	"github.com/chronik-stream/chronik/internal/security/acl"
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
@@ -53,7 +53,7 @@ func TestTenantsAreIsolatedInEveryMode(t *testing.T) {
 				t.Errorf("%s: bob %s: %+v", mode, name, resp)
 			}
 		}
-		for _, route := range httpapi.Routes() {
+		for _, route := range rest.Routes() {
 			method, path, _ := strings.Cut(strings.Replace(route, "{tenant}", "acme", 1), " ")
 			if !isForSuperUsers(path) {
 				continue
@@ -76,7 +76,7 @@ func TestMonitoringNeedsAPermissionOnceThereAreTenants(t *testing.T) {
 	for _, user := range []string{"boss", "bob", "alice"} {
 		n.addUser(user, "right")
 	}
-	n.allow(kafkaapi.Right{Operation: auth.Describe, Kind: auth.Cluster}) // to alice
+	n.allow(kafka.Right{Operation: acl.Describe, Kind: acl.Cluster}) // to alice
 	n.stop()
 	n.options.Security.KafkaAuth = "required"
 	n.start()
@@ -131,7 +131,7 @@ func TestDeleteOnTheClusterCoversTopics(t *testing.T) {
 	if got := deref(remove().ErrorMessage); !strings.Contains(got, "DELETE permission on the topic") {
 		t.Errorf("without a permission: %q", got)
 	}
-	n.allow(kafkaapi.Right{Operation: auth.Delete, Kind: auth.Cluster})
+	n.allow(kafka.Right{Operation: acl.Delete, Kind: acl.Cluster})
 	if got := remove(); got.ErrorCode != 0 {
 		t.Errorf("with DELETE on the cluster: %+v", got)
 	}

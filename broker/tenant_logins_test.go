@@ -19,8 +19,8 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl"
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 
+	"github.com/chronik-stream/chronik/internal/api/kafka"
 	"github.com/chronik-stream/chronik/internal/testkit/testca"
-	"github.com/chronik-stream/chronik/kafkaapi"
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
@@ -237,7 +237,7 @@ func TestOperatorsInATenant(t *testing.T) {
 	acme.createTopic("there", 2)
 	operator := n.login("acme/@boss")
 	for _, r := range n.ranges() {
-		if !kafkaapi.AboutTheCluster()[r.Key] {
+		if !kafka.AboutTheCluster()[r.Key] {
 			continue
 		}
 		if resp := operator.ask(plausible(acme, r.Key, r.Max), r.Max); !refuses(resp) {

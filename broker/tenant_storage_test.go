@@ -3,7 +3,7 @@ package broker
 import (
 	"testing"
 
-	"github.com/chronik-stream/chronik/hosting"
+	"github.com/chronik-stream/chronik/partition/manager"
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
@@ -20,7 +20,7 @@ func TestTenantStorageCountsIndexes(t *testing.T) {
 		}
 	}
 	topic, _ := n.b.meta.Image().Topic("acme", "t")
-	log := n.b.host.Get(hosting.Key{Topic: topic.ID}).Replica.Log()
+	log := n.b.host.Get(manager.Key{Topic: topic.ID}).Replica.Log()
 	if got := log.IndexSize(); got < 9*8 {
 		t.Errorf("the indexes of a segment with 10 batches have %d bytes", got)
 	}

@@ -15,13 +15,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/chronik-stream/chronik/auth"
-	"github.com/chronik-stream/chronik/httpapi"
-	"github.com/chronik-stream/chronik/httpapi/console"
-	"github.com/chronik-stream/chronik/httpapi/ingest"
-	"github.com/chronik-stream/chronik/httpapi/registry"
-	"github.com/chronik-stream/chronik/httpapi/search"
-	"github.com/chronik-stream/chronik/kafkaapi"
+	"github.com/chronik-stream/chronik/internal/api/console"
+	"github.com/chronik-stream/chronik/internal/api/elastic"
+	"github.com/chronik-stream/chronik/internal/api/ingest"
+	"github.com/chronik-stream/chronik/internal/api/kafka"
+	"github.com/chronik-stream/chronik/internal/api/registry"
+	"github.com/chronik-stream/chronik/internal/api/rest"
+	"github.com/chronik-stream/chronik/internal/security/acl"
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
@@ -41,7 +41,7 @@ func (n *testNode) addTenant(name string, limits map[string]int64) *testNode {
 		n.t.Fatalf("root of %s: %v", name, codes)
 	}
 	all := kmsg.NewCreateACLsRequestCreation()
-	all.ResourceType, all.ResourceName, all.Principal, all.Host = kmsg.ACLResourceTypeCluster, auth.TheCluster, "User:root", "*"
+	all.ResourceType, all.ResourceName, all.Principal, all.Host = kmsg.ACLResourceTypeCluster, acl.TheCluster, "User:root", "*"
 	all.Operation, all.PermissionType = kmsg.ACLOperationAll, kmsg.ACLPermissionTypeAllow
 	req := kmsg.NewPtrCreateACLsRequest()
 	req.Creations = []kmsg.CreateACLsRequestCreation{all}
@@ -137,7 +137,7 @@ func TestTwoTenants(t *testing.T) {
 			}
 		}
 	}
-	refused := kafkaapi.AboutTheCluster()
+	refused := kafka.AboutTheCluster()
 	for _, r := range n.ranges() {
 		for v := r.Min; v <= r.Max; v++ {
 			what := fmt.Sprintf("%s-v%d", kmsg.NameForKey(r.Key), v)
@@ -225,7 +225,7 @@ func testWebOfTenant(t *testing.T, who *testNode, foreign func(who *testNode, wh
 	until(t, "the records cannot be found", func() bool {
 		return strings.Contains(who.askWeb(http.MethodGet, "/"+who.canary()+"/_search?q="+who.canary()[7:], "").Body.String(), who.canary())
 	})
-	for _, pattern := range slices.Concat(httpapi.Routes(), search.Endpoints(), ingest.Endpoints(), console.Routes(), registry.Routes()) {
+	for _, pattern := range slices.Concat(rest.Routes(), elastic.Endpoints(), ingest.Endpoints(), console.Routes(), registry.Routes()) {
 		method, path, _ := strings.Cut(pattern, " ")
 		if method == http.MethodDelete {
 			continue // its rejection is tested with similar routes

@@ -5,7 +5,7 @@ import (
 	"path/filepath"
 
 	"github.com/chronik-stream/chronik/cluster"
-	"github.com/chronik-stream/chronik/internal/storage/tier"
+	"github.com/chronik-stream/chronik/partition/tier"
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 

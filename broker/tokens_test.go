@@ -13,9 +13,9 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
-	"github.com/chronik-stream/chronik/auth"
-	"github.com/chronik-stream/chronik/internal/localsocket"
-	"github.com/chronik-stream/chronik/kafkaapi"
+	"github.com/chronik-stream/chronik/internal/api/kafka"
+	"github.com/chronik-stream/chronik/internal/base/localsocket"
+	"github.com/chronik-stream/chronik/internal/security/acl"
 )
 
 // saslLogin runs the client side of a SASL exchange, and returns the session lifetime.
@@ -83,7 +83,7 @@ func (c *rawConn) describeTokens(version int16, owners ...string) *kmsg.Describe
 // TestDelegationTokens checks that a token authenticates as its owner until it expires, and cannot manage tokens.
 func TestDelegationTokens(t *testing.T) {
 	n := enforcing(t)
-	n.allow(kafkaapi.Right{Operation: auth.Describe, Kind: auth.Topic})
+	n.allow(kafka.Right{Operation: acl.Describe, Kind: acl.Topic})
 	alice := n.login("alice")
 	for version := range int16(4) {
 		token := alice.createToken(version, time.Hour, "")
@@ -129,7 +129,7 @@ func TestTokensOfOthers(t *testing.T) {
 	if code := alice.createToken(3, 0, "bob").ErrorCode; code != kerr.DelegationTokenAuthorizationFailed.Code {
 		t.Errorf("a token for bob without a right: code %d", code)
 	}
-	n.allow(kafkaapi.Right{Operation: auth.CreateTokens, Kind: auth.User})
+	n.allow(kafka.Right{Operation: acl.CreateTokens, Kind: acl.User})
 	if code := alice.createToken(3, 0, "root").ErrorCode; code != kerr.DelegationTokenAuthorizationFailed.Code {
 		t.Errorf("a token for a super user: code %d", code)
 	}

@@ -3,7 +3,7 @@ package broker
 import (
 	"testing"
 
-	"github.com/chronik-stream/chronik/hosting"
+	"github.com/chronik-stream/chronik/partition/manager"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -106,7 +106,7 @@ func TestRestartKeepsEverything(t *testing.T) {
 		n.raw().produce(9, -1, "t", p, testBatch(t, nil, "a", "b", "c"))
 	}
 	id, cluster := n.topicID("t"), n.b.meta.Image().ClusterID()
-	epoch := n.b.host.Get(hosting.Key{Topic: id, Number: 0}).Replica.Offsets().LeaderEpoch
+	epoch := n.b.host.Get(manager.Key{Topic: id, Number: 0}).Replica.Offsets().LeaderEpoch
 	for range 2 {
 		n.stop()
 		n.start()
@@ -117,7 +117,7 @@ func TestRestartKeepsEverything(t *testing.T) {
 		if topic.Config["retention.ms"] != "12345678" {
 			t.Errorf("configs: %v", topic.Config)
 		}
-		now := n.b.host.Get(hosting.Key{Topic: id, Number: 0}).Replica.Offsets()
+		now := n.b.host.Get(manager.Key{Topic: id, Number: 0}).Replica.Offsets()
 		if now.LeaderEpoch < epoch || now.HighWatermark != 3 || now.End != 3 {
 			t.Errorf("after the restart: %+v, the epoch was %d", now, epoch)
 		}

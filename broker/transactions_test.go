@@ -14,10 +14,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/chronik-stream/chronik/auth"
-	"github.com/chronik-stream/chronik/hosting"
-	"github.com/chronik-stream/chronik/internal/vfs"
-	"github.com/chronik-stream/chronik/kafkaapi"
+	"github.com/chronik-stream/chronik/internal/api/kafka"
+	"github.com/chronik-stream/chronik/internal/base/vfs"
+	"github.com/chronik-stream/chronik/internal/security/acl"
+	"github.com/chronik-stream/chronik/partition/manager"
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
@@ -50,7 +50,7 @@ func TestAbortedRecordsAreNeverRead(t *testing.T) {
 	bad.want(nil, bad.code(bad.enrolment("t"), 3))
 	bad.want(nil, bad.write(9, "t", "aborted"))
 	good.want(nil, good.write(12, "t", "v2"))
-	if err := n.b.host.Get(hosting.Key{Topic: n.topicID("t")}).Replica.Log().Roll(); err != nil {
+	if err := n.b.host.Get(manager.Key{Topic: n.topicID("t")}).Replica.Log().Roll(); err != nil {
 		t.Fatal(err)
 	}
 	bad.want(nil, bad.write(9, "t", "aborted"))
@@ -140,7 +140,7 @@ func TestPermissionsOnTransactionalIDs(t *testing.T) {
 	p := n.transactor("x", time.Minute)
 	p.rawConn = n.login("alice")
 	find := &kmsg.FindCoordinatorRequest{CoordinatorType: 1, CoordinatorKey: "x"}
-	has := []kafkaapi.Right{{Operation: auth.Write, Kind: auth.Topic}, {Operation: auth.Write, Kind: auth.TransactionalID}}
+	has := []kafka.Right{{Operation: acl.Write, Kind: acl.Topic}, {Operation: acl.Write, Kind: acl.TransactionalID}}
 	for i, want := range []*kerr.Error{kerr.TransactionalIDAuthorizationFailed, nil} {
 		n.allow(has[:i+1]...)
 		p.want(want, p.code(find, 3))

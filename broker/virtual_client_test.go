@@ -15,8 +15,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/chronik-stream/chronik/hosting"
 	"github.com/chronik-stream/chronik/partition"
+	"github.com/chronik-stream/chronik/partition/manager"
 	"github.com/chronik-stream/chronik/raftmeta"
 	"github.com/chronik-stream/chronik/wire/record"
 )
@@ -104,12 +104,12 @@ func (c *virtualCluster) create(topic string, leader int32, configs ...string) {
 }
 
 // hosted returns a node's replica of partition 0.
-func (n *virtualNode) hosted(topic string) *hosting.Partition {
+func (n *virtualNode) hosted(topic string) *manager.Partition {
 	found, ok := n.b.meta.Image().Topic(defaultTenant, topic)
 	if !ok {
 		return nil
 	}
-	return n.b.host.Get(hosting.Key{Topic: found.ID, Number: 0})
+	return n.b.host.Get(manager.Key{Topic: found.ID, Number: 0})
 }
 
 // errKafka is the error code of a response.

@@ -11,12 +11,12 @@ import (
 	"testing"
 	"time"
 
-	"github.com/chronik-stream/chronik/hosting"
-	"github.com/chronik-stream/chronik/httpapi"
+	"github.com/chronik-stream/chronik/internal/base/uuid"
+	"github.com/chronik-stream/chronik/internal/base/vfs"
+	"github.com/chronik-stream/chronik/internal/service/apitypes"
 	"github.com/chronik-stream/chronik/internal/testkit/testutil"
-	"github.com/chronik-stream/chronik/internal/uuid"
-	"github.com/chronik-stream/chronik/internal/vfs"
 	"github.com/chronik-stream/chronik/partition"
+	"github.com/chronik-stream/chronik/partition/manager"
 	"github.com/chronik-stream/chronik/raftmeta"
 	"github.com/chronik-stream/chronik/wire/record"
 )
@@ -32,7 +32,7 @@ func TestVirtualDeletionRemovesTheBytes(t *testing.T) {
 			func(o *Options) { o.ObjectStore = store })
 		c.create("ready", 1)
 		first := c.node(1).b
-		testutil.Must(t, first.tenants.Create(t.Context(), httpapi.TenantChange{Name: "acme"}))
+		testutil.Must(t, first.tenants.Create(t.Context(), apitypes.TenantChange{Name: "acme"}))
 		compacted := map[string]string{
 			"search.enable": "true", "cleanup.policy": "compact", "max.compaction.lag.ms": millis(lag), "delete.retention.ms": millis(lag),
 		}
@@ -61,7 +61,7 @@ func TestVirtualDeletionRemovesTheBytes(t *testing.T) {
 			testutil.Must(t, b.Add(&record.Record{Timestamp: at.UnixMilli(), Key: []byte(key), Value: value}))
 			batch, err := b.Build(nil)
 			testutil.Must(t, err)
-			_, err = first.host.Get(hosting.Key{Topic: ids[topic]}).Replica.Append(batch, partition.AcksNone, nil)
+			_, err = first.host.Get(manager.Key{Topic: ids[topic]}).Replica.Append(batch, partition.AcksNone, nil)
 			testutil.Must(t, err)
 		}
 		for round := range 3 { // the first group commits make the journal
@@ -87,7 +87,7 @@ func TestVirtualDeletionRemovesTheBytes(t *testing.T) {
 			write(name, name+"zqkey", nil)
 		}
 		write("sealed", "later", []byte("zqstays"))
-		testutil.Must(t, first.host.Get(hosting.Key{Topic: ids["cut"]}).Replica.Log().DeleteBefore(3))
+		testutil.Must(t, first.host.Get(manager.Key{Topic: ids["cut"]}).Replica.Log().DeleteBefore(3))
 		testutil.Must(t, first.propose(t.Context(), "delete", &raftmeta.DeleteTopic{ID: ids["topic"]}))
 		testutil.Must(t, first.tenants.Delete(t.Context(), "acme"))
 		deleted := time.Now()

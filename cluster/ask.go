@@ -4,7 +4,7 @@ import (
 	"context"
 	"errors"
 
-	"github.com/chronik-stream/chronik/internal/fanout"
+	"github.com/chronik-stream/chronik/cluster/fanout"
 )
 
 // AskOthers sends a request to all other unfenced brokers in parallel and passes their responses to take, one at a

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/chronik-stream/chronik/internal/placement"
-	"github.com/chronik-stream/chronik/internal/uuid"
+	"github.com/chronik-stream/chronik/cluster/placement"
+	"github.com/chronik-stream/chronik/internal/base/uuid"
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 

@@ -8,9 +8,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/chronik-stream/chronik/internal/base/uuid"
+	"github.com/chronik-stream/chronik/internal/base/vfs"
 	"github.com/chronik-stream/chronik/internal/testkit/testutil"
-	"github.com/chronik-stream/chronik/internal/uuid"
-	"github.com/chronik-stream/chronik/internal/vfs"
 )
 
 func testFoundation() *foundation {

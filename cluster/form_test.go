@@ -8,8 +8,8 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/chronik-stream/chronik/internal/base/uuid"
 	"github.com/chronik-stream/chronik/internal/testkit/testutil"
-	"github.com/chronik-stream/chronik/internal/uuid"
 )
 
 func TestNodeAloneFoundsAtOnce(t *testing.T) {

@@ -3,8 +3,8 @@ package cluster
 import (
 	"path/filepath"
 
-	"github.com/chronik-stream/chronik/internal/uuid"
-	"github.com/chronik-stream/chronik/internal/vfs"
+	"github.com/chronik-stream/chronik/internal/base/uuid"
+	"github.com/chronik-stream/chronik/internal/base/vfs"
 )
 
 // FounderOf reads a node's identity from the bootstrap vote in its data directory. The vote has a checksum, so it helps

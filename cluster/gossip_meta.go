@@ -5,7 +5,7 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/chronik-stream/chronik/internal/uuid"
+	"github.com/chronik-stream/chronik/internal/base/uuid"
 )
 
 // standing is a node's progress toward joining a cluster, which it publishes by gossip.

@@ -8,7 +8,7 @@ import (
 	"github.com/hashicorp/memberlist"
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/chronik-stream/chronik/internal/uuid"
+	"github.com/chronik-stream/chronik/internal/base/uuid"
 )
 
 // TestANodeThatCameBackElsewhereIsNotLookedForAnyMore checks that a lost node is contacted at its old address only until

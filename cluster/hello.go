@@ -8,8 +8,8 @@ import (
 	"net"
 	"time"
 
-	"github.com/chronik-stream/chronik/internal/security/tlsport"
-	"github.com/chronik-stream/chronik/internal/uuid"
+	"github.com/chronik-stream/chronik/internal/base/tlsport"
+	"github.com/chronik-stream/chronik/internal/base/uuid"
 )
 
 // Every connection on the peer port begins with a hello in each direction. It identifies the cluster and the node at

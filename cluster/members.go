@@ -9,7 +9,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/chronik-stream/chronik/internal/placement"
+	"github.com/chronik-stream/chronik/cluster/placement"
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 

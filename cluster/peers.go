@@ -17,8 +17,8 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/chronik-stream/chronik/internal/limits/lograte"
-	"github.com/chronik-stream/chronik/internal/uuid"
+	"github.com/chronik-stream/chronik/internal/base/lograte"
+	"github.com/chronik-stream/chronik/internal/base/uuid"
 )
 
 // The kinds of connection on the peer port, identified by a connection's first byte.

@@ -17,9 +17,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/chronik-stream/chronik/internal/deadline"
-	"github.com/chronik-stream/chronik/internal/storage/trailer"
-	"github.com/chronik-stream/chronik/internal/vfs"
+	"github.com/chronik-stream/chronik/internal/base/deadline"
+	"github.com/chronik-stream/chronik/internal/base/trailer"
+	"github.com/chronik-stream/chronik/internal/base/vfs"
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 

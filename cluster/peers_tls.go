@@ -10,7 +10,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/chronik-stream/chronik/internal/security/tlsport"
+	"github.com/chronik-stream/chronik/internal/base/tlsport"
 )
 
 // A cluster moves to TLS one node at a time, so a node with a certificate can allow plaintext for a while

@@ -9,9 +9,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chronik-stream/chronik/internal/base/uuid"
 	"github.com/chronik-stream/chronik/internal/testkit/testca"
 	"github.com/chronik-stream/chronik/internal/testkit/testutil"
-	"github.com/chronik-stream/chronik/internal/uuid"
 )
 
 func TestPeersDuringAMigrationToTLS(t *testing.T) {

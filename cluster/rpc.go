@@ -34,7 +34,7 @@ const (
 	// MethodLogExtents asks a broker to describe logs after a crash (replication.md 11.6). Body: LogExtentsRequest
 	// as JSON. Response: an array with a raftmeta.LogExtent for each partition, null if it is not open yet.
 	MethodLogExtents
-	MethodProduce // asks a leader to append batches that another node has received over HTTP; see package kafkaapi
+	MethodProduce // asks a leader to append batches that another node has received over HTTP; see internal/api/kafka
 
 	// MethodOfBroker is the first of the methods that share the lane of the broker, up to 255.
 	MethodOfBroker   Method = 64

@@ -6,7 +6,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	"github.com/chronik-stream/chronik/internal/uuid"
+	"github.com/chronik-stream/chronik/internal/base/uuid"
 )
 
 // drawAssignment generates topics, and previous targets with partitions that are deleted or no longer subscribed.

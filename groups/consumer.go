@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/chronik-stream/chronik/internal/config"
+	"github.com/chronik-stream/chronik/internal/base/config"
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 

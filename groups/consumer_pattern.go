@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/chronik-stream/chronik/internal/re2"
+	"github.com/chronik-stream/chronik/internal/base/re2"
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 

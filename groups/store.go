@@ -4,7 +4,7 @@ import (
 	"context"
 	"iter"
 
-	"github.com/chronik-stream/chronik/internal/uuid"
+	"github.com/chronik-stream/chronik/internal/base/uuid"
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"time"
 
-	"github.com/chronik-stream/chronik/internal/uuid"
+	"github.com/chronik-stream/chronik/internal/base/uuid"
 )
 
 var errMessage = errors.New("a message between nodes is damaged, or of another version")

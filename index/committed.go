@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/chronik-stream/chronik/index/follow"
+	"github.com/chronik-stream/chronik/index/indexer"
 )
 
 // commitReport is a report with the commit points of the node's replicas, and askingCommits the request for it.
@@ -13,7 +13,7 @@ import (
 type (
 	commitReport struct {
 		report
-		Commits []follow.Commit
+		Commits []indexer.Commit
 	}
 	askingCommits struct{}
 )
@@ -22,7 +22,7 @@ func (*askingCommits) code(*coder) {}
 
 func (r *commitReport) code(c *coder) {
 	r.report.code(c)
-	list(c, &r.Commits, func(one *follow.Commit) {
+	list(c, &r.Commits, func(one *indexer.Commit) {
 		codeID(c, &one.ID)
 		c.int32(&one.LeaderEpoch)
 		c.int64(&one.LastStable)
@@ -42,10 +42,10 @@ func (s *Searcher) askReport(ctx context.Context, node int32) (*commitReport, er
 }
 
 // commits returns what the in-sync replicas of a partition last reported.
-func (s *Searcher) commits(t *Topic, partition int32) (commits []follow.Commit) {
-	id := follow.ID{Topic: t.ID, Partition: partition}
+func (s *Searcher) commits(t *Topic, partition int32) (commits []indexer.Commit) {
+	id := indexer.ID{Topic: t.ID, Partition: partition}
 	for _, node := range t.Partitions[partition].ISR {
-		var c follow.Commit
+		var c indexer.Commit
 		var ok bool
 		if node == s.o.Cluster.NodeID() {
 			c, ok = s.o.Keeper.Commit(id)
@@ -61,19 +61,19 @@ func (s *Searcher) commits(t *Topic, partition int32) (commits []follow.Commit) 
 
 // committed returns the highest offset that any replica knows to be committed. It is confirmed if nothing above it was
 // acknowledged, which holds if a leader reports that and no replica has seen a later leader epoch.
-func committed(commits []follow.Commit) (offset int64, confirmed bool) {
+func committed(commits []indexer.Commit) (offset int64, confirmed bool) {
 	latest := int32(-1)
 	for _, c := range commits {
 		offset, latest = max(offset, c.LastStable), max(latest, c.LeaderEpoch)
 	}
-	return offset, slices.ContainsFunc(commits, func(c follow.Commit) bool {
+	return offset, slices.ContainsFunc(commits, func(c indexer.Commit) bool {
 		return c.Confirmed && c.LeaderEpoch == latest
 	})
 }
 
 // checkCommitted fails if the replica has records at the sorted offsets but does not know whether they are committed.
 // Treating them as absent could hide acknowledged records.
-func checkCommitted(shard *follow.Shard, offsets []int64) error {
+func checkCommitted(shard *indexer.Shard, offsets []int64) error {
 	o := shard.Partition().Replica.Offsets()
 	at, _ := slices.BinarySearch(offsets, o.HighWatermark)
 	if at == len(offsets) || offsets[at] >= o.End || shard.Commit().Confirmed {

@@ -9,30 +9,30 @@ import (
 	"time"
 
 	"github.com/chronik-stream/chronik/index/dsl"
-	"github.com/chronik-stream/chronik/index/follow"
+	"github.com/chronik-stream/chronik/index/indexer"
 	"github.com/chronik-stream/chronik/index/schema"
-	"github.com/chronik-stream/chronik/internal/uuid"
+	"github.com/chronik-stream/chronik/internal/base/uuid"
 	"github.com/chronik-stream/chronik/partition"
 	"github.com/chronik-stream/chronik/partition/core"
 	"github.com/chronik-stream/chronik/wire/record"
 )
 
 func TestCommittedNeedsTheLatestLeader(t *testing.T) {
-	leader := func(epoch int32, offset int64) follow.Commit {
-		return follow.Commit{LeaderEpoch: epoch, LastStable: offset, Confirmed: true}
+	leader := func(epoch int32, offset int64) indexer.Commit {
+		return indexer.Commit{LeaderEpoch: epoch, LastStable: offset, Confirmed: true}
 	}
-	other := func(epoch int32, offset int64) follow.Commit {
-		return follow.Commit{LeaderEpoch: epoch, LastStable: offset}
+	other := func(epoch int32, offset int64) indexer.Commit {
+		return indexer.Commit{LeaderEpoch: epoch, LastStable: offset}
 	}
 	for name, c := range map[string]struct {
-		commits   []follow.Commit
+		commits   []indexer.Commit
 		offset    int64
 		confirmed bool
 	}{
 		"no report":      {nil, 0, false},
-		"followers only": {[]follow.Commit{other(3, 10), other(3, 20)}, 20, false},
-		"leader":         {[]follow.Commit{other(3, 10), leader(3, 60)}, 60, true},
-		"deposed leader": {[]follow.Commit{leader(3, 10), other(4, 20)}, 20, false},
+		"followers only": {[]indexer.Commit{other(3, 10), other(3, 20)}, 20, false},
+		"leader":         {[]indexer.Commit{other(3, 10), leader(3, 60)}, 60, true},
+		"deposed leader": {[]indexer.Commit{leader(3, 10), other(4, 20)}, 20, false},
 	} {
 		if offset, confirmed := committed(c.commits); offset != c.offset || confirmed != c.confirmed {
 			t.Errorf("%s: committed = %d, %t; want %d, %t", name, offset, confirmed, c.offset, c.confirmed)
@@ -47,7 +47,7 @@ func TestUnconfirmedHighWatermark(t *testing.T) {
 	w.append(topic, 0, lines(0, 10)...)
 	w.indexed()
 	n := w.nodes[1]
-	replica := n.replicas[follow.ID{Topic: topic.ID}]
+	replica := n.replicas[indexer.ID{Topic: topic.ID}]
 	lead := func(epoch core.LeaderEpoch, isr ...int32) {
 		view := core.View{LeaderEpoch: epoch, Replicas: []int32{1, 3}, ISR: isr, MinISR: 1}
 		if err := replica.Lead(1, view, time.Now()); err != nil {

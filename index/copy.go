@@ -5,12 +5,12 @@ import (
 	"slices"
 
 	"github.com/chronik-stream/chronik/index/chunk"
-	"github.com/chronik-stream/chronik/index/follow"
+	"github.com/chronik-stream/chronik/index/indexer"
 )
 
 // copySources lists the replicas from which this node may copy the index of a partition. The leader comes last, because
 // it is busy with producers.
-func (s *Searcher) copySources(p follow.Partition) (sources []follow.Peer) {
+func (s *Searcher) copySources(p indexer.Partition) (sources []indexer.Peer) {
 	topics := s.o.Cluster.Topics(p.Tenant)
 	i := slices.IndexFunc(topics, func(t *Topic) bool { return t.ID == p.ID.Topic })
 	if i < 0 || int(p.ID.Partition) >= len(topics[i].Partitions) {
@@ -32,10 +32,10 @@ func (s *Searcher) copySources(p follow.Partition) (sources []follow.Peer) {
 type remoteShard struct {
 	s    *Searcher
 	node int32
-	id   follow.ID
+	id   indexer.ID
 }
 
-// Offer implements follow.Peer.
+// Offer implements indexer.Peer.
 func (r remoteShard) Offer(ctx context.Context, offset int64) ([]byte, error) {
 	o, err := ask[offered](ctx, r.s, r.node, &offering{r.id, offset})
 	if err != nil {
@@ -44,7 +44,7 @@ func (r remoteShard) Offer(ctx context.Context, offset int64) ([]byte, error) {
 	return o.Chunk, nil
 }
 
-// Read implements follow.Peer.
+// Read implements indexer.Peer.
 func (r remoteShard) Read(ctx context.Context, p chunk.Piece) ([]byte, error) {
 	c, err := ask[copied](ctx, r.s, r.node, &copying{r.id, p})
 	if err != nil {

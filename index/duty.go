@@ -4,24 +4,24 @@ import (
 	"slices"
 	"time"
 
-	"github.com/chronik-stream/chronik/index/follow"
+	"github.com/chronik-stream/chronik/index/indexer"
 )
 
 // caughtUp is the largest lag at which a follower's index counts as current.
 const caughtUp = 2 * time.Second
 
 // Indexes reports whether this node should keep indexing a partition of which it has a replica
-// (follow.Partition.Active). It does not block. If it is called about once a second, the result reflects what the other
+// (indexer.Partition.Active). It does not block. If it is called about once a second, the result reflects what the other
 // nodes reported in the last second or two.
 func (s *Searcher) Indexes(t *Topic, partition int32) bool {
 	self, r := s.o.Cluster.NodeID(), t.Partitions[partition]
 	if r.Leader != self || len(r.ISR) == 1 && r.ISR[0] == self {
 		return true
 	}
-	id := follow.ID{Topic: t.ID, Partition: partition}
+	id := indexer.ID{Topic: t.ID, Partition: partition}
 	others := slices.DeleteFunc(slices.Clone(r.ISR), func(node int32) bool { return node == self })
 	s.peers.want(others)
-	return indexes(r, func(node int32) (follow.Status, bool) { return s.status(id, node) })
+	return indexes(r, func(node int32) (indexer.Status, bool) { return s.status(id, node) })
 }
 
 // indexes reports whether a partition's leader should index it. Followers always index, which spares the leader the
@@ -33,7 +33,7 @@ func (s *Searcher) Indexes(t *Topic, partition int32) bool {
 //	leader at 1000, follower at 990 of 1000, 0.2 s behind      stops
 //	stopped at 1000, follower at 1500 of 90000, 10 s behind    stays stopped
 //	stopped at 1000, follower wiped, at 0                      resumes
-func indexes(r Replicas, status func(node int32) (follow.Status, bool)) bool {
+func indexes(r Replicas, status func(node int32) (indexer.Status, bool)) bool {
 	own, _ := status(r.Leader)
 	return !slices.ContainsFunc(r.ISR, func(node int32) bool {
 		other, known := status(node)

@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"github.com/chronik-stream/chronik/index/dsl"
-	"github.com/chronik-stream/chronik/internal/limits/budget"
+	"github.com/chronik-stream/chronik/internal/base/budget"
 )
 
 // The types of a *dsl.Error that this package adds, as Elasticsearch calls them.
@@ -18,6 +18,9 @@ const (
 
 // ErrBusy means that too many searches are queued on the nodes involved. A retry may succeed.
 var ErrBusy = errors.New("too many searches wait (search.max.queue)")
+
+// ErrOutOfTouch means that ACLs are enforced and this node's metadata may be stale.
+var ErrOutOfTouch = errors.New("this node has no contact with the cluster, so its permissions may be stale: use another node")
 
 // PartialError carries an incomplete result for a request that forbids partial results.
 type PartialError struct{ Answer *Answer }

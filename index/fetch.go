@@ -12,7 +12,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/chronik-stream/chronik/index/follow"
+	"github.com/chronik-stream/chronik/index/indexer"
 	"github.com/chronik-stream/chronik/index/schema"
 )
 
@@ -63,7 +63,7 @@ func (s *Searcher) readHere(ctx context.Context, q *reading) (*reads, error) {
 }
 
 // readInTurn reads records of one partition. A panic while opening a batch fails only this read.
-func (s *Searcher) readInTurn(ctx context.Context, shard *follow.Shard, offsets []int64, take func(*schema.Record) error) error {
+func (s *Searcher) readInTurn(ctx context.Context, shard *indexer.Shard, offsets []int64, take func(*schema.Record) error) error {
 	p := shard.Partition()
 	if err := s.gate.reads.Take(ctx, p.Tenant, 1); err != nil {
 		return err
@@ -110,7 +110,7 @@ func cloneRecord(r *schema.Record) schema.Record {
 
 // place is the position of a record.
 type place struct {
-	follow.ID
+	indexer.ID
 	Offset int64
 }
 
@@ -118,7 +118,7 @@ type place struct {
 // record that still exists, one at a time and possibly twice. take may keep the record, and its error ends the fetch. A
 // target whose records cannot be read is marked as failed.
 func (s *Searcher) fetch(ctx context.Context, targets []*target, places []place, values bool, take func(place, *schema.Record) error) error {
-	wanted := map[follow.ID][]int64{}
+	wanted := map[indexer.ID][]int64{}
 	for _, p := range places {
 		wanted[p.ID] = append(wanted[p.ID], p.Offset)
 	}

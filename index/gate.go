@@ -3,9 +3,9 @@ package index
 import (
 	"sync"
 
-	"github.com/chronik-stream/chronik/index/follow"
-	"github.com/chronik-stream/chronik/internal/limits/fair"
-	"github.com/chronik-stream/chronik/internal/limits/lowprio"
+	"github.com/chronik-stream/chronik/index/indexer"
+	"github.com/chronik-stream/chronik/internal/base/fair"
+	"github.com/chronik-stream/chronik/internal/base/lowprio"
 )
 
 // gate limits concurrent chunk searches to the number of cores, because more would only slow them all down. It also
@@ -65,7 +65,7 @@ func (g *gate) leave(tenant string) {
 func (s *Searcher) tenantOf(q *question) string {
 	for _, t := range q.Topics {
 		for _, partition := range t.Partitions {
-			if shard := s.o.Keeper.Shard(follow.ID{Topic: t.ID, Partition: partition}); shard != nil {
+			if shard := s.o.Keeper.Shard(indexer.ID{Topic: t.ID, Partition: partition}); shard != nil {
 				return shard.Partition().Tenant
 			}
 		}

@@ -11,7 +11,7 @@ import (
 
 	"github.com/chronik-stream/chronik/index/dsl"
 	"github.com/chronik-stream/chronik/index/exec"
-	"github.com/chronik-stream/chronik/index/follow"
+	"github.com/chronik-stream/chronik/index/indexer"
 	"github.com/chronik-stream/chronik/index/schema"
 )
 
@@ -39,8 +39,8 @@ type gathering struct {
 	learned  map[*Topic][]schema.Field
 	mappings map[string]*schema.Mapping // by topic, as plans
 	plans    map[string]*exec.Plan
-	targets  []*target           // by topic and partition
-	needs    map[follow.ID]int64 // the offsets that wait waits for; aim computes the missing ones
+	targets  []*target            // by topic and partition
+	needs    map[indexer.ID]int64 // the offsets that wait waits for; aim computes the missing ones
 	timedOut bool
 
 	keepValues bool // see Request
@@ -234,10 +234,10 @@ func (g *gathering) aim() (all bool) {
 			if !wanted(g.search, partition, len(t.Partitions)) {
 				continue
 			}
-			one := &target{topic: t, id: follow.ID{Topic: t.ID, Partition: partition}, node: noNode}
+			one := &target{topic: t, id: indexer.ID{Topic: t.ID, Partition: partition}, node: noNode}
 			need, known := g.needs[one.id]
 			if !known {
-				commits := func() []follow.Commit { return g.s.commits(t, partition) }
+				commits := func() []indexer.Commit { return g.s.commits(t, partition) }
 				need, known = needed(g.search, t.Name, partition, commits)
 			}
 			one.need, one.unconfirmed = need, !known
@@ -267,7 +267,7 @@ func wanted(search *dsl.Search, partition int32, partitions int) bool {
 
 // replicas returns the known state of a partition's replicas.
 func (s *Searcher) replicas(t *Topic, partition int32) (all []replica) {
-	id := follow.ID{Topic: t.ID, Partition: partition}
+	id := indexer.ID{Topic: t.ID, Partition: partition}
 	for _, node := range t.Partitions[partition].ISR {
 		r := replica{node: node, slow: s.peers.slow(node)}
 		r.Status, r.known = s.status(id, node)
@@ -278,7 +278,7 @@ func (s *Searcher) replicas(t *Topic, partition int32) (all []replica) {
 
 // status returns the progress of a partition's index on a node. It is unknown if there is no such index or the node has
 // not been polled.
-func (s *Searcher) status(id follow.ID, node int32) (st follow.Status, known bool) {
+func (s *Searcher) status(id indexer.ID, node int32) (st indexer.Status, known bool) {
 	if node == s.o.Cluster.NodeID() {
 		if shard := s.o.Keeper.Shard(id); shard != nil {
 			return shard.Status(), true
@@ -292,7 +292,7 @@ func (s *Searcher) status(id follow.ID, node int32) (st follow.Status, known boo
 // learned returns the fields that any node has learned for a topic.
 func (s *Searcher) learned(t *Topic) (fields []schema.Field) {
 	for i := range t.Partitions {
-		if shard := s.o.Keeper.Shard(follow.ID{Topic: t.ID, Partition: int32(i)}); shard != nil {
+		if shard := s.o.Keeper.Shard(indexer.ID{Topic: t.ID, Partition: int32(i)}); shard != nil {
 			fields = union(fields, taught(shard))
 		}
 	}

@@ -13,7 +13,7 @@ import (
 
 	"github.com/chronik-stream/chronik/index/dsl"
 	"github.com/chronik-stream/chronik/index/schema"
-	"github.com/chronik-stream/chronik/internal/limits/budget"
+	"github.com/chronik-stream/chronik/internal/base/budget"
 )
 
 // maxLookupRounds bounds the searches of one lookup. It takes more than one only after compaction, or if two keys have

@@ -7,9 +7,9 @@ import (
 
 	"github.com/chronik-stream/chronik/index/chunk"
 	"github.com/chronik-stream/chronik/index/dsl"
-	"github.com/chronik-stream/chronik/index/follow"
+	"github.com/chronik-stream/chronik/index/indexer"
 	"github.com/chronik-stream/chronik/index/schema"
-	"github.com/chronik-stream/chronik/internal/uuid"
+	"github.com/chronik-stream/chronik/internal/base/uuid"
 )
 
 // question is the search request to one node: the original request, and the partitions to search on that node.
@@ -126,8 +126,8 @@ type report struct {
 }
 
 type shardReport struct {
-	follow.ID
-	follow.Status
+	indexer.ID
+	indexer.Status
 }
 
 type learnedFields struct {
@@ -146,12 +146,12 @@ func (r *report) code(c *coder) {
 	})
 }
 
-func codeID(c *coder, id *follow.ID) {
+func codeID(c *coder, id *indexer.ID) {
 	c.id(&id.Topic)
 	c.int32(&id.Partition)
 }
 
-func codeStatus(c *coder, s *follow.Status) {
+func codeStatus(c *coder, s *indexer.Status) {
 	c.int64(&s.From)
 	c.int64(&s.IndexedTo)
 	c.int64(&s.HighWatermark)
@@ -178,7 +178,7 @@ type waiting struct {
 }
 
 type partitionOffset struct {
-	follow.ID
+	indexer.ID
 	Offset int64
 }
 
@@ -205,7 +205,7 @@ type reading struct {
 
 // offsets lists the requested offsets of a partition, ascending.
 type offsets struct {
-	follow.ID
+	indexer.ID
 	Offsets []int64
 }
 
@@ -280,7 +280,7 @@ func (o *offered) code(c *coder) { c.bytes(&o.Chunk) }
 // copying asks a node for a piece of such a chunk, and copied is the response.
 type (
 	copying struct {
-		follow.ID
+		indexer.ID
 		chunk.Piece
 	}
 	copied struct{ Data []byte }

@@ -6,9 +6,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/chronik-stream/chronik/index/follow"
+	"github.com/chronik-stream/chronik/index/indexer"
 	"github.com/chronik-stream/chronik/index/schema"
-	"github.com/chronik-stream/chronik/internal/uuid"
+	"github.com/chronik-stream/chronik/internal/base/uuid"
 )
 
 const (
@@ -33,9 +33,9 @@ type peers struct {
 // knowledge is the status that a node reported. It is immutable.
 type knowledge struct {
 	asked   time.Time
-	shards  map[follow.ID]follow.Status // nil: it did not respond
+	shards  map[indexer.ID]indexer.Status // nil: it did not respond
 	learned map[uuid.ID][]schema.Field
-	commits map[follow.ID]follow.Commit
+	commits map[indexer.ID]indexer.Commit
 }
 
 func newPeers(ask func(ctx context.Context, node int32) (*commitReport, error)) *peers {
@@ -138,11 +138,11 @@ func (p *peers) poll(caller context.Context, nodes []int32) {
 }
 
 func (k *knowledge) take(r *commitReport) {
-	k.commits = make(map[follow.ID]follow.Commit, len(r.Commits))
+	k.commits = make(map[indexer.ID]indexer.Commit, len(r.Commits))
 	for _, c := range r.Commits {
 		k.commits[c.ID] = c
 	}
-	k.shards = make(map[follow.ID]follow.Status, len(r.Shards))
+	k.shards = make(map[indexer.ID]indexer.Status, len(r.Shards))
 	for _, s := range r.Shards {
 		k.shards[s.ID] = s.Status
 	}
@@ -175,7 +175,7 @@ func (s *Searcher) report() *report {
 var featureFlags = learnedFields{Fields: []schema.Field{{Path: "yes"}, {Path: "commits"}}}
 
 // taught returns the fields that a shard has learned from records.
-func taught(shard *follow.Shard) []schema.Field {
+func taught(shard *indexer.Shard) []schema.Field {
 	if c := shard.Partition().Config; !c.Dynamic && !c.Headers {
 		return nil // avoids visiting all chunks
 	}

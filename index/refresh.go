@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/chronik-stream/chronik/index/dsl"
-	"github.com/chronik-stream/chronik/index/follow"
-	"github.com/chronik-stream/chronik/internal/deadline"
+	"github.com/chronik-stream/chronik/index/indexer"
+	"github.com/chronik-stream/chronik/internal/base/deadline"
 )
 
 // Await returns once every replica that is indexing has the records before some offsets, or with the error of ctx.
@@ -62,7 +62,7 @@ func (s *Searcher) behind(
 				covered = covered || r.Active || r.IndexedTo >= end.Offset
 				unopened = unopened || !r.known
 				if r.Active && r.IndexedTo < end.Offset {
-					id := follow.ID{Topic: t.ID, Partition: end.Partition}
+					id := indexer.ID{Topic: t.ID, Partition: end.Partition}
 					byNode[r.node] = append(byNode[r.node], partitionOffset{id, end.Offset})
 				}
 			}

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/chronik-stream/chronik/index/chunk"
-	"github.com/chronik-stream/chronik/index/follow"
+	"github.com/chronik-stream/chronik/index/indexer"
 )
 
 // tolerableLag is how old the oldest unindexed record may be before a result counts as incomplete. It is greater than
@@ -21,13 +21,13 @@ type replica struct {
 	node  int32
 	known bool // the node reported that it has an index
 	slow  bool // the node has recently delayed a search
-	follow.Status
+	indexer.Status
 }
 
 // choice holds the criteria for choosing among a partition's replicas.
 type choice struct {
 	self       int32
-	id         follow.ID
+	id         indexer.ID
 	need       int64  // the index must have all offsets below it
 	preference string // of the client; empty: none
 	latest     bool   // search.start: an index begins where its log ended when it was made

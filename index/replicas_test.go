@@ -6,12 +6,12 @@ import (
 	"time"
 
 	"github.com/chronik-stream/chronik/index/chunk"
-	"github.com/chronik-stream/chronik/index/follow"
+	"github.com/chronik-stream/chronik/index/indexer"
 )
 
 func TestChoiceOfReplicas(t *testing.T) {
 	at := func(node int32, change func(*replica)) replica {
-		r := replica{node: node, known: true, Status: follow.Status{IndexedTo: 100, HighWatermark: 100, Active: true}}
+		r := replica{node: node, known: true, Status: indexer.Status{IndexedTo: 100, HighWatermark: 100, Active: true}}
 		change(&r)
 		return r
 	}
@@ -70,27 +70,27 @@ func TestChoiceOfReplicas(t *testing.T) {
 }
 
 func TestWhoIndexes(t *testing.T) {
-	leader := follow.Status{IndexedTo: 1000, HighWatermark: 1000, Active: true}
+	leader := indexer.Status{IndexedTo: 1000, HighWatermark: 1000, Active: true}
 	for name, c := range map[string]struct {
 		isr      []int32
-		follower *follow.Status
+		follower *indexer.Status
 		want     bool
 	}{
 		"alone":                              {[]int32{1}, nil, true},
 		"nothing known of the follower":      {[]int32{1, 2}, nil, true},
-		"the follower is far behind":         {[]int32{1, 2}, &follow.Status{IndexedTo: 200, Lag: time.Minute, Active: true}, true},
-		"the follower has caught up":         {[]int32{1, 2}, &follow.Status{IndexedTo: 990, Lag: 200 * time.Millisecond, Active: true}, false},
-		"a burst, the follower is ahead":     {[]int32{1, 2}, &follow.Status{IndexedTo: 1500, Lag: 10 * time.Second, Active: true}, false},
-		"the follower has gaps":              {[]int32{1, 2}, &follow.Status{IndexedTo: 1000, Active: true, Missing: []chunk.Range{{From: 0, End: 9}}}, true},
-		"the follower does not index":        {[]int32{1, 2}, &follow.Status{IndexedTo: 1000}, true},
-		"the follower is not in sync at all": {[]int32{1}, &follow.Status{IndexedTo: 1000, Active: true}, true},
+		"the follower is far behind":         {[]int32{1, 2}, &indexer.Status{IndexedTo: 200, Lag: time.Minute, Active: true}, true},
+		"the follower has caught up":         {[]int32{1, 2}, &indexer.Status{IndexedTo: 990, Lag: 200 * time.Millisecond, Active: true}, false},
+		"a burst, the follower is ahead":     {[]int32{1, 2}, &indexer.Status{IndexedTo: 1500, Lag: 10 * time.Second, Active: true}, false},
+		"the follower has gaps":              {[]int32{1, 2}, &indexer.Status{IndexedTo: 1000, Active: true, Missing: []chunk.Range{{From: 0, End: 9}}}, true},
+		"the follower does not index":        {[]int32{1, 2}, &indexer.Status{IndexedTo: 1000}, true},
+		"the follower is not in sync at all": {[]int32{1}, &indexer.Status{IndexedTo: 1000, Active: true}, true},
 	} {
-		got := indexes(Replicas{Leader: 1, ISR: c.isr}, func(node int32) (follow.Status, bool) {
+		got := indexes(Replicas{Leader: 1, ISR: c.isr}, func(node int32) (indexer.Status, bool) {
 			if node == 1 {
 				return leader, true
 			}
 			if c.follower == nil {
-				return follow.Status{}, false
+				return indexer.Status{}, false
 			}
 			return *c.follower, true
 		})

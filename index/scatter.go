@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/chronik-stream/chronik/index/dsl"
-	"github.com/chronik-stream/chronik/index/follow"
+	"github.com/chronik-stream/chronik/index/indexer"
 )
 
 const noNode = int32(-1)
@@ -22,7 +22,7 @@ const hedgeDivisor = 10
 // target is one partition of a search.
 type target struct {
 	topic    *Topic
-	id       follow.ID
+	id       indexer.ID
 	need     int64     // the index must have all offsets below it; the search has waited for that, or tried to
 	replicas []replica // the replicas that may still be asked, best first
 	node     int32     // the node to ask; a placeholder if none is left

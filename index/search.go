@@ -12,11 +12,11 @@ import (
 
 	"github.com/chronik-stream/chronik/index/dsl"
 	"github.com/chronik-stream/chronik/index/exec"
-	"github.com/chronik-stream/chronik/index/follow"
+	"github.com/chronik-stream/chronik/index/indexer"
 	"github.com/chronik-stream/chronik/index/schema"
-	"github.com/chronik-stream/chronik/internal/limits/budget"
-	"github.com/chronik-stream/chronik/internal/security/keyscope"
-	"github.com/chronik-stream/chronik/internal/uuid"
+	"github.com/chronik-stream/chronik/internal/base/budget"
+	"github.com/chronik-stream/chronik/internal/base/keyscope"
+	"github.com/chronik-stream/chronik/internal/base/uuid"
 )
 
 // Principal identifies the caller. The broker decides which topics it may read.
@@ -63,9 +63,9 @@ type Cluster interface {
 // Options configures a Searcher.
 type Options struct {
 	Cluster    Cluster
-	Keeper     *follow.Keeper
-	Allowance  follow.Allowance // for searches; nil is follow.Unlimited
-	Budget     *budget.Node     // for memory and threads; nil means no limit, and all cores
+	Keeper     *indexer.Keeper
+	Allowance  indexer.Allowance // for searches; nil is indexer.Unlimited
+	Budget     *budget.Node      // for memory and threads; nil means no limit, and all cores
 	Settings   func() Settings
 	Now        func() time.Time
 	Logger     *slog.Logger
@@ -93,7 +93,7 @@ type Searcher struct {
 // New makes a Searcher.
 func New(o Options) *Searcher {
 	if o.Allowance == nil {
-		o.Allowance = follow.Unlimited{}
+		o.Allowance = indexer.Unlimited{}
 	}
 	s, cores := &Searcher{o: o, metrics: newMetrics(o.Registerer)}, runtime.NumCPU()
 	if o.Budget != nil {

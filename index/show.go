@@ -9,7 +9,7 @@ import (
 
 	"github.com/chronik-stream/chronik/index/dsl"
 	"github.com/chronik-stream/chronik/index/exec"
-	"github.com/chronik-stream/chronik/index/follow"
+	"github.com/chronik-stream/chronik/index/indexer"
 	"github.com/chronik-stream/chronik/index/schema"
 )
 
@@ -102,12 +102,12 @@ func seen(search *dsl.Search, t *target) int64 {
 
 // places returns the positions of the hits' records.
 func (g *gathering) places(hits []exec.Hit) (places []place) {
-	ids := map[string]follow.ID{}
+	ids := map[string]indexer.ID{}
 	for _, t := range g.topics {
-		ids[t.Name] = follow.ID{Topic: t.ID}
+		ids[t.Name] = indexer.ID{Topic: t.ID}
 	}
 	for _, h := range hits {
-		places = append(places, place{follow.ID{Topic: ids[h.Topic].Topic, Partition: h.Partition}, h.Offset})
+		places = append(places, place{indexer.ID{Topic: ids[h.Topic].Topic, Partition: h.Partition}, h.Offset})
 	}
 	return places
 }
@@ -195,6 +195,6 @@ func (g *gathering) tied() bool {
 }
 
 // unread reports whether a partition's records could not be read, which does not mean that they are gone.
-func (g *gathering) unread(id follow.ID) bool {
+func (g *gathering) unread(id indexer.ID) bool {
 	return slices.ContainsFunc(g.targets, func(t *target) bool { return t.id == id && t.unread })
 }

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/chronik-stream/chronik/index/dsl"
-	"github.com/chronik-stream/chronik/index/follow"
+	"github.com/chronik-stream/chronik/index/indexer"
 	"github.com/chronik-stream/chronik/index/schema"
 )
 
@@ -158,7 +158,7 @@ type TopicStatus struct {
 // ShardStatus is the index of one partition on one node.
 type ShardStatus struct {
 	Partition, Node int32
-	follow.Status
+	indexer.Status
 }
 
 // Complete reports whether every search of this index has a complete result.
@@ -206,7 +206,7 @@ func (s *Searcher) Document(ctx context.Context, who Principal, topic string, pa
 	if err := s.admit(who); err != nil {
 		return nil, err
 	}
-	from := &target{topic: t, id: follow.ID{Topic: t.ID, Partition: partition}}
+	from := &target{topic: t, id: indexer.ID{Topic: t.ID, Partition: partition}}
 	for _, node := range s.readers(t, partition, offset) {
 		from.replicas = append(from.replicas, replica{node: node})
 	}
@@ -238,7 +238,7 @@ func (s *Searcher) Document(ctx context.Context, who Principal, topic string, pa
 // which knows that first.
 func (s *Searcher) readers(t *Topic, partition int32, offset int64) (nodes []int32) {
 	self, p := s.o.Cluster.NodeID(), t.Partitions[partition]
-	shard := s.o.Keeper.Shard(follow.ID{Topic: t.ID, Partition: partition})
+	shard := s.o.Keeper.Shard(indexer.ID{Topic: t.ID, Partition: partition})
 	if slices.Contains(p.ISR, self) && shard != nil && shard.Status().HighWatermark > offset {
 		nodes = append(nodes, self)
 	}

@@ -16,9 +16,9 @@ import (
 	"github.com/chronik-stream/chronik/index/chunk"
 	"github.com/chronik-stream/chronik/index/dsl"
 	"github.com/chronik-stream/chronik/index/exec"
-	"github.com/chronik-stream/chronik/index/follow"
+	"github.com/chronik-stream/chronik/index/indexer"
 	"github.com/chronik-stream/chronik/index/schema"
-	"github.com/chronik-stream/chronik/internal/limits/budget"
+	"github.com/chronik-stream/chronik/internal/base/budget"
 )
 
 const (
@@ -51,12 +51,12 @@ type piece struct {
 	plan *exec.Plan
 	info exec.Info
 	part *chunk.Part
-	from *follow.Shard
+	from *indexer.Shard
 	of   int // an index into visit.parts
 
-	fixed   bool                // info.End must not grow with the part, because another chunk may serve the offsets after it
-	stored  *follow.StoredChunk // in tiered storage; part is nil until it is opened
-	mapping *schema.Mapping     // of the topic, for a stored chunk
+	fixed   bool                 // info.End must not grow with the part, because another chunk may serve the offsets after it
+	stored  *indexer.StoredChunk // in tiered storage; part is nil until it is opened
+	mapping *schema.Mapping      // of the topic, for a stored chunk
 }
 
 // newVisit finds the chunks that a request covers. The caller releases them.
@@ -80,7 +80,7 @@ func (v *visit) addTopic(t *topicPart) {
 	var plan *exec.Plan
 	var mapping *schema.Mapping
 	for _, partition := range t.Partitions {
-		shard := v.s.o.Keeper.Shard(follow.ID{Topic: t.ID, Partition: partition})
+		shard := v.s.o.Keeper.Shard(indexer.ID{Topic: t.ID, Partition: partition})
 		if shard == nil {
 			v.parts = append(v.parts, finished{Absent: true, Failure: "the node has no index of it"})
 			continue
@@ -104,7 +104,7 @@ func (v *visit) addTopic(t *topicPart) {
 }
 
 // addShard adds the chunks of a partition, and returns what is known to be missing from it.
-func (v *visit) addShard(shard *follow.Shard, plan *exec.Plan, mapping *schema.Mapping, info exec.Info) finished {
+func (v *visit) addShard(shard *indexer.Shard, plan *exec.Plan, mapping *schema.Mapping, info exec.Info) finished {
 	status := shard.Status() // before the view, which then has all that the status promises
 	view, err := shard.Acquire(0, math.MaxInt64)
 	if err != nil {

@@ -8,9 +8,9 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/chronik-stream/chronik/index/follow"
+	"github.com/chronik-stream/chronik/index/indexer"
 	"github.com/chronik-stream/chronik/index/schema"
-	"github.com/chronik-stream/chronik/internal/limits/lowprio"
+	"github.com/chronik-stream/chronik/internal/base/lowprio"
 )
 
 const (
@@ -30,7 +30,7 @@ func (s *Searcher) awaitCatalogs(ctx context.Context, q *question) {
 	var downloads []<-chan struct{}
 	for _, t := range q.Topics {
 		for _, partition := range t.Partitions {
-			if shard := s.o.Keeper.Shard(follow.ID{Topic: t.ID, Partition: partition}); shard != nil {
+			if shard := s.o.Keeper.Shard(indexer.ID{Topic: t.ID, Partition: partition}); shard != nil {
 				if done := shard.Downloading(); done != nil {
 					downloads = append(downloads, done)
 				}
@@ -51,7 +51,7 @@ func (s *Searcher) awaitCatalogs(ctx context.Context, q *question) {
 }
 
 // addStored adds the chunks in tiered storage that may have hits.
-func (v *visit) addStored(f *finished, c *follow.Cover, of piece, mapping *schema.Mapping) {
+func (v *visit) addStored(f *finished, c *indexer.Cover, of piece, mapping *schema.Mapping) {
 	for _, stored := range c.Stored {
 		f.End = max(f.End, stored.End)
 		_ = v.memory.Add(partitionCost) // searchHere checks the Meter

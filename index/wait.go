@@ -9,14 +9,14 @@ import (
 	"time"
 
 	"github.com/chronik-stream/chronik/index/dsl"
-	"github.com/chronik-stream/chronik/index/follow"
-	"github.com/chronik-stream/chronik/internal/deadline"
+	"github.com/chronik-stream/chronik/index/indexer"
+	"github.com/chronik-stream/chronik/internal/base/deadline"
 )
 
 // needed returns the offset that an index must reach for the search: past the record of min_offset, the high watermark
 // for wait=hw, and max_offset, up to which an earlier page saw the records. The result is only a lower bound (known is
 // false) if it depends on a high watermark that no leader has confirmed.
-func needed(search *dsl.Search, topic string, partition int32, commits func() []follow.Commit) (need int64, known bool) {
+func needed(search *dsl.Search, topic string, partition int32, commits func() []indexer.Commit) (need int64, known bool) {
 	of := func(p dsl.PartitionOffset) bool {
 		return p.Partition == partition && (p.Topic == "" || p.Topic == topic)
 	}
@@ -55,7 +55,7 @@ func (g *gathering) wait(ctx context.Context) bool {
 	began := time.Now()
 	ctx, cancel := context.WithTimeout(ctx, g.search.WaitTimeout)
 	defer cancel()
-	g.needs = map[follow.ID]int64{}
+	g.needs = map[indexer.ID]int64{}
 	for !(g.settleNeeds(ctx) && g.reached(ctx)) && ctx.Err() == nil {
 		g.s.peers.need(ctx, g.s.others(g.topics), freshAge)
 		g.aim()

@@ -11,20 +11,20 @@ import (
 
 	"github.com/chronik-stream/chronik/index/chunk"
 	"github.com/chronik-stream/chronik/index/dsl"
-	"github.com/chronik-stream/chronik/index/follow"
+	"github.com/chronik-stream/chronik/index/indexer"
 	"github.com/chronik-stream/chronik/index/schema"
+	"github.com/chronik-stream/chronik/internal/base/uuid"
 	"github.com/chronik-stream/chronik/internal/testkit/testutil"
-	"github.com/chronik-stream/chronik/internal/uuid"
 )
 
 // messages has one message of each type, with every field set.
 func messages() []message {
-	id := follow.ID{Topic: uuid.ID{1, 2}, Partition: 3}
+	id := indexer.ID{Topic: uuid.ID{1, 2}, Partition: 3}
 	fields := []schema.Field{{Path: "a.b", Kind: schema.Text, Analyzer: "en", Mixed: true}}
 	return []message{
 		&offering{id, 4}, &offered{[]byte("{}")}, &copied{[]byte{1}},
 		&copying{id, chunk.Piece{Base: 1, File: "a.zap", Bytes: 2, CRC32: 1 << 31, At: 3}},
-		&askingCommits{}, &commitReport{Commits: []follow.Commit{{ID: id, LeaderEpoch: 1, LastStable: 2, Confirmed: true}}},
+		&askingCommits{}, &commitReport{Commits: []indexer.Commit{{ID: id, LeaderEpoch: 1, LastStable: 2, Confirmed: true}}},
 		&done{}, &rebuilding{Topic: id.Topic}, &waited{All: true},
 		&waiting{Left: time.Second, Offsets: []partitionOffset{{id, 7}}},
 		&question{
@@ -34,7 +34,7 @@ func messages() []message {
 		&finding{Parts: []finished{{Absent: true, Failure: "x", Skipped: true, End: 1, IndexedTo: 2, HighWatermark: 3, Lag: 4}}, Found: []byte{}, TimedOut: true},
 		&billedFinding{finding{Parts: []finished{{End: 1}}, Found: []byte{}, work: 5}},
 		&report{
-			Shards: []shardReport{{id, follow.Status{
+			Shards: []shardReport{{id, indexer.Status{
 				From: 1, IndexedTo: 2, HighWatermark: -3, Lag: 4, Active: true, Missing: []chunk.Range{{From: 5, End: 6}}, Chunks: 7, Docs: 8, IndexBytes: 9, InputBytes: 10,
 			}}}, Learned: []learnedFields{{id.Topic, fields}},
 		},

@@ -17,7 +17,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/chronik-stream/chronik/index/dsl"
-	"github.com/chronik-stream/chronik/index/follow"
+	"github.com/chronik-stream/chronik/index/indexer"
 	"github.com/chronik-stream/chronik/index/schema"
 	"github.com/chronik-stream/chronik/partition"
 	"github.com/chronik-stream/chronik/partition/core"
@@ -48,16 +48,16 @@ type node struct {
 	id       int32
 	path     string
 	dir      *log.Dir
-	keeper   *follow.Keeper
+	keeper   *indexer.Keeper
 	searcher *Searcher
-	replicas map[follow.ID]*partition.Replica
+	replicas map[indexer.ID]*partition.Replica
 	stop     func()
 }
 
 func newWorld(t testing.TB, nodes int) *world {
 	w := &world{t: t, nodes: map[int32]*node{}}
 	for id := range int32(nodes) {
-		n := &node{w: w, id: id + 1, path: t.TempDir(), replicas: map[follow.ID]*partition.Replica{}}
+		n := &node{w: w, id: id + 1, path: t.TempDir(), replicas: map[indexer.ID]*partition.Replica{}}
 		w.nodes[n.id] = n
 		dir, err := log.OpenDir(log.DirOptions{Path: filepath.Join(n.path, "log")})
 		if err != nil {
@@ -92,9 +92,9 @@ func run(tasks ...func(context.Context)) (stop func()) {
 func (n *node) start() {
 	t := n.w.t
 	var err error
-	n.keeper, err = follow.New(follow.Options{
+	n.keeper, err = indexer.New(indexer.Options{
 		Dir: filepath.Join(n.path, "index"), Logger: slog.New(slog.DiscardHandler), Now: time.Now, Registerer: prometheus.NewRegistry(),
-		Settings: func() follow.Settings { return follow.Settings{CPUPercent: 400} },
+		Settings: func() indexer.Settings { return indexer.Settings{CPUPercent: 400} },
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -123,9 +123,9 @@ func (n *node) wipe() {
 func (n *node) keep(topic *Topic, p int32) { n.keepActive(topic, p, true) }
 
 func (n *node) keepActive(topic *Topic, p int32, active bool) {
-	id := follow.ID{Topic: topic.ID, Partition: p}
+	id := indexer.ID{Topic: topic.ID, Partition: p}
 	if replica := n.replicas[id]; replica != nil {
-		n.keeper.Keep(follow.Partition{ID: id, Topic: topic.Name, Replica: replica, Config: topic.Config, Active: active})
+		n.keeper.Keep(indexer.Partition{ID: id, Topic: topic.Name, Replica: replica, Config: topic.Config, Active: active})
 	}
 }
 
@@ -198,7 +198,7 @@ func (n *node) open(topic *Topic, p int32) {
 	if err := replica.Lead(n.id, core.View{Replicas: []int32{n.id}, ISR: []int32{n.id}, MinISR: 1}, time.Now()); err != nil {
 		n.w.t.Fatal(err)
 	}
-	n.replicas[follow.ID{Topic: topic.ID, Partition: p}] = replica
+	n.replicas[indexer.ID{Topic: topic.ID, Partition: p}] = replica
 	n.keep(topic, p)
 }
 
@@ -220,7 +220,7 @@ func (w *world) append(topic *Topic, p int32, records ...schema.Record) {
 			raw = w.pack(raw)
 		}
 		done := make(ack, 1)
-		if _, err := w.nodes[id].replicas[follow.ID{Topic: topic.ID, Partition: p}].Append(raw, partition.AcksAll, done); err != nil {
+		if _, err := w.nodes[id].replicas[indexer.ID{Topic: topic.ID, Partition: p}].Append(raw, partition.AcksAll, done); err != nil {
 			w.t.Fatal(err)
 		}
 		if err := <-done; err != nil {
@@ -249,7 +249,7 @@ func (w *world) indexed() {
 }
 
 // shard waits until the index of a partition is open.
-func (n *node) shard(ctx context.Context, id follow.ID) *follow.Shard {
+func (n *node) shard(ctx context.Context, id indexer.ID) *indexer.Shard {
 	for ctx.Err() == nil {
 		if shard := n.keeper.Shard(id); shard != nil {
 			return shard

@@ -206,7 +206,7 @@ func searchFromGo(t *testing.T, url string) {
 }
 
 // searchLikeGrafana sends the request that Grafana's Elasticsearch data source sends for a panel.
-// httpapi/search/testdata/grafana.txt has its other requests.
+// internal/api/elastic/testdata/grafana.txt has its other requests.
 func searchLikeGrafana(t *testing.T, url string) {
 	var health struct{ Status string }
 	ask(t, url+"/_cluster/health?wait_for_status=yellow", "", &health)

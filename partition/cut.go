@@ -3,7 +3,7 @@ package partition
 import (
 	"errors"
 
-	"github.com/chronik-stream/chronik/internal/mutant"
+	"github.com/chronik-stream/chronik/internal/base/mutant"
 	"github.com/chronik-stream/chronik/partition/core"
 )
 

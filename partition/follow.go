@@ -4,9 +4,9 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/chronik-stream/chronik/internal/storage/batches"
 	"github.com/chronik-stream/chronik/partition/core"
 	"github.com/chronik-stream/chronik/partition/log"
+	"github.com/chronik-stream/chronik/wire/batches"
 	"github.com/chronik-stream/chronik/wire/record"
 )
 

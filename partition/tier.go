@@ -4,8 +4,8 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/chronik-stream/chronik/internal/mutant"
-	"github.com/chronik-stream/chronik/internal/storage/epochs"
+	"github.com/chronik-stream/chronik/internal/base/epochs"
+	"github.com/chronik-stream/chronik/internal/base/mutant"
 	"github.com/chronik-stream/chronik/partition/log"
 )
 

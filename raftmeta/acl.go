@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/chronik-stream/chronik/internal/radix"
+	"github.com/chronik-stream/chronik/raftmeta/internal/radix"
 )
 
 // ACL allows or denies an operation to a principal. Its numeric fields use Kafka's codes, which package rights

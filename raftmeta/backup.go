@@ -5,7 +5,7 @@ import (
 	"errors"
 	"io"
 
-	"github.com/chronik-stream/chronik/internal/uuid"
+	"github.com/chronik-stream/chronik/internal/base/uuid"
 )
 
 // BeginBackup marks the entry whose image a backup holds. It changes nothing durable. See Node.BeginBackup.

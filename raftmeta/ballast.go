@@ -3,7 +3,7 @@ package raftmeta
 import (
 	"github.com/hashicorp/raft"
 
-	"github.com/chronik-stream/chronik/internal/limits/budget"
+	"github.com/chronik-stream/chronik/internal/base/budget"
 )
 
 // ballastStore makes room before each write if another program has filled the disk, because a failed write ends the

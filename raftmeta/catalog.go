@@ -3,8 +3,8 @@ package raftmeta
 import (
 	"iter"
 
-	"github.com/chronik-stream/chronik/internal/radix"
-	"github.com/chronik-stream/chronik/internal/uuid"
+	"github.com/chronik-stream/chronik/internal/base/uuid"
+	"github.com/chronik-stream/chronik/raftmeta/internal/radix"
 )
 
 // Catalog holds the topics of one tenant in one image, without keeping the rest of the image in memory. Two values that

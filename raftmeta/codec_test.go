@@ -15,9 +15,9 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"pgregory.net/rapid"
 
-	"github.com/chronik-stream/chronik/internal/storage/epochs"
+	"github.com/chronik-stream/chronik/internal/base/epochs"
+	"github.com/chronik-stream/chronik/internal/base/uuid"
 	"github.com/chronik-stream/chronik/internal/testkit/testutil"
-	"github.com/chronik-stream/chronik/internal/uuid"
 )
 
 var update = flag.Bool("update", false, "rewrite the golden files")

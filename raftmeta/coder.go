@@ -6,7 +6,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/chronik-stream/chronik/internal/uuid"
+	"github.com/chronik-stream/chronik/internal/base/uuid"
 )
 
 // Limits of single values. They hold when encoding (ErrTooLarge) and, before anything is allocated,

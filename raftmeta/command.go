@@ -3,7 +3,7 @@ package raftmeta
 import (
 	"fmt"
 
-	"github.com/chronik-stream/chronik/internal/uuid"
+	"github.com/chronik-stream/chronik/internal/base/uuid"
 )
 
 // Command is one change of the metadata. It carries its preconditions, and everything nondeterministic, such as the

@@ -3,7 +3,7 @@ package raftmeta
 import (
 	"slices"
 
-	"github.com/chronik-stream/chronik/internal/uuid"
+	"github.com/chronik-stream/chronik/internal/base/uuid"
 )
 
 // RegisterBroker registers an incarnation of a broker, in the state Fenced. Its broker epoch is the log index of the

@@ -1,6 +1,6 @@
 package raftmeta
 
-import "github.com/chronik-stream/chronik/internal/uuid"
+import "github.com/chronik-stream/chronik/internal/base/uuid"
 
 // InitCluster sets the cluster ID and the first feature level. Repeating it with the same ID succeeds, and with another
 // fails with ErrClusterIDMismatch.

@@ -4,8 +4,8 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/chronik-stream/chronik/internal/config"
-	"github.com/chronik-stream/chronik/internal/uuid"
+	"github.com/chronik-stream/chronik/internal/base/config"
+	"github.com/chronik-stream/chronik/internal/base/uuid"
 )
 
 // ConfigOpKind is what an op does to its key, numbered as in IncrementalAlterConfigs.

@@ -4,8 +4,8 @@ import (
 	"math"
 	"slices"
 
-	"github.com/chronik-stream/chronik/internal/mutant"
-	"github.com/chronik-stream/chronik/internal/uuid"
+	"github.com/chronik-stream/chronik/internal/base/mutant"
+	"github.com/chronik-stream/chronik/internal/base/uuid"
 )
 
 // Every command of a coordinator carries CoordEpoch, the epoch of its shard, so that an old owner cannot write after a

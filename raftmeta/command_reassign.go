@@ -3,8 +3,8 @@ package raftmeta
 import (
 	"slices"
 
-	"github.com/chronik-stream/chronik/internal/mutant"
-	"github.com/chronik-stream/chronik/internal/uuid"
+	"github.com/chronik-stream/chronik/internal/base/mutant"
+	"github.com/chronik-stream/chronik/internal/base/uuid"
 )
 
 // Reassign moves a partition to other replicas (KIP-455, replication.md 13.1). Both the current and the target replicas

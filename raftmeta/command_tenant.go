@@ -1,6 +1,6 @@
 package raftmeta
 
-import "github.com/chronik-stream/chronik/internal/uuid"
+import "github.com/chronik-stream/chronik/internal/base/uuid"
 
 // tenantOf returns the tenant that a command is queued and charged under. The cluster's own commands belong to the
 // default tenant.

@@ -3,7 +3,7 @@ package raftmeta
 import (
 	"slices"
 
-	"github.com/chronik-stream/chronik/internal/uuid"
+	"github.com/chronik-stream/chronik/internal/base/uuid"
 )
 
 // CreateTopic creates a topic. The proposer has generated its ID, chosen the replicas and validated the config. A retry

@@ -4,7 +4,7 @@ import (
 	"math"
 	"slices"
 
-	"github.com/chronik-stream/chronik/internal/mutant"
+	"github.com/chronik-stream/chronik/internal/base/mutant"
 )
 
 // These commands implement the rules of transactions (replication.md 17.2, 17.3). Everything is decided when a command

@@ -4,8 +4,8 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/chronik-stream/chronik/internal/mutant"
-	"github.com/chronik-stream/chronik/internal/uuid"
+	"github.com/chronik-stream/chronik/internal/base/mutant"
+	"github.com/chronik-stream/chronik/internal/base/uuid"
 )
 
 // A disk can lose writes that it reported as synced, and the log on it then looks whole. So an eligible leader that

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/chronik-stream/chronik/internal/uuid"
+	"github.com/chronik-stream/chronik/internal/base/uuid"
 )
 
 // ConsumerGroup is what a group of the consumer protocol (KIP-848) has instead of Group.Members. Its group epoch

@@ -8,8 +8,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/chronik-stream/chronik/internal/limits/budget"
-	"github.com/chronik-stream/chronik/internal/vfs"
+	"github.com/chronik-stream/chronik/internal/base/budget"
+	"github.com/chronik-stream/chronik/internal/base/vfs"
 )
 
 // The process ends if a write to the Raft log fails, so clients must not be able to fill the disk through it:

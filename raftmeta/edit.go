@@ -3,9 +3,9 @@ package raftmeta
 import (
 	"math"
 
-	"github.com/chronik-stream/chronik/internal/invariant"
-	"github.com/chronik-stream/chronik/internal/radix"
-	"github.com/chronik-stream/chronik/internal/uuid"
+	"github.com/chronik-stream/chronik/internal/base/invariant"
+	"github.com/chronik-stream/chronik/internal/base/uuid"
+	"github.com/chronik-stream/chronik/raftmeta/internal/radix"
 )
 
 // edit turns one image into the next. Commands read and write through it, so that those of one batch

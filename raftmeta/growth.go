@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/chronik-stream/chronik/internal/invariant"
-	"github.com/chronik-stream/chronik/internal/uuid"
+	"github.com/chronik-stream/chronik/internal/base/invariant"
+	"github.com/chronik-stream/chronik/internal/base/uuid"
 )
 
 // maxGroupBytes bounds the members of one group. Earlier releases, which may share the log, cannot read a snapshot

@@ -4,8 +4,8 @@ import (
 	"iter"
 	"maps"
 
-	"github.com/chronik-stream/chronik/internal/radix"
-	"github.com/chronik-stream/chronik/internal/uuid"
+	"github.com/chronik-stream/chronik/internal/base/uuid"
+	"github.com/chronik-stream/chronik/raftmeta/internal/radix"
 )
 
 // Image is the metadata at one point of the log. It is immutable, so reading takes no lock, and keeping an old image

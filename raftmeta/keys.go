@@ -4,7 +4,7 @@ import (
 	"encoding/binary"
 	"strings"
 
-	"github.com/chronik-stream/chronik/internal/uuid"
+	"github.com/chronik-stream/chronik/internal/base/uuid"
 )
 
 // Keys of the radix trees. A tenant name cannot contain NUL, so the first NUL ends it. A group ID can contain any byte,

@@ -10,14 +10,14 @@ import (
 	"github.com/hashicorp/raft"
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/chronik-stream/chronik/internal/limits/budget"
-	"github.com/chronik-stream/chronik/internal/vfs"
+	"github.com/chronik-stream/chronik/internal/base/budget"
+	"github.com/chronik-stream/chronik/internal/base/vfs"
 )
 
 // Options configures a Node. A zero field means its default.
 type Options struct {
 	// Dir is the Raft store's own directory: raft.db and snapshots/. It is created. Required. The Raft
-	// library names files itself, so this is the operating system's file system and not internal/vfs.
+	// library names files itself, so this is the operating system's file system and not internal/base/vfs.
 	Dir string
 	// ServerID is this server's Raft identity. It combines the node ID and the storage ID, so that a wiped voter
 	// returns as a different server and can never vote twice (replication.md 4.7). Required.

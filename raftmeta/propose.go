@@ -10,8 +10,8 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/chronik-stream/chronik/internal/invariant"
-	"github.com/chronik-stream/chronik/internal/limits/fair"
+	"github.com/chronik-stream/chronik/internal/base/fair"
+	"github.com/chronik-stream/chronik/internal/base/invariant"
 )
 
 const (

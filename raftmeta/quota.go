@@ -6,7 +6,7 @@ import (
 	"math"
 	"slices"
 
-	"github.com/chronik-stream/chronik/internal/radix"
+	"github.com/chronik-stream/chronik/raftmeta/internal/radix"
 )
 
 // Quota holds the limits of one entity. A quota without limits does not exist.

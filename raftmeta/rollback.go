@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/chronik-stream/chronik/internal/mutant"
+	"github.com/chronik-stream/chronik/internal/base/mutant"
 )
 
 // When a cluster goes on from an older state of its metadata, the lost entries have issued producer ids and epochs

@@ -12,7 +12,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/chronik-stream/chronik/internal/storage/boltpages"
+	"github.com/chronik-stream/chronik/internal/base/boltpages"
 )
 
 // damagedSuffix is appended to the name of a corrupt raft.db when it is replaced.

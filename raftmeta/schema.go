@@ -5,8 +5,8 @@ import (
 	"iter"
 	"strings"
 
-	"github.com/chronik-stream/chronik/internal/radix"
-	"github.com/chronik-stream/chronik/internal/uuid"
+	"github.com/chronik-stream/chronik/internal/base/uuid"
+	"github.com/chronik-stream/chronik/raftmeta/internal/radix"
 )
 
 // Each tenant has a schema registry. This package stores it and assigns ids and versions. It never parses a schema: a

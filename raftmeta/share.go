@@ -4,10 +4,10 @@ import (
 	"iter"
 	"slices"
 
-	"github.com/chronik-stream/chronik/internal/mutant"
-	"github.com/chronik-stream/chronik/internal/radix"
-	"github.com/chronik-stream/chronik/internal/storage/epochs"
-	"github.com/chronik-stream/chronik/internal/uuid"
+	"github.com/chronik-stream/chronik/internal/base/epochs"
+	"github.com/chronik-stream/chronik/internal/base/mutant"
+	"github.com/chronik-stream/chronik/internal/base/uuid"
+	"github.com/chronik-stream/chronik/raftmeta/internal/radix"
 )
 
 // ShareProtocolType is the protocol type of share groups (KIP-932).

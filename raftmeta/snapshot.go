@@ -8,7 +8,7 @@ import (
 	"io"
 	"math"
 
-	"github.com/chronik-stream/chronik/internal/uuid"
+	"github.com/chronik-stream/chronik/internal/base/uuid"
 )
 
 // A snapshot is the whole image as a stream:

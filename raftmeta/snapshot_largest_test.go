@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/chronik-stream/chronik/internal/storage/epochs"
+	"github.com/chronik-stream/chronik/internal/base/epochs"
 )
 
 // streamAndBack is snapshotAndBack for images that are too large to keep the snapshot as well.

@@ -9,7 +9,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/chronik-stream/chronik/internal/vfs"
+	"github.com/chronik-stream/chronik/internal/base/vfs"
 )
 
 // meteredSnapshots keeps a diskSpace informed of the snapshots that a node writes or receives, and keeps them from

@@ -10,7 +10,7 @@ import (
 	"github.com/hashicorp/raft"
 	"golang.org/x/sys/unix"
 
-	"github.com/chronik-stream/chronik/internal/platform"
+	"github.com/chronik-stream/chronik/internal/base/platform"
 )
 
 // raft.db is trimmed when it has grown by trimSlack times the limit of the backlog.

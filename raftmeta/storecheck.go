@@ -8,7 +8,7 @@ import (
 	"os"
 	"syscall"
 
-	"github.com/chronik-stream/chronik/internal/storage/boltpages"
+	"github.com/chronik-stream/chronik/internal/base/boltpages"
 )
 
 // checkStore returns an error if bbolt must not open the file. One that is missing or empty is new. It checks only the

@@ -4,7 +4,7 @@ import (
 	"crypto/sha256"
 	"iter"
 
-	"github.com/chronik-stream/chronik/internal/uuid"
+	"github.com/chronik-stream/chronik/internal/base/uuid"
 )
 
 // Tenant is a namespace of topics, groups, users and ACLs, which looks like a separate cluster to its users. The default

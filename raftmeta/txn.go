@@ -7,7 +7,7 @@ import (
 	"math"
 	"slices"
 
-	"github.com/chronik-stream/chronik/internal/mutant"
+	"github.com/chronik-stream/chronik/internal/base/mutant"
 )
 
 // Transaction is the state of a transactional ID and its newest transaction (replication.md 17.1). Its coordinator is

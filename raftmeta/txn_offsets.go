@@ -4,9 +4,9 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/chronik-stream/chronik/internal/mutant"
-	"github.com/chronik-stream/chronik/internal/radix"
-	"github.com/chronik-stream/chronik/internal/uuid"
+	"github.com/chronik-stream/chronik/internal/base/mutant"
+	"github.com/chronik-stream/chronik/internal/base/uuid"
+	"github.com/chronik-stream/chronik/raftmeta/internal/radix"
 )
 
 // StagedOffset is a group's offset that takes effect if its transaction commits (replication.md 17.5).

@@ -12,7 +12,7 @@
 // Nothing else writes metadata.
 package raftmeta
 
-import "github.com/chronik-stream/chronik/internal/uuid"
+import "github.com/chronik-stream/chronik/internal/base/uuid"
 
 // Topic is a topic as committed. Values handed out are shared and must not be modified.
 type Topic struct {

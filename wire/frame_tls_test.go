@@ -11,7 +11,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/chronik-stream/chronik/internal/limits/budget"
+	"github.com/chronik-stream/chronik/internal/base/budget"
 	"github.com/chronik-stream/chronik/internal/testkit/testca"
 	"github.com/chronik-stream/chronik/internal/testkit/testutil"
 )

@@ -5,7 +5,7 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/chronik-stream/chronik/internal/limits/budget"
+	"github.com/chronik-stream/chronik/internal/base/budget"
 )
 
 // Buffers come in classes of powers of two, from 512 B to 4 MiB. Larger ones have their exact size: see largeChunks.

@@ -5,7 +5,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/chronik-stream/chronik/internal/limits/budget"
+	"github.com/chronik-stream/chronik/internal/base/budget"
 )
 
 // A request holds memory from before it is decoded until its reply is written. Each connection has a small allowance

@@ -63,7 +63,7 @@ func (o *storeOptions) screens() (all []screen) {
 	return all
 }
 
-// consoleSearch sends the requests of httpapi/console/web/src/search.
+// consoleSearch sends the requests of internal/api/console/web/src/search.
 type consoleSearch struct {
 	target string
 	window

@@ -11,9 +11,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/chronik-stream/chronik/auth"
+	"github.com/chronik-stream/chronik/internal/base/principal"
+	"github.com/chronik-stream/chronik/internal/security/acl"
 	"github.com/chronik-stream/chronik/internal/security/aclpattern"
-	"github.com/chronik-stream/chronik/internal/security/principal"
 )
 
 type aclCmd struct {
@@ -51,7 +51,7 @@ func (r *aclResources) all() (list []aclResource) {
 	add(kmsg.ACLResourceTypeUser, r.UserResource...)
 	add(kmsg.ACLResourceTypeDelegationToken, r.DelegationToken...)
 	if r.Cluster {
-		add(kmsg.ACLResourceTypeCluster, auth.TheCluster)
+		add(kmsg.ACLResourceTypeCluster, acl.TheCluster)
 	}
 	return list
 }
@@ -170,7 +170,7 @@ type aclLine struct {
 	Prefixed   bool   `json:"prefixed"`
 	Host       string `json:"host"`
 
-	rule auth.Rule
+	rule acl.Rule
 }
 
 func (l *aclLine) pattern() aclpattern.Pattern {
@@ -190,7 +190,7 @@ func (c *aclListCmd) Run(a *app) error {
 		if err != nil {
 			return err
 		}
-		if i := slices.IndexFunc(lines, func(l aclLine) bool { return l.rule.Kind == auth.Topic && !l.pattern().CanMatchTopic() }); i >= 0 {
+		if i := slices.IndexFunc(lines, func(l aclLine) bool { return l.rule.Kind == acl.Topic && !l.pattern().CanMatchTopic() }); i >= 0 {
 			a.note("warning", fmt.Sprintf("ACLs such as that on %s have no effect on topics, because no topic can have that name; "+
 				"unless it is a schema subject, delete them, and create them again with `chronik acl create`", lines[i].about()))
 		}
@@ -231,10 +231,10 @@ func describeACLs(ctx context.Context, client *kgo.Client, principal *string) ([
 	lines := []aclLine{}
 	for _, r := range resp.Resources {
 		prefixed := r.ResourcePatternType == kmsg.ACLResourcePatternTypePrefixed
-		for _, acl := range r.ACLs {
+		for _, entry := range r.ACLs {
 			lines = append(lines, aclLine{
-				acl.Principal, acl.PermissionType.String(), acl.Operation.String(), r.ResourceType.String(), r.ResourceName, prefixed, acl.Host,
-				auth.Rule{Kind: auth.Kind(r.ResourceType), Name: r.ResourceName, Prefixed: prefixed, Operation: auth.Operation(acl.Operation), Deny: acl.PermissionType == kmsg.ACLPermissionTypeDeny},
+				entry.Principal, entry.PermissionType.String(), entry.Operation.String(), r.ResourceType.String(), r.ResourceName, prefixed, entry.Host,
+				acl.Rule{Kind: acl.Kind(r.ResourceType), Name: r.ResourceName, Prefixed: prefixed, Operation: acl.Operation(entry.Operation), Deny: entry.PermissionType == kmsg.ACLPermissionTypeDeny},
 			})
 		}
 	}

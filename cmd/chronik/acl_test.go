@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/chronik-stream/chronik/auth"
+	"github.com/chronik-stream/chronik/internal/security/acl"
 	"github.com/chronik-stream/chronik/internal/testkit/testutil"
 )
 
@@ -32,7 +32,7 @@ func TestEveryStoredACLCanBeDeletedAsItIsListed(t *testing.T) {
 		store("User:bob", kmsg.ACLResourceTypeTopic, name, literal)
 		store("User:bob", kmsg.ACLResourceTypeTopic, name, prefixed)
 	}
-	store("User:bob", kmsg.ACLResourceTypeCluster, auth.TheCluster, prefixed)
+	store("User:bob", kmsg.ACLResourceTypeCluster, acl.TheCluster, prefixed)
 	store("User:bob", kmsg.ACLResourceTypeDelegationToken, "id", literal)
 	store("User:bob", kmsg.ACLResourceTypeUser, "User:ann", literal)
 	store("Group:staff", kmsg.ACLResourceTypeGroup, "g", literal)

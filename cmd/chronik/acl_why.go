@@ -12,8 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/chronik-stream/chronik/auth"
-	"github.com/chronik-stream/chronik/internal/config"
+	"github.com/chronik-stream/chronik/internal/base/config"
+	"github.com/chronik-stream/chronik/internal/security/acl"
 	"github.com/chronik-stream/chronik/internal/security/aclpattern"
 )
 
@@ -31,8 +31,8 @@ type aclWhyCmd struct {
 // question describes an operation that a principal wants to perform, and from which host.
 type question struct {
 	principal string
-	operation auth.Operation
-	kind      auth.Kind
+	operation acl.Operation
+	kind      acl.Kind
 	name      string
 	host      netip.Addr // the zero value matches no ACL's host
 }
@@ -46,14 +46,14 @@ func (c *aclWhyCmd) question() (*question, error) {
 	if err != nil || operation <= kmsg.ACLOperationAll {
 		return nil, wrongUse("%q is not a single operation: see chronik acl create --help", c.Operation)
 	}
-	q := &question{principal: principalOf(c.Principal), operation: auth.Operation(operation), kind: auth.Cluster, name: auth.TheCluster}
+	q := &question{principal: principalOf(c.Principal), operation: acl.Operation(operation), kind: acl.Cluster, name: acl.TheCluster}
 	switch {
 	case c.Topic != "":
-		q.kind, q.name = auth.Topic, c.Topic
+		q.kind, q.name = acl.Topic, c.Topic
 	case c.Group != "":
-		q.kind, q.name = auth.Group, c.Group
+		q.kind, q.name = acl.Group, c.Group
 	case c.Txn != "":
-		q.kind, q.name = auth.TransactionalID, c.Txn
+		q.kind, q.name = acl.TransactionalID, c.Txn
 	case !c.Cluster:
 		return nil, wrongUse("name a resource: --topic, --group, --transactional-id or --cluster")
 	}
@@ -77,13 +77,13 @@ type decision struct {
 // decide evaluates the ACLs as a broker that enforces them does. free is allow.everyone.if.no.acl.found.
 func (q *question) decide(acls []aclLine, free bool) decision {
 	concerning := slices.DeleteFunc(slices.Clone(acls), func(l aclLine) bool {
-		return l.Principal != q.principal && l.Principal != "User:*" || !auth.IsFrom(l.Host, q.host)
+		return l.Principal != q.principal && l.Principal != "User:*" || !acl.IsFrom(l.Host, q.host)
 	})
-	var ruled *auth.Access
+	var ruled *acl.Access
 	if free {
-		ruled = auth.Compile(rulesOf(acls), nil)
+		ruled = acl.Compile(rulesOf(acls), nil)
 	}
-	d := decision{Allowed: auth.Compile(rulesOf(concerning), ruled).May(q.operation, q.kind, q.name), Because: "no_acl", ACLs: []aclLine{}}
+	d := decision{Allowed: acl.Compile(rulesOf(concerning), ruled).May(q.operation, q.kind, q.name), Because: "no_acl", ACLs: []aclLine{}}
 	for _, l := range concerning {
 		if l.rule.Deny != d.Allowed && l.rule.About(q.operation, q.kind, q.name) {
 			d.Because, d.ACLs = "acl", append(d.ACLs, l)
@@ -95,15 +95,15 @@ func (q *question) decide(acls []aclLine, free bool) decision {
 // decideInTenant is like decide outside the default tenant, where a principal with all operations on the cluster is a
 // super user.
 func (q *question) decideInTenant(acls []aclLine) decision {
-	everything := question{principal: q.principal, operation: auth.All, kind: auth.Cluster, name: auth.TheCluster, host: q.host}
+	everything := question{principal: q.principal, operation: acl.All, kind: acl.Cluster, name: acl.TheCluster, host: q.host}
 	if everything.decide(acls, false).Allowed {
 		return decision{Allowed: true, Because: "super_user", ACLs: []aclLine{}}
 	}
 	return q.decide(acls, false)
 }
 
-func rulesOf(acls []aclLine) iter.Seq[auth.Rule] {
-	return func(yield func(auth.Rule) bool) {
+func rulesOf(acls []aclLine) iter.Seq[acl.Rule] {
+	return func(yield func(acl.Rule) bool) {
 		for _, l := range acls {
 			if l.rule.Kind.Known() && !yield(l.rule) {
 				return
@@ -173,10 +173,10 @@ func (c *aclWhyCmd) print(a *app, q *question, d *decision) error {
 // remedy returns the arguments that would create the missing ACL.
 func (c *aclWhyCmd) remedy(q *question) string {
 	to := "--cluster"
-	if q.kind != auth.Cluster {
+	if q.kind != acl.Cluster {
 		flag := strings.ReplaceAll(strings.ToLower(q.kind.String()), "_", "-")
 		name := aclpattern.Pattern{Name: q.name}.String()
-		if q.kind == auth.Topic {
+		if q.kind == acl.Topic {
 			name = aclpattern.Pattern{Name: q.name}.AsTopic()
 		}
 		to = fmt.Sprintf("--%s %s", flag, shellQuoted(name))

@@ -12,9 +12,9 @@ import (
 
 	"github.com/dustin/go-humanize"
 
-	"github.com/chronik-stream/chronik/internal/deadline"
-	"github.com/chronik-stream/chronik/internal/storage/backup"
-	"github.com/chronik-stream/chronik/internal/storage/objstore"
+	"github.com/chronik-stream/chronik/internal/base/deadline"
+	"github.com/chronik-stream/chronik/internal/base/objstore"
+	"github.com/chronik-stream/chronik/internal/service/backup"
 )
 
 type backupCmd struct {

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/chronik-stream/chronik/internal/deadline"
-	"github.com/chronik-stream/chronik/internal/storage/backup"
+	"github.com/chronik-stream/chronik/internal/base/deadline"
+	"github.com/chronik-stream/chronik/internal/service/backup"
 )
 
 type backupRestoreCmd struct {

@@ -16,7 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/chronik-stream/chronik/internal/placement"
+	"github.com/chronik-stream/chronik/cluster/placement"
 )
 
 // clusterRebalanceCmd gets its plan from a node, which sees the topics of all tenants, and carries it out with

@@ -10,7 +10,7 @@ import (
 	"github.com/alecthomas/kong"
 	"go.yaml.in/yaml/v3"
 
-	"github.com/chronik-stream/chronik/internal/textfile"
+	"github.com/chronik-stream/chronik/internal/base/textfile"
 )
 
 // readConfigFile returns the settings of a YAML file whose keys are the names of flags.

@@ -9,7 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"github.com/chronik-stream/chronik/internal/placement"
+	"github.com/chronik-stream/chronik/cluster/placement"
 )
 
 func TestBrokerAndTopicConfigs(t *testing.T) {

@@ -19,7 +19,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/chronik-stream/chronik/internal/schemas/confluent"
+	"github.com/chronik-stream/chronik/internal/service/schemaregistry/confluent"
 )
 
 type consumeCmd struct {

@@ -13,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/chronik-stream/chronik/internal/lag"
+	"github.com/chronik-stream/chronik/partition/lag"
 )
 
 type groupCmd struct {

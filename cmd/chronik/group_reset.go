@@ -13,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/chronik-stream/chronik/internal/offsetreset"
+	"github.com/chronik-stream/chronik/groups/offsetreset"
 )
 
 type groupResetCmd struct {

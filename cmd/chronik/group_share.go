@@ -13,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/chronik-stream/chronik/internal/lag"
+	"github.com/chronik-stream/chronik/partition/lag"
 )
 
 const shareType = "share"

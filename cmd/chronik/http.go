@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/chronik-stream/chronik/httpapi"
+	"github.com/chronik-stream/chronik/internal/service/apitypes"
 )
 
 // httpFlags are the clientFlags that concern the HTTP port.
@@ -126,7 +126,7 @@ type unavailableError struct{ error }
 
 // clusterState is the response to GET /v1/cluster.
 type clusterState struct {
-	httpapi.Cluster
+	apitypes.Cluster
 	Brokers []brokerState `json:"brokers"`
 }
 

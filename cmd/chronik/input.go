@@ -6,7 +6,7 @@ import (
 	"io"
 	"os"
 
-	"github.com/chronik-stream/chronik/internal/textfile"
+	"github.com/chronik-stream/chronik/internal/base/textfile"
 )
 
 // input returns the rest of standard input, after the lines that readLine has consumed.

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/chronik-stream/chronik/internal/security/keyscope"
-	"github.com/chronik-stream/chronik/internal/security/principal"
+	"github.com/chronik-stream/chronik/internal/base/keyscope"
+	"github.com/chronik-stream/chronik/internal/base/principal"
 )
 
 type keyCmd struct {

@@ -9,12 +9,12 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/sasl"
+	ksasl "github.com/twmb/franz-go/pkg/sasl"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
-	"github.com/chronik-stream/chronik/auth"
-	"github.com/chronik-stream/chronik/internal/security/tlsport"
-	"github.com/chronik-stream/chronik/internal/textfile"
+	"github.com/chronik-stream/chronik/internal/base/textfile"
+	"github.com/chronik-stream/chronik/internal/base/tlsport"
+	"github.com/chronik-stream/chronik/internal/security/sasl"
 )
 
 // passwordVariable holds the password of --user. There is no flag for it: others on the machine can read command lines.
@@ -29,7 +29,7 @@ type loginFlags struct {
 	TLSCert      string `name:"tls-cert" help:"Client certificate (PEM) for mTLS authentication." placeholder:"FILE"`
 	TLSKey       string `name:"tls-key" help:"Private key of --tls-cert, PEM." placeholder:"FILE"`
 
-	known auth.Secret `kong:"-"` // set once the user has been prompted
+	known sasl.Secret `kong:"-"` // set once the user has been prompted
 }
 
 // localUser is appended to a tenant's name to log in as the owner of the data directory, who needs no password on the
@@ -53,11 +53,11 @@ func (f *loginFlags) name() (string, error) {
 func (f *loginFlags) inTenant() bool { return f.Tenant != "" || strings.Contains(f.User, "/") }
 
 // password returns the password of --user.
-func (f *loginFlags) password(a *app) (_ auth.Secret, err error) {
+func (f *loginFlags) password(a *app) (_ sasl.Secret, err error) {
 	if f.known != "" {
 		return f.known, nil
 	}
-	f.known = auth.Secret(os.Getenv(passwordVariable))
+	f.known = sasl.Secret(os.Getenv(passwordVariable))
 	if f.PasswordFile != "" {
 		f.known, err = a.readPassword(f.PasswordFile, "Password of "+f.User+": ")
 		if err != nil {
@@ -96,7 +96,7 @@ func (f *loginFlags) options(a *app) (ways [][]kgo.Opt, err error) {
 		return nil, err
 	}
 	login := scram.Auth{User: name, Pass: string(password)}
-	for _, m := range []sasl.Mechanism{login.AsSha256Mechanism(), login.AsSha512Mechanism()} {
+	for _, m := range []ksasl.Mechanism{login.AsSha256Mechanism(), login.AsSha512Mechanism()} {
 		ways = append(ways, append(common[:len(common):len(common)], kgo.SASL(m)))
 	}
 	return ways, nil
@@ -127,7 +127,7 @@ func (f *loginFlags) explainLogin(err error) error {
 }
 
 // readPassword reads a password from the first line of a file, or prompts for it.
-func (a *app) readPassword(file, question string) (auth.Secret, error) {
+func (a *app) readPassword(file, question string) (sasl.Secret, error) {
 	var line string
 	if file == "-" {
 		from, done := a.passwordSource()
@@ -152,5 +152,5 @@ func (a *app) readPassword(file, question string) (auth.Secret, error) {
 	if line == "" {
 		return "", errors.New("the password is empty")
 	}
-	return auth.Secret(line), nil
+	return sasl.Secret(line), nil
 }

@@ -15,7 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-stream/chronik/broker"
-	"github.com/chronik-stream/chronik/internal/loglevel"
+	"github.com/chronik-stream/chronik/internal/base/loglevel"
 )
 
 type logLevelCmd struct {

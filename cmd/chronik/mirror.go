@@ -12,7 +12,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/chronik-stream/chronik/internal/mirror"
+	"github.com/chronik-stream/chronik/internal/service/mirror"
 )
 
 type mirrorCmd struct {

@@ -16,10 +16,10 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/chronik-stream/chronik/internal/deadline"
-	"github.com/chronik-stream/chronik/internal/security/tlsport"
-	"github.com/chronik-stream/chronik/internal/textfile"
-	"github.com/chronik-stream/chronik/internal/vfs"
+	"github.com/chronik-stream/chronik/internal/base/deadline"
+	"github.com/chronik-stream/chronik/internal/base/textfile"
+	"github.com/chronik-stream/chronik/internal/base/tlsport"
+	"github.com/chronik-stream/chronik/internal/base/vfs"
 )
 
 type profileCmd struct {

@@ -13,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/chronik-stream/chronik/internal/security/principal"
+	"github.com/chronik-stream/chronik/internal/base/principal"
 )
 
 type quotaCmd struct {

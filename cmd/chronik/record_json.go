@@ -14,8 +14,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/chronik-stream/chronik/internal/recordjson"
-	"github.com/chronik-stream/chronik/internal/schemas/serde"
+	"github.com/chronik-stream/chronik/internal/base/recordjson"
+	"github.com/chronik-stream/chronik/wire/serde"
 )
 
 // printedRecord is a record as consume --json writes it and produce --input json reads it, without loss.

@@ -14,10 +14,10 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/chronik-stream/chronik/internal/config"
-	"github.com/chronik-stream/chronik/internal/platform"
-	"github.com/chronik-stream/chronik/internal/storage/trailer"
-	"github.com/chronik-stream/chronik/internal/vfs"
+	"github.com/chronik-stream/chronik/internal/base/config"
+	"github.com/chronik-stream/chronik/internal/base/platform"
+	"github.com/chronik-stream/chronik/internal/base/trailer"
+	"github.com/chronik-stream/chronik/internal/base/vfs"
 )
 
 // rememberedFile, in the data directory, holds the settings that protected the node's data when it last became ready: those of

@@ -8,8 +8,8 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/chronik-stream/chronik/internal/limits/budget"
-	"github.com/chronik-stream/chronik/internal/platform"
+	"github.com/chronik-stream/chronik/internal/base/budget"
+	"github.com/chronik-stream/chronik/internal/base/platform"
 )
 
 // tuneRuntime tunes Go's runtime for a broker. GOMAXPROCS, GOGC and GOMEMLIMIT in the environment take precedence.

@@ -13,9 +13,9 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/chronik-stream/chronik/internal/schemas/confluent"
-	"github.com/chronik-stream/chronik/internal/schemas/serde"
-	"github.com/chronik-stream/chronik/internal/textfile"
+	"github.com/chronik-stream/chronik/internal/base/textfile"
+	"github.com/chronik-stream/chronik/internal/service/schemaregistry/confluent"
+	"github.com/chronik-stream/chronik/wire/serde"
 )
 
 type schemaCmd struct {

@@ -13,7 +13,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/chronik-stream/chronik/internal/schemas/confluent"
+	"github.com/chronik-stream/chronik/internal/service/schemaregistry/confluent"
 )
 
 // schemaExport is the file that export writes and import reads.

@@ -9,9 +9,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/chronik-stream/chronik/internal/schemas/confluent"
-	"github.com/chronik-stream/chronik/internal/schemas/schemaid"
-	"github.com/chronik-stream/chronik/internal/schemas/serde"
+	"github.com/chronik-stream/chronik/internal/service/schemaregistry/confluent"
+	"github.com/chronik-stream/chronik/wire/serde"
+	"github.com/chronik-stream/chronik/wire/serde/schemaid"
 )
 
 // externalFlags let produce and consume use another schema registry.

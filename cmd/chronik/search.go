@@ -18,7 +18,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
-	"github.com/chronik-stream/chronik/internal/recordjson"
+	"github.com/chronik-stream/chronik/internal/base/recordjson"
 )
 
 type searchCmd struct {

@@ -9,7 +9,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/chronik-stream/chronik/internal/deadline"
+	"github.com/chronik-stream/chronik/internal/base/deadline"
 )
 
 const (

@@ -13,9 +13,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/chronik-stream/chronik/auth"
-	"github.com/chronik-stream/chronik/internal/config"
-	"github.com/chronik-stream/chronik/internal/security/principal"
+	"github.com/chronik-stream/chronik/internal/base/config"
+	"github.com/chronik-stream/chronik/internal/base/principal"
+	"github.com/chronik-stream/chronik/internal/security/acl"
 )
 
 type securityCmd struct {
@@ -116,7 +116,7 @@ func tenantSecurity(ctx context.Context, client *kgo.Client) (mode string, super
 
 // makesSuper reports whether an ACL makes its principal a super user, if it is in a tenant.
 func (l *aclLine) makesSuper() bool {
-	return !l.rule.Deny && l.rule.About(auth.All, auth.Cluster, auth.TheCluster)
+	return !l.rule.Deny && l.rule.About(acl.All, acl.Cluster, acl.TheCluster)
 }
 
 // startupConfigs returns the configs that the brokers were started with. The super users are the union over all brokers.

@@ -17,8 +17,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus/collectors"
 
 	"github.com/chronik-stream/chronik/broker"
-	"github.com/chronik-stream/chronik/internal/config"
-	"github.com/chronik-stream/chronik/internal/storage/objstore"
+	"github.com/chronik-stream/chronik/internal/base/config"
+	"github.com/chronik-stream/chronik/internal/base/objstore"
 	"github.com/chronik-stream/chronik/partition/log"
 )
 

@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/chronik-stream/chronik/broker"
-	"github.com/chronik-stream/chronik/internal/localsocket"
+	"github.com/chronik-stream/chronik/internal/base/localsocket"
 )
 
 // socketSeed is the placeholder address of the node that owns the socket.

@@ -9,8 +9,8 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/chronik-stream/chronik/httpapi"
-	"github.com/chronik-stream/chronik/internal/health"
+	"github.com/chronik-stream/chronik/internal/service/apitypes"
+	"github.com/chronik-stream/chronik/internal/service/status/health"
 )
 
 type statusCmd struct {
@@ -34,7 +34,7 @@ func (c *statusCmd) Run(a *app) error {
 	if unreachable == nil {
 		client.Close()
 	} else { // the other problems may explain it
-		problems = slices.Insert(problems, 0, httpapi.Problem{Severity: health.Error, Summary: "this command cannot use the Kafka port"})
+		problems = slices.Insert(problems, 0, apitypes.Problem{Severity: health.Error, Summary: "this command cannot use the Kafka port"})
 	}
 	if err := c.print(a, &state, raft, problems); err != nil || unreachable != nil {
 		return cmp.Or(unreachable, err)
@@ -45,7 +45,7 @@ func (c *statusCmd) Run(a *app) error {
 	return nil
 }
 
-func (c *statusCmd) print(a *app, s *clusterState, raft json.RawMessage, problems []httpapi.Problem) error {
+func (c *statusCmd) print(a *app, s *clusterState, raft json.RawMessage, problems []apitypes.Problem) error {
 	troubles := summaries(problems, health.Error)
 	if a.json {
 		return a.printJSON(map[string]any{
@@ -87,18 +87,18 @@ func (c *statusCmd) print(a *app, s *clusterState, raft json.RawMessage, problem
 }
 
 // problems returns the node's verdict. A node of release 0.4 has none, so the same rules are applied to what it does report.
-func (s *clusterState) problems() []httpapi.Problem {
+func (s *clusterState) problems() []apitypes.Problem {
 	if s.Problems != nil {
 		return s.Problems
 	}
 	cluster := s.Cluster
 	for _, b := range s.Brokers {
-		cluster.Brokers = append(cluster.Brokers, httpapi.Broker{ID: b.ID, State: b.State, Rack: b.Rack})
+		cluster.Brokers = append(cluster.Brokers, apitypes.Broker{ID: b.ID, State: b.State, Rack: b.Rack})
 	}
 	return health.Assess(&cluster, health.Setup{}, health.Nodes{Older: []int32{s.Node}})
 }
 
-func summaries(problems []httpapi.Problem, severity string) []string {
+func summaries(problems []apitypes.Problem, severity string) []string {
 	list := []string{}
 	for _, p := range problems {
 		if p.Severity == severity {
@@ -108,7 +108,7 @@ func summaries(problems []httpapi.Problem, severity string) []string {
 	return list
 }
 
-func votersLine(v *httpapi.Votes) string {
+func votersLine(v *apitypes.Votes) string {
 	if v == nil {
 		return "not known to this node"
 	}

@@ -14,8 +14,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/chronik-stream/chronik/internal/endpoint"
-	"github.com/chronik-stream/chronik/internal/security/tlsport"
+	"github.com/chronik-stream/chronik/internal/base/endpoint"
+	"github.com/chronik-stream/chronik/internal/base/tlsport"
 )
 
 // One address selects the cluster for a whole command. Of the Kafka and the HTTP address, the one with the higher source

@@ -4,7 +4,7 @@ import (
 	"io"
 	"os"
 
-	"github.com/chronik-stream/chronik/internal/platform"
+	"github.com/chronik-stream/chronik/internal/base/platform"
 )
 
 // hasTerminal reports whether a reader or writer is a terminal that is still open.

@@ -15,9 +15,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/chronik-stream/chronik/internal/deadline"
-	"github.com/chronik-stream/chronik/internal/schemas/serde"
-	"github.com/chronik-stream/chronik/internal/storage/backup"
+	"github.com/chronik-stream/chronik/internal/base/deadline"
+	"github.com/chronik-stream/chronik/internal/service/backup"
+	"github.com/chronik-stream/chronik/wire/serde"
 )
 
 const (

@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/chronik-stream/chronik/internal/offsetreset"
+	"github.com/chronik-stream/chronik/groups/offsetreset"
 )
 
 type topicDeleteRecordsCmd struct {

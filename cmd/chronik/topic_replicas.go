@@ -8,7 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"github.com/chronik-stream/chronik/internal/placement"
+	"github.com/chronik-stream/chronik/cluster/placement"
 )
 
 // setReplicationFactor starts the reassignments that give each partition of a topic the given number of replicas.

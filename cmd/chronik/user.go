@@ -12,8 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/chronik-stream/chronik/auth"
-	"github.com/chronik-stream/chronik/internal/security/principal"
+	"github.com/chronik-stream/chronik/internal/base/principal"
+	"github.com/chronik-stream/chronik/internal/security/sasl"
 )
 
 type userCmd struct {
@@ -33,12 +33,12 @@ type newPassword struct {
 
 // choose returns the password and its SCRAM iteration count. A random password cannot be guessed, so it needs only the
 // minimum.
-func (p *newPassword) choose(a *app, user string) (password auth.Secret, iterations int32, err error) {
+func (p *newPassword) choose(a *app, user string) (password sasl.Secret, iterations int32, err error) {
 	if p.NewPasswordFile == "" {
-		return auth.Secret(rand.Text()), auth.LeastIterations, nil
+		return sasl.Secret(rand.Text()), sasl.LeastIterations, nil
 	}
 	password, err = a.readPassword(p.NewPasswordFile, "New password of "+user+": ")
-	return password, auth.MostIterations, err
+	return password, sasl.MostIterations, err
 }
 
 // give sets a user's password for all SCRAM mechanisms.
@@ -62,7 +62,7 @@ func (p *newPassword) give(ctx context.Context, a *app, adm *kadm.Client, user s
 }
 
 // show prints a generated password.
-func (p *newPassword) show(a *app, user string, password auth.Secret) error {
+func (p *newPassword) show(a *app, user string, password sasl.Secret) error {
 	drawn := p.NewPasswordFile == ""
 	if a.json {
 		answer := map[string]string{"user": user}

@@ -18,7 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-stream/chronik/broker"
-	"github.com/chronik-stream/chronik/internal/textfile"
+	"github.com/chronik-stream/chronik/internal/base/textfile"
 )
 
 type userImportCmd struct {

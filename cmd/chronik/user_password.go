@@ -13,8 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/chronik-stream/chronik/auth"
 	"github.com/chronik-stream/chronik/broker"
+	"github.com/chronik-stream/chronik/internal/security/sasl"
 )
 
 type userPasswordCmd struct {
@@ -59,11 +59,11 @@ func (c *userPasswordCmd) Run(a *app) error {
 }
 
 // scramMechanisms maps the numbers of the Kafka protocol to mechanisms.
-var scramMechanisms = map[int8]auth.Mechanism{1: auth.SCRAM256, 2: auth.SCRAM512}
+var scramMechanisms = map[int8]sasl.Mechanism{1: sasl.SCRAM256, 2: sasl.SCRAM512}
 
 // replace sets the new password. If the old password stays valid, the new one is derived with the same salt and
 // iterations, because the server must send those before it knows which password the client has.
-func (c *userPasswordCmd) replace(ctx context.Context, client *kgo.Client, password auth.Secret, iterations int32) error {
+func (c *userPasswordCmd) replace(ctx context.Context, client *kgo.Client, password sasl.Secret, iterations int32) error {
 	credentials, err := derivations(ctx, client, c.Name)
 	if err != nil {
 		return err
@@ -71,7 +71,7 @@ func (c *userPasswordCmd) replace(ctx context.Context, client *kgo.Client, passw
 	if c.Revoke { // the cluster supports revocation, as checked above
 		credentials = nil
 		for number := range scramMechanisms {
-			salt := make([]byte, auth.SaltBytes)
+			salt := make([]byte, sasl.SaltBytes)
 			_, _ = rand.Read(salt)
 			credentials = append(credentials, importedCredential{Name: c.Name, Mechanism: number, Iterations: iterations, Salt: salt})
 		}

@@ -11,7 +11,7 @@ import (
 
 	"github.com/alecthomas/kong"
 
-	"github.com/chronik-stream/chronik/internal/config"
+	"github.com/chronik-stream/chronik/internal/base/config"
 )
 
 // kubernetes matches the variables that Kubernetes sets in every container for a service named chronik or chronik-kafka.

@@ -11,7 +11,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/chronik-stream/chronik/internal/platform"
+	"github.com/chronik-stream/chronik/internal/base/platform"
 )
 
 // A hung process keeps its connections open. The kernel keeps accepting what clients send, and they wait for their own

@@ -9,7 +9,7 @@ import (
 
 	"github.com/chronik-stream/chronik/index/inverted"
 	"github.com/chronik-stream/chronik/index/schema"
-	"github.com/chronik-stream/chronik/internal/schemas/schemaid"
+	"github.com/chronik-stream/chronik/wire/serde/schemaid"
 )
 
 // In tiered storage a sealed chunk is one object: a head, and then its segment. remote.go reads it.

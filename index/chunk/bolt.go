@@ -8,8 +8,8 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/chronik-stream/chronik/internal/storage/boltpages"
-	"github.com/chronik-stream/chronik/internal/vfs"
+	"github.com/chronik-stream/chronik/internal/base/boltpages"
+	"github.com/chronik-stream/chronik/internal/base/vfs"
 )
 
 const (

@@ -5,7 +5,7 @@ import (
 
 	"github.com/chronik-stream/chronik/index/invert"
 	"github.com/chronik-stream/chronik/index/schema"
-	"github.com/chronik-stream/chronik/internal/limits/budget"
+	"github.com/chronik-stream/chronik/internal/base/budget"
 )
 
 // makeBuilder creates the builder for c, with the fields of c's documents, unless c has one. The caller holds the gate.

@@ -15,7 +15,7 @@ import (
 
 	"github.com/chronik-stream/chronik/index/inverted"
 	"github.com/chronik-stream/chronik/index/schema"
-	"github.com/chronik-stream/chronik/internal/vfs"
+	"github.com/chronik-stream/chronik/internal/base/vfs"
 )
 
 // closeLimit is how long an index's goroutines get to exit.

@@ -15,8 +15,8 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/chronik-stream/chronik/internal/limits/rate"
-	"github.com/chronik-stream/chronik/internal/vfs"
+	"github.com/chronik-stream/chronik/internal/base/rate"
+	"github.com/chronik-stream/chronik/internal/base/vfs"
 )
 
 // Prefixes of directories that are not part of the chunk list.

@@ -17,7 +17,7 @@ import (
 	segment "github.com/blevesearch/scorch_segment_api/v2"
 
 	"github.com/chronik-stream/chronik/index/invert"
-	"github.com/chronik-stream/chronik/internal/limits/lowprio"
+	"github.com/chronik-stream/chronik/internal/base/lowprio"
 )
 
 // DamagedError means that an index is corrupt. The only remedy is to rebuild it.

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/chronik-stream/chronik/index/schema"
-	"github.com/chronik-stream/chronik/internal/limits/budget"
-	"github.com/chronik-stream/chronik/internal/vfs"
+	"github.com/chronik-stream/chronik/internal/base/budget"
+	"github.com/chronik-stream/chronik/internal/base/vfs"
 )
 
 func TestIdleChunkIsClosedAndGoesOn(t *testing.T) {

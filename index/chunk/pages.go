@@ -14,7 +14,7 @@ import (
 	mmap "github.com/blevesearch/mmap-go"
 
 	"github.com/chronik-stream/chronik/index/inverted"
-	"github.com/chronik-stream/chronik/internal/vfs"
+	"github.com/chronik-stream/chronik/internal/base/vfs"
 )
 
 // chunk.json has one CRC for a whole segment, so checking it takes a search as long as reading all of the index. A sealed

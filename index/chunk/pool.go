@@ -8,7 +8,7 @@ import (
 
 	index "github.com/blevesearch/bleve_index_api"
 
-	"github.com/chronik-stream/chronik/internal/limits/budget"
+	"github.com/chronik-stream/chronik/internal/base/budget"
 )
 
 // Pool holds the resources that a node's Sets share: the limits on open chunks, enforced by closing the least recently

@@ -8,7 +8,7 @@ import (
 
 	segment "github.com/blevesearch/scorch_segment_api/v2"
 
-	"github.com/chronik-stream/chronik/internal/limits/budget"
+	"github.com/chronik-stream/chronik/internal/base/budget"
 )
 
 const (

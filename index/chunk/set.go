@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/chronik-stream/chronik/index/schema"
-	"github.com/chronik-stream/chronik/internal/schemas/schemaid"
+	"github.com/chronik-stream/chronik/wire/serde/schemaid"
 )
 
 var (

@@ -6,8 +6,8 @@ import (
 	"fmt"
 
 	"github.com/chronik-stream/chronik/index/schema"
-	"github.com/chronik-stream/chronik/internal/limits/budget"
-	"github.com/chronik-stream/chronik/internal/schemas/schemaid"
+	"github.com/chronik-stream/chronik/internal/base/budget"
+	"github.com/chronik-stream/chronik/wire/serde/schemaid"
 )
 
 // Batch is the input of one Index call: the searchable records in [From, To), in order.

@@ -9,7 +9,7 @@ import (
 	"slices"
 
 	"github.com/chronik-stream/chronik/index/schema"
-	"github.com/chronik-stream/chronik/internal/schemas/schemaid"
+	"github.com/chronik-stream/chronik/wire/serde/schemaid"
 )
 
 // Checkpoint records a chunk's progress, and which log history it was built from.

@@ -8,7 +8,7 @@ import (
 
 	"github.com/chronik-stream/chronik/index/inverted"
 	"github.com/chronik-stream/chronik/index/schema"
-	"github.com/chronik-stream/chronik/internal/limits/budget"
+	"github.com/chronik-stream/chronik/internal/base/budget"
 )
 
 // column reads the values of one field, document by document. All users of the field share it.

@@ -9,7 +9,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/chronik-stream/chronik/index/schema"
-	"github.com/chronik-stream/chronik/internal/config"
+	"github.com/chronik-stream/chronik/internal/base/config"
 )
 
 func mappingOf(t rapid.TB, settings map[string]string) *schema.Mapping {

@@ -5,7 +5,7 @@ import (
 	"math"
 
 	"github.com/chronik-stream/chronik/index/dsl"
-	"github.com/chronik-stream/chronik/internal/limits/budget"
+	"github.com/chronik-stream/chronik/internal/base/budget"
 )
 
 // Limits bounds what one search may cost a chunk. An error names the limit by its setting's name.

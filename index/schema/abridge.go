@@ -3,7 +3,7 @@ package schema
 import (
 	"slices"
 
-	"github.com/chronik-stream/chronik/internal/jsonlex"
+	"github.com/chronik-stream/chronik/internal/base/jsonlex"
 )
 
 // A record that does not fit into the memory for indexing is indexed without its large values. A search is then incomplete

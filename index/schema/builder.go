@@ -11,7 +11,7 @@ import (
 	index "github.com/blevesearch/bleve_index_api"
 
 	"github.com/chronik-stream/chronik/index/invert"
-	"github.com/chronik-stream/chronik/internal/limits/budget"
+	"github.com/chronik-stream/chronik/internal/base/budget"
 )
 
 // NoTimestamp is the Timestamp of a record that has none.

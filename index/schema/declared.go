@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/chronik-stream/chronik/internal/config"
+	"github.com/chronik-stream/chronik/internal/base/config"
 )
 
 // A mapping such as the Elastic Common Schema declares thousands of fields, of which a topic uses a few dozen. A field in

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/chronik-stream/chronik/index/invert"
-	"github.com/chronik-stream/chronik/internal/limits/budget"
+	"github.com/chronik-stream/chronik/internal/base/budget"
 )
 
 // AddTo adds the document of r to batch. It has the effect of BuildWithin and invert.Segment, without the allocations

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"github.com/chronik-stream/chronik/internal/jsonlex"
+	"github.com/chronik-stream/chronik/internal/base/jsonlex"
 )
 
 // leafKind is the JSON type of a scalar. A null is not a leaf, and is treated like a missing key.

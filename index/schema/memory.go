@@ -5,7 +5,7 @@ import (
 
 	"github.com/blevesearch/bleve/v2/document"
 
-	"github.com/chronik-stream/chronik/internal/limits/budget"
+	"github.com/chronik-stream/chronik/internal/base/budget"
 )
 
 // The memory that a record needs from when it is read until its segment is written. These are upper estimates that

@@ -9,7 +9,7 @@ import (
 	bleveapi "github.com/blevesearch/bleve_index_api"
 
 	"github.com/chronik-stream/chronik/index/invert"
-	"github.com/chronik-stream/chronik/internal/limits/budget"
+	"github.com/chronik-stream/chronik/internal/base/budget"
 )
 
 // expensiveValues are record values that take the most memory for their size, each in its own way.

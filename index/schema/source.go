@@ -8,7 +8,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"github.com/chronik-stream/chronik/internal/jsonlex"
+	"github.com/chronik-stream/chronik/internal/base/jsonlex"
 )
 
 // Source returns the _source of a record, which is a JSON object. A value that is an object is returned unchanged. Text,

@@ -9,7 +9,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"pgregory.net/rapid"
 
-	"github.com/chronik-stream/chronik/internal/jsonlex"
+	"github.com/chronik-stream/chronik/internal/base/jsonlex"
 )
 
 func TestSource(t *testing.T) {

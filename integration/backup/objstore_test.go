@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/chronik-stream/chronik/internal/storage/objstore"
+	"github.com/chronik-stream/chronik/internal/base/objstore"
 	"github.com/chronik-stream/chronik/internal/testkit/testutil"
 )
 

@@ -51,7 +51,7 @@ func (s *site) awaitOutput(line, want string) {
 }
 
 // TestEachKindOfObjectIsRepaired corrupts one object of each kind. The log still has all records, and the scheduled
-// verification must bring the store back to where all of it can be read. internal/storage/tier covers pages.
+// verification must bring the store back to where all of it can be read. partition/tier covers pages.
 func TestEachKindOfObjectIsRepaired(t *testing.T) {
 	t.Parallel()
 	store := t.TempDir()

@@ -20,7 +20,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	benchload "github.com/chronik-stream/chronik/bench/load"
-	"github.com/chronik-stream/chronik/internal/storage/objstore"
+	"github.com/chronik-stream/chronik/internal/base/objstore"
 	"github.com/chronik-stream/chronik/internal/testkit/testutil"
 )
 

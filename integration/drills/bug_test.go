@@ -15,7 +15,7 @@ import (
 // this build, because the broker has no hook for faults.
 func buildWithBug(t *testing.T) string {
 	const (
-		handler = "kafkaapi/16_list_groups.go"
+		handler = "internal/api/kafka/16_list_groups.go"
 		line    = "req := r.Body.(*kmsg.ListGroupsRequest)\n"
 		bug     = `if len(req.StatesFilter) == 1 && req.StatesFilter[0] == "bug" { panic("planted by a drill") }` + "\n"
 	)

@@ -13,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/chronik-stream/chronik/integration/fleet"
-	"github.com/chronik-stream/chronik/internal/mirror"
+	"github.com/chronik-stream/chronik/internal/service/mirror"
 )
 
 // TestOrdinarySource mirrors a busy, distant Kafka to three nodes with default configs, and promotes it. Most of its 2,000

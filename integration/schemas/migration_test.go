@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sr"
 
 	"github.com/chronik-stream/chronik/integration/fleet"
-	"github.com/chronik-stream/chronik/internal/schemas/schemaid"
+	"github.com/chronik-stream/chronik/wire/serde/schemaid"
 )
 
 // TestMigration imports from another cluster's URL and stops that cluster. Records that name its schemas by id or by

@@ -1,4 +1,4 @@
-// Package schemas tests the schema registry on three real nodes: with Confluent's serializers, against a scan through
+// Package schemaregistry tests the schema registry on three real nodes: with Confluent's serializers, against a scan through
 // the reference libraries, and under faults. Run it with make schema-test.
 package schemas
 

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/chronik-stream/chronik/httpapi/ingest"
-	"github.com/chronik-stream/chronik/httpapi/search"
+	"github.com/chronik-stream/chronik/internal/api/elastic"
+	"github.com/chronik-stream/chronik/internal/api/ingest"
 )
 
 // javaCall is a request, and the class that each client parses its response into, below the client's package. The
@@ -98,7 +98,7 @@ func apiOf(request string) string {
 }
 
 func TestJavaCallsCoverEveryAPI(t *testing.T) {
-	for _, route := range slices.Concat(search.Endpoints(), ingest.Endpoints()) {
+	for _, route := range slices.Concat(elastic.Endpoints(), ingest.Endpoints()) {
 		api := strings.TrimPrefix(apiOf(route), "_doc/")
 		ours := strings.HasPrefix(api, "v1/") || strings.HasPrefix(api, "_chronik/")
 		if !ours && !slices.ContainsFunc(javaCalls, func(c javaCall) bool { return apiOf(c.request) == api }) {

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/chronik-stream/chronik/internal/mutant"
+	"github.com/chronik-stream/chronik/internal/base/mutant"
 )
 
 // In this package, a plain int64 is an offset and a plain int32 a broker ID. Each kind of epoch has its own type, so

@@ -3,7 +3,7 @@ package core
 import (
 	"fmt"
 
-	"github.com/chronik-stream/chronik/internal/mutant"
+	"github.com/chronik-stream/chronik/internal/base/mutant"
 )
 
 // FetchPosition is the position of a follower's next fetch.

@@ -1,6 +1,6 @@
 package core
 
-import "github.com/chronik-stream/chronik/internal/mutant"
+import "github.com/chronik-stream/chronik/internal/base/mutant"
 
 // EpochEnd is the end offset of a leader epoch, exclusive.
 type EpochEnd struct {

@@ -2,7 +2,7 @@
 
 package core
 
-import "github.com/chronik-stream/chronik/internal/mutant"
+import "github.com/chronik-stream/chronik/internal/base/mutant"
 
 // met is like the real one, but ignores the rule that the active seeded bug breaks.
 func (r joinRules) met() bool {

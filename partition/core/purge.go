@@ -1,6 +1,6 @@
 package core
 
-import "github.com/chronik-stream/chronik/internal/mutant"
+import "github.com/chronik-stream/chronik/internal/base/mutant"
 
 // Purge describes how far compaction had removed tombstones and transaction markers from a leader's log when the leader
 // read the batches of a response (replication.md 10.9).

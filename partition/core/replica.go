@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/chronik-stream/chronik/internal/invariant"
-	"github.com/chronik-stream/chronik/internal/mutant"
+	"github.com/chronik-stream/chronik/internal/base/invariant"
+	"github.com/chronik-stream/chronik/internal/base/mutant"
 )
 
 // Errors that callers check for. The replica is unchanged after each of them.

@@ -10,8 +10,8 @@ import (
 	"os"
 	"sort"
 
-	"github.com/chronik-stream/chronik/internal/mutant"
-	"github.com/chronik-stream/chronik/internal/vfs"
+	"github.com/chronik-stream/chronik/internal/base/mutant"
+	"github.com/chronik-stream/chronik/internal/base/vfs"
 	"github.com/chronik-stream/chronik/wire/record"
 )
 

@@ -11,7 +11,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/chronik-stream/chronik/internal/limits/rate"
+	"github.com/chronik-stream/chronik/internal/base/rate"
 	"github.com/chronik-stream/chronik/wire/record"
 )
 

@@ -8,9 +8,9 @@ import (
 	"math"
 	"os"
 
-	"github.com/chronik-stream/chronik/internal/limits/rate"
-	"github.com/chronik-stream/chronik/internal/storage/batches"
-	"github.com/chronik-stream/chronik/internal/vfs"
+	"github.com/chronik-stream/chronik/internal/base/rate"
+	"github.com/chronik-stream/chronik/internal/base/vfs"
+	"github.com/chronik-stream/chronik/wire/batches"
 	"github.com/chronik-stream/chronik/wire/record"
 )
 

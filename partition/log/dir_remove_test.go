@@ -6,8 +6,8 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/chronik-stream/chronik/internal/uuid"
-	"github.com/chronik-stream/chronik/internal/vfs"
+	"github.com/chronik-stream/chronik/internal/base/uuid"
+	"github.com/chronik-stream/chronik/internal/base/vfs"
 )
 
 func TestRemovingManyTopicsWritesCheckpointsOnce(t *testing.T) {

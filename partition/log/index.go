@@ -11,7 +11,7 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/chronik-stream/chronik/internal/vfs"
+	"github.com/chronik-stream/chronik/internal/base/vfs"
 )
 
 // Sizes of index entries on disk, and how many bytes at the end of an index stay in memory. A tail of

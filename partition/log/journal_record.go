@@ -9,8 +9,8 @@ import (
 	"slices"
 	"syscall"
 
-	"github.com/chronik-stream/chronik/internal/uuid"
-	"github.com/chronik-stream/chronik/internal/vfs"
+	"github.com/chronik-stream/chronik/internal/base/uuid"
+	"github.com/chronik-stream/chronik/internal/base/vfs"
 )
 
 // A record of the journal begins at a multiple of journalBlock, so that a torn write cannot corrupt another record:

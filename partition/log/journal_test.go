@@ -10,8 +10,8 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/chronik-stream/chronik/internal/base/vfs"
 	"github.com/chronik-stream/chronik/internal/testkit/testutil"
-	"github.com/chronik-stream/chronik/internal/vfs"
 )
 
 // journalWorld is a data directory on a Mem whose logs share a journal. Each log has a model.

@@ -6,7 +6,7 @@ import (
 	"io"
 	"time"
 
-	"github.com/chronik-stream/chronik/internal/vfs"
+	"github.com/chronik-stream/chronik/internal/base/vfs"
 )
 
 // A record stays in a journal file until a later one overwrites it, which on a quiet node is never. It would outlive

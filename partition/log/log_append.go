@@ -6,7 +6,7 @@ import (
 	"math"
 	"time"
 
-	"github.com/chronik-stream/chronik/internal/invariant"
+	"github.com/chronik-stream/chronik/internal/base/invariant"
 	"github.com/chronik-stream/chronik/wire/record"
 )
 

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/chronik-stream/chronik/internal/invariant"
+	"github.com/chronik-stream/chronik/internal/base/invariant"
 	"github.com/chronik-stream/chronik/wire/record"
 )
 

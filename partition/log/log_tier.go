@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/chronik-stream/chronik/internal/vfs"
+	"github.com/chronik-stream/chronik/internal/base/vfs"
 )
 
 // A log knows nothing of tiered storage except how far it may delete. Its start is the local start (replication.md 22).

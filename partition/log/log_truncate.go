@@ -4,8 +4,8 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/chronik-stream/chronik/internal/invariant"
-	"github.com/chronik-stream/chronik/internal/mutant"
+	"github.com/chronik-stream/chronik/internal/base/invariant"
+	"github.com/chronik-stream/chronik/internal/base/mutant"
 )
 
 // DeleteBefore raises the start of the log to offset, durably, before it returns. The records below are

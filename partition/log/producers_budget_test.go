@@ -4,7 +4,7 @@ import (
 	"errors"
 	"testing"
 
-	"github.com/chronik-stream/chronik/internal/limits/budget"
+	"github.com/chronik-stream/chronik/internal/base/budget"
 	"github.com/chronik-stream/chronik/wire/record"
 )
 

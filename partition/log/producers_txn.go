@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/chronik-stream/chronik/internal/mutant"
+	"github.com/chronik-stream/chronik/internal/base/mutant"
 	"github.com/chronik-stream/chronik/wire/record"
 )
 

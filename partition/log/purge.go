@@ -8,8 +8,8 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/chronik-stream/chronik/internal/storage/trailer"
-	"github.com/chronik-stream/chronik/internal/vfs"
+	"github.com/chronik-stream/chronik/internal/base/trailer"
+	"github.com/chronik-stream/chronik/internal/base/vfs"
 )
 
 // Compaction purges a tombstone or a transaction marker once its delete horizon has passed. A follower that has the

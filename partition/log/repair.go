@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/chronik-stream/chronik/internal/storage/batches"
+	"github.com/chronik-stream/chronik/wire/batches"
 	"github.com/chronik-stream/chronik/wire/record"
 )
 

@@ -10,7 +10,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/chronik-stream/chronik/internal/limits/rate"
+	"github.com/chronik-stream/chronik/internal/base/rate"
 	"github.com/chronik-stream/chronik/wire/record"
 )
 

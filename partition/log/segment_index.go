@@ -4,7 +4,7 @@ import (
 	"errors"
 	"math"
 
-	"github.com/chronik-stream/chronik/internal/vfs"
+	"github.com/chronik-stream/chronik/internal/base/vfs"
 	"github.com/chronik-stream/chronik/wire/record"
 )
 

@@ -8,8 +8,8 @@ import (
 	"math"
 	"sync"
 
-	"github.com/chronik-stream/chronik/internal/storage/batches"
-	"github.com/chronik-stream/chronik/internal/vfs"
+	"github.com/chronik-stream/chronik/internal/base/vfs"
+	"github.com/chronik-stream/chronik/wire/batches"
 	"github.com/chronik-stream/chronik/wire/record"
 )
 

@@ -6,9 +6,9 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/chronik-stream/chronik/internal/mutant"
-	"github.com/chronik-stream/chronik/internal/storage/batches"
-	"github.com/chronik-stream/chronik/internal/vfs"
+	"github.com/chronik-stream/chronik/internal/base/mutant"
+	"github.com/chronik-stream/chronik/internal/base/vfs"
+	"github.com/chronik-stream/chronik/wire/batches"
 	"github.com/chronik-stream/chronik/wire/record"
 )
 

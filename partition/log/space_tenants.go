@@ -3,7 +3,7 @@ package log
 import (
 	"fmt"
 
-	"github.com/chronik-stream/chronik/internal/vfs"
+	"github.com/chronik-stream/chronik/internal/base/vfs"
 )
 
 // sharedPart reserves the last tenth of the disk for the smaller tenants. When free space falls below it, the producers

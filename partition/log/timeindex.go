@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"math"
 
-	"github.com/chronik-stream/chronik/internal/vfs"
+	"github.com/chronik-stream/chronik/internal/base/vfs"
 )
 
 // timeIndex finds where in one segment records of a certain time begin: Kafka's .timeindex, entries

@@ -6,7 +6,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/chronik-stream/chronik/internal/vfs"
+	"github.com/chronik-stream/chronik/internal/base/vfs"
 )
 
 // After a power loss at any operation, with or without an earlier failure, the witness lists each log that was

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/chronik-stream/chronik/internal/uuid"
-	"github.com/chronik-stream/chronik/internal/vfs"
+	"github.com/chronik-stream/chronik/internal/base/uuid"
+	"github.com/chronik-stream/chronik/internal/base/vfs"
 )
 
 // TestALostPartIsMissed deletes files from a closed directory. The log must report what is missing and serve the rest.

@@ -16,7 +16,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/chronik-stream/chronik/internal/mutant"
+	"github.com/chronik-stream/chronik/internal/base/mutant"
 )
 
 var update = flag.Bool("update", false, "write the table of seeded bugs in docs/internals/testing.md")
@@ -75,7 +75,7 @@ func hunt() (uint64, *Violation) {
 // rulesOfBugs reads the comment after each bug in the source, which names the rule that it breaks.
 func rulesOfBugs(t *testing.T) map[mutant.Bug]string {
 	t.Helper()
-	file, err := parser.ParseFile(token.NewFileSet(), "../../internal/mutant/mutant.go", nil, parser.ParseComments)
+	file, err := parser.ParseFile(token.NewFileSet(), "../../internal/base/mutant/mutant.go", nil, parser.ParseComments)
 	if err != nil {
 		t.Fatal(err)
 	}

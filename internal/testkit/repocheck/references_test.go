@@ -60,7 +60,7 @@ func TestCitationsLeadSomewhere(t *testing.T) {
 }
 
 // followsProtocol lists the folders in which a bare number in brackets cites the protocol.
-var followsProtocol = []string{"partition/core/", "partition/isr.go", "raftmeta/", "cluster/", "groups/", "internal/mutant/"}
+var followsProtocol = []string{"partition/core/", "partition/isr.go", "raftmeta/", "cluster/", "groups/", "internal/base/mutant/"}
 
 func citedSections(path, text string) (numbers []string) {
 	for _, m := range citation.FindAllStringSubmatch(text, -1) {

@@ -13,8 +13,8 @@ if [[ ! -e $cache/installed ]]; then
   touch "$cache/installed"
 fi
 
-older='^examples/python/shop|^httpapi/console/dist/|^integration/clients/(node|python)/(row_|search|transactor|group_member|scenario)'
+older='^examples/python/shop|^internal/api/console/dist/|^integration/clients/(node|python)/(row_|search|transactor|group_member|scenario)'
 added() { git ls-files -- "$@" | grep -Ev "$older"; }
 added '*.py' | xargs -r "$cache/bin/ruff" check --quiet --no-cache --line-length 120
 added '*.js' '*.ts' '*.tsx' | xargs -r "$cache/node_modules/.bin/biome" lint --error-on-warnings
-added httpapi/console/web/src integration/console/'*.js' | xargs -r "$cache/node_modules/.bin/biome" format
+added internal/api/console/web/src integration/console/'*.js' | xargs -r "$cache/node_modules/.bin/biome" format

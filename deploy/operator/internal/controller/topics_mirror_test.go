@@ -80,7 +80,7 @@ func TestLocalConfigsOfAMirrorTopicChange(t *testing.T) {
 }
 
 func TestMirroredConfigsAreTheBrokers(t *testing.T) {
-	text, err := os.ReadFile("../../../../internal/config/mirror.go")
+	text, err := os.ReadFile("../../../../internal/base/config/mirror.go")
 	must(t, err)
 	for name, ours := range map[string][]string{"mirroredRetention": mirroredRetention, "mirroredAlways": mirroredAlways} {
 		list := regexp.MustCompile(name + ` += \[\]string\{[^}]*\}`).FindString(string(text))

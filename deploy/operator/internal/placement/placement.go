@@ -1,1 +1,1 @@
-../../../../internal/placement/placement.go
+../../../../cluster/placement/placement.go

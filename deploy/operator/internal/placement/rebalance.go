@@ -1,1 +1,1 @@
-../../../../internal/placement/rebalance.go
+../../../../cluster/placement/rebalance.go

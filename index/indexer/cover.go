@@ -1,0 +1,186 @@
+package indexer
+
+import (
+	"context"
+	"errors"
+	"io"
+	"math"
+	"slices"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/chronik-stream/chronik/index/chunk"
+	"github.com/chronik-stream/chronik/partition/log"
+	"github.com/chronik-stream/chronik/partition/tier"
+)
+
+// Cover specifies which chunk serves each offset of a tiered partition. Each offset has at most one.
+type Cover struct {
+	Local   map[*chunk.Part]int64 // the parts of a view that are needed, each from an offset on
+	Stored  []CoveredBy
+	Missing []chunk.Range
+	Err     error // why the list of stored chunks may be out of date
+}
+
+// CoveredBy is a stored chunk that serves searches from an offset on.
+type CoveredBy struct {
+	From         int64
+	StaleSchemas bool // see chunk.Info
+	*StoredChunk
+}
+
+// Cover completes a view of all local chunks with those in tiered storage. It is nil for a partition that has no
+// records there. It does no I/O.
+func (s *Shard) Cover(view *chunk.View) *Cover {
+	p, ok := s.tiered()
+	if !ok {
+		return nil
+	}
+	set := s.index()
+	a, err := s.refresh(p) // after the view was made, so it includes every chunk that was dropped before
+	c := cover(view, a.chunks, set.Current(), chunk.Range{From: s.origin(set, a, p), End: set.Start()})
+	for i := range c.Stored {
+		c.Stored[i].StaleSchemas = set.StaleSchemas(&c.Stored[i].Summary)
+	}
+	c.Err = err
+	return c
+}
+
+// Downloading returns a channel that is closed once Cover has the newest list of stored chunks, or has failed to get
+// it. It is nil if there is nothing to wait for.
+func (s *Shard) Downloading() <-chan struct{} {
+	if p, ok := s.tiered(); ok {
+		_, err := s.refresh(p)
+		if pending, ok := errors.AsType[*tier.Pending](err); ok {
+			return pending.Done.Done()
+		}
+	}
+	return nil
+}
+
+// cover chooses chunks from needed.From on. It prefers a sealed local chunk, then a current stored one, then another
+// stored one. Offsets below needed.End without a chunk are missing.
+func cover(view *chunk.View, stored []StoredChunk, isCurrent func(*chunk.Summary) bool, needed chunk.Range) *Cover {
+	var sealed, current, outdated, growing candidates
+	for i, p := range slices.Backward(view.Parts) {
+		choose(p.Sealed, &sealed, &growing).add(p.Base, p.End, i)
+	}
+	for i := range stored {
+		choose(isCurrent(&stored[i].Summary), &current, &outdated).add(stored[i].Base, stored[i].End, i)
+	}
+	for _, gap := range view.Missing {
+		needed.End = max(needed.End, gap.End)
+	}
+	c, ranked := &Cover{Local: map[*chunk.Part]int64{}}, []*candidates{&sealed, &current, &outdated, &growing}
+	for at := needed.From; ; {
+		if i := slices.IndexFunc(ranked, func(l *candidates) bool { return l.covers(at) }); i >= 0 {
+			if l := ranked[i]; l == &sealed || l == &growing {
+				c.Local[view.Parts[l.best.index]] = at
+			} else {
+				c.Stored = append(c.Stored, CoveredBy{From: at, StoredChunk: &stored[l.best.index]})
+			}
+			at = ranked[i].best.End
+			continue
+		}
+		next := min(sealed.next(), current.next(), outdated.next(), growing.next())
+		if next == math.MaxInt64 {
+			next = needed.End
+		}
+		if next <= at {
+			return c
+		}
+		c.Missing, at = append(c.Missing, chunk.Range{From: at, End: next}), next
+	}
+}
+
+func choose(first bool, a, b *candidates) *candidates {
+	if first {
+		return a
+	}
+	return b
+}
+
+// candidates holds chunks sorted by their first offset. It must be queried with ascending offsets.
+type candidates struct {
+	ahead []candidate
+	best  candidate // the chunk that ends last, among those that have begun
+}
+
+type candidate struct {
+	chunk.Range
+	index int
+}
+
+func (l *candidates) add(from, end int64, index int) {
+	l.ahead = append(l.ahead, candidate{chunk.Range{From: from, End: end}, index})
+}
+
+func (l *candidates) covers(offset int64) bool {
+	for ; len(l.ahead) > 0 && l.ahead[0].From <= offset; l.ahead = l.ahead[1:] {
+		if l.ahead[0].End > l.best.End {
+			l.best = l.ahead[0]
+		}
+	}
+	return l.best.End > offset
+}
+
+func (l *candidates) next() int64 {
+	if len(l.ahead) == 0 {
+		return math.MaxInt64
+	}
+	return l.ahead[0].From
+}
+
+// HasOpen reports whether OpenStored would not have to wait.
+func (s *Shard) HasOpen(c *StoredChunk) bool { return s.store().HasChunk(c.object) }
+
+func (s *Shard) store() tier.Partition {
+	return s.keeper.opt.Tier.Partition(s.Partition().Replica.Log().Ident())
+}
+
+// OpenStored opens a stored chunk in the node's cache, where it stays until release. It and the part's readers call aside
+// to run each wait for a download.
+func (s *Shard) OpenStored(
+	ctx context.Context, c *StoredChunk, aside func(wait func()),
+) (_ *chunk.Part, release func(), err error) {
+	p, pool := s.store(), s.keeper.pool
+	download := func(ctx context.Context, offset, length int64, read func(io.Reader) error) error {
+		return p.ReadChunk(ctx, c.object, offset, length, read)
+	}
+	opened, release, err := p.OpenChunk(ctx, c.object, aside, func(ctx context.Context, path string) (io.Closer, error) {
+		return pool.OpenRemote(ctx, path, &c.Summary, download)
+	})
+	if err != nil {
+		return nil, nil, err
+	}
+	return opened.(*chunk.Remote).Part(aside), release, nil
+}
+
+// manyOffsets of one partition are read in large ranges, and fewer block by block.
+const manyOffsets = 200
+
+// Prefetch starts downloads of the tiered records at offsets into the cache. Errors are reported when the records are
+// read.
+func (s *Shard) Prefetch(ctx context.Context, downloads *errgroup.Group, offsets []int64) {
+	p, ok := s.tiered()
+	if !ok {
+		return
+	}
+	local := s.Partition().Replica.Log().StartOffset()
+	for _, offset := range offsets {
+		if offset < local && ctx.Err() == nil {
+			downloads.Go(func() error {
+				view, _, _ := p.ReadWait(ctx, batchAt(offset, len(offsets) < manyOffsets))
+				view.Release()
+				return nil
+			})
+		}
+	}
+}
+
+// batchAt returns the query for the batch that holds a committed record.
+func batchAt(offset int64, single bool) tier.Query {
+	return tier.Query{
+		From: offset, Limit: offset + 1, AtLeastOne: true, Reader: log.Reader{Markers: true, Committed: true}, Single: single,
+	}
+}

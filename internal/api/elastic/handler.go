@@ -1,0 +1,236 @@
+package elastic
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"log/slog"
+	"net/http"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/promauto"
+
+	"github.com/chronik-stream/chronik/index"
+	"github.com/chronik-stream/chronik/index/dsl"
+	"github.com/chronik-stream/chronik/internal/api/rest"
+	"github.com/chronik-stream/chronik/internal/base/budget"
+	"github.com/chronik-stream/chronik/internal/base/fresh"
+)
+
+// Searcher is the part of index.Searcher that this package uses. That type documents the methods.
+type Searcher interface {
+	Search(ctx context.Context, r index.Request) (*index.Answer, error)
+	Topics(ctx context.Context, who index.Principal, patterns []string, options dsl.Options) ([]index.TopicStatus, error)
+	Document(ctx context.Context, who index.Principal, topic string, partition int32, offset int64, source dsl.Source) (*index.Hit, error)
+	Rebuild(ctx context.Context, who index.Principal, topic string) error
+}
+
+// Options configures a handler. All fields are required except Who, Await, Brokers and, without API keys, Account.
+type Options struct {
+	Searcher Searcher // not called before Ready
+	Ready    func() error
+	// Who authenticates a request. An error means that the credentials are invalid, and results in 401, except for
+	// index.ErrOutOfTouch, which results in 503. If Who is nil, every caller is the zero Principal.
+	Who func(*http.Request) (index.Principal, error)
+	// Account authenticates a request that requires a user. An error means missing or wrong credentials, and results in
+	// 401.
+	Account    func(*http.Request) (Account, error)
+	Identity   func(tenant string) Identity
+	Budget     *budget.Node // bounds request and response bodies together; nil is no limit
+	Settings   func() Settings
+	Now        func() time.Time
+	Logger     *slog.Logger
+	Registerer prometheus.Registerer
+
+	// Await is index.Searcher.Await. With nil, _refresh waits for one replica of each partition.
+	Await func(ctx context.Context, tenant string, ends []dsl.PartitionOffset) error
+	// Brokers returns the ids of the nodes that are up. Nil is a single node.
+	Brokers func() []int32
+	// Isolated reports whether the node has lost contact with the cluster. Nil means never.
+	Isolated func() bool
+}
+
+// Identity describes this node in responses.
+type Identity struct {
+	Node               int32
+	ClusterID, Version string
+}
+
+// Settings bounds requests and responses. They can change at any time. A size of 0 means its default.
+type Settings struct {
+	Request       dsl.Limits
+	RequestBytes  int64 // search.max.request.bytes: of a decompressed body; default 16 MiB
+	ResponseBytes int64 // search.max.response.bytes: of a response before compression; default 32 MiB
+}
+
+type handler struct {
+	Options
+	bodies  quota // the memory for the bodies of all requests together
+	memory  *budget.Pool
+	turns   *budget.Turns
+	metrics metrics
+}
+
+// allBodies bounds the bodies that are held at once.
+const allBodies = 128 << 20
+
+// smallDeleteBytes is the largest body of a DELETE request that is never throttled.
+const smallDeleteBytes = 16 << 10
+
+// New returns the handler for all paths of the HTTP port that have no other handler.
+func New(o Options) http.Handler {
+	h := &handler{Options: o, metrics: newMetrics(o.Registerer)}
+	h.bodies.left.Store(allBodies)
+	if o.Budget != nil {
+		h.memory, h.turns = o.Budget.Memory, o.Budget.Turns
+	}
+	return h
+}
+
+func (h *handler) settings() Settings {
+	s := h.Settings()
+	if s.RequestBytes == 0 {
+		s.RequestBytes = 16 << 20
+	}
+	if s.ResponseBytes == 0 {
+		s.ResponseBytes = 32 << 20
+	}
+	return s
+}
+
+// request is the argument of an endpoint.
+type request struct {
+	settings Settings
+	now      time.Time
+	who      index.Principal
+	accept   string // the header
+	method   string
+	host     string // the address that the client used
+	agent    string // the User-Agent header
+	account  func() (Account, error)
+	memory   *budget.Meter // charged to the caller's tenant until the response is sent; nil before authentication
+	target
+	body []byte
+}
+
+func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	began := h.Now()
+	e, to, err := find(r)
+	form, formErr := formOf(to.values)
+	q := &request{
+		settings: h.settings(), now: began, accept: r.Header.Get("Accept"), method: r.Method, host: r.Host, target: to,
+		agent: r.UserAgent(),
+	}
+	defer func() { q.memory.Release() }()
+	var answer reply
+	err = cmp.Or(err, formErr)
+	if err == nil {
+		answer, err = h.serve(w, r, e, q)
+	}
+	if err == nil {
+		q.memory.Rewind(0) // everything except the response is garbage now
+		err = q.memory.Add(form.cost(answer, acceptsGzip(r.Header.Get("Accept-Encoding"))))
+	}
+	if err == nil {
+		answer, err = form.filter(answer)
+	}
+	if err != nil {
+		q.memory.Release()
+		answer = h.refusal(e.name, err)
+		if strings.HasPrefix(e.path, "/v1/") { // Chronik's own routes have a plain text as their error
+			refused, _ := refusalOf(err)
+			answer.body = marshal(map[string]string{"error": refused.reason[:min(len(refused.reason), maxReason)]})
+		}
+	}
+	h.send(w, r, form, answer)
+	h.metrics.requests.WithLabelValues(e.name, strconv.Itoa(answer.status)).Inc()
+	h.metrics.seconds.WithLabelValues(e.name).Observe(h.Now().Sub(began).Seconds())
+}
+
+func (h *handler) serve(w http.ResponseWriter, r *http.Request, e endpoint, q *request) (reply, error) {
+	if err := h.Ready(); err != nil {
+		return reply{}, unavailable(err)
+	}
+	if !e.onlyReads(r.Method) && foreign.Check(r) != nil {
+		return reply{}, &refusal{status: http.StatusForbidden, kind: index.Forbidden, reason: "cross-origin browser requests are not allowed"}
+	}
+	q.account = func() (Account, error) {
+		account, err := h.Account(r)
+		if err != nil {
+			return nil, &refusal{status: rest.LoginStatus(err), kind: index.Forbidden, reason: err.Error()}
+		}
+		return account, nil
+	}
+	var err error
+	if h.Who != nil {
+		q.who, err = h.Who(r)
+		if errors.Is(err, index.ErrOutOfTouch) {
+			return reply{}, unavailable(err)
+		} else if err != nil {
+			return reply{}, &refusal{status: rest.LoginStatus(err), kind: index.Forbidden, reason: err.Error()}
+		}
+	}
+	if q.who.Scope.Limited() && !e.onlyReads(r.Method) {
+		return reply{}, refuse(index.Forbidden, "this API key is read-only")
+	}
+	q.memory = h.memory.Meter(q.who.Tenant)
+	if r.Method == http.MethodDelete {
+		q.memory.Deleting()
+	}
+	var release func()
+	q.body, release, err = h.readBody(w, r, q.settings.RequestBytes, q.memory)
+	if err != nil {
+		return reply{}, err
+	}
+	defer release()
+	if err := q.memory.Add(e.cost(q)); err != nil {
+		return reply{}, err
+	}
+	smallDelete := r.Method == http.MethodDelete && len(q.body) <= smallDeleteBytes
+	h.turns.Active(q.who.Tenant)
+	if !smallDelete && h.turns.Flooding(q.who.Tenant) {
+		defer h.turns.Take(r.Context(), q.who.Tenant, budget.TurnLength)(0)
+	}
+
+	// A search has its own deadlines, which return partial results. This one covers the work that they do not see.
+	limits := q.settings.Request
+	ctx, cancel := context.WithTimeout(r.Context(), limits.MaxTimeout+limits.MaxWaitTimeout+5*time.Second)
+	defer cancel()
+	answer, err := e.serve(h, fresh.Once(ctx), q)
+	if stopping := h.Ready(); stopping != nil && e.onlyReads(r.Method) {
+		return reply{}, unavailable(stopping) // indexes and logs may have closed meanwhile; another node has the full result
+	}
+	if refused := (*dsl.Error)(nil); h.Who != nil && r.Header.Get("Authorization") == "" && errors.As(err, &refused) && refused.Type == index.Forbidden {
+		err = &refusal{status: http.StatusUnauthorized, kind: refused.Type, reason: refused.Reason + ": log in"}
+	}
+	return answer, err
+}
+
+func unavailable(cause error) error {
+	return &refusal{status: http.StatusServiceUnavailable, kind: "cluster_block_exception", reason: cause.Error()}
+}
+
+// foreign rejects changes from pages of other origins, because a browser adds its user's credentials to such requests.
+var foreign = http.NewCrossOriginProtection()
+
+type metrics struct {
+	requests *prometheus.CounterVec
+	seconds  *prometheus.HistogramVec
+}
+
+func newMetrics(reg prometheus.Registerer) metrics {
+	return metrics{
+		requests: promauto.With(reg).NewCounterVec(prometheus.CounterOpts{
+			Name: "chronik_search_requests_total",
+			Help: "Requests of the search API by endpoint and HTTP status. Rising with 429 or 503: searches are rejected or incomplete.",
+		}, []string{"op", "code"}),
+		seconds: promauto.With(reg).NewHistogramVec(prometheus.HistogramOpts{
+			Name:    "chronik_search_request_seconds",
+			Help:    "Time from a request of the search API to the end of its response, by endpoint.",
+			Buckets: prometheus.ExponentialBuckets(0.001, 4, 9),
+		}, []string{"op"}),
+	}
+}

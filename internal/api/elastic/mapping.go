@@ -1,0 +1,252 @@
+package elastic
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"maps"
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/chronik-stream/chronik/index"
+	"github.com/chronik-stream/chronik/index/dsl"
+	"github.com/chronik-stream/chronik/index/schema"
+)
+
+// everyRecord lists the fields that a topic can have regardless of its mapping.
+var everyRecord = []string{"@timestamp", schema.TimestampField, schema.KeyField}
+
+// fieldsOf returns a topic's searchable fields by name. Grafana looks for its time field there, so @timestamp is always
+// included.
+func fieldsOf(m *schema.Mapping) map[string]schema.Field {
+	fields := map[string]schema.Field{}
+	for _, name := range everyRecord {
+		if f, ok := m.Field(name); ok {
+			fields[name] = f
+		}
+	}
+	for _, f := range m.Fields() {
+		if resolved, _ := m.Resolve(f.Path); resolved.Kind == schema.Dynamic && resolved.Path == f.Path {
+			f, _ = m.Summary(resolved)
+		}
+		if f.IsLearnedString() && m.IsKeyword(f.Path) {
+			f = schema.Field{Path: f.Path, Kind: schema.Keyword}
+		}
+		fields[f.Path] = f
+	}
+	return fields
+}
+
+// typeOf is Elasticsearch's name for a kind.
+func typeOf(f schema.Field) string {
+	switch {
+	case f.Kind == schema.Timestamp:
+		return schema.Date.String()
+	case f.IsLearnedString():
+		return schema.Text.String()
+	}
+	return f.Kind.String()
+}
+
+// A string that the config does not map is searched by its words, and as a whole under FIELD.keyword. Elasticsearch's
+// default mapping has the same two fields, so tools know which to use for what.
+const keywordName = "keyword"
+
+// withKeywords adds FIELD.keyword to fields for each such string.
+func withKeywords(fields map[string]schema.Field) map[string]schema.Field {
+	for _, f := range slices.Collect(maps.Values(fields)) {
+		path := f.Path + "." + keywordName
+		if _, taken := fields[path]; f.IsLearnedString() && !taken {
+			fields[path] = schema.Field{Path: path, Kind: schema.Keyword}
+		}
+	}
+	return fields
+}
+
+// topics returns the topics that a request names, and its options.
+func (h *handler) topics(ctx context.Context, q *request, own ...string) ([]index.TopicStatus, error) {
+	options, err := q.options(own...)
+	if err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, q.settings.Request.Timeout)
+	defer cancel()
+	topics, err := h.Searcher.Topics(ctx, q.who, q.topics, options.Options)
+	if err != nil {
+		return nil, err
+	}
+	return topics, q.memory.Add(statusBytes(topics))
+}
+
+// describer is a Searcher that tells a principal who may not read a topic whether it exists.
+type describer interface {
+	Describe(ctx context.Context, who index.Principal, name string) (_ *index.Topic, allowed bool)
+}
+
+// described returns the topic with a name, or nil. ok is false for a pattern, and for a name that the caller may not describe.
+func (h *handler) described(ctx context.Context, q *request, name string) (_ *index.Topic, ok bool) {
+	d, ok := h.Searcher.(describer)
+	if !ok || name == "" || name == "_all" || name[0] == '-' || strings.ContainsAny(name, `*,"`) {
+		return nil, false
+	}
+	return d.Describe(ctx, q.who, name)
+}
+
+func (h *handler) exists(ctx context.Context, q *request) (reply, error) {
+	if _, err := q.options(); err != nil {
+		return reply{}, err
+	}
+	if t, ok := h.described(ctx, q, strings.Join(q.topics, ",")); t != nil {
+		return reply{status: http.StatusOK}, nil
+	} else if ok {
+		return reply{status: http.StatusNotFound}, nil
+	}
+	topics, err := h.topics(ctx, q)
+	if len(topics) == 0 {
+		return reply{status: http.StatusNotFound}, err
+	}
+	return reply{status: http.StatusOK}, err
+}
+
+// property is a node of a mapping. It can be a field and also have children.
+type property struct {
+	Type       string               `json:"type,omitempty"`
+	Analyzer   string               `json:"analyzer,omitempty"`
+	Fields     map[string]*property `json:"fields,omitempty"`
+	Properties map[string]*property `json:"properties,omitempty"`
+}
+
+func (p *property) add(path string, f schema.Field) {
+	for key := range strings.SplitSeq(path, ".") {
+		if p.Properties == nil {
+			p.Properties = map[string]*property{}
+		}
+		if p.Properties[key] == nil {
+			p.Properties[key] = &property{}
+		}
+		p = p.Properties[key]
+	}
+	p.Type = typeOf(f)
+	if f.Kind == schema.Text {
+		p.Analyzer = f.Analyzer
+	} else if f.IsLearnedString() {
+		p.Fields = map[string]*property{keywordName: {Type: keywordName}}
+	}
+}
+
+func (h *handler) mapping(ctx context.Context, q *request) (reply, error) {
+	topics, err := h.topics(ctx, q)
+	if err != nil {
+		return reply{}, err
+	}
+	out := map[string]any{}
+	for _, t := range topics {
+		top := &property{}
+		for path, f := range fieldsOf(t.Mapping) {
+			if path != schema.ValueField || len(t.Mapping.Learned()) == 0 { // tools would take it for a column of the JSON
+				top.add(path, f)
+			}
+		}
+		out[t.Topic.Name] = map[string]any{"mappings": map[string]any{
+			"dynamic": t.Topic.Config.Dynamic, "properties": top.Properties,
+		}}
+	}
+	return reply{status: http.StatusOK, body: marshal(out)}, nil
+}
+
+// capability describes a field for one of its types.
+type capability struct {
+	Type         string   `json:"type"`
+	Metadata     bool     `json:"metadata_field"`
+	Searchable   bool     `json:"searchable"`
+	Aggregatable bool     `json:"aggregatable"`
+	Indices      []string `json:"indices,omitempty"` // only if the topics do not agree on the type
+}
+
+func (h *handler) fieldCaps(ctx context.Context, q *request) (reply, error) {
+	patterns, err := q.fieldPatterns()
+	if err != nil {
+		return reply{}, err
+	}
+	if err := q.only("include_unmapped", "false"); err != nil {
+		return reply{}, err
+	}
+	topics, err := h.topics(ctx, q, "fields", "include_unmapped")
+	if err != nil {
+		return reply{}, err
+	}
+	names, fields := []string{}, map[string]map[string]*capability{}
+	for _, t := range topics {
+		names = append(names, t.Topic.Name)
+		for path, f := range withKeywords(fieldsOf(t.Mapping)) {
+			if !slices.ContainsFunc(patterns, func(p string) bool { return schema.Matches(p, path) }) {
+				continue
+			}
+			if fields[path] == nil {
+				fields[path] = map[string]*capability{}
+			}
+			c := fields[path][typeOf(f)]
+			if c == nil {
+				c = &capability{Type: typeOf(f), Searchable: true, Aggregatable: f.DocValues() && !f.IsLearnedString()}
+				fields[path][c.Type] = c
+			}
+			c.Indices = append(c.Indices, t.Topic.Name)
+		}
+	}
+	for _, types := range fields {
+		for c := range maps.Values(types) {
+			if len(types) == 1 {
+				c.Indices = nil
+			}
+		}
+	}
+	return reply{status: http.StatusOK, body: marshal(map[string]any{"indices": names, "fields": fields})}, nil
+}
+
+// fieldPatterns are the names that _field_caps asks for, in the URL or in the body.
+func (q *request) fieldPatterns() ([]string, error) {
+	patterns := strings.Split(q.values.Get("fields"), ",")
+	if len(bytes.TrimSpace(q.body)) > 0 {
+		var body struct {
+			Fields fieldList `json:"fields"`
+		}
+		in := json.NewDecoder(bytes.NewReader(q.body))
+		in.DisallowUnknownFields()
+		if err := in.Decode(&body); err != nil {
+			return nil, refuse(dsl.ParsingException, "malformed body of _field_caps: %s", err)
+		}
+		if q.values.Has("fields") && body.Fields != nil {
+			return nil, refuse(dsl.IllegalArgument, "[fields] are in the URL and in the body")
+		}
+		if body.Fields != nil {
+			patterns = body.Fields
+		}
+	}
+	if most := q.settings.Request.MaxFields; len(patterns) > most {
+		return nil, refuse(dsl.IllegalArgument, "[fields] may name %d at most [search.max.request.fields]", most)
+	}
+	if slices.Contains(patterns, "") {
+		return nil, refuse(dsl.IllegalArgument, "[fields] are to be named: * is all of them")
+	}
+	return patterns, nil
+}
+
+// fieldList reads "a,b" as well as ["a","b"].
+type fieldList []string
+
+func (l *fieldList) UnmarshalJSON(text []byte) error {
+	if bytes.HasPrefix(text, []byte(`"`)) {
+		var list string
+		err := json.Unmarshal(text, &list)
+		*l = strings.Split(list, ",")
+		return err
+	}
+	return json.Unmarshal(text, (*[]string)(l))
+}
+
+func marshal(v any) []byte {
+	w := &writer{}
+	w.marshal(v)
+	return w.buf
+}

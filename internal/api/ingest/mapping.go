@@ -1,0 +1,409 @@
+package ingest
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"net/http"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/chronik-stream/chronik/index/schema"
+	"github.com/chronik-stream/chronik/internal/base/config"
+	"github.com/chronik-stream/chronik/raftmeta"
+)
+
+// A mapping is applied or rejected. It is read into entries in the syntax of search.fields, which a template stores.
+// Options that only leave values out of Elasticsearch's index have no effect, because every value can be searched.
+
+// entry is a field or a pattern, and its type.
+type entry struct{ name, kind string }
+
+const (
+	keywordKind = "keyword"
+	textKind    = "text"
+	// noDatesKind is for a pattern whose strings are keywords even if they are dates. It needs feature level 6.
+	noDatesKind = "keyword(dates=false)"
+	// bothKind is a text with the subfield keyword, or the subfield text of a keyword. search.fields has no such type, so it
+	// goes into search.mapping. Below feature level 6 it stays unmapped, which is nearly the same.
+	bothKind = "both"
+	// leafPrefix starts a pattern for the last name of a path. It needs feature level 6.
+	leafPrefix = "**."
+	// mappingByteCost is the memory of one byte of a mapping while it is read.
+	mappingByteCost = 40
+	maxEntries      = config.MaxMappingFields
+)
+
+func (e entry) isPattern() bool { return strings.Contains(e.name, "*") }
+func (e entry) isAlias() bool   { return strings.HasPrefix(e.kind, "alias(") }
+
+var entrySyntax = regexp.MustCompile(`[^,(]+(\([^)]*\))?`)
+
+func parseEntries(list string) (entries []entry) {
+	for _, text := range entrySyntax.FindAllString(list, -1) {
+		name, kind, _ := strings.Cut(text, ":")
+		entries = append(entries, entry{strings.TrimSpace(name), strings.TrimSpace(kind)})
+	}
+	return entries
+}
+
+func formatEntries(entries []entry) string {
+	texts := make([]string, len(entries))
+	for i, e := range entries {
+		texts[i] = strings.TrimSuffix(e.name+":"+e.kind, ":")
+	}
+	return strings.Join(texts, ",")
+}
+
+// kinds has the type in search.fields for each of Elasticsearch's. An empty one needs no entry: the values are searched
+// as what they are, and the queries that are special to the type are rejected.
+var kinds = map[string]string{
+	"keyword": keywordKind, "constant_keyword": keywordKind, "wildcard": keywordKind, "version": keywordKind,
+	"text": textKind, "match_only_text": textKind, "ip": "ip", "boolean": "boolean", "date": "date", "date_nanos": "date",
+	"long": "long", "integer": "long", "short": "long", "byte": "long",
+	"double": "double", "float": "double", "half_float": "double", "scaled_float": "double",
+	"": "", "object": "", "nested": "", "flattened": "", "flat_object": "", "unsigned_long": "", "binary": "", "geo_point": "",
+	"geo_shape": "", "histogram": "", "aggregate_metric_double": "", "dense_vector": "", "{dynamic_type}": "",
+	"ip_range": "", "date_range": "", "integer_range": "", "long_range": "", "float_range": "", "double_range": "",
+}
+
+// analyzers maps Elasticsearch's analyzers to Chronik's. The default analyzer replaces Elasticsearch's standard
+// analyzer.
+var analyzers = map[string]string{
+	"": "", "standard": "", "default": "", "chronik": "", "keyword": "keyword", "simple": "simple", "cjk": "cjk", "arabic": "ar",
+	"danish": "da", "dutch": "nl", "english": "en", "finnish": "fi", "french": "fr", "german": "de", "hindi": "hi",
+	"hungarian": "hu", "italian": "it", "norwegian": "no", "persian": "fa", "portuguese": "pt", "romanian": "ro",
+	"russian": "ru", "sorani": "ckb", "spanish": "es", "swedish": "sv", "turkish": "tr",
+}
+
+// knownDateFormat matches the formats whose dates schema.ParseTime always reads.
+var knownDateFormat = regexp.MustCompile(`^((strict_)?(date_optional_time(_nanos)?|date(_time(_no_millis)?)?|` +
+	`date_hour_minute_second(_millis|_fraction)?|year_month(_day)?)|dateOptionalTime|epoch_millis|dd/MMM/yyyy:HH:mm:ss Z|` +
+	`(yyyy|uuuu)-MM-dd(( |'T')` + clockFormat + `(X{1,3}|x{1,3}|Z{1,3}|ZZZZZ|'Z')?| ` + clockFormat + ` (Z{1,3}|xxx?))?|` +
+	`(yyyy|uuuu)/MM/dd( ` + clockFormat + `( (Z{1,3}|xx))?)?)$`)
+
+const clockFormat = `HH:mm:ss([.,]S{1,9})?`
+
+// property is a field of a mapping, or its root.
+type property struct {
+	Type, Analyzer, Format, Path string
+	SearchAnalyzer               string `json:"search_analyzer"`
+	Properties, Fields           map[string]*property
+	Enabled, Index, Dynamic      any
+
+	Normalizer, Script, Runtime json.RawMessage
+	NullValue                   json.RawMessage `json:"null_value"`
+	CopyTo                      json.RawMessage `json:"copy_to"`
+
+	DynamicTemplates []map[string]dynamicTemplate `json:"dynamic_templates"`
+	DateFormats      []string                     `json:"dynamic_date_formats"`
+	DateDetection    any                          `json:"date_detection"`
+	Source           struct {
+		Includes, Excludes names
+		Enabled            any
+	} `json:"_source"`
+	Value any // of a constant_keyword
+	// Before Elasticsearch 7, a mapping was inside the name of a type.
+	Doc *property `json:"_doc"`
+}
+
+type dynamicTemplate struct {
+	Types       names `json:"match_mapping_type"`
+	NotTypes    names `json:"unmatch_mapping_type"`
+	Match       names
+	Unmatch     names
+	PathMatch   names  `json:"path_match"`
+	PathUnmatch names  `json:"path_unmatch"`
+	Syntax      string `json:"match_pattern"`
+	Mapping     property
+}
+
+// names is a string or a list of strings.
+type names []string
+
+// UnmarshalJSON implements json.Unmarshaler.
+func (n *names) UnmarshalJSON(text []byte) error {
+	if text[0] != '[' {
+		text = slices.Concat([]byte("["), text, []byte("]"))
+	}
+	return json.Unmarshal(text, (*[]string)(n))
+}
+
+func badMapping(format string, args ...any) error {
+	return fail(http.StatusBadRequest, "mapper_parsing_exception", format, args...)
+}
+
+// readMapping sets the fields of the template.
+func (r *reading) readMapping(q *request, text []byte) error {
+	if err := q.memory.Add(mappingByteCost * int64(len(text))); err != nil {
+		return err
+	}
+	root, members := &property{}, map[string]json.RawMessage{}
+	if err := cmp.Or(json.Unmarshal(text, &members), json.Unmarshal(text, root)); err != nil {
+		return badMapping("the mapping is malformed: %v", err)
+	}
+	for key, value := range members {
+		switch key {
+		case "properties", "dynamic", "enabled", "dynamic_templates", "dynamic_date_formats", "date_detection",
+			"numeric_detection", "subobjects", "_meta", "_source", "_routing", "_data_stream_timestamp", "_field_names", "_doc":
+		default:
+			if string(value) != "{}" {
+				return badMapping("[%.100s] is not supported in a mapping", key)
+			}
+		}
+	}
+	root = cmp.Or(root.Doc, root)
+	if len(root.Source.Includes)+len(root.Source.Excludes) > 0 || fmt.Sprint(root.Source.Enabled) == "false" {
+		return badMapping("[_source] cannot be filtered or disabled: Chronik stores and returns whole records")
+	}
+	m := mapper{reading: r, detectsDates: fmt.Sprint(root.DateDetection) != "false", exact: q.level >= raftmeta.AvailabilityLevel}
+	err := m.object("", root)
+	for _, named := range root.DynamicTemplates {
+		for name, t := range named {
+			err = cmp.Or(err, m.dynamicTemplate(name, t))
+		}
+	}
+	for _, format := range root.DateFormats {
+		err = cmp.Or(err, checkDateFormat("dynamic_date_formats", format))
+	}
+	r.fields = formatEntries(m.entries)
+	if err == nil && (len(m.entries) > maxEntries || len(r.fields) > 1<<20) {
+		return badMapping("a mapping may have %d fields, whose names take up to 1 MiB", maxEntries)
+	}
+	return err
+}
+
+type mapper struct {
+	*reading
+	entries []entry
+
+	detectsDates bool
+	exact        bool // the cluster supports noDatesKind, leafPrefix and search.mapping
+	excludes     bool // an earlier dynamic template has excluded some names, which were assumed to stay texts
+}
+
+// noDates is the type for a pattern whose strings are never dates.
+func (m *mapper) noDates() string {
+	if m.exact {
+		return noDatesKind
+	}
+	return keywordKind
+}
+
+// inexact says what Chronik ignores of a type.
+var inexact = map[string]string{
+	"date_nanos":    "the digits of date_nanos below a millisecond",
+	"version":       "the order of the type version, whose values are compared as text",
+	"scaled_float":  "the scaling_factor of scaled_float, whose values are not rounded",
+	"nested":        "the type nested, whose objects are searched as plain ones",
+	"unsigned_long": "the type unsigned_long, whose values are searched as what they are",
+}
+
+// add checks an entry with the parser of search.fields.
+func (m *mapper) add(name, kind string) error {
+	if name == schema.KeyField || strings.HasPrefix(name, schema.HeaderPrefix) {
+		return nil // GET _mapping lists them, and tools copy that response
+	}
+	checked := entry{name, strings.Replace(kind, bothKind, textKind, 1)}
+	if _, err := schema.ParseFields(formatEntries([]entry{checked})); err != nil || strings.ContainsAny(name, ",:") {
+		if kind != keywordKind && !checked.isAlias() && !strings.Contains(kind, "(") {
+			return m.ignore("the type of a field whose name is reserved or has special characters") // its values keep their own
+		}
+		return badMapping("field [%.100s] cannot be mapped: its name is reserved, or has a space or one of , : ( ) = # \"", name)
+	}
+	m.entries = append(m.entries, entry{name, kind})
+	return nil
+}
+
+func (m *mapper) object(prefix string, p *property) error {
+	if len(prefix) > maxName {
+		return badMapping("the path [%.100s] is too long", prefix)
+	}
+	for option, value := range map[string]any{"enabled": p.Enabled, "index": p.Index, "dynamic": p.Dynamic} {
+		if text := fmt.Sprint(value); text == "false" || text == "strict" {
+			_ = m.ignore(option + ": " + text)
+		}
+	}
+	if p.Value != nil {
+		_ = m.ignore("the value of a constant_keyword")
+	}
+	for _, name := range slices.Sorted(maps.Keys(p.Properties)) {
+		if err := m.field(prefix+name, cmp.Or(p.Properties[name], &property{})); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (m *mapper) field(path string, p *property) error {
+	kind, err := kindOf(path, p)
+	if err != nil {
+		return err
+	}
+	if what := inexact[p.Type]; what != "" {
+		_ = m.ignore(what)
+	} else if strings.HasSuffix(p.Type, "_range") {
+		_ = m.ignore("the type " + p.Type + ", whose values are searched as what they are")
+	}
+	for _, name := range slices.Sorted(maps.Keys(p.Fields)) {
+		subKind, err := kindOf(path+"."+name, cmp.Or(p.Fields[name], &property{}))
+		switch {
+		case err != nil, subKind == keywordKind && name == keywordKind && kind != textKind:
+		case subKind == kind:
+			err = m.add(path+"."+name, "alias("+path+")")
+		case subKind == keywordKind || subKind == textKind && kind == keywordKind:
+			if kind == textKind {
+				kind = bothKind
+			}
+			if name != subKind { // PATH.keyword and PATH.text exist anyway
+				err = m.add(path+"."+name, "alias("+path+"."+subKind+")")
+			} else if name == textKind && m.exact { // so that field patterns match it
+				err = m.add(path+"."+name, bothKind)
+			}
+		case subKind == textKind && kind == bothKind:
+			err = m.add(path+"."+name, "alias("+path+")")
+		default:
+			err = badMapping("field [%s.%s]: only a keyword below a text, or a text below a keyword, is supported", path, name)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	switch {
+	case p.Type == "flattened" || p.Type == "flat_object":
+		err = m.add(path+".*", m.noDates())
+	case kind != "" && (path != "@timestamp" || kind != "date"): // that is always a date
+		err = m.add(path, kind)
+	}
+	return cmp.Or(err, m.object(path+".", p))
+}
+
+// kindOf returns the type of a field in search.fields, or an error if an option would change what searches find.
+func kindOf(path string, p *property) (string, error) {
+	for option, value := range map[string]json.RawMessage{
+		"normalizer": p.Normalizer, "null_value": p.NullValue, "copy_to": p.CopyTo, "script": p.Script, "runtime": p.Runtime,
+	} {
+		if value != nil && !slices.Contains([]string{"null", "[]", "{}"}, string(value)) {
+			return "", badMapping("field [%.100s]: [%s] is not supported; remove it from the mapping", path, option)
+		}
+	}
+	kind, known := kinds[p.Type]
+	analyzer, knownAnalyzer := analyzers[p.Analyzer]
+	switch {
+	case p.Type == "alias":
+		return "alias(" + p.Path + ")", nil
+	case !known:
+		return "", badMapping("field [%.100s]: type [%.100s] is not supported", path, p.Type)
+	case !knownAnalyzer || p.SearchAnalyzer != "" && p.SearchAnalyzer != cmp.Or(p.Analyzer, "standard"):
+		return "", badMapping("field [%.100s]: analyzer [%.100s] is not supported; use standard, simple, keyword or that of "+
+			"a language", path, cmp.Or(p.SearchAnalyzer, p.Analyzer))
+	case kind == textKind && analyzer != "":
+		return "text(analyzer=" + analyzer + ")", nil
+	case kind == "date" && p.Format != "":
+		return kind, checkDateFormat(path, p.Format)
+	}
+	return kind, nil
+}
+
+func checkDateFormat(path, formats string) error {
+	for format := range strings.SplitSeq(formats, "||") {
+		format = strings.TrimSpace(format)
+		if !knownDateFormat.MatchString(format) && (path != "@timestamp" || format != "epoch_second") {
+			return badMapping("field [%.100s]: date format [%.100s] is not supported; use ISO 8601 or epoch_millis", path, format)
+		}
+	}
+	return nil
+}
+
+// dynamicTemplate adds patterns. All that a dynamic template changes here is whether strings are keywords: numbers,
+// dates and addresses are recognized by their values.
+func (m *mapper) dynamicTemplate(name string, t dynamicTemplate) error {
+	kind, err := kindOf(name, &t.Mapping)
+	forStrings := len(t.Types) == 0 || slices.Contains(t.Types, "string") || slices.Contains(t.Types, "*")
+	conditions := len(t.Types) + len(t.NotTypes) + len(t.Match) + len(t.PathMatch)
+	takesOthers := len(t.Types) == 0 || slices.ContainsFunc(t.Types, func(of string) bool { return of != "string" })
+	if kind != "" && (takesOthers || (kind != keywordKind && kind != textKind) || (kind == textKind && !m.detectsDates)) {
+		_ = m.ignore("the type of a dynamic template for numbers, booleans, dates and addresses, which are searched as what they are")
+	}
+	switch {
+	case err != nil || !forStrings || slices.Contains(t.NotTypes, "string") || conditions == 0:
+		return err
+	case t.Syntax == "regex" || len(t.Match) > 0 && len(t.PathMatch) > 0 || strings.Contains(kind, "("):
+		return badMapping("dynamic template [%.100s] is not supported: it has an analyzer, a regular expression, or both "+
+			"match and path_match", name)
+	case kind != keywordKind:
+		kind = textKind
+	case m.excludes:
+		return badMapping("dynamic template [%.100s] is not supported after one with [unmatch] or [path_unmatch]; "+
+			"put a template for the excluded names first instead", name)
+	}
+	m.excludes = m.excludes || len(t.Unmatch)+len(t.PathUnmatch) > 0
+	for sub, p := range t.Mapping.Fields {
+		if p == nil || kinds[p.Type] != sub || p.Analyzer != "" { // PATH.keyword and PATH.text exist anyway
+			return badMapping("dynamic template [%.100s]: the subfield [%.100s] is not supported; name it after its type, keyword or text", name, sub)
+		}
+	}
+	takesDates := !m.detectsDates || len(t.Types) == 0 || slices.Contains(t.Types, "date") || slices.Contains(t.Types, "*")
+	add := func(kind string, paths, leaves []string) {
+		for _, leaf := range leaves {
+			switch {
+			case m.exact && strings.LastIndex(leaf, "*") > 0: // that * must not match a dot
+				paths = append(paths, leafPrefix+leaf)
+			case strings.HasPrefix(leaf, "*"):
+				paths = append(paths, leaf)
+			default:
+				paths = append(paths, leaf, "*."+leaf)
+			}
+		}
+		for _, path := range paths {
+			switch mapped := slices.ContainsFunc(m.entries, func(e entry) bool { return e.name == path }); {
+			case mapped || len(m.entries) > maxEntries:
+			case kind == textKind && !strings.Contains(path, "*"):
+				err = cmp.Or(err, m.add(path, bothKind))
+			case kind == keywordKind && takesDates && strings.Contains(path, "*"):
+				err = cmp.Or(err, m.add(path, m.noDates()))
+			default:
+				err = cmp.Or(err, m.add(path, kind))
+			}
+		}
+	}
+	if kind == keywordKind {
+		add(textKind, t.PathUnmatch, t.Unmatch)
+	}
+	if len(t.Match)+len(t.PathMatch) == 0 {
+		t.PathMatch = names{"*"}
+	}
+	add(kind, t.PathMatch, t.Match)
+	return err
+}
+
+// describeMapping returns entries in the form of a mapping.
+func describeMapping(fields string) object {
+	properties, templates := object{}, []object{}
+	for _, e := range parseEntries(fields) {
+		kind, argument, _ := strings.Cut(strings.TrimSuffix(e.kind, ")"), "(")
+		field := object{"type": kind}
+		switch {
+		case kind == bothKind:
+			field = object{"type": textKind, "fields": object{keywordKind: object{"type": keywordKind}}}
+		case e.isAlias():
+			field["path"] = argument
+		case argument != "":
+			for theirs, ours := range analyzers {
+				if argument == "analyzer="+ours {
+					field["analyzer"] = theirs
+				}
+			}
+		}
+		if leaf, is := strings.CutPrefix(e.name, leafPrefix); is {
+			templates = append(templates, object{e.name: object{"match": leaf, "match_mapping_type": "string", "mapping": field}})
+		} else if e.isPattern() {
+			templates = append(templates, object{e.name: object{"path_match": e.name, "match_mapping_type": "string", "mapping": field}})
+		} else {
+			properties[e.name] = field
+		}
+	}
+	return object{"properties": properties, "dynamic_templates": templates}
+}

@@ -1,0 +1,346 @@
+package ingest
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"maps"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/chronik-stream/chronik/index/dsl"
+	"github.com/chronik-stream/chronik/internal/base/jsonlex"
+	"github.com/chronik-stream/chronik/internal/service/admin"
+	"github.com/chronik-stream/chronik/raftmeta"
+)
+
+// template is what Chronik keeps of an index template, of a lifecycle policy, or of the body of PUT /{index}. A
+// template applies only when a topic is created. A zero field is not set.
+type template struct {
+	patterns     []string
+	priority     int
+	partitions   int
+	policy       string // its retention applies
+	retention    time.Duration
+	preferPolicy string // "false" if retention applies although there is a policy
+
+	fields     string   // its mapping, as entries
+	components []string // of a composable template; its own settings and fields replace theirs
+	optional   []string // components that need not exist
+	legacy     bool     // it applies only if no composable template does
+	writeAlias string   // of PUT /{index}
+}
+
+const maxPatterns = 100
+
+var validPattern = regexp.MustCompile(`^[a-zA-Z0-9._*-]+$`)
+
+// values is the form in which the metadata holds a template. See docs/internals/format/metadata.md.
+func (t *template) values() map[string]string {
+	values := map[string]string{
+		"patterns": strings.Join(t.patterns, ","), "priority": strconv.Itoa(t.priority),
+		"partitions": strconv.Itoa(t.partitions), "policy": t.policy,
+		"retention.ms": strconv.FormatInt(t.retention.Milliseconds(), 10),
+		"fields":       t.fields, "components": strings.Join(t.components, ","),
+	}
+	if t.preferPolicy != "" {
+		values["prefer_ilm"] = t.preferPolicy
+	}
+	return values
+}
+
+// templateOf is the inverse of values. A value that is missing is not set.
+func templateOf(values map[string]string) *template {
+	t := &template{patterns: strings.Split(values["patterns"], ","), policy: values["policy"], preferPolicy: values["prefer_ilm"]}
+	t.fields, t.components = values["fields"], strings.FieldsFunc(values["components"], func(c rune) bool { return c == ',' })
+	t.priority, _ = strconv.Atoi(values["priority"])
+	t.partitions, _ = strconv.Atoi(values["partitions"])
+	ms, _ := strconv.ParseInt(values["retention.ms"], 10, 64)
+	t.retention = time.Duration(ms) * time.Millisecond
+	return t
+}
+
+// loadTemplates returns the composable and legacy templates of a tenant, by their names in the metadata.
+func loadTemplates(img *raftmeta.Image, tenant string) map[string]*template {
+	all := map[string]*template{}
+	for _, k := range []*kind{indexTemplates, legacyTemplates} {
+		for _, name := range k.names(img, tenant) {
+			t := templateOf(img.ConfigOf(k.key(tenant, name)))
+			t.legacy, all[k.prefix+name] = k == legacyTemplates, t
+		}
+	}
+	return all
+}
+
+// applicable returns the templates for a new index, so that later ones replace the settings of earlier ones. As in
+// Elasticsearch, that is the composable template with the highest priority after its components, or else all legacy
+// templates that match.
+func applicable(img *raftmeta.Image, tenant string, all map[string]*template, indexName string) (list []*template) {
+	var best *template
+	for _, name := range slices.Backward(slices.Sorted(maps.Keys(all))) { // among equals, the first by name wins
+		switch t := all[name]; {
+		case !matchesAny(t.patterns, indexName):
+		case t.legacy:
+			list = append(list, t)
+		case best == nil || t.priority >= best.priority:
+			best = t
+		}
+	}
+	if best == nil {
+		slices.SortStableFunc(list, func(a, b *template) int { return cmp.Compare(a.priority, b.priority) })
+		return list
+	}
+	return best.withComponents(img, tenant)
+}
+
+func (t *template) withComponents(img *raftmeta.Image, tenant string) (list []*template) {
+	for _, name := range t.components {
+		list = append(list, templateOf(img.ConfigOf(components.key(tenant, name))))
+	}
+	return append(list, t)
+}
+
+// mappingOf returns the search configs of a topic that templates apply to, or nil if they have no mapping.
+func (q *request) mappingOf(templates []*template) (map[string]string, error) {
+	lists, size := []string{defaultFields}, 0
+	for _, t := range slices.Backward(templates) {
+		if t.legacy && len(templates) > 1 { // the dynamic templates of a higher order are tried first
+			lists, size = append(lists, t.fields), size+len(t.fields)
+		}
+	}
+	for _, t := range templates {
+		lists, size = append(lists, t.fields), size+len(t.fields)
+	}
+	if size == 0 {
+		return nil, nil
+	}
+	const entryByteCost = 16
+	defer q.memory.Sub(entryByteCost * int64(size))
+	if err := q.memory.Add(entryByteCost * int64(size)); err != nil {
+		return nil, err
+	}
+	return q.searchConfigs(merged(lists...))
+}
+
+func matchesAny(patterns []string, name string) bool {
+	return slices.ContainsFunc(patterns, func(pattern string) bool { return glob(pattern, name) })
+}
+
+// reading is the state of parsing a body into a template.
+type reading struct {
+	template
+	ignored []string
+	err     error
+}
+
+// errNested from a visitor asks for the members of an object.
+var errNested = errors.New("nested")
+
+// read calls visit with the dotted path and the text of each member of the body, and of the objects that it asks for.
+func (q *request) read(visit func(r *reading, path string, value []byte) error) (*template, error) {
+	r := &reading{}
+	if len(q.body) == 0 {
+		return &r.template, nil
+	}
+	if err := q.memory.Add(2 * int64(len(q.body))); err != nil { // a value is copied when it is read
+		return nil, err
+	}
+	if err := jsonlex.CheckObject(q.body); err != nil {
+		return nil, invalid("the body is malformed: %v", err)
+	}
+	r.walk("", q.body, visit)
+	if r.err != nil {
+		return nil, r.err
+	}
+	q.warnOfIgnored(r)
+	return &r.template, nil
+}
+
+func (q *request) warnOfIgnored(r *reading) {
+	if len(r.ignored) > 0 {
+		q.warning = "Chronik has ignored: " + strings.Join(r.ignored, ", ")
+	}
+}
+
+// maxPathKeys bounds how often walk reads the same bytes.
+const maxPathKeys = 8
+
+func (r *reading) walk(prefix string, text []byte, visit func(*reading, string, []byte) error) {
+	s := jsonlex.New(text)
+	for more := s.Open('{', '}'); more && r.err == nil; more = s.Next('}') {
+		key, value := s.Key(), s.Value(0)
+		path := prefix + string(jsonlex.Unescaped(key))
+		if len(path) > 2*maxName {
+			r.err = invalid("[%.100s] is too long for a key", path)
+			return
+		}
+		if string(value) == "null" {
+			continue
+		}
+		switch err := visit(r, path, value); {
+		case err != errNested:
+			r.err = err
+		case value[0] != '{':
+			r.err = invalid("[%s] must be an object", path)
+		case strings.Count(path, ".") < maxPathKeys:
+			r.walk(path+".", value, visit)
+		}
+	}
+}
+
+// ignore notes something for the Warning header.
+func (r *reading) ignore(what string) error {
+	const most = 10
+	if len(r.ignored) < most && !slices.Contains(r.ignored, what) {
+		r.ignored = append(r.ignored, what)
+	}
+	return nil
+}
+
+// readTemplate reads a composable template, a legacy one, or the body of PUT /{index}.
+func (q *request) readTemplate() (*template, error) {
+	return q.read(func(r *reading, path string, value []byte) (err error) {
+		path = strings.TrimPrefix(path, "template.")
+		if name, ok := strings.CutPrefix(path, "settings."); ok {
+			return r.setting(strings.TrimPrefix(name, "index."), value)
+		}
+		if name, ok := strings.CutPrefix(path, "aliases."); ok {
+			return r.alias(name, value, q.index != "")
+		}
+		switch path {
+		case "template", "settings", "aliases", "lifecycle":
+			return errNested
+		case "index_patterns":
+			return r.readPatterns(value)
+		case "priority", "order":
+			r.priority, err = integer(path, value, -1<<31, 1<<31-1)
+		case "lifecycle.data_retention":
+			r.retention, err = age(path, value)
+		case "mappings":
+			return r.readMapping(q, value)
+		case "composed_of":
+			r.components, err = templateNames(path, value)
+		case "ignore_missing_component_templates":
+			r.optional, err = templateNames(path, value)
+		case "data_stream", "version", "_meta", "deprecated", "allow_auto_create":
+		case "lifecycle.enabled":
+			if string(value) != "true" {
+				return invalid("[%s] may only be true", path)
+			}
+		default:
+			return invalid("unknown key [%s]", path)
+		}
+		return err
+	})
+}
+
+func templateNames(option string, value []byte) (list names, err error) {
+	if len(value) > maxPatterns*maxName || json.Unmarshal(value, &list) != nil || len(list) > maxPatterns ||
+		strings.Contains(strings.Join(list, ""), ",") {
+		return nil, invalid("[%s] must be a list of up to %d names", option, maxPatterns)
+	}
+	return list, nil
+}
+
+func (r *reading) setting(name string, value []byte) (err error) {
+	switch {
+	case strings.HasPrefix(name, "analysis.analyzer.default"):
+		return badMapping("[%s] is not supported: name an analyzer for each text field", name)
+	case value[0] == '{':
+		return errNested
+	case name == "number_of_shards":
+		r.partitions, err = integer(name, value, 1, admin.MaxPartitions)
+	case name == "lifecycle.name":
+		r.policy = cmp.Or(string(jsonlex.Scalar(value)), noPolicy)
+		if len(r.policy) >= maxName {
+			return invalid("[%s] is too long", name)
+		}
+	case name == "lifecycle.prefer_ilm":
+		r.preferPolicy = strconv.FormatBool(string(jsonlex.Scalar(value)) != "false")
+	case name == "default_pipeline" || name == "final_pipeline":
+		if f := checkPipeline(jsonlex.Scalar(value)); f != nil {
+			return f
+		}
+	default: // number_of_replicas too: shippers send 0, which would give up the cluster's durability
+		return r.ignore(name)
+	}
+	return err
+}
+
+// alias accepts only the write alias of a new index.
+func (r *reading) alias(name string, value []byte, ofIndex bool) error {
+	s := jsonlex.New(value)
+	if !ofIndex || r.writeAlias != "" || !s.Open('{', '}') ||
+		string(s.Key()) != "is_write_index" || string(s.Value(0)) != "true" || s.Next('}') {
+		return invalid("alias [%s] is not supported: a topic has only one name", name)
+	}
+	r.writeAlias = name
+	return nil
+}
+
+func (r *reading) readPatterns(value []byte) error {
+	add := func(pattern []byte) error {
+		if len(r.patterns) == maxPatterns || len(pattern) > 249 || !validPattern.Match(pattern) {
+			return invalid("[index_patterns] takes up to %d patterns of letters, digits, '.', '_', '-' and '*', "+
+				"found [%.100s]", maxPatterns, pattern)
+		}
+		r.patterns = append(r.patterns, string(pattern))
+		return nil
+	}
+	if value[0] != '[' {
+		return add(jsonlex.Scalar(value))
+	}
+	s := jsonlex.New(value)
+	for more := s.Open('[', ']'); more; more = s.Next(']') {
+		if err := add(jsonlex.Scalar(s.Value(0))); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// readPolicy reads a lifecycle policy. Segments roll by themselves, so only its delete phase means anything.
+func (q *request) readPolicy() (*template, error) {
+	deletes := false
+	t, err := q.read(func(r *reading, path string, value []byte) (err error) {
+		switch path {
+		case "policy", "policy.phases", "policy.phases.delete", "policy.phases.delete.actions":
+			return errNested
+		case "policy.phases.delete.min_age":
+			r.retention, err = age(path, value)
+		case "policy.phases.delete.actions.delete":
+			deletes = true
+		case "policy._meta", "policy.deprecated":
+		default:
+			if !strings.HasPrefix(path, "policy.phases.") {
+				return invalid("unknown key [%s]", path)
+			}
+			return r.ignore(path)
+		}
+		return err
+	})
+	if err == nil && !deletes {
+		t.retention = 0
+	}
+	return t, err
+}
+
+// integer reads a number, which may be quoted.
+func integer(name string, value []byte, least, most int) (int, error) {
+	n, err := strconv.Atoi(string(jsonlex.Scalar(value)))
+	if err != nil || n < least || n > most {
+		return 0, invalid("[%s] must be a whole number from %d to %d, found [%.100s]", name, least, most, value)
+	}
+	return n, nil
+}
+
+func age(name string, value []byte) (time.Duration, error) {
+	d, ok := dsl.ParseDuration(string(jsonlex.Scalar(value)))
+	if !ok {
+		return 0, invalid("[%s] must be a duration like 12h or 30d, found [%.100s]", name, value)
+	}
+	return d, nil
+}

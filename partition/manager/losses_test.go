@@ -1,0 +1,57 @@
+package manager
+
+import (
+	"log/slog"
+	"maps"
+	"testing"
+
+	"github.com/chronik-stream/chronik/internal/base/uuid"
+	"github.com/chronik-stream/chronik/internal/base/vfs"
+	"github.com/chronik-stream/chronik/internal/testkit/testutil"
+)
+
+func TestLossesNoticeEveryFlip(t *testing.T) {
+	m, quiet := vfs.NewMem(), slog.New(slog.DiscardHandler)
+	testutil.Must(t, m.MkdirAll("/data"))
+	want, err := OpenLosses(m, "/data", quiet)
+	testutil.Must(t, err)
+	want.note(Key{uuid.ID{1}, 3}, Loss{Topic: "t", TopicID: uuid.ID{1}.String(), Partition: 3, Missing: "some", Hole: true})
+	testutil.Must(t, want.save())
+	file, err := vfs.ReadFile(m, want.path, maxLossesBytes)
+	testutil.Must(t, err)
+	if _, err := OpenLosses(m, "/data", quiet); err != nil {
+		t.Fatal(err)
+	}
+	for bit := range 8 * len(file) {
+		file[bit/8] ^= 1 << (bit % 8)
+		testutil.Must(t, vfs.WriteFileAtomic(m, want.path, file))
+		if got, err := OpenLosses(m, "/data", quiet); err == nil && !maps.Equal(got.of, want.of) {
+			t.Errorf("accepted %s", file)
+		}
+		file[bit/8] ^= 1 << (bit % 8)
+	}
+}
+
+func TestEmptyDirectoryOutlivesRewording(t *testing.T) {
+	m, key := vfs.NewMem(), Key{uuid.ID{1}, 3}
+	testutil.Must(t, m.MkdirAll("/data"))
+	for _, c := range []struct {
+		fields    string
+		elsewhere bool
+	}{
+		{`"missing": "the directory of the logs lacked records: it is empty; unless a disk was replaced, check --data-dir and the mount"`, true},
+		{`"missing": "a segment"`, false},
+		{`"missing": "any words", "reason": "empty_directory"`, true},
+	} {
+		text := `[{"topic": "t", "topic_id": "` + key.Topic.String() + `", "partition": 3, ` + c.fields + `}]`
+		testutil.Must(t, vfs.WriteFileAtomic(m, "/data/"+LossesFile, []byte(text)))
+		for range 2 { // the second start reads what the first has saved
+			losses, err := OpenLosses(m, "/data", slog.New(slog.DiscardHandler))
+			testutil.Must(t, err)
+			if got := losses.pending(key).Elsewhere; got != c.elsewhere {
+				t.Errorf("%s: %v", c.fields, got)
+			}
+			testutil.Must(t, losses.save())
+		}
+	}
+}

@@ -1,0 +1,185 @@
+package serde
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/chronik-stream/chronik/wire/serde/schemaid"
+)
+
+// This file encodes input that does not spell out its types: a line of text, and a row of a CSV file.
+
+// EncodeText is Encode, except that a string needs no quotes. A text that begins like an object or an array is never
+// taken for a string if the schema allows such values, because then it is a record with a mistake.
+func (s *Schema) EncodeText(id int32, text []byte, message string) ([]byte, error) {
+	encoded, err := s.Encode(id, text, message)
+	if err == nil || errors.Is(err, errNotUnicode) {
+		return encoded, err
+	}
+	trimmed := bytes.TrimSpace(text)
+	if bytes.HasPrefix(trimmed, []byte("{")) && s.allows(objectValue) ||
+		bytes.HasPrefix(trimmed, []byte("[")) && s.allows(arrayValue) {
+		return nil, err
+	}
+	if encoded, failed := s.Encode(id, appendString(nil, text), message); failed == nil {
+		return encoded, nil
+	}
+	return nil, err
+}
+
+var (
+	errNotUnicode = errors.New("the text is not valid Unicode")
+	// escapes matches each escape sequence of JSON. Its group is half of a surrogate pair that stands alone.
+	escapes = regexp.MustCompile(`(?i)\\(?:ud[89ab]..\\ud[c-f]..|(ud[89a-f][0-9a-f]{2})|.)`)
+)
+
+// CheckUnicode rejects a JSON text whose strings a consumer could not read, or would read with replacement characters.
+func CheckUnicode(text []byte) error {
+	if !utf8.Valid(text) {
+		return fmt.Errorf("%w: save or convert it as UTF-8", errNotUnicode)
+	}
+	for _, escape := range escapes.FindAllSubmatch(text, -1) {
+		if escape[1] != nil {
+			return fmt.Errorf("%w: %s is half of a surrogate pair", errNotUnicode, escape[0])
+		}
+	}
+	return nil
+}
+
+// needsQuotes reports whether a line with the bare text of a string would be encoded as something else.
+func (s *Schema) needsQuotes(text string, quoted []byte) bool {
+	if strings.TrimSpace(text) == "" || strings.ContainsAny(text, "\r\n") || strings.HasPrefix(text, "\ufeff") {
+		return true
+	}
+	bare, _ := s.EncodeText(0, []byte(text), "")
+	want, _ := s.Encode(0, quoted, "")
+	return !bytes.Equal(bare, want)
+}
+
+// EncodeCell encodes one cell as the first type that the schema accepts for it.
+func (s *Schema) EncodeCell(id int32, text []byte, message string) ([]byte, error) {
+	if !bytes.HasPrefix(text, []byte("{")) && !bytes.HasPrefix(text, []byte("[")) {
+		for _, v := range readingsOf(&value{kind: stringValue, text: string(text)}) {
+			if encoded, err := s.encodeValue(schemaid.Prefix(id), v, message); err == nil {
+				return encoded, nil
+			}
+		}
+	}
+	return s.EncodeText(id, text, message)
+}
+
+// EncodeRow encodes a JSON object whose members are the cells of a row as strings, or null for empty cells. Each cell
+// gets a type that its field accepts.
+func (s *Schema) EncodeRow(id int32, text []byte, message string) ([]byte, error) {
+	row, err := parseJSON(string(text), false)
+	if err != nil {
+		return nil, err
+	}
+	typed := &value{kind: objectValue}
+	for _, cell := range row.members {
+		readings := readingsOf(cell)
+		i := slices.IndexFunc(readings, func(v *value) bool { return s.takes(message, v) })
+		if i >= 0 {
+			typed.members = append(typed.members, readings[i])
+		} else if !cell.is(nullValue) { // an empty cell is left out, and any other causes the error
+			typed.members = append(typed.members, readings[0])
+		}
+	}
+	return s.encodeValue(schemaid.Prefix(id), typed, message)
+}
+
+var (
+	// plainNumber matches the cells that are numbers if their field also takes a string.
+	plainNumber = regexp.MustCompile(`^-?(0|[1-9]\d*)(\.\d+)?([eE][+-]\d\d?)?$`)
+	anyNumber   = regexp.MustCompile(`^(?:\+|(-))?0*(\d*)(?:(\.\d+)|\.)?([eE][+-]?\d+)?$`)
+)
+
+// readingsOf returns the values that a cell can stand for, the most likely one first.
+func readingsOf(cell *value) (readings []*value) {
+	add := func(text string) {
+		if v, err := parseJSON(text, false); err == nil {
+			v.key = cell.key
+			readings = append(readings, v)
+		}
+	}
+	trimmed := strings.TrimSpace(cell.text)
+	if cell.is(nullValue) {
+		add("null")
+		add(`""`)
+		return readings
+	} else if plainNumber.MatchString(trimmed) {
+		add(trimmed)
+	}
+	readings = append(readings, cell)
+	if parts := anyNumber.FindStringSubmatch(trimmed); parts != nil &&
+		strings.ContainsAny(strings.TrimSuffix(trimmed, parts[4]), "0123456789") {
+		add(parts[1] + cmp.Or(parts[2], "0") + parts[3] + parts[4])
+	}
+	switch strings.ToLower(trimmed) {
+	case "true", "1":
+		add("true")
+	case "false", "0":
+		add("false")
+	case "":
+		add("null")
+	default:
+		add(trimmed) // an object, an array or null
+		add(string(appendString(nil, trimmed)))
+	}
+	return readings
+}
+
+func (*protoFile) allows(valueKind) bool { return true }
+
+func (f *protoFile) takes(message string, member *value) bool {
+	m, _ := f.messageNamed(message)
+	if m == nil {
+		return false
+	}
+	_, err := f.encodeMessage(m, &value{kind: objectValue, members: []*value{member}})
+	return err == nil
+}
+
+func (t *avroType) allows(kind valueKind) bool {
+	return kind == arrayValue && t.kind == avroArray || kind == objectValue && (t.kind == avroRecord || t.kind == avroMap) ||
+		slices.ContainsFunc(t.branches, func(branch *avroType) bool { return branch.allows(kind) })
+}
+
+func (t *avroType) takes(_ string, member *value) bool {
+	fits := func(t *avroType) bool { return new(avroEncoder).value(t, member, "") == nil }
+	return t.kind == avroMap && fits(t.element) ||
+		slices.ContainsFunc(t.fields, func(f *avroField) bool { return f.name == member.key && fits(f.typ) }) ||
+		slices.ContainsFunc(t.branches, func(branch *avroType) bool { return branch.takes("", member) })
+}
+
+func (s *jsonSchema) allows(kind valueKind) bool {
+	want := map[valueKind]typeSet{objectValue: objectType, arrayValue: arrayType}[kind]
+	return holds(s.root, new(10_000), func(sub *subschema) bool { return typesOf(sub)&want != 0 })
+}
+
+func (s *jsonSchema) takes(_ string, member *value) bool {
+	j, native := &jsonComparison{comparison: &comparison{}}, member.native()
+	return holds(s.root, new(10_000), func(sub *subschema) bool {
+		return typesOf(sub)&objectType != 0 &&
+			!slices.ContainsFunc(j.propertyOf(sub, member.key), func(own *subschema) bool { return !j.mayAccept(s, own, native) })
+	})
+}
+
+// holds reports whether a test holds for s, for all that s includes, and for one of each list of alternatives. It is
+// true when the steps run out.
+func holds(s *subschema, steps *int, test func(*subschema) bool) bool {
+	*steps--
+	if s == nil || *steps < 0 {
+		return true
+	}
+	passes := func(part *subschema) bool { return holds(part, steps, test) }
+	some := func(parts []*subschema) bool { return len(parts) == 0 || slices.ContainsFunc(parts, passes) }
+	return test(s) && passes(s.Ref) && some(s.AnyOf) && some(s.OneOf) &&
+		!slices.ContainsFunc(s.AllOf, func(part *subschema) bool { return !passes(part) })
+}
