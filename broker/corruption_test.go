@@ -88,7 +88,7 @@ func (s *specimen) corruptions(t *testing.T) (cases []corruption) {
 			cases = append(cases, corruption{f, whileKilled})
 		}
 	}
-	// These exist for moments, or after a loss. The tests of packages log and hosting flip each of their bits. A start
+	// These exist for moments, or after a loss. The tests of packages log and manager flip each of their bits. A start
 	// empties the cache, so it has TestCorruptCache. Only a large index chunk has page checksums, which package chunk tests.
 	passing := []string{".swap", "known-new-logs", "missing-records.json", "cache/", "pages.json.gz"}
 	for kind, read := range corrupt.Kinds() {

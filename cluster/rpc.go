@@ -47,7 +47,7 @@ const (
 	MethodConsole    Method = 70 // a Kafka request of a console user, or offsets and sizes; see packages console and survey
 	MethodBackup     Method = 71 // upload partitions, or start or list backups; see package backup
 	MethodTier       Method = 72 // whether a node sees the same object store; see package tier
-	MethodBatches    Method = 73 // committed batches, to repair a corrupt segment; see package hosting
+	MethodBatches    Method = 73 // committed batches, to repair a corrupt segment; see partition/manager
 	MethodMirror     Method = 74 // the state of mirrored partitions, or a group's offsets to commit; see package mirror
 	MethodReport     Method = 75 // what a node finds wrong with itself; see package status
 	MethodSpace      Method = 76 // the free space and the sizes of replicas, for a drain; see Space

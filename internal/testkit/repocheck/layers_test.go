@@ -16,7 +16,7 @@ const module = "github.com/chronik-stream/chronik/"
 
 const repoRoot = "../../.."
 
-// layers is the whole import policy: code imports only its own layer and those before it. The README lists the product's layers.
+// layers is the whole import policy: code imports only its own layer and those before it. CONTRIBUTING.md lists the product's layers.
 var layers = []string{
 	"docs", "internal/base", "wire", "raftmeta", "cluster", "partition", "groups", "index", "internal/security", "internal/service",
 	"internal/api", "broker", "cmd", "internal/testkit", "integration", "bench", "examples", "deploy",
