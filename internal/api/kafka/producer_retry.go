@@ -56,7 +56,7 @@ func (p *Producer) Produce(
 		return failAll(refuse(kerr.RequestTimedOut, "failed to get a producer id from the controller: "+err.Error()))
 	}
 	w := newBatchWriter(key, id, batches)
-	defer func() { a.idleProducers.put(a.meta.Image(), key, w.next) }()
+	defer func() { a.idleProducers.put(a.meta.Image(), key, w.leftOver()) }()
 	for giveUp := time.Now().Add(leaderWait); len(w.pending) > 0; {
 		waitFor := w.settle(a.produceOnLeader(ctx, w.call()))
 		if waitFor != nil && (time.Now().After(giveUp) || deadline.Sleep(ctx, leaderPause) != nil) {
@@ -151,6 +151,15 @@ func (w *batchWriter) restart() {
 	for _, p := range w.pending {
 		p.numbered = false
 	}
+}
+
+// leftOver returns the producer for the next request. A failed batch may have left a gap in the sequence, which a partition
+// that does not know the producer would not notice.
+func (w *batchWriter) leftOver() record.Producer {
+	if errors.Join(w.errs...) != nil && w.next.Epoch < math.MaxInt16 {
+		return record.Producer{ID: w.next.ID, Epoch: w.next.Epoch + 1}
+	}
+	return w.next
 }
 
 func (w *batchWriter) fail(err error) {
