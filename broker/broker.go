@@ -133,6 +133,8 @@ type Options struct {
 	Config map[string]string
 	// Kept names the settings that the operator omitted and the caller has kept from an earlier start. Status warns of them.
 	Kept []string
+	// Unset names the entries of Config that hold their default only so that the node does not take the value of other nodes.
+	Unset []string
 	// Copied means that DataDir is a copy of the directory that the last start used. The cluster then does not write to a store
 	// that Kept names, until an operator adopts it.
 	Copied bool

@@ -94,6 +94,36 @@ func TestNewTopicsKeepWhatElasticsearchWouldKeep(t *testing.T) {
 	}
 }
 
+// However a cluster default goes away, what Elasticsearch would keep is kept.
+func TestTopicsKeepTheirRecordsWithoutAClusterDefault(t *testing.T) {
+	t.Parallel()
+	const key = "log.retention.ms"
+	n := startNode(t, nil)
+	setDefault := func(op raftmeta.ConfigOp) {
+		t.Helper()
+		change := raftmeta.ConfigChange{Ops: []raftmeta.ConfigOp{op}}
+		if _, err := n.b.meta.Propose(t.Context(), &raftmeta.SetConfig{Type: raftmeta.BrokerResource, Change: change}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	setDefault(raftmeta.ConfigOp{Key: key, Value: "172800000"})
+	n.expectWeb("", "PUT /_index_template/t", policyTemplate, 200, "")
+	n.expectWeb("", "PUT /_ilm/policy/p", policyOf(keepsForever), 200, "")
+	for _, topic := range []string{"logs-a", "other"} {
+		n.expectWeb("", "PUT /"+topic, "", 200, "")
+		n.expectDays(topic, 2)
+	}
+	setDefault(raftmeta.ConfigOp{Kind: raftmeta.ConfigDelete, Key: key})
+	n.expectDays("logs-a", keepsForever)
+	n.expectDays("other", keepsForever)
+	n.expectShortRetention("")
+
+	n = &testNode{t: t, dir: t.TempDir(), options: Options{Config: map[string]string{key: "604800000"}, Unset: []string{key}}}
+	n.start()
+	n.expectWeb("", "PUT /other", "", 200, "")
+	n.expectDays("other", keepsForever)
+}
+
 // expectShortRetention checks the command that the status gives for topics that keep too little, or that there are none.
 func (n *testNode) expectShortRetention(command string) {
 	n.t.Helper()

@@ -21,6 +21,9 @@ func (b *Broker) staticConfig() map[string]string {
 		static["broker.rack"] = b.options.Rack
 	}
 	maps.Copy(static, b.options.Config)
+	for _, name := range b.options.Unset {
+		delete(static, name)
+	}
 	maps.Copy(static, describeListeners(b.ports)) // last, so that the flags override a protocol map from --set
 	return static
 }

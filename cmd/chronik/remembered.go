@@ -62,6 +62,7 @@ func (r *resolution) keepRemembered() error {
 		case isGiven:
 		case unset[p.Name] && p.Scope == config.Shared: // as an explicit value, or the node would take that of the others
 			r.settings = append(r.settings, r.setting(p.Name, p.Default, "--unset"))
+			r.unset = append(r.unset, p.Name)
 		case !unset[p.Name] && p.ExceedsDefault(earlier):
 			r.keep(r.setting(p.Name, earlier, lastStart))
 		}

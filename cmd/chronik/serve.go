@@ -170,6 +170,7 @@ func (c *serveCmd) options(a *app) (o broker.Options, err error) {
 	}
 	o.BackupStore, o.MirrorSources = c.BackupStore, c.MirrorSources
 	o.Kept = c.resolved.keptNames()
+	o.Unset = c.resolved.unset
 	o.Copied = c.resolved.copied
 	o.ObjectStore, o.Restore, err = c.backupOptions()
 	if err != nil {

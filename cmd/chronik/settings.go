@@ -47,6 +47,7 @@ type resolution struct {
 	overrides [][2]setting // each overridden setting, and the one that overrides it
 	empty     []setting    // ignored
 	kept      []setting    // from the last start
+	unset     []string     // the names of the settings in effect that only stand for --unset
 	copied    bool         // the data directory is a copy of the one that the last start used
 }
 

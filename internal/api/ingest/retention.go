@@ -25,8 +25,6 @@ import (
 const (
 	retentionKey = "retention.ms"
 	forever      = "-1"
-	// noPolicy is Elasticsearch's name for the absence of a policy, with which a template overrides its components.
-	noPolicy = "_none"
 	// concurrentTopics is how many topics take a changed policy at a time, so that they share commits of the metadata log.
 	concurrentTopics = 64
 )
@@ -39,7 +37,7 @@ func lifecycleOf(templates []*template) (policy string, retention time.Duration)
 		retention = cmp.Or(t.retention, retention)
 		preferPolicy = cmp.Or(t.preferPolicy, preferPolicy)
 	}
-	if policy == noPolicy || retention > 0 && preferPolicy == "false" {
+	if policy == config.NoPolicy || retention > 0 && preferPolicy == "false" {
 		return "", retention
 	}
 	return policy, retention
@@ -55,20 +53,27 @@ func hasDefaultRetention(defaults config.Layers) bool {
 func (h *handler) setRetention(q *request, t *admin.NewTopic, templates []*template) {
 	name, age := lifecycleOf(templates)
 	policy := admin.PolicyOf(h.Meta.Image(), q.who.Tenant, name)
+	likeIndex := name != "" || q.endpoint != otlp // OTLP is no API of Elasticsearch
 	retention := ""
 	switch {
 	case age > 0 && policy == nil:
 		retention = strconv.FormatInt(age.Milliseconds(), 10)
-	case hasDefaultRetention(h.Settings.Layers()):
-	case name != "" || q.endpoint != otlp: // OTLP is no API of Elasticsearch
+	case likeIndex && !hasDefaultRetention(h.Settings.Layers()):
 		retention = forever
 	}
 	retention = policy.Retention(retention)
 	if retention != "" {
 		t.Config[retentionKey] = &retention
 	}
-	if name != "" && q.level >= raftmeta.SafeDefaultsLevel {
+	switch {
+	case q.level < raftmeta.SafeDefaultsLevel:
+		if name != "" {
+			q.warning = fmt.Sprintf("topic [%s] will not follow changes of lifecycle policy [%s], because it is created before `chronik cluster upgrade`", t.Name, name)
+		}
+	case name != "":
 		t.Config[config.LifecyclePolicy] = &name
+	case likeIndex && retention == "": // so that it keeps its records if the cluster default is removed
+		t.Config[config.LifecyclePolicy] = new(config.NoPolicy)
 	}
 	if name != "" && policy == nil {
 		q.warning = fmt.Sprintf("lifecycle policy [%s] does not exist, so it sets no retention for topic [%s]", name, t.Name)
@@ -138,7 +143,7 @@ func InspectRetention(report finding.Report, img *raftmeta.Image, defaults confi
 	var commands []string
 	for t := range img.AllTopics() {
 		name := t.Config[config.LifecyclePolicy]
-		if name == "" && config.Searchable(t.Config) && !config.IsMirror(t.Config) {
+		if (name == "" || name == config.NoPolicy) && config.Searchable(t.Config) && !config.IsMirror(t.Config) {
 			if templates[t.Tenant] == nil {
 				templates[t.Tenant] = loadTemplates(img, t.Tenant)
 			}

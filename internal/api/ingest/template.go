@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/chronik-stream/chronik/index/dsl"
+	"github.com/chronik-stream/chronik/internal/base/config"
 	"github.com/chronik-stream/chronik/internal/base/jsonlex"
 	"github.com/chronik-stream/chronik/internal/service/admin"
 	"github.com/chronik-stream/chronik/raftmeta"
@@ -254,7 +255,7 @@ func (r *reading) setting(name string, value []byte) (err error) {
 	case name == "number_of_shards":
 		r.partitions, err = integer(name, value, 1, admin.MaxPartitions)
 	case name == "lifecycle.name":
-		r.policy = cmp.Or(string(jsonlex.Scalar(value)), noPolicy)
+		r.policy = cmp.Or(string(jsonlex.Scalar(value)), config.NoPolicy)
 		if len(r.policy) >= maxName {
 			return invalid("[%s] is too long", name)
 		}

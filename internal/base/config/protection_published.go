@@ -77,7 +77,13 @@ func Harden(static, safest map[string]string) map[string]string {
 			continue
 		}
 		own, _ := p.In(static)
-		if safer := p.safer(own, other); safer != own {
+		switch safer := p.safer(own, other); safer {
+		case own:
+		case p.Default: // it then has the same source as on the nodes that omit it
+			for _, s := range Synonyms(p.Name) {
+				delete(hardened, s.Name)
+			}
+		default:
 			hardened[p.Name] = safer
 		}
 	}

@@ -41,6 +41,9 @@ func TestNodesUseTheSafestValue(t *testing.T) {
 				if got, _ := p.In(Harden(own, all.Safest())); got != c.want {
 					t.Errorf("%v and %v: a node uses %q, want %q", c.a, c.b, got, c.want)
 				}
+				if _, given := p.In(Harden(own, all.Safest())); given && c.want == p.Default {
+					t.Errorf("%v and %v: the default counts as an operator's value on one node only", c.a, c.b)
+				}
 			}
 			if list := all.Warnings(2, nil); len(list) != 1 || !strings.Contains(list[0], "differ in "+c.name) {
 				t.Errorf("%v and %v: %q", c.a, c.b, list)

@@ -55,7 +55,19 @@ type Resolved struct {
 
 // ResolveTopic returns the effective config of a topic. Its overrides take precedence over the broker's defaults.
 func ResolveTopic(overrides map[string]string, b Layers) *Resolved {
-	return resolveOverridden(Topic, SourceTopic, overrides, b)
+	r := resolveOverridden(Topic, SourceTopic, overrides, b)
+	if overrides[LifecyclePolicy] == "" {
+		return r
+	}
+	for i, v := range r.values { // Elasticsearch's default applies instead of Kafka's
+		if v.Key.Name == "retention.ms" && v.Source == SourceDefault {
+			v.Value = "-1"
+			v.parsed, _ = parse(v.Key.Type, v.Value)
+			v.Synonyms = []Setting{{v.Key.Name, v.Value, SourceDefault, false, v.Value}}
+			r.values[i] = v
+		}
+	}
+	return r
 }
 
 // ResolveGroup is ResolveTopic for a group.

@@ -23,6 +23,9 @@ func topicKeys() []*Key {
 // LifecyclePolicy is the topic config with the name of the lifecycle policy that sets its retention.ms.
 const LifecyclePolicy = "lifecycle.policy"
 
+// NoPolicy is Elasticsearch's name for the absence of a lifecycle policy.
+const NoPolicy = "_none"
+
 func retentionKeys() []*Key {
 	return []*Key{
 		key("cleanup.policy", TypeList, "delete",
@@ -33,7 +36,8 @@ func retentionKeys() []*Key {
 			atLeast(-1), from("log.retention.ms"),
 			fromUnit("log.retention.minutes", time.Minute), fromUnit("log.retention.hours", time.Hour)),
 		key(LifecyclePolicy, TypeString, "",
-			"The lifecycle policy of the Elasticsearch API whose changes set retention.ms. Any other change of retention.ms removes it.",
+			"The lifecycle policy of the Elasticsearch API whose changes set retention.ms. Any other change of retention.ms removes it. "+
+				"With any value, such as _none, the built-in default of retention.ms is -1.",
 			since(7)),
 		key("retention.bytes", TypeLong, "-1",
 			"How large a partition may grow before old segments are dropped under the delete policy, in bytes. Negative: no limit.",

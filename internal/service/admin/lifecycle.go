@@ -25,6 +25,9 @@ type Policy map[string]string
 
 // PolicyOf looks up a lifecycle policy.
 func PolicyOf(img *raftmeta.Image, tenant, name string) Policy {
+	if name == config.NoPolicy {
+		return nil
+	}
 	return img.ConfigOf(raftmeta.ConfigKey{Type: raftmeta.TemplateResource, Tenant: tenant, Name: PolicyPrefix + name})
 }
 
@@ -44,7 +47,8 @@ func (p Policy) Retention(own string) string {
 
 // Shortens reports whether a topic would keep its records for less time under the policy than with its overrides.
 func (p Policy) Shortens(overrides map[string]string, defaults config.Layers) bool {
-	return KeepsLess(map[string]string{retentionKey: p.Retention(overrides[retentionKey])}, overrides, defaults)
+	next := p.Retention(overrides[retentionKey])
+	return next != "" && KeepsLess(map[string]string{retentionKey: next}, overrides, defaults)
 }
 
 // KeepsLess compares the effective retention.ms of two sets of overrides.

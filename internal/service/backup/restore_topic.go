@@ -380,6 +380,9 @@ func (n *Node) placeTopic(ctx context.Context, source *raftmeta.Topic, req Topic
 	}
 	inherited := config.WithoutMirror(source.Config)
 	delete(inherited, config.LifecyclePolicy) // a change of the policy must not delete what was restored
+	if source.Config[config.LifecyclePolicy] != "" && inherited["retention.ms"] == "" {
+		inherited[config.LifecyclePolicy] = config.NoPolicy
+	}
 	for _, configs := range []map[string]string{inherited, req.Config} {
 		for key, value := range configs {
 			if !strings.HasSuffix(key, ".replication.throttled.replicas") { // they name the old replicas
