@@ -71,6 +71,7 @@ type loaded struct {
 	config    *tls.Config
 	expires   time.Time
 	cas       []*x509.Certificate
+	revoked   revoked
 	untrusted error             // why the other end of a connection would reject this certificate
 	digest    [sha256.Size]byte // of their content
 }
@@ -156,15 +157,22 @@ func (p *Port) Look(last [sha256.Size]byte) (refused [sha256.Size]byte) {
 		p.errors.Inc()
 		if found.digest != last {
 			p.o.Logger.Error("failed to reload the certificate; keeping the old one", "listener", p.o.Listener, "expires", p.Expires(), "err", err)
+			if len(found.crls) > 0 {
+				p.revoke(found.crls)
+			}
 		}
 		return found.digest
 	}
-	p.loaded.Store(found.loaded)
-	if p.o.Replaced != nil {
-		p.o.Replaced(found.config)
-	}
+	p.use(found.loaded)
 	p.o.Logger.Info("certificate reloaded", "listener", p.o.Listener, "expires", found.expires)
 	return refused
+}
+
+func (p *Port) use(l *loaded) {
+	p.loaded.Store(l)
+	if p.o.Replaced != nil {
+		p.o.Replaced(l.config)
+	}
 }
 
 // finding is the content of the files, or the reason why it is invalid.
@@ -172,6 +180,7 @@ type finding struct {
 	*loaded
 	digest [sha256.Size]byte
 	err    error
+	crls   revoked // also if another part of the files is invalid
 }
 
 func (p *Port) read() (f finding, err error) {
@@ -186,6 +195,7 @@ func (p *Port) read() (f finding, err error) {
 		}
 	}
 	f.digest = sha256.Sum256(bytes.Join(all[:], []byte{0}))
+	f.crls, _ = parseCRLs(all[2]) // load reports the error
 	f.loaded, f.err = p.load(all[0], all[1], all[2])
 	if f.err == nil {
 		f.loaded.digest = f.digest
@@ -226,11 +236,11 @@ func (p *Port) load(cert, key, clientCA []byte) (*loaded, error) {
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", p.o.ClientCA, err)
 		}
-		listed, err := parseCRLs(clientCA)
+		l.revoked, err = parseCRLs(clientCA)
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", p.o.ClientCA, err)
 		}
-		config.VerifyConnection = listed.check
+		config.VerifyConnection = l.revoked.check
 		config.ClientAuth = tls.VerifyClientCertIfGiven
 		if p.o.Demand || p.o.Mutual {
 			config.ClientAuth = tls.RequireAndVerifyClientCert

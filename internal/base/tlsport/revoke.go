@@ -1,10 +1,14 @@
 package tlsport
 
 import (
+	"bytes"
+	"crypto/sha256"
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/pem"
+	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -19,7 +23,12 @@ type revoked map[certificateID]bool
 type certificateID struct{ issuer, serial string }
 
 func parseCRLs(bundle []byte) (revoked, error) {
+	// Package pem skips what it cannot read, which would leave a revoked certificate valid. DER and UTF-16 have such bytes.
+	if slices.ContainsFunc(bundle, func(b byte) bool { return b < '\t' }) {
+		return nil, errors.New("a part of the file is not PEM text. Convert a CRL in DER with `openssl crl -inform DER`, and one in UTF-16 to UTF-8")
+	}
 	all := revoked{}
+	unread := max(bytes.Count(bundle, []byte("BEGIN X509 CRL")), bytes.Count(bundle, []byte("END X509 CRL")))
 	for block, rest := pem.Decode(bundle); block != nil; block, rest = pem.Decode(rest) {
 		if block.Type != "X509 CRL" {
 			continue
@@ -28,11 +37,26 @@ func parseCRLs(bundle []byte) (revoked, error) {
 		if err != nil {
 			return nil, fmt.Errorf("read a CRL, which must be of version 2: %w", err)
 		}
+		unread--
 		for _, entry := range list.RevokedCertificateEntries {
 			all[certificateID{string(list.RawIssuer), entry.SerialNumber.String()}] = true
 		}
 	}
+	if unread > 0 {
+		return nil, errors.New("a CRL is not valid PEM. Check that it is complete, and that its BEGIN and END lines each start a line")
+	}
 	return all, nil
+}
+
+// revoke adds certificates to those that the files in use revoke. A revocation must not wait for the repair of another file.
+func (p *Port) revoke(more revoked) {
+	next := *p.loaded.Load()
+	next.digest = [sha256.Size]byte{} // no files have this content, so the next valid ones replace it
+	maps.Copy(more, next.revoked)
+	next.revoked = more
+	next.config = next.config.Clone()
+	next.config.VerifyConnection = more.check
+	p.use(&next)
 }
 
 // check is tls.Config.VerifyConnection.
