@@ -173,11 +173,11 @@ func (g *Guard) act(ctx context.Context, adopt bool) error {
 		}
 		return g.claim(ctx, img, found, 1, began)
 	case shared && g.o.Remembered && g.isCopy(stored) && g.role(img) != fenced: // not even a knock
-		return g.setRole(ctx, img, fenced)
+		return g.setRole(ctx, img, fenced, remembered)
 	case g.role(img) != "":
 		return g.visit(ctx, img, found)
 	case shared && rivaled && !objects && !r.claimed.IsZero():
-		return g.setRole(ctx, img, fenced)
+		return g.setRole(ctx, img, fenced, "")
 	case shared && (rivaled && !objects || g.isCopy(stored)):
 		return g.knock(ctx, img, found)
 	}
@@ -191,7 +191,7 @@ func (g *Guard) act(ctx context.Context, adopt bool) error {
 	return nil
 }
 
-// isCopy reports whether this node's log directory is a copy of the one from which the last claim was made.
+// isCopy reports whether this node's log directory is a copy of the one from which the last claim or knock was made.
 func (g *Guard) isCopy(stored map[string]string) bool {
 	id, inode, _ := strings.Cut(stored[keyPlace], ":")
 	return id == g.o.LogID && g.o.Origin.IsCopyOf(platform.Origin{Inode: inode, Birth: stored[keyBirth]})
@@ -209,7 +209,7 @@ func (g *Guard) change(ctx context.Context, img *raftmeta.Image, ops ...raftmeta
 func (g *Guard) claim(ctx context.Context, img *raftmeta.Image, found claims, adoptions uint64, began time.Time) error {
 	last := slices.MaxFunc(append(slices.Clone(found), parseClaim(state.Of(img, g.o.Name)[keyClaim])), claim.compare)
 	next := claim{last.term + adoptions, last.number + 1, rand.Text()[:12]}
-	err := g.change(ctx, img, state.Set(keyClaim, next.String()), state.Set(keyRole, ""),
+	err := g.change(ctx, img, state.Set(keyClaim, next.String()), state.Set(keyRole, ""), state.Set(keyReason, ""),
 		state.Set(keyPlace, g.o.LogID+":"+g.o.Origin.Inode), state.Set(keyBirth, g.o.Origin.Birth))
 	if err == nil {
 		err = g.Store.Put(ctx, prefixOf(img)+next.String(), objstore.Bytes(nil))
@@ -242,7 +242,9 @@ func (g *Guard) knock(ctx context.Context, img *raftmeta.Image, found claims) er
 		return err
 	}
 	g.update(func(r *run) { *r = run{knocked: time.Now()} })
-	return g.change(ctx, img, state.Set(keyRole, waiting), state.Set(keySeen, seen.String()))
+	// The directory has now been given the store itself, so a later start may omit it.
+	return g.change(ctx, img, state.Set(keyRole, waiting), state.Set(keySeen, seen.String()),
+		state.Set(keyPlace, g.o.LogID+":"+g.o.Origin.Inode), state.Set(keyBirth, g.o.Origin.Birth))
 }
 
 // visit is the version of step for a cluster that is not the owner.
@@ -255,17 +257,17 @@ func (g *Guard) visit(ctx context.Context, img *raftmeta.Image, found claims) er
 	case role == fenced:
 		return nil
 	case found.newest().compare(parseClaim(stored[keySeen])) > 0:
-		return g.setRole(ctx, img, fenced)
+		return g.setRole(ctx, img, fenced, "")
 	case role == waiting && knocked.IsZero(): // another controller has knocked
 		g.update(func(r *run) { r.knocked = time.Now() })
 	case role == waiting && time.Since(knocked) >= g.lease():
-		return g.setRole(ctx, img, guest)
+		return g.setRole(ctx, img, guest, "")
 	}
 	return nil
 }
 
-func (g *Guard) setRole(ctx context.Context, img *raftmeta.Image, role string) error {
-	if err := g.change(ctx, img, state.Set(keyRole, role)); err != nil {
+func (g *Guard) setRole(ctx context.Context, img *raftmeta.Image, role, reason string) error {
+	if err := g.change(ctx, img, state.Set(keyRole, role), state.Set(keyReason, reason)); err != nil {
 		return err
 	}
 	_, why := g.Standing()

@@ -32,9 +32,10 @@ const (
 	keyStore      = "store"       // the random name that identifies the store
 	keyLocation   = "location"    // the store's location when it was named
 	keyClaim      = "claim"       // the newest that this cluster has made
-	keyPlace      = "place"       // "ID:INODE" of the node that made it: Options.LogID, and the inode of its Origin
+	keyPlace      = "place"       // "ID:INODE" of the node that made it, or has knocked since: Options.LogID, and the inode of its Origin
 	keyBirth      = "birth"       // the rest of that Origin; release 0.5 does not write it
 	keyRole       = "role"        // empty for the owner
+	keyReason     = "reason"      // remembered, or empty if another cluster has fenced this one
 	keySeen       = "seen"        // the newest claim in the store when this cluster became a guest
 	keyRolledBack = "rolled.back" // the last value of raftmeta.RolledBackKey that was acted on
 )
@@ -45,6 +46,9 @@ const (
 	guest   = "guest"   // no owner has responded. It writes, and deletes nothing
 	fenced  = "fenced"  // another cluster uses the store, or this one is a copy that only remembers it. It neither writes nor deletes
 )
+
+// remembered is the keyReason of a copy that was fenced because it only remembered the store.
+const remembered = "remembered"
 
 const (
 	longestPeriod = 10 * time.Second
@@ -62,9 +66,9 @@ var (
 	errWaiting    = fmt.Errorf("%w yet: it was recovered or copied, and first checks that the original has stopped", ErrNotOwner)
 	errFenced     = fmt.Errorf("%w: another cluster with the same id uses it, so this one writes nothing to it. Stop the "+
 		"cluster that is the copy, and %s on the other", ErrNotOwner, adoptHint)
-	errRemembered = fmt.Errorf("%w: it is a copy, or has one, and only remembers the store, so it writes nothing to it. Start a "+
-		"rehearsal with --unset object-store,backup-store. If this cluster has replaced the other permanently, %s", ErrNotOwner, adoptHint)
-	errGuest = fmt.Errorf("%w, because it was recovered or copied, so it deletes no expired objects. If the original is "+
+	errRemembered = fmt.Errorf("%w: a copied or moved data directory that only remembers the store was started, so the cluster "+
+		"writes nothing to it. Start a rehearsal with --unset object-store,backup-store. If the original is gone permanently, %s", ErrNotOwner, adoptHint)
+	errGuest = fmt.Errorf("%w, because it was recovered, moved or copied, so it deletes no expired objects. If the original is "+
 		"gone permanently, %s", ErrNotOwner, adoptHint)
 )
 
@@ -178,7 +182,7 @@ func (g *Guard) Standing() (writes bool, _ error) {
 	case guest:
 		return true, errGuest
 	case fenced:
-		if g.o.Remembered {
+		if state.Of(g.o.Meta.Image(), g.o.Name)[keyReason] == remembered {
 			return false, errRemembered
 		}
 		return false, errFenced
@@ -260,5 +264,5 @@ func (g *Guard) NoteCopy(ctx context.Context) error {
 	}
 	g.o.Logger.Warn("the cluster does not write to the object store", "store", g.String(), "reason", errRemembered)
 	rolledBack := state.Of(g.o.Meta.Image(), state.Backups)[raftmeta.RolledBackKey]
-	return state.Change(ctx, g.o.Meta, g.o.Name, state.Set(keyRole, fenced), state.Set(keyRolledBack, rolledBack))
+	return state.Change(ctx, g.o.Meta, g.o.Name, state.Set(keyRole, fenced), state.Set(keyReason, remembered), state.Set(keyRolledBack, rolledBack))
 }

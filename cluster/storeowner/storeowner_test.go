@@ -209,3 +209,27 @@ func TestACopyNeverWritesToARememberedStore(t *testing.T) {
 		})
 	}
 }
+
+func TestAMovedDirectoryKeepsWritingOnceItWasGivenTheStore(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		store := simstore.New(nil)
+		n := newCluster(t, store)
+		for i, c := range []struct {
+			place      string
+			remembered bool
+			want       error
+		}{
+			{"disk:2", false, errGuest},
+			{"disk:2", true, errGuest},
+			{"disk:3", true, errRemembered},
+			{"disk:3", false, errRemembered},
+		} {
+			n.stop()
+			n = start(t, store, n.Image(), c.place, func(o *Options) { o.Remembered = c.remembered })
+			time.Sleep(time.Minute)
+			if _, err := n.Standing(); !errors.Is(err, c.want) {
+				t.Errorf("start %d: %v", i, err)
+			}
+		}
+	})
+}
