@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -111,5 +112,23 @@ func TestNewPasswordEndsConsoleSessions(t *testing.T) {
 		} else if !connection.closed() {
 			t.Error("a revoked connection stays open")
 		}
+	}
+}
+
+func TestConsoleSessionEndsWithTheOldPassword(t *testing.T) {
+	t.Parallel()
+	n := &testNode{t: t, dir: t.TempDir()}
+	n.start()
+	n.addUser("alice", "right")
+	alice, _ := n.b.meta.Image().User("", "alice")
+	newer := slices.Clone(alice.Credentials)
+	newer[0].StoredKey = make([]byte, len(newer[0].StoredKey))
+	end := time.Now().Add(time.Hour).UnixMilli()
+	_, err := n.b.meta.Propose(t.Context(), &raftmeta.AlterUser{Name: "alice", Put: newer, DecoyKey: raftmeta.DecoyKey{1}, KeepOldUntil: end})
+	testutil.Must(t, err)
+	n.askConsole("POST session", `{"user":"alice","password":"right"}`)
+	sessions := slices.Collect(n.b.meta.Image().Tokens(""))
+	if len(sessions) != 1 || sessions[0].ExpiresAt != end {
+		t.Errorf("the password ends at %d; sessions: %+v", end, sessions)
 	}
 }

@@ -114,6 +114,11 @@ func (a *account) CreateScopedKey(
 	if life > 0 {
 		token.ExpiresAt = now.Add(life).UnixMilli()
 	}
+	// While two passwords are valid, a console session may come from the old one, and must not outlive it.
+	user, ok := a.o.Meta.Image().User(a.login.Tenant, a.User())
+	if ok && name == keyscope.SessionName && user.OlderUntil > token.IssuedAt {
+		token.ExpiresAt = min(token.ExpiresAt, user.OlderUntil)
+	}
 	_, err = a.o.Meta.Propose(ctx, &raftmeta.PutToken{Token: token, OfUser: true})
 	a.note("CreateAPIKey", &token, err)
 	return keyOf(&token), secret, explained(err)

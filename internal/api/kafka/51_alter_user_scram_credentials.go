@@ -33,7 +33,7 @@ func (a *API) alterUserScramCredentials(r *wire.Request) {
 	var work errgroup.Group
 	work.SetLimit(concurrentProposals)
 	for _, change := range changes {
-		_, exists := a.meta.Image().User(who.tenant, change.command.Name)
+		before, exists := a.meta.Image().User(who.tenant, change.command.Name)
 		if err := principal.CheckNewUser(change.command.Name); err != nil && !exists && len(change.command.Put) > 0 {
 			change.fail(kerr.UnacceptableCredential, err.Error())
 		}
@@ -56,6 +56,10 @@ func (a *API) alterUserScramCredentials(r *wire.Request) {
 				change.err = needsUpgrade("users")
 			}
 			if change.err == nil && exists && len(change.command.Put) > 0 {
+				if m := change.leftUnchanged(before); m != "" {
+					a.loggerOf(who.tenant).Warn("a password was changed for one mechanism only, so the old one may still be valid; "+
+						"change or delete the other credential too, or run `chronik user password`", "user", change.command.Name, "unchanged", m)
+				}
 				change.err = a.endConsoleSessions(ctx, who.tenant, change.command.Name)
 			}
 			return nil
@@ -129,6 +133,21 @@ func userChanges(tenant string, req *kmsg.AlterUserSCRAMCredentialsRequest) (cha
 		clear(u.SaltedPassword)
 	}
 	return changes
+}
+
+// leftUnchanged returns a mechanism whose credential stays while the change replaces another, or "". As in Kafka, it must stay:
+// tools set each mechanism in its own request, so deleting it would lock out its clients.
+func (c *userChange) leftUnchanged(before *raftmeta.User) sasl.Mechanism {
+	replaces := slices.ContainsFunc(c.command.Put, func(put raftmeta.Credential) bool {
+		_, had := before.Credential(put.Mechanism)
+		return had
+	})
+	for _, old := range before.Credentials {
+		if replaces && !c.named[old.Mechanism] {
+			return authn.MechanismOf(old.Mechanism)
+		}
+	}
+	return ""
 }
 
 func (c *userChange) fail(code *kerr.Error, text string) {
