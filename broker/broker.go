@@ -90,6 +90,8 @@ type Options struct {
 	Gossip, GossipAdvertise string
 	// GossipKey encrypts discovery, and authenticates peer connections without TLS: 16, 24 or 32 bytes, or none.
 	GossipKey []byte
+	// RemoveGossipKey lets a node that had a GossipKey start without one.
+	RemoveGossipKey bool
 	// PeerTLS secures the peer port in both directions; nil is plain TCP.
 	PeerTLS *tls.Config
 	// PeerSecurity does the same with files, which are reloaded when they change. It cannot be combined with PeerTLS.
@@ -396,7 +398,7 @@ func (b *Broker) initServices(background, requests context.Context) (err error) 
 		NodeID: b.nodeID, Epoch: b.brokerEpoch.Load, Rack: b.options.Rack, Levels: b.options.levels, Settings: b.settings, Rights: b.rights, Quotas: b.quotas,
 		Tenants: b.shareConnections(b.tenants), HTTPAddress: b.httpAddress(), Authn: b.authn, Schemas: b.schemas,
 		Meta: b.meta, Cluster: b.cluster, Host: b.host, LogDir: b.logDirPath, Logs: b.logs, Groups: b.groups, Owners: b.owners, Txns: b.txns,
-		Budget: b.budget, Tier: b.tier,
+		Budget: b.budget, Tier: b.tier, GossipKeyDifference: b.gossipKeyDifference,
 		Deadlines: b.deadlines, Tasks: &b.tasks, Now: b.now, ClockAhead: b.clockExcess, Logger: b.logger, LogLevels: b.logLevels, Audit: b.audit, Registerer: b.options.Registry,
 	})
 	b.backups = b.newBackups()

@@ -2,11 +2,18 @@ package broker
 
 import (
 	"context"
+	"fmt"
 	"net"
 	"strings"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/chronik-stream/chronik/cluster"
+	"github.com/chronik-stream/chronik/internal/base/vfs"
 	"github.com/chronik-stream/chronik/internal/testkit/testutil"
+	"github.com/chronik-stream/chronik/raftmeta"
 )
 
 // beyondLoopback listens on loopback, and reports another address.
@@ -39,4 +46,58 @@ func TestRequiredAuthenticationNeedsAProtectedPeerPort(t *testing.T) {
 		testutil.Must(t, run(dir, "optional", ""))
 	}
 	testutil.Must(t, run(dir, "required", "0123456789abcdef"))
+}
+
+func TestDifferentGossipKeysAreNamedAndBlockTheUpgrade(t *testing.T) {
+	t.Parallel()
+	key := []byte("0123456789abcdef")
+	nodes := startCluster(t, 3, nil, func(o *Options) {
+		o.GossipKey = key
+		o.levels = raftmeta.Levels{Min: raftmeta.SupportedLevels.Min, Max: raftmeta.SafeDefaultsLevel - 1}
+	})
+	restart := func(n *testNode, key []byte) {
+		n.stop()
+		n.options.GossipKey = key
+		n.options.levels = raftmeta.SupportedLevels
+		n.start()
+	}
+	restart(nodes[0], key)
+	restart(nodes[1], key)
+	raise := kmsg.UpdateFeaturesRequestFeatureUpdate{Feature: FeatureLevel, MaxVersionLevel: int16(raftmeta.SafeDefaultsLevel), UpgradeType: upgradeOnly}
+	for _, other := range [][]byte{[]byte("fedcba9876543210"), nil} {
+		restart(nodes[2], other)
+		for _, n := range nodes {
+			until(t, "status does not name the node", func() bool {
+				return strings.Contains(strings.Join(n.b.startupWarnings(), ""), fmt.Sprintf("%q on node 3", cluster.GossipKeyID(other)))
+			})
+			if code := n.updateFeature(2, false, raise); code != kerr.InvalidUpdateVersion.Code {
+				t.Fatalf("node %d, with the key %q on node 3: code %d", n.b.nodeID, other, code)
+			}
+		}
+	}
+	restart(nodes[2], key)
+	until(t, "the upgrade fails with equal keys", func() bool { return nodes[0].updateFeature(2, false, raise) == 0 })
+}
+
+func TestGossipKeyIsRemovedOnlyOnPurpose(t *testing.T) {
+	t.Parallel()
+	n := &testNode{t: t, dir: t.TempDir(), options: Options{GossipKey: []byte("0123456789abcdef")}}
+	hadKey := func() bool { return cluster.HadGossipKey(vfs.OS{}, n.dir) }
+	n.start()
+	until(t, "the key is not stored", hadKey)
+	n.stop()
+	n.options.GossipKey = nil
+	n.launch()
+	err := <-n.done
+	n.done <- nil
+	if err == nil || !strings.Contains(err.Error(), "--unset gossip-key") {
+		t.Fatalf("without the key: %v", err)
+	}
+	n.stop()
+	n.options.RemoveGossipKey = true
+	n.start()
+	until(t, "the removal is not stored", func() bool { return !hadKey() })
+	n.stop()
+	n.options.RemoveGossipKey = false
+	n.start()
 }

@@ -14,6 +14,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promauto"
 
+	"github.com/chronik-stream/chronik/cluster"
+	"github.com/chronik-stream/chronik/internal/base/config"
 	"github.com/chronik-stream/chronik/internal/base/deadline"
 	"github.com/chronik-stream/chronik/internal/base/tlsport"
 	"github.com/chronik-stream/chronik/raftmeta"
@@ -175,9 +177,40 @@ func (b *Broker) exposedPeerPort() string {
 		"and --peer-tls-ca, or give --peer-listen a loopback address", b.options.Peer.Addr())
 }
 
+// reliesOnGossipKey reports whether the peer port accepts connections without TLS.
+func (b *Broker) reliesOnGossipKey() bool {
+	return b.peerTLS.config == nil || b.peerTLS.plaintext.Load()
+}
+
+// checkForgottenKey keeps a node that is started without its gossip key from opening its peer port to all callers.
+func (b *Broker) checkForgottenKey() error {
+	o := &b.options
+	if len(o.GossipKey) > 0 || o.RemoveGossipKey || !b.reliesOnGossipKey() || !cluster.HadGossipKey(o.FS, o.DataDir) {
+		return nil
+	}
+	return errors.New("the node had a gossip key at its last start, and without it any process that reaches the peer port could join the " +
+		"cluster. What to do: set --gossip-key or CHRONIK_GOSSIP_KEY. To remove the key, start each node once with --unset gossip-key")
+}
+
+// gossipKeyDifference is empty unless brokers have different gossip keys, and need them on the peer port.
+func (b *Broker) gossipKeyDifference() string {
+	if !b.reliesOnGossipKey() {
+		return ""
+	}
+	img := b.meta.Image()
+	all := config.Published{}
+	for broker := range img.Brokers() {
+		all[broker.ID] = img.Config(raftmeta.BrokerResource, publishedBy(broker.ID))
+	}
+	return all.GossipKeyDifference()
+}
+
 // peerWarnings is for status.
 func (b *Broker) peerWarnings() []string {
 	list := b.cluster.Warnings()
+	if difference := b.gossipKeyDifference(); difference != "" {
+		list = append(list, difference)
+	}
 	if b.exposesPeerPort() {
 		list = append(list, fmt.Sprintf("%s. From feature level %d on, node %d does not start without that",
 			b.exposedPeerPort(), raftmeta.SafeDefaultsLevel, b.nodeID))

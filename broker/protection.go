@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/chronik-stream/chronik/cluster"
 	"github.com/chronik-stream/chronik/internal/api/kafka"
 	"github.com/chronik-stream/chronik/internal/base/config"
 	"github.com/chronik-stream/chronik/raftmeta"
@@ -35,6 +36,7 @@ func (b *Broker) publication(img *raftmeta.Image) (values map[string]string, inh
 		inheritable = b.settings.Broker().Published.Inheritable(b.nodeID)
 	}
 	values, inherited = b.start().Publication(inheritable)
+	values[config.GossipKeyID] = cluster.GossipKeyID(b.options.GossipKey)
 	for _, p := range b.ports[1:] {
 		s := &p.security
 		values[config.ListenerRules(p.name)] = fmt.Sprintf("tls=%s client-cert=%s tenant=%s mechanisms=%v",

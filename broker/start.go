@@ -176,6 +176,9 @@ func (b *Broker) openCluster(identity *identity, source restoreSource) (stop fun
 	if b.exposesPeerPort() && (!hasState || cluster.RequiresPeerKeys(b.options.FS, b.options.DataDir)) {
 		return nil, errors.New(b.exposedPeerPort())
 	}
+	if err := b.checkForgottenKey(); err != nil {
+		return nil, err
+	}
 	if !hasState {
 		if err := b.renewDirectoryID(identity); err != nil {
 			return nil, err

@@ -276,8 +276,8 @@ func (n *Node) Warnings() (list []string) {
 	}
 	hasTLS := n.o.TLS != nil && !n.peers.mixed.Load()
 	if lacking := n.lackingKey(); len(n.peers.keys.all()) > 1 && len(lacking) > 0 && !hasTLS {
-		list = append(list, fmt.Sprintf("node %d has a new --gossip-key, and its peer port still accepts what it did before, because "+
-			"gossip has not found nodes %v. Start them with the same key and with --join, or remove them", n.self.node, lacking))
+		list = append(list, fmt.Sprintf("the --gossip-key of node %d was changed or removed, and its peer port still accepts what it did before, "+
+			"because gossip has not found nodes %v. Start all nodes with the same key and with --join, or remove those", n.self.node, lacking))
 	}
 	return list
 }

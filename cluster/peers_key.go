@@ -252,6 +252,20 @@ func RequiresPeerKeys(fsys vfs.FS, dataDir string) bool {
 	return !vfs.Missing(fsys, filepath.Join(dataDir, peerKeysFile))
 }
 
+// HadGossipKey reports whether the last run of a data directory's node required its peers to prove a key.
+func HadGossipKey(fsys vfs.FS, dataDir string) bool {
+	keys, _ := readPeerKeys(fsys, dataDir) // openKeyring reports a corrupt file
+	return len(keys) > 0 && keys[0] != noKey
+}
+
+// GossipKeyID names a gossip key without revealing it, so that nodes can compare their keys.
+func GossipKeyID(gossipKey []byte) string {
+	if len(gossipKey) == 0 {
+		return "none"
+	}
+	return hex.EncodeToString(sum(gossipKey, "chronik key id", nil)[:6])
+}
+
 func readPeerKeys(fsys vfs.FS, dataDir string) (keys []peerKey, _ error) {
 	text, err := vfs.ReadFile(fsys, filepath.Join(dataDir, peerKeysFile), 1<<10)
 	if err != nil {

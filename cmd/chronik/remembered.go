@@ -96,6 +96,8 @@ func (r *resolution) unsetNames(before, given map[string]string) (map[string]boo
 		p, known := config.ProtectionOf(name)
 		if known && name != config.HTTPAuth {
 			name = p.Name
+		} else if name == "gossip-key" { // the node remembers only that it had one
+			r.removesGossipKey = true
 		} else if !strings.HasPrefix(name, "listener.") {
 			return nil, fmt.Errorf("%s: --unset %s: the node remembers no setting of that name", s.source, name)
 		}

@@ -172,6 +172,7 @@ func (c *serveCmd) options(a *app) (o broker.Options, err error) {
 	o.Kept = c.resolved.keptNames()
 	o.Unset = c.resolved.unset
 	o.Copied = c.resolved.copied
+	o.RemoveGossipKey = c.resolved.removesGossipKey
 	o.ObjectStore, o.Restore, err = c.backupOptions()
 	if err != nil {
 		return o, err

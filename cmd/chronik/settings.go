@@ -49,6 +49,8 @@ type resolution struct {
 	kept      []setting    // from the last start
 	unset     []string     // the names of the settings in effect that only stand for --unset
 	copied    bool         // the data directory is a copy of the one that the last start used
+
+	removesGossipKey bool // --unset names it
 }
 
 // resolveSettings merges the flags on the command line with all other sources.

@@ -20,6 +20,8 @@ const (
 	mayLackAuthKey = "may-lack-auth" // see Start.MayLackAuth
 	// EpochKey is the broker epoch of the run that published the values. It is missing in a cluster of one.
 	EpochKey = "epoch"
+	// GossipKeyID identifies the node's gossip key. Release 0.5 does not publish it.
+	GossipKeyID = "gossip-key-id"
 )
 
 // Published holds, by node, the values of the protections whose scope is the cluster. A node of an earlier release is missing,
@@ -193,6 +195,15 @@ func (all Published) Differences(dynamic map[string]string) (list []string) {
 		list = append(list, fmt.Sprintf("the nodes differ in %s: %s. %s. Start all nodes with the same value", name, values, uses))
 	}
 	return list
+}
+
+// GossipKeyDifference says which nodes have which gossip key. It is empty if they all have the same.
+func (all Published) GossipKeyDifference() string {
+	ids := all.nodesByValue(GossipKeyID)
+	if ids == "" {
+		return ""
+	}
+	return fmt.Sprintf("the nodes differ in --gossip-key, whose fingerprint is %s. Restart them one at a time with the same key", ids)
 }
 
 // nodesByValue lists the nodes by their value of a setting. It is empty if they all have the same.
