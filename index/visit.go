@@ -348,7 +348,7 @@ func (v *visit) withChunk(ctx context.Context, p *piece, look func(context.Conte
 	records.Aside = aside
 	defer memory.Release()
 	return look(ctx, p, &exec.Chunk{
-		Info: p.info, Reader: reader.IndexReader, Fields: p.part.Fields,
+		Info: p.info, Reader: reader, Fields: p.part.Fields,
 		Mapping: p.part.Mapping, Learned: p.part.Mapping.Learned(), Earlier: p.part.Mapping.Earlier(),
 		Record: records.Record, Memory: memory,
 	})

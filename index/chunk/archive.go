@@ -7,6 +7,8 @@ import (
 	"hash/crc32"
 	"io"
 
+	index "github.com/blevesearch/bleve_index_api"
+
 	"github.com/chronik-stream/chronik/index/inverted"
 	"github.com/chronik-stream/chronik/index/schema"
 	"github.com/chronik-stream/chronik/wire/serde/schemaid"
@@ -137,8 +139,8 @@ func (e *Export) Prepare(ctx context.Context) error {
 }
 
 // describe records in h the segment that r reads.
-func (e *Export) describe(r *Reader, h *head) error {
-	content, err := contentOf(r.IndexReader, decodeState)
+func (e *Export) describe(r index.IndexReader, h *head) error {
+	content, err := contentOf(r, decodeState)
 	if err != nil {
 		return err
 	}
@@ -150,7 +152,7 @@ func (e *Export) describe(r *Reader, h *head) error {
 		return Gone
 	}
 	e.segment = Piece{Base: e.manifest.Base, File: content.segments[0], Bytes: file.Bytes, CRC32: file.CRC32}
-	snapshot, err := inverted.Of(r.IndexReader)
+	snapshot, err := inverted.Of(r)
 	if err != nil {
 		return err
 	}

@@ -191,7 +191,7 @@ func (c *chunk) writable(ctx context.Context) (*handle, error) {
 // read returns a reader on whichever kind of handle the chunk has or needs. The reader is taken before the handle is
 // added to the pool, which may close it at any time after that. If a handle that was found open has been closed, read
 // opens a new one.
-func (c *chunk) read(ctx context.Context) (*Reader, error) {
+func (c *chunk) read(ctx context.Context) (index.IndexReader, error) {
 	s := c.set
 	s.mu.Lock()
 	h := c.handle
@@ -208,7 +208,7 @@ func (c *chunk) read(ctx context.Context) (*Reader, error) {
 		return nil, err
 	}
 	c.touch(h)
-	return newReader(r), nil
+	return r, nil
 }
 
 // touch marks h as used in the pool, and closes the chunks that this evicts.

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	index "github.com/blevesearch/bleve_index_api"
 	"go.uber.org/goleak"
 
 	"github.com/chronik-stream/chronik/index/inverted"
@@ -180,14 +181,14 @@ func offsetsOf(t testing.TB, v *View) (offsets []int64) {
 }
 
 // checkDirect reads a term's documents and their cached times, both with Bleve and without it.
-func checkDirect(t testing.TB, r *Reader) {
+func checkDirect(t testing.TB, r index.IndexReader) {
 	t.Helper()
 	theirs, err := r.TermFieldReader(t.Context(), []byte("warn"), "level", false, false, false)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer theirs.Close()
-	direct, err := inverted.Of(r.IndexReader)
+	direct, err := inverted.Of(r)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -199,13 +200,16 @@ func checkDirect(t testing.TB, r *Reader) {
 	if err != nil || found != int64(theirs.Count()) {
 		t.Errorf("%d documents, not %d, %v", found, theirs.Count(), err)
 	}
-	times, err := r.Numbers.Numbers(direct, "_timestamp", direct.Docs(), schema.TimestampOf)
-	if err != nil {
-		t.Error(err)
-	}
-	for doc := uint64(0); times != nil && doc < direct.Docs(); doc++ {
-		if ms, ok := times.At(doc); !ok || ms < 1_700_000_000_000 {
-			t.Fatalf("document %d has the time %d, %v", doc, ms, ok)
+	times := direct.Column("_timestamp")
+	for doc := range direct.Docs() {
+		terms, err := times.Terms(doc)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, term := range terms {
+			if ms, ok := schema.ParseTimestamp(term); !ok || ms < 1_700_000_000_000 {
+				t.Fatalf("document %d has the time %d, %v", doc, ms, ok)
+			}
 		}
 	}
 }

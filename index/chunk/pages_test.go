@@ -54,7 +54,7 @@ func countLevel(t *testing.T, s *Set, field string) (docs uint64, verified bool,
 			err = failed.(inverted.LoadError).Err
 		}
 	}()
-	snapshot, err := inverted.Of(r.IndexReader)
+	snapshot, err := inverted.Of(r)
 	if err == nil {
 		err = snapshot.EachTerm(field, func([]byte, uint64) error { return nil })
 	}

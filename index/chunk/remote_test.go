@@ -51,7 +51,7 @@ func TestRemote(t *testing.T) {
 		}()
 		r, err := remote.Part(func(wait func()) { wait() }).Open(t.Context())
 		testutil.Must(t, err)
-		snapshot, err := inverted.Of(r.IndexReader)
+		snapshot, err := inverted.Of(r)
 		testutil.Must(t, err)
 		if !all {
 			return snapshot.Count("msg", []byte("31415"))

@@ -11,7 +11,6 @@ import (
 	"github.com/blevesearch/bleve/v2/index/scorch"
 	index "github.com/blevesearch/bleve_index_api"
 
-	"github.com/chronik-stream/chronik/index/inverted"
 	"github.com/chronik-stream/chronik/index/schema"
 	"github.com/chronik-stream/chronik/wire/serde/schemaid"
 )
@@ -57,7 +56,7 @@ type Part struct {
 	chunk  *chunk
 	reader index.IndexReader // for an unsealed chunk: its snapshot from when the view was made
 
-	remote func(context.Context) (*Reader, error) // instead of chunk, for one from tiered storage
+	remote func(context.Context) (index.IndexReader, error) // instead of chunk, for one from tiered storage
 }
 
 // Acquire returns a view of the chunks that overlap [from, end). Parts may hold offsets outside that range.
@@ -154,34 +153,26 @@ type decoded struct {
 	state state
 }
 
-// Reader reads a chunk as it was at one moment.
-type Reader struct {
-	index.IndexReader
-	Numbers *inverted.Budget // searches do not use it
-}
-
-func newReader(r index.IndexReader) *Reader { return &Reader{r, new(inverted.Budget)} }
-
 // Open returns a reader, which the caller must close. Do not call Open after Release. It may have to open the chunk
 // first. An error affects only this chunk, and a corrupt chunk is scheduled for a rebuild. Undetected corruption in a
 // segment may make the reader panic or fault in mapped memory, so use it under recover, with debug.SetPanicOnFault.
 // A page that is found corrupt makes it panic with an inverted.LoadError.
-func (p *Part) Open(ctx context.Context) (*Reader, error) {
+func (p *Part) Open(ctx context.Context) (index.IndexReader, error) {
 	if p.remote != nil {
 		return p.remote(ctx)
 	}
 	if p.reader != nil {
 		p.reader.(*scorch.IndexSnapshot).AddRef() // Close releases it
-		return newReader(p.reader), nil
+		return p.reader, nil
 	}
 	if p.Sealed {
 		if r := p.chunk.readPaged(); r != nil {
-			return newReader(r), nil
+			return r, nil
 		}
 	}
 	r, err := p.chunk.read(ctx)
 	if err == nil && !p.Sealed {
-		err = p.reaches(r.IndexReader)
+		err = p.reaches(r)
 	}
 	if err != nil {
 		return nil, err

@@ -5,7 +5,6 @@ import (
 
 	index "github.com/blevesearch/bleve_index_api"
 
-	"github.com/chronik-stream/chronik/index/inverted"
 	"github.com/chronik-stream/chronik/index/schema"
 	"github.com/chronik-stream/chronik/internal/base/budget"
 )
@@ -44,8 +43,7 @@ type Chunk struct {
 	// Mapping is the mapping that built its documents, including Learned. Nil means the plan's mapping.
 	Mapping *schema.Mapping
 
-	Memory  *budget.Meter    // counts what a run allocates, its result included; nil means no limit
-	Numbers *inverted.Budget // not used: searches cache no numbers
+	Memory *budget.Meter // counts what a run allocates, its result included; nil means no limit
 
 	// Record reads a record of the chunk, which is valid until the next call. It returns nil if the record is gone. It
 	// is called, mostly in offset order, when the index alone cannot decide a match. If Record is nil, all possible

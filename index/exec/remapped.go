@@ -110,14 +110,6 @@ func (p *Plan) DynamicFields() (paths []string) {
 	return paths
 }
 
-// UsesEventTime reports whether the search reads a @timestamp that can come from the records' values.
-func (p *Plan) UsesEventTime() bool {
-	return slices.ContainsFunc(p.program.asked.names, func(name string) bool {
-		f, _ := p.mapping.Resolve(name)
-		return f.IsEventTime()
-	})
-}
-
 // UsesKey reports whether the search may read the key, or a field of it.
 func (p *Plan) UsesKey() bool {
 	ofKey := func(name string) bool {

@@ -93,7 +93,6 @@ func readCorrupt(t *testing.T, whole []byte, at uint32, bytes []byte) {
 		if visited > len(data) {
 			t.Fatal("a dictionary does not end")
 		}
-		_, _ = inverted.NewBudget(1<<20).Numbers(s, field, s.Docs(), schema.LongOf)
 		c := s.Column(field)
 		for doc := range s.Docs() {
 			_, _ = c.Terms(doc)

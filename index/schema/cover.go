@@ -84,26 +84,6 @@ func (f Field) Cover(i Interval) Cover {
 	return c
 }
 
-// Around lists at most most terms of RangeName, from the finest level that allows it. Every document with a term of f in
-// [lo, hi] has one of them, and documents that have one are closer to that range than those that do not. It returns nil
-// if even the coarsest level needs more terms.
-func (f Field) Around(lo, hi string, most int) (terms []string) {
-	digits := f.digits()
-	from, _ := parseHex([]byte(lo), digits)
-	to, _ := parseHex([]byte(hi), digits)
-	for _, drop := range f.levels() {
-		first, last := from>>(4*drop), to>>(4*drop)
-		if last-first >= uint64(most) {
-			continue
-		}
-		for bucket := first; bucket <= last; bucket++ {
-			terms = append(terms, prefixTerm(bucket, digits-drop))
-		}
-		return terms
-	}
-	return nil
-}
-
 // coverWhole covers the buckets from first to last of the finest level. The numbers of buckets fit an int64,
 // as every level drops more than a bit.
 func coverWhole(first, last int64, levels []int, digits int) (spans []Span) {

@@ -102,16 +102,6 @@ func ParseDouble(term []byte) (v float64, ok bool) {
 	return math.Float64frombits(u), ok
 }
 
-// LongOf and TimestampOf are like ParseLong and ParseTimestamp, for a digit count and the digits' value.
-
-func LongOf(digits int, bits uint64) (v int64, ok bool) {
-	return int64(bits ^ signBit), digits == wideDigits
-}
-
-func TimestampOf(digits int, bits uint64) (ms int64, ok bool) {
-	return int64(bits), digits == timestampDigits
-}
-
 func ParseDate(term []byte) (ms int64, ok bool) { return ParseLong(term) }
 
 func ParseTimestamp(term []byte) (ms int64, ok bool) {

@@ -30,10 +30,8 @@ import (
 
 	"github.com/chronik-stream/chronik/cluster"
 	"github.com/chronik-stream/chronik/cluster/liveconfig"
-	"github.com/chronik-stream/chronik/internal/base/budget"
 	"github.com/chronik-stream/chronik/internal/base/deadline"
 	"github.com/chronik-stream/chronik/internal/base/tasks"
-	"github.com/chronik-stream/chronik/internal/base/uuid"
 	"github.com/chronik-stream/chronik/partition/log"
 	"github.com/chronik-stream/chronik/raftmeta"
 )
@@ -53,7 +51,6 @@ type Options struct {
 	SharesStore func(*raftmeta.Broker) bool
 	Deadlines   *deadline.Queue
 	Tasks       *tasks.Group
-	Turns       *budget.Turns // Deprecated: it has no effect.
 
 	// Call is cluster.Node.Call. Without it, a corrupt replica is always rebuilt in full.
 	Call func(ctx context.Context, address string, method cluster.Method, body []byte) ([]byte, error)
@@ -142,11 +139,6 @@ func (h *Host) Registered() { h.reconciler.everythingNow() }
 // CatchUp makes the node match everything that was committed before the call. A handler that has proposed a change
 // calls it before it responds, so that the change is in effect here.
 func (h *Host) CatchUp() { h.reconciler.catchUp() }
-
-// AwaitReplicas returns at once.
-//
-// Deprecated: CatchUp creates the replicas.
-func (h *Host) AwaitReplicas(context.Context, uuid.ID) {}
 
 // Find returns the replica of a partition, or the error that kept it from opening. Both are nil if the node does not
 // host it.

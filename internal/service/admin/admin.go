@@ -12,7 +12,6 @@ import (
 	"log/slog"
 
 	"github.com/chronik-stream/chronik/cluster/liveconfig"
-	"github.com/chronik-stream/chronik/internal/base/uuid"
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
@@ -24,15 +23,13 @@ type Metadata interface {
 	CheckReplicas(tenant string, more int) error
 }
 
-// Options are the dependencies of a Service. All except AwaitReplicas, CheckStore and IgnoreCase are required.
+// Options are the dependencies of a Service. All except CheckStore and IgnoreCase are required.
 type Options struct {
 	NodeID   int32
 	Meta     Metadata
 	Settings *liveconfig.Settings
 	// Reconcile returns when this node's replicas and settings match the committed metadata.
 	Reconcile func()
-	// Deprecated: AwaitReplicas is not called, because Reconcile creates the replicas.
-	AwaitReplicas func(ctx context.Context, topic uuid.ID)
 	// LimitReached is called when a limit of a tenant rejects a change.
 	LimitReached func(tenant, limit string)
 	// CheckStore returns why the object store cannot hold tiered topics. nil accepts any.
