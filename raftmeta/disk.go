@@ -20,6 +20,7 @@ import (
 //   - raft.db takes several times that part, because it also holds the entries that stay after a snapshot and those
 //     that other nodes have admitted meanwhile. trimmedStore returns the space that it no longer uses.
 //   - The metadata stops growing at half of the reserve, and that of one tenant before it stops the others' producers.
+//     Only consumers may add to it then, as much as the backlog may take, so that they can still join and commit.
 //   - A snapshot fails before it takes the space that the log needs.
 //
 // The cluster's own commands, and the deletion of a topic or a tenant, are always admitted.
@@ -75,6 +76,7 @@ type diskSpace struct {
 	replicas map[string]int64 // by tenant: admitted, and not applied yet
 	newest   int64            // size of the newest snapshot
 	stored   int64            // bytes of all snapshots, including one that is being written
+	ceiling  int64            // the sizeBound up to which consumers may add metadata on a full disk; otherwise 0
 	changed  chan struct{}    // closed by the next update; nil unless a command waits
 }
 
@@ -206,6 +208,13 @@ func (d *diskSpace) reserve(
 	if put, ok := cmd.(interface{ diskGrowth(*Image) usage }); ok {
 		growth = put.diskGrowth(im)
 	}
+	full := free < reserve/2
+	if !full {
+		d.ceiling = 0
+	} else if d.ceiling == 0 {
+		d.ceiling = im.usage.sizeBound() + limit
+	}
+	mayGrow := isOfConsumer(cmd) && im.usage.plus(growth).sizeBound() <= d.ceiling
 	light := d.added[tenant]+size < limit/lightPart
 	if light {
 		exceeded.Share = lightFactor * limit
@@ -213,7 +222,7 @@ func (d *diskSpace) reserve(
 	exceeded.Held = d.backlogLocked()
 	held := im.diskBytesOf(tenant, growth, d.nextSnapshotLocked()+d.queued+size)
 	switch {
-	case free < reserve/2 && (growth != usage{} || offsetMetadataBytes(cmd) > maxTextOnFullDisk):
+	case full && (growth != usage{} && !mayGrow || offsetMetadataBytes(cmd) > maxTextOnFullDisk):
 		return exceeded, nil, ErrDiskFull
 	case size > limit:
 		return exceeded, nil, errTooLargeForDisk
@@ -301,6 +310,15 @@ func classOf(cmd Command) diskClass {
 		return addsIf(slices.ContainsFunc(x.Changes, Quota.setsLimit))
 	}
 	return unlimited
+}
+
+// isOfConsumer reports whether cmd is one without which a consumer cannot join its group or commit.
+func isOfConsumer(cmd Command) bool {
+	switch cmd.(type) {
+	case *PutGroup, *AlterConsumerGroup, *CommitOffsets:
+		return true
+	}
+	return false
 }
 
 func (op ConfigOp) adds() bool { return op.Kind != ConfigDelete }

@@ -262,6 +262,22 @@ func TestAFullDiskTakesOnlyWhatFreesIt(t *testing.T) {
 	}
 }
 
+func TestAFullDiskTakesALimitedNumberOfNewConsumers(t *testing.T) {
+	n, disk := openOnSmallDisk(t, testDisk)
+	disk.leave(testReserve / 3)
+	mustPropose(t, n, &PutGroup{firstOwner, Group{Tenant: "greedy", ID: "joined", Members: []GroupMember{{ID: "m"}}}})
+	mustPropose(t, n, textCommit("greedy", "g", 0))
+	before := n.Image().usage.sizeBound()
+	for i := range 2 * testReserve / backlogPart / maxTextOnFullDisk {
+		if _, err := n.Propose(testContext(t), textCommit("greedy", fmt.Sprint(i), maxTextOnFullDisk)); err != nil && !errors.Is(err, ErrDiskFull) {
+			t.Fatal(err)
+		}
+	}
+	if grown := n.Image().usage.sizeBound() - before; grown > testReserve/backlogPart {
+		t.Errorf("the metadata has grown by %d bytes on a full disk", grown)
+	}
+}
+
 func TestAFullDiskStopsOnlyQueuesThatFragment(t *testing.T) {
 	n, disk := openOnSmallDisk(t, testDisk)
 	at := TopicPartition{TopicID: numberedID("greedy", -1)}
