@@ -23,6 +23,8 @@ import (
 const (
 	// eraseSlack is what the promise of docs/operate/deleting.md adds for the commit journal and for periodic work.
 	eraseSlack = 2 * time.Hour
+	// longestHold is the longest that a node holds back expiry after a long stop or a jump of its clock.
+	longestHold = 24 * time.Hour
 	// maxVersions bounds the search for the earlier encodings of a key that has a schema.
 	maxVersions = 1000
 )
@@ -96,12 +98,25 @@ func (c *topicEraseCmd) Run(a *app) error {
 		return time.Unix(from.Unix()+millis/1000+1, 0).UTC()
 	}
 	lag := *found.MaxCompactionLag
-	e.Nodes = after(after(time.Now().Add(eraseSlack), lag), lag)
+	e.Nodes = after(after(time.Now().Add(eraseSlack+c.hold(a)), lag), lag)
 	e.Key = after(e.Nodes, min(found.DeleteRetention, 100*365*24*time.Hour.Milliseconds()))
 	if delay, known := c.backupDelay(a); known {
 		e.Backups = after(e.Nodes, delay)
 	}
 	return c.print(a, e)
+}
+
+// hold is how much later compaction may begin on some node. A user who may not ask the cluster gets the later date.
+func (c *topicEraseCmd) hold(a *app) time.Duration {
+	state, err := c.httpFlags.cluster(a.ctx, c.Timeout)
+	if err != nil {
+		return longestHold
+	}
+	if !state.ExpiryHeld {
+		return 0
+	}
+	a.note("warning", "the dates include one more day, because a node holds back expiry after a long stop or a jump of its clock")
+	return longestHold
 }
 
 // checkIndexed fails if the key may be in records that the index leaves out, as after search.start=latest. That does not matter

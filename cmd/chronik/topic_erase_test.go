@@ -1,6 +1,7 @@
 package main
 
 import (
+	"encoding/json"
 	"errors"
 	"io/fs"
 	"os"
@@ -190,4 +191,23 @@ func TestEraseRefusesAnIndexWithoutOlderRecords(t *testing.T) {
 		}
 		return r.code == 0
 	})
+}
+
+func TestEraseDateIncludesTheHoldAfterALongStop(t *testing.T) {
+	store := t.TempDir()
+	e := newErasing(t, store, "")
+	days := func() int {
+		var said erasure
+		testutil.Must(t, json.Unmarshal([]byte(e.erase().stdout), &said))
+		return int(time.Until(said.Nodes).Hours() / 24)
+	}
+	if got := days(); got != 14 {
+		t.Errorf("the date is %d days ahead, want twice the lag", got)
+	}
+	e.stop()
+	e.clockLead.Store(int64(72 * time.Hour))
+	e.start(store, "", "")
+	if got := days(); got != 15 {
+		t.Errorf("after a long stop, the date is %d days ahead, want 15", got)
+	}
 }

@@ -29,6 +29,9 @@ type Cluster struct {
 
 	DeadLettersOwed int64 `json:"dead_letters_owed,omitempty"` // by all share groups, and not written yet
 
+	// ExpiryHeld means that data expires late on some node, after a long stop or a jump of its clock.
+	ExpiryHeld bool `json:"expiry_held,omitempty"`
+
 	// What is wrong with backups and tiered storage, and what may become so.
 	StoreProblems []string `json:"store_problems,omitempty"`
 	StoreWarnings []string `json:"store_warnings,omitempty"`

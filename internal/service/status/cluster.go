@@ -97,6 +97,11 @@ func (s *Node) Cluster() apitypes.Cluster {
 		v.out.Votes.Safe = cluster.Votes{Up: up, Away: away, Wanted: votes.Wanted}.Safe()
 	}
 	v.setup.Throttle = img.Config(raftmeta.BrokerResource, "")["follower.replication.throttled.rate"]
+	for _, report := range nodes.Reports {
+		if _, held := report[finding.ClockAhead]; held {
+			v.out.ExpiryHeld = true
+		}
+	}
 	v.out.Problems = health.Assess(&v.out, v.setup, nodes)
 	return v.out
 }
