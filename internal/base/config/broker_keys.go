@@ -126,7 +126,7 @@ func replicationKeys() []*Key {
 		key("replica.fetch.max.bytes", TypeInt, "1048576", "Maximum bytes that a follower fetches per partition. A larger first batch is still sent.", atLeast(1), readOnly),
 		key("replica.fetch.response.max.bytes", TypeInt, "10485760", "Maximum size of a follower's fetch response, in bytes.", atLeast(1024), readOnly),
 		key("replica.fetch.wait.max.ms", TypeInt, "500", "How long a follower's fetch waits for new records, in ms.", between(1, 10_000), readOnly),
-		key(Draining, TypeBoolean, "false", "Whether the broker is being drained: its leaders, coordinators and replicas move to other brokers, and it gets no new ones. Set it with `chronik cluster drain`.", perBroker),
+		key(Draining, TypeBoolean, "false", "Whether the broker is being drained: its leaders, coordinators and replicas move to other brokers, and it gets new ones only if too few others are left. Set it with `chronik cluster drain`.", perBroker),
 		key("follower.replication.throttled.rate", TypeLong, maxLong, "Total replication rate of this node's out-of-sync followers, in bytes per second. It applies to the replicas in follower.replication.throttled.replicas, or to all if no topic on this node lists any. In-sync replicas are never throttled.", atLeast(0)),
 		key("leader.replication.throttled.rate", TypeLong, maxLong, "Total rate at which this node sends the replicas in leader.replication.throttled.replicas to out-of-sync followers, in bytes per second.", atLeast(0)),
 		key("replica.alter.log.dirs.io.max.bytes.per.second", TypeLong, maxLong, "Rate at which replicas move between this node's log directories, in bytes per second.", only(oneDirectory)),
