@@ -60,9 +60,16 @@ func (f *waitFlags) until(a *app, look func(context.Context) (left string, done 
 			fmt.Fprintln(a.stderr, left)
 		}
 		if err := deadline.Sleep(ctx, pollPause); err != nil {
-			return fmt.Errorf("not finished yet; it continues in the background: %s", left)
+			return unfinishedError{left}
 		}
 	}
+}
+
+// unfinishedError ends a wait that was interrupted or has timed out.
+type unfinishedError struct{ left string }
+
+func (e unfinishedError) Error() string {
+	return "not finished yet; it continues in the background: " + e.left
 }
 
 // isUnreachable reports whether a request failed because a node is down, starting or stopping.

@@ -28,6 +28,9 @@ func (c *clusterMayStopCmd) Run(a *app) error {
 		}
 		return why, false, nil
 	})
+	if unfinished, ok := errors.AsType[unfinishedError](err); ok {
+		return fmt.Errorf("stopped waiting; %s", unfinished.left)
+	}
 	if err != nil {
 		return err
 	}
