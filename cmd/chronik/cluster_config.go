@@ -111,6 +111,11 @@ func (c *clusterConfigSetCmd) Run(a *app) error {
 		}
 		given[key] = value
 	}
+	for _, name := range config.Principals(given[config.SuperUsers]) {
+		if strings.Contains(name, ",") && !strings.Contains(name, "=") { // the subject of a certificate has commas
+			a.note("warning", fmt.Sprintf("%q is the name of one user; separate super users with semicolons", name))
+		}
+	}
 	var changes []kadm.AlterConfig
 	for key, value := range a.configNumbers(given) {
 		changes = append(changes, kadm.AlterConfig{Op: kadm.SetConfig, Name: key, Value: &value})
