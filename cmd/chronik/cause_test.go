@@ -20,6 +20,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
 	"github.com/chronik-stream/chronik/broker"
 	"github.com/chronik-stream/chronik/integration/fleet"
 	"github.com/chronik-stream/chronik/internal/base/vfs"
@@ -103,6 +106,42 @@ func TestMissedRecordsAreShown(t *testing.T) {
 		if r := command(t, "", with(args...)...); r.code != 0 || !strings.Contains(r.stderr, "5 records of t:0 (offsets 2 to 6) were deleted") {
 			t.Errorf("%v: %+v", args, r)
 		}
+	}
+}
+
+func TestDeletedMarkersAreNotMissed(t *testing.T) {
+	dir := t.TempDir()
+	flags, stop := nodeOn(t, dir)
+	with := func(args ...string) []string { return append(args, flags...) }
+	ok(t, "", with("topic", "create", "t")...)
+	client, err := kgo.NewClient(kgo.SeedBrokers(flags[1]), kgo.TransactionalID("x"), kgo.DefaultProduceTopic("t"))
+	testutil.Must(t, err)
+	defer client.Close()
+	for _, end := range []kgo.TransactionEndTry{kgo.TryCommit, kgo.TryAbort} { // the markers are at 2 and 5
+		testutil.Must(t, client.BeginTransaction())
+		testutil.Must(t, client.ProduceSync(t.Context(), kgo.StringRecord("a"), kgo.StringRecord("b")).FirstErr())
+		testutil.Must(t, client.EndTransaction(t.Context(), end))
+	}
+	testutil.Eventually(t, time.Minute, "the last marker is not written", func() bool {
+		stable, _ := kadm.NewClient(client).ListCommittedOffsets(t.Context(), "t")
+		return stable["t"][0].Offset == 6
+	})
+	ok(t, "", with("group", "reset", "done", "--topic", "t", "--to", "2")...)
+	ok(t, "", with("group", "reset", "late", "--topic", "t", "--to", "1")...)
+	for _, before := range []string{"3", "6"} {
+		ok(t, "", with("topic", "delete-records", "t", "--before", before)...)
+		stop()
+		flags, stop = nodeOn(t, dir)
+		if r := command(t, "", with("group", "describe", "done")...); r.code != 0 || strings.Contains(r.stderr, "deleted") {
+			t.Errorf("the group that has read every record: %+v", r)
+		}
+		if r := command(t, "", with("group", "describe", "late")...); !strings.Contains(r.stderr, "1 record of t:0 (offsets 1 to 1)") {
+			t.Errorf("the group that has missed one: %+v", r)
+		}
+		testutil.Eventually(t, time.Minute, "status does not name exactly the group that has missed a record", func() bool {
+			got := command(t, "", with("status")...).stdout
+			return strings.Contains(got, "these groups read them: late") && !strings.Contains(got, "done")
+		})
 	}
 }
 
@@ -228,4 +267,14 @@ func TestMissedRecordsStayShown(t *testing.T) {
 	stop()
 	flags, _ = nodeOn(t, dir)
 	testutil.Eventually(t, time.Minute, "the warning after a restart", shown)
+}
+
+func TestSuperUsersWithCommasGetAWarning(t *testing.T) {
+	flags, _ := nodeOn(t, t.TempDir())
+	for list, warns := range map[string]bool{"User:a,User:b": true, "User:a;User:CN=b,O=c": false} {
+		r := command(t, "", append([]string{"cluster", "config", "set", "super.users=" + list}, flags...)...)
+		if r.code != 0 || strings.Contains(r.stderr, "semicolons") != warns {
+			t.Errorf("%s: %+v", list, r)
+		}
+	}
 }

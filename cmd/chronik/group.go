@@ -202,16 +202,16 @@ func (c *groupDescribeCmd) Run(a *app) error {
 		consumers, _ := consumerGroups(ctx, adm) // the group's coordinator has just answered; other brokers need not
 		kind := groupType(consumers, c.Name)
 		group.State = cmp.Or(consumers[c.Name].State, group.State)
-		positions := []groupPosition{}
+		positions, deleted := []groupPosition{}, deletedEnds{}
 		for _, l := range group.Lag.Sorted() {
 			p := groupPosition{Topic: l.Topic, Partition: l.Partition, Offset: l.Commit.At, End: l.End.Offset, Lag: lagOf(l)}
 			if l.Err != nil {
 				p.End = -1
 				a.note("warning", fmt.Sprintf("the end and the lag of %s:%d are unknown: %v", a.inline(l.Topic), l.Partition, l.Err))
 			}
-			p.Missed = lag.Missed(l.Commit.At, l.Start.Offset)
+			p.Missed = deleted.missed(ctx, adm, l.Start, l.Commit.At)
 			if p.Missed > 0 {
-				a.note("warning", missedText(c.Name, l.Topic, l.Partition, l.Commit.At, l.Start.Offset))
+				a.note("warning", missedText(c.Name, l.Topic, l.Partition, l.Commit.At, l.Commit.At+p.Missed))
 			}
 			if l.Member != nil {
 				p.Member, p.Host = l.Member.MemberID, l.Member.ClientHost
@@ -224,6 +224,24 @@ func (c *groupDescribeCmd) Run(a *app) error {
 		}
 		return c.print(ctx, a, client, groupSummary{kind, group.State, group.Protocol, len(group.Members)}, positions, t)
 	})
+}
+
+// deletedEnds has the offsets of lag.DeletedEndTimestamp, for the topics that have needed them.
+type deletedEnds map[string]map[int32]kadm.ListedOffset
+
+// missed returns how many offsets from a commit on were deleted, up to the last deleted record.
+func (d deletedEnds) missed(ctx context.Context, adm *kadm.Client, start kadm.ListedOffset, committed int64) int64 {
+	if lag.Missed(committed, start.Offset) == 0 {
+		return 0
+	}
+	if _, asked := d[start.Topic]; !asked {
+		listed, _ := adm.ListOffsetsAfterMilli(ctx, lag.DeletedEndTimestamp, start.Topic) // Kafka and release 0.5 do not know it
+		d[start.Topic] = listed[start.Topic]
+	}
+	if end, ok := d[start.Topic][start.Partition]; ok && end.Err == nil && end.Offset >= 0 {
+		return lag.Missed(committed, min(start.Offset, end.Offset))
+	}
+	return lag.Missed(committed, start.Offset)
 }
 
 // missedText describes the offsets [from, start), which a group has not read.

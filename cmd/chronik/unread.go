@@ -13,7 +13,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-stream/chronik/internal/base/deadline"
-	"github.com/chronik-stream/chronik/partition/lag"
 )
 
 // unread is the range that a bounded read of a topic still has to cover.
@@ -63,6 +62,7 @@ func (u *unread) begin(ctx context.Context, adm *kadm.Client, only int32, from p
 	}
 	u.left, u.ends = map[int32]stretch{}, map[int32]int64{}
 	furthest := int64(0)
+	deleted := deletedEnds{}
 	for p, end := range ends[u.topic] {
 		if only >= 0 && p != only {
 			continue
@@ -72,8 +72,10 @@ func (u *unread) begin(ctx context.Context, adm *kadm.Client, only int32, from p
 		if c, ok := u.stood[p]; ok && starts[u.topic][p].Offset <= c.At && c.At <= end.Offset {
 			next = c.At
 		}
-		if c, ok := u.stood[p]; ok && lag.Missed(c.At, starts[u.topic][p].Offset) > 0 {
-			u.missed = append(u.missed, missedText(u.group, u.topic, p, c.At, starts[u.topic][p].Offset))
+		if c, ok := u.stood[p]; ok {
+			if missed := deleted.missed(ctx, adm, starts[u.topic][p], c.At); missed > 0 {
+				u.missed = append(u.missed, missedText(u.group, u.topic, p, c.At, c.At+missed))
+			}
 		}
 		u.left[p], u.ends[p] = stretch{end: end.Offset}, end.Offset
 		u.advance(p, next)

@@ -20,7 +20,11 @@ const NotCommitted = -1
 // without a committed offset all do.
 func Records(committed, start, end int64) int64 { return max(end-max(committed, start), 0) }
 
-// Missed returns how many offsets were deleted from a partition that begins at start, before a group had read them.
+// DeletedEndTimestamp is Chronik's own special timestamp for ListOffsets. It lists the offset after the last committed record
+// that was deleted. That is below the partition's start if transaction markers followed the record.
+const DeletedEndTimestamp = -1000
+
+// Missed returns how many offsets below start were deleted before a group had read them.
 func Missed(committed, start int64) int64 {
 	if committed < 0 {
 		return 0

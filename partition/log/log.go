@@ -60,8 +60,10 @@ type Log struct {
 	tieredEnd atomic.Int64 // see SetTieredEnd
 
 	purgedBelow, purges atomic.Int64 // see Purged
-	purgeCheck          atomic.Pointer[func() bool]
-	nextPurge           atomic.Int64 // when the next tombstone expires, in ms; 0 until a compaction has found out
+
+	deletedEmpty atomic.Pointer[emptyRange] // see DeletedEnd; nil until it is needed
+	purgeCheck   atomic.Pointer[func() bool]
+	nextPurge    atomic.Int64 // when the next tombstone expires, in ms; 0 until a compaction has found out
 
 	// These are set when the log is opened, and do not change.
 	created    bool  // there was no directory

@@ -38,6 +38,7 @@ func (l *Log) deleteBefore(offset int64) error {
 // raiseStart raises the start offset in memory. The caller holds structure, and must write the checkpoint before it
 // deletes files.
 func (l *Log) raiseStart(offset int64) {
+	l.noteDeletedEnd(offset)
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	invariant.Check(offset <= l.hw.Load() && offset <= l.end.Load(), "start %d of %s would pass hw %d or end %d", offset, l.id, l.hw.Load(), l.end.Load())

@@ -373,7 +373,9 @@ func (op *fetchOp) read(img *raftmeta.Image, who caller, f *fetchedPartition, bu
 	case op.isOfAnotherTopic(f):
 		f.err = fmt.Errorf("%w: the reader's records are of an earlier topic of this name", log.ErrOffsetOutOfRange)
 	case op.follower == nil && f.want.Offset >= 0 && f.want.Offset < f.result.Offsets.Start && errors.Is(f.err, log.ErrOffsetOutOfRange):
-		f.host.NoteGap(lag.Gap{From: f.want.Offset, Start: f.result.Offsets.Start})
+		if end := f.host.Replica.Log().DeletedEnd(f.result.Offsets.Start); f.want.Offset < end {
+			f.host.NoteGap(lag.Gap{From: f.want.Offset, Start: end})
+		}
 	}
 	if n := f.result.View.Size(); n > 0 {
 		budget.bytes -= n

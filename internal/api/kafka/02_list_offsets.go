@@ -13,6 +13,7 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/security/acl"
 	"github.com/chronik-stream/chronik/partition"
+	"github.com/chronik-stream/chronik/partition/lag"
 	"github.com/chronik-stream/chronik/partition/log"
 	"github.com/chronik-stream/chronik/partition/manager"
 	"github.com/chronik-stream/chronik/raftmeta"
@@ -130,6 +131,8 @@ func (a *API) listOffset(
 		}
 	case earliestTimestamp:
 		p.Offset, p.LeaderEpoch = offsets.Start, history.EpochAt(offsets.Start)
+	case lag.DeletedEndTimestamp:
+		p.Offset = h.Replica.Log().DeletedEnd(offsets.Start)
 	case maxTimestamp:
 		return listMaxTimestamp(times, p, h, req.Version, visible)
 	case earliestLocalTimestamp:

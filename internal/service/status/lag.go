@@ -155,7 +155,9 @@ func (l *topicLag) add(p *manager.Partition, at lag.Position) {
 		return
 	}
 	l.records += records
-	l.missed += at.Missed(has.Start)
+	if at.Missed(has.Start) > 0 {
+		l.missed += at.Missed(p.Replica.Log().DeletedEnd(has.Start))
+	}
 	if from < has.LastStable {
 		l.unread = append(l.unread, stretch{p, from, has.LastStable})
 	}

@@ -54,7 +54,7 @@ type skips struct {
 
 	mu       sync.Mutex // guards the fields below
 	seen     *raftmeta.Image
-	starts   map[manager.Key]int64 // of the logs that began above 0 when seen was current
+	starts   map[manager.Key]int64 // the DeletedEnd of the logs that began above 0 when seen was current
 	unstored map[string]string     // changes of skipsResource
 }
 
@@ -66,7 +66,7 @@ func (s *Node) recentSkips() (map[string]string, *raftmeta.Image) {
 	starts := map[manager.Key]int64{} // before the image: a commit that precedes a deletion is then no jump
 	for _, p := range s.host.All() {
 		if _, leads := p.Replica.Leading(); leads && p.Replica.Offsets().Start > 0 {
-			starts[p.Key] = p.Replica.Offsets().Start
+			starts[p.Key] = p.Replica.Log().DeletedEnd(p.Replica.Offsets().Start)
 		}
 	}
 	img, now := s.meta.Image(), s.now()

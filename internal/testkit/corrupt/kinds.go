@@ -57,6 +57,7 @@ var kinds = []kind{
 	{name: "commit-journal-", path: `log/commit-journal-[01]`, regions: fields(0, "magic", 0, "CRC", 4, "sequence", 15, "oldest", 23, "size", 27, "topic id", 28, "position", 63, "batch", 75)},
 
 	{name: "partition.metadata", path: partitionDir + `partition\.metadata`, regions: comparedText},
+	{name: "deleted-end", path: partitionDir + `deleted-end`}, // only reports use it
 	{name: "purged-offset", path: partitionDir + `purged-offset`, regions: summedText, lastEntry: lastLine},
 	{name: "leader-epoch-checkpoint", path: partitionDir + `leader-epoch-checkpoint`, regions: summedText, lastEntry: lastLine},
 	{name: "txnindex-checkpoint", path: partitionDir + `txnindex-checkpoint`, regions: text, lastEntry: lastLine},
