@@ -283,7 +283,7 @@ soak: MINUTES = 80
 soak: # Add MINUTES under load and faults, on CLUSTERS at once, to docs/internals/soak.tsv, and say what its hours allow; RELEASE=TAG starts over
 	$(GO) run ./bench/soak --minutes $(MINUTES) --clusters $(CLUSTERS) --release '$(RELEASE)'
 
-week: # Simulate seven days in virtual time: three brokers with faults, and their downtime; then what expires on one. 45 minutes
+week: # Simulate seven days in virtual time: three brokers with faults, and their downtime; then what expires on one. An hour
 	CHRONIK_VIRTUAL_TIME=168h GOGC=800 $(TEST) -count=1 -v -timeout 0 -cpu 1 -run '^TestVirtualUptime$$' ./broker
 	CHRONIK_VIRTUAL_TIME=171h $(TEST) -count=1 -v -timeout 0 -cpu 1 -run '^TestVirtualWeek$$' ./broker
 
