@@ -1,7 +1,7 @@
 import { useState } from "preact/hooks";
 import { get } from "../api/client";
 import { kafka } from "../api/kafka";
-import type { Acl, Decision } from "../api/types";
+import type { Binding, Decision } from "../api/types";
 import { useResource } from "../lib/resource";
 import { query, replaceParams, useParams } from "../lib/router";
 import { useSession } from "../session";
@@ -101,7 +101,7 @@ function Why() {
   );
 }
 
-const confirmDelete = (acl: Acl) =>
+const confirmDelete = (acl: Binding) =>
   confirm({
     title: "Delete ACL",
     submit: "Delete",
@@ -133,7 +133,7 @@ export function Acls() {
     >
       <Loaded from={acls}>
         {(all) => (
-          <Table<Acl>
+          <Table<Binding>
             label="ACLs"
             rows={all.filter((acl) => acl.principal.includes(match) || acl.text.includes(match))}
             empty="No ACLs. An operation is allowed if an ACL allows it and none denies it."

@@ -1,6 +1,6 @@
 import { useState } from "preact/hooks";
 import { kafka } from "../api/kafka";
-import type { Acl } from "../api/types";
+import type { Binding } from "../api/types";
 import { exact, label } from "../lib/format";
 import { Badge } from "../ui/basics";
 import { Input, Select, type Values } from "../ui/Dialog";
@@ -41,7 +41,7 @@ export function ResourceInputs({ hint }: { hint?: string }) {
 }
 
 /** An ACL as CreateAcls and DeleteAcls have it. */
-export const entryOf = (acl: Omit<Acl, "text">) => ({
+export const entryOf = (acl: Omit<Binding, "text">) => ({
   ResourceType: acl.kind,
   ResourceName: acl.name,
   ResourcePatternType: acl.pattern,
@@ -53,7 +53,7 @@ export const entryOf = (acl: Omit<Acl, "text">) => ({
 
 type Entry = ReturnType<typeof entryOf>;
 
-export async function listAcls(signal: AbortSignal): Promise<Acl[]> {
+export async function listAcls(signal: AbortSignal): Promise<Binding[]> {
   const any = { ResourceType: "ANY", ResourcePatternType: "ANY", Operation: "ANY", PermissionType: "ANY" };
   const { Resources } = await kafka<{ Resources: (Entry & { Text: string; ACLs: Entry[] })[] | null }>(
     "DescribeACLs",
@@ -75,9 +75,11 @@ export async function listAcls(signal: AbortSignal): Promise<Acl[]> {
   );
 }
 
-const permissionOf = (a: Acl) => <Badge tone={a.permission === "DENY" ? "bad" : "good"}>{label(a.permission)}</Badge>;
+const permissionOf = (a: Binding) => (
+  <Badge tone={a.permission === "DENY" ? "bad" : "good"}>{label(a.permission)}</Badge>
+);
 
-export const aclColumns: Column<Acl>[] = [
+export const aclColumns: Column<Binding>[] = [
   { title: "Principal", cell: (a) => <b>{exact(a.principal)}</b> },
   { title: "Permission", minor: true, cell: permissionOf },
   {

@@ -94,7 +94,7 @@ export interface ResetPlan {
 export interface Decision {
   allowed: boolean;
   because: string;
-  acls: Acl[];
+  acls: Binding[];
 }
 
 export interface Cluster {
@@ -116,6 +116,7 @@ export interface Cluster {
   single_replica_topics: number;
   mirror_topics?: number;
   dead_letters_owed?: number;
+  expiry_held?: boolean;
   store_problems?: string[];
   store_warnings?: string[];
   startup_warnings?: string[];
@@ -253,7 +254,7 @@ export interface Move {
   records: number | null;
 }
 
-export interface Acl {
+export interface Binding {
   principal: string;
   host: string;
   permission: string;
