@@ -173,7 +173,7 @@ func askEveryConfig(s *session) {
 		topics = nil
 	}
 	for _, k := range config.Topic.Keys() {
-		if ofOwnFeature(k.Name) || k.Name == "flush.mode" || k.Name == "unclean.recovery.strategy" {
+		if ofOwnFeature(k.Name) || k.Name == "flush.mode" || k.Name == "unclean.recovery.strategy" || k.Name == config.LifecyclePolicy {
 			continue // Chronik's own
 		}
 		for i, value := range edges {

@@ -10,7 +10,7 @@ type knownDifference struct {
 var known = []knownDifference{
 	// Features that only one of the brokers has.
 	{`sasl\.oauthbearer\.tenant\.claim\.name`, "Kafka has no tenants"},
-	{`Configs\[(backup\.|mirror\.|share\.retry\.|search\.|schema\.|confluent\.|http\.ingest\.|flush\.mode|log\.flush\.mode|unclean\.recovery\.|log\.journal|log\.scrub|metadata\.snapshot\.entries|metrics\.max\.groups|quota\.scope|chronik\.)[^]]*\]: Kafka has not`, "Chronik's own configs"},
+	{`Configs\[(backup\.|lifecycle\.policy|mirror\.|share\.retry\.|search\.|schema\.|confluent\.|http\.ingest\.|flush\.mode|log\.flush\.mode|unclean\.recovery\.|log\.journal|log\.scrub|metadata\.snapshot\.entries|metrics\.max\.groups|quota\.scope|chronik\.)[^]]*\]: Kafka has not`, "Chronik's own configs"},
 	{`Configs\[(log\.)?message\.downconversion\.enable\]: Kafka has not`, "Kafka 4 has no clients that need older record formats"},
 	{`Configs\[(log\.message\.format\.version|inter\.broker\.protocol\.version|super\.users|allow\.everyone\.if\.no\.acl\.found|producer\.id\.expiration\.check\.interval\.ms)\]: Kafka has not`,
 		"tools for Kafka 3 read them"},
