@@ -29,8 +29,15 @@ var (
 	// sealedSummary takes the place of the summary, so that a lost seal shows.
 	sealedSummary = []byte("sealed")
 
-	entryHandle = &codec.MsgpackHandle{BasicHandle: codec.BasicHandle{TimeNotBuiltin: true}}
+	entryHandle = newEntryHandle()
 )
+
+// newEntryHandle encodes entries as raft-boltdb does.
+func newEntryHandle() *codec.MsgpackHandle {
+	h := new(codec.MsgpackHandle)
+	h.TimeNotBuiltin = true
+	return h
+}
 
 // boltOptions syncs every write. The free list is not written with each transaction but rebuilt at the start, and kept as a map,
 // because a log that is cut at its head makes it large.
