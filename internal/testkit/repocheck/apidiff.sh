@@ -19,5 +19,7 @@ if [ ! -s "$old" ]; then
   (cd "$tree" && "$apidiff" -w api "$package")
   mv "$tree/api" "$old"
 fi
-broken=$("$apidiff" -incompatible "$old" "$package")
+# No other module can name a type of an internal package, so such a package may move.
+moved='changed from \S+/internal/(\S+/)?(\w+\.\w+) to \S+/internal/(\S+/)?\2$'
+broken=$("$apidiff" -incompatible "$old" "$package" | sed -E "\#$moved#d")
 [ -z "$broken" ] || { printf 'Incompatible with %s:\n%s\n' "$release" "$broken" >&2; exit 1; }
