@@ -192,17 +192,29 @@ func (a *API) produceForPeer(ctx context.Context, c produceCall, size int) []pro
 
 // batchAck receives the acknowledgment of one batch.
 type batchAck struct {
-	result chan produceResult
-	batch  record.Batch // that was passed to the replica, whose append writes the leader epoch into it; nil if none was
+	outcome chan ackOutcome
+	batch   record.Batch // that was passed to the replica, whose append writes the leader epoch into it; nil if none was
 }
 
-// Acked implements partition.AckWaiter.
-func (b *batchAck) Acked(appended log.Appended, err error) {
-	result := produceResult{base: appended.Base, err: err}
-	if b.batch != nil && appended.Next > 0 && b.batch.LeaderEpoch() >= 0 {
-		result.appended = &log.Position{Base: appended.Base, Epoch: b.batch.LeaderEpoch()}
+type ackOutcome struct {
+	appended log.Appended
+	err      error
+}
+
+// Acked implements partition.AckWaiter. It must not read the batch, whose request may have ended.
+func (b *batchAck) Acked(appended log.Appended, err error) { b.outcome <- ackOutcome{appended, err} }
+
+func (b *batchAck) await(ctx context.Context) produceResult {
+	select {
+	case o := <-b.outcome:
+		result := produceResult{base: o.appended.Base, err: o.err}
+		if b.batch != nil && o.appended.Next > 0 && b.batch.LeaderEpoch() >= 0 {
+			result.appended = &log.Position{Base: o.appended.Base, Epoch: b.batch.LeaderEpoch()}
+		}
+		return result
+	case <-ctx.Done():
+		return produceResult{err: refuse(kerr.RequestTimedOut, "the in-sync replicas did not acknowledge the records in time")}
 	}
-	b.result <- result
 }
 
 // resume completes the earlier append of a batch. It returns false if the batch must be appended, because there was none,
@@ -242,7 +254,7 @@ func (a *API) produceHere(ctx context.Context, c produceCall) []produceResult {
 	results, acks := make([]produceResult, len(c.batches)), make([]batchAck, len(c.batches))
 	for i, batch := range c.batches {
 		ack := &acks[i]
-		ack.result = make(chan produceResult, 1)
+		ack.outcome = make(chan ackOutcome, 1)
 		earlier := c.earlier[i]
 		if at, found := retried[record.Batch(batch).BaseSequence()]; found {
 			earlier = &at
@@ -260,11 +272,7 @@ func (a *API) produceHere(ctx context.Context, c produceCall) []produceResult {
 		}
 	}
 	for i := range acks {
-		select {
-		case results[i] = <-acks[i].result:
-		case <-ctx.Done():
-			results[i].err = refuse(kerr.RequestTimedOut, "the in-sync replicas did not acknowledge the records in time")
-		}
+		results[i] = acks[i].await(ctx)
 		results[i].err = a.withCode(results[i].err)
 	}
 	return results
