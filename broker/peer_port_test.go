@@ -94,6 +94,7 @@ func TestGossipKeyIsRemovedOnlyOnPurpose(t *testing.T) {
 		t.Fatalf("without the key: %v", err)
 	}
 	n.stop()
+	n.peer = "" // a start that fails this early leaves the listener to its caller
 	n.options.RemoveGossipKey = true
 	n.start()
 	until(t, "the removal is not stored", func() bool { return !hadKey() })
