@@ -86,7 +86,7 @@ bench-console: clients # Time the console in Chromium on 1 million records and 1
 demo: build # Start a broker, produce and consume with stock clients, show it
 	./docs/demo.sh
 
-test: RECORD ?= $(GO) run ./internal/testkit/testlog run
+test: TEST = $(or $(RECORD),$(GO) run ./internal/testkit/testlog run) $(GO) test -vet=off
 test: tools build ## Unit tests, and Go clients against real nodes; needs only Go
 	$(TEST) -short -p 4 -parallel 3 -timeout 20m -skip '^($(LONG)|$(SLOW))$$' $(UNITS)
 	$(SUITE) -short -p 3 -run '^Test(ClientsOnThreeNodes|TransactionsOnThreeNodes|Crash|SearchSurvives|DisasterRecovery)$$' \
