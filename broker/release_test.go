@@ -43,9 +43,10 @@ func TestADirectoryOfEachReleaseOpensWhole(t *testing.T) {
 				}
 				n.stop()
 			}
-			// The index segments of format 1 are rebuilt in the background. Later ones are used unchanged.
-			if now := sealedSegments(t, n.dir); format > 1 && !slices.Equal(now, sealed) {
-				t.Errorf("the sealed segments were %v, and are %v", sealed, now)
+			for _, segment := range sealed { // those of formats 1 and 2 have another layout
+				if _, err := os.Stat(segment); (err == nil) != (format > 2) {
+					t.Errorf("the sealed segment %s: %v", segment, err)
+				}
 			}
 		})
 	}

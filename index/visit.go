@@ -166,15 +166,14 @@ func (v *visit) addShard(shard *indexer.Shard, plan *exec.Plan, mapping *schema.
 	if remapped.From < remapped.End {
 		f.fail(earlierConfig, remapped.From, remapped.End-1)
 	}
-	info.MinTimestamp, info.MaxTimestamp, info.Untimed = 0, math.MaxInt64, true // nothing is known about the missing records
-	info.EventTimes, info.LogStart = schema.TimeSpan{}, start
-	matters := func(from, end int64) bool {
+	info.LogStart = start
+	matters := func(from, end int64, lacks schema.Omission) bool {
 		info.Base, info.End = from, end
-		return from < end && !plan.Prune(info)
+		return from < end && plan.Needs(info, lacks)
 	}
 	for _, gap := range missing {
 		f.End = max(f.End, gap.End)
-		if matters(gap.From, gap.End) {
+		if matters(gap.From, gap.End, schema.Omission{Timestamps: gap.Timestamps, EventTimes: gap.EventTimes}) {
 			if cover != nil && cover.Err != nil {
 				f.fail("the index of offsets %d to %d is in tiered storage: %v", gap.From, gap.End-1, cover.Err)
 			}
@@ -182,9 +181,8 @@ func (v *visit) addShard(shard *indexer.Shard, plan *exec.Plan, mapping *schema.
 		}
 	}
 	for _, r := range omitted {
-		info.Base, info.End = r.From, r.End
 		switch {
-		case r.From >= r.End || !plan.Needs(info, r.lacks):
+		case !matters(r.From, r.End, r.lacks):
 		case r.lacks.Paths != nil:
 			f.fail("large values (%.200s) at offsets %d to %d could not be indexed; search other fields or another time range, or "+
 				"give the node more memory and rebuild the index", strings.Join(r.lacks.Paths, ", "), r.From, r.End-1)
@@ -195,10 +193,10 @@ func (v *visit) addShard(shard *indexer.Shard, plan *exec.Plan, mapping *schema.
 	}
 	first := len(status.Missing) > 0 && status.Missing[0].End > max(f.End, status.IndexedTo) // the initial indexing is still running
 	first = first || cover != nil && f.End < shard.Partition().Replica.Log().StartOffset()   // their age is unknown
-	if (first || status.Lag > tolerableLag) && matters(f.End, status.HighWatermark) {
+	if (first || status.Lag > tolerableLag) && matters(f.End, status.HighWatermark, schema.Omission{}) {
 		f.fail("offsets from %d to %d are not indexed yet", f.End, status.HighWatermark-1)
 	}
-	if end := shard.Recovered(); matters(f.End, end) {
+	if end := shard.Recovered(); matters(f.End, end, schema.Omission{}) {
 		f.fail("offsets from %d to %d may have been acknowledged before a restart, and are not indexed yet",
 			f.End, end-1)
 	}
@@ -349,7 +347,7 @@ func (v *visit) withChunk(ctx context.Context, p *piece, look func(context.Conte
 	defer memory.Release()
 	return look(ctx, p, &exec.Chunk{
 		Info: p.info, Reader: reader, Fields: p.part.Fields,
-		Mapping: p.part.Mapping, Learned: p.part.Mapping.Learned(), Earlier: p.part.Mapping.Earlier(),
+		Mapping: p.part.Mapping, Learned: p.part.Mapping.Learned(),
 		Record: records.Record, Memory: memory,
 	})
 }

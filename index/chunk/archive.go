@@ -2,6 +2,7 @@ package chunk
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"fmt"
 	"hash/crc32"
@@ -20,8 +21,9 @@ import (
 type Summary struct {
 	Base         int64           `json:"base"`
 	End          int64           `json:"end"`
-	HeadBytes    int64           `json:"head_bytes"` // of the object; set by Export.Prepare
-	Layout       uint32          `json:"layout"`     // see Set.Layout
+	HeadBytes    int64           `json:"head_bytes"`        // of the object; set by Export.Prepare
+	Fingerprint  uint32          `json:"layout"`            // see Set.Fingerprint
+	Layout       Layout          `json:"versions,omitzero"` // see Readable
 	Docs         int64           `json:"docs"`
 	Omitted      Range           `json:"omitted,omitzero"`
 	Omission     schema.Omission `json:"omission,omitzero"`
@@ -32,6 +34,12 @@ type Summary struct {
 	Schemas      *schemaid.Uses  `json:"schemas,omitempty"` // nil unless its records were decoded
 }
 
+// unnamedLayout is that of a Summary without one. Releases 0.3 to 0.5 uploaded no other.
+var unnamedLayout = Layout{Documents: 7, Segments: 1}
+
+// Readable reports whether the chunk has this release's Layout.
+func (c *Summary) Readable() bool { return cmp.Or(c.Layout, unnamedLayout) == ownLayout }
+
 // StaleSchemas is Info.StaleSchemas for a chunk in tiered storage.
 func (s *Set) StaleSchemas(c *Summary) bool {
 	return c.Schemas != nil && s.opt.Schemas != nil && c.Schemas.Stale(s.opt.Schemas)
@@ -39,19 +47,19 @@ func (s *Set) StaleSchemas(c *Summary) bool {
 
 // Current returns a function that reports whether a chunk in tiered storage would be the same if it were built now.
 func (s *Set) Current() func(*Summary) bool {
-	layout := s.Layout()
-	return func(c *Summary) bool { return c.Layout == layout && !s.StaleSchemas(c) }
+	fingerprint := s.Fingerprint()
+	return func(c *Summary) bool { return c.Readable() && c.Fingerprint == fingerprint && !s.StaleSchemas(c) }
 }
 
-// Layout identifies the current mapping and chunk format.
-func (s *Set) Layout() uint32 {
+// Fingerprint identifies the current mapping and Layout.
+func (s *Set) Fingerprint() uint32 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.layoutLocked()
+	return s.fingerprintLocked()
 }
 
-func (s *Set) layoutLocked() uint32 {
-	return crc32.ChecksumIEEE(fmt.Append(nil, s.mapping.String(), newest.segments))
+func (s *Set) fingerprintLocked() uint32 {
+	return crc32.ChecksumIEEE(fmt.Append(nil, s.mapping.String(), ownLayout.Segments))
 }
 
 // SetMaxBytes replaces Options.MaxBytes.
@@ -95,7 +103,8 @@ func (s *Set) Export(offset int64) *Export {
 		p := c.partLocked()
 		e := &Export{
 			Summary: Summary{
-				Base: p.Base, End: p.End, Layout: s.layoutLocked(), Docs: p.Docs, Omitted: p.Omitted, Omission: p.Omission,
+				Base: p.Base, End: p.End, Fingerprint: s.fingerprintLocked(), Layout: ownLayout,
+				Docs: p.Docs, Omitted: p.Omitted, Omission: p.Omission,
 				MinTimestamp: p.MinTimestamp, MaxTimestamp: p.MaxTimestamp, Untimed: p.Untimed, EventTimes: p.EventTimes,
 			},
 			Epoch: c.state.Epoch, Learned: c.state.Learned, set: s, manifest: c.manifestLocked(),

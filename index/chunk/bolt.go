@@ -40,6 +40,7 @@ func checkBolt(dir string) (list *boltCheck, err error) {
 type boltCheck struct {
 	values   int      // elements of leaves
 	segments []string // values that name one
+	states   [][]byte // values that are an encoded state
 }
 
 // checkBoltBytes accepts a file with one valid meta page, as bbolt does, because a crash may have torn the other.
@@ -67,6 +68,8 @@ func (b *boltCheck) add(flags uint32, value []byte) error {
 	b.values++
 	if bytes.HasSuffix(value, []byte(segmentSuffix)) {
 		b.segments = append(b.segments, string(value))
+	} else if isState(value) {
+		b.states = append(b.states, bytes.Clone(value))
 	}
 	return nil
 }

@@ -27,49 +27,40 @@ func (c *chunk) dropBuilder() {
 	c.retained = 0
 }
 
-// piece is a group of documents that are committed together.
-type piece struct {
-	batch  *index.Batch
-	direct *invert.Batch // has the documents instead, unless the chunk has Bleve's own segment format
-}
-
 // fill builds the documents of one piece, and returns how many records it consumed: at least one, if b has any. A record
 // that does not fit into the remaining memory starts the next piece.
 func (c *chunk) fill(b *Batch, st *state, done *Indexed) (_ *index.Batch, n int, err error) {
-	p := piece{batch: index.NewBatch()}
-	if c.format == newest {
-		p.direct = invert.NewBatch()
-		defer p.direct.Release()
-		p.direct.Compatible = c.set.opt.Compatible()
+	piece := invert.NewBatch()
+	defer piece.Release()
+	n, err = c.addRecords(piece, b, st, done)
+	if err != nil {
+		return nil, n, err
 	}
 	if st.Fields == nil {
 		st.Fields = map[string]schema.FieldCount{}
 	}
-	n, err = c.addRecords(p, b, st, done)
-	if err != nil || p.direct == nil {
-		return p.batch, n, err
-	}
-	schema.CountBatch(p.direct, st.Fields)
-	all, err := p.direct.Document()
+	schema.CountBatch(piece, st.Fields)
+	batch := index.NewBatch()
+	all, err := piece.Document()
 	if all != nil {
-		p.batch.Update(all)
+		batch.Update(all)
 	}
-	return p.batch, n, err
+	return batch, n, err
 }
 
 // settleEvery is the number of records after which memory estimates are replaced with the batch's actual use. An
 // estimate assumes that every term is new, so for log lines it is ten times too high.
 const settleEvery = 64
 
-func (c *chunk) addRecords(p piece, b *Batch, st *state, done *Indexed) (n int, err error) {
+func (c *chunk) addRecords(piece *invert.Batch, b *Batch, st *state, done *Indexed) (n int, err error) {
 	base := b.Memory.Used()
 	maxInput, maxMemory := st.InputBytes+pieceBytes, base+min(pieceMemory, b.Memory.Most()/2)
 	for ; n < min(len(b.Records), pieceRecords) && st.InputBytes < maxInput && b.Memory.Used() < maxMemory; n++ {
-		if p.direct != nil && n%settleEvery == settleEvery-1 {
-			b.Memory.Rewind(min(b.Memory.Used(), base+p.direct.Bytes()))
+		if n%settleEvery == settleEvery-1 {
+			b.Memory.Rewind(min(b.Memory.Used(), base+piece.Bytes()))
 		}
 		r, used := &b.Records[n], b.Memory.Used()
-		switch err := c.add(p, r, b.Memory, st, done); {
+		switch err := c.add(piece, r, b.Memory, st, done); {
 		case err == nil:
 			st.InputBytes += size(r)
 		case done.Docs > 0:
@@ -89,23 +80,13 @@ func (c *chunk) addRecords(p piece, b *Batch, st *state, done *Indexed) (n int, 
 	return n, nil
 }
 
-// add adds the document of r to p, or returns a memory error. The record is analyzed here and not by Bleve's worker,
+// add adds the document of r to piece, or returns a memory error. The record is analyzed here and not by Bleve's worker,
 // where a panic would crash the process at every start. Here a panic loses only the record. Its terms are then also
 // known before the batch is committed.
-func (c *chunk) add(p piece, r *schema.Record, memory *budget.Meter, st *state, done *Indexed) error {
+func (c *chunk) add(piece *invert.Batch, r *schema.Record, memory *budget.Meter, st *state, done *Indexed) error {
 	var skipped schema.Skipped
 	err := guarded(func() (err error) {
-		if p.direct != nil {
-			skipped, err = c.builder.AddTo(p.direct, r, memory)
-			return err
-		}
-		doc, missing, err := c.builder.BuildWithin(r, memory)
-		skipped = missing
-		if err == nil {
-			doc.VisitFields(func(f index.Field) { f.Analyze() })
-			schema.Count(doc, st.Fields)
-			p.batch.Update(doc)
-		}
+		skipped, err = c.builder.AddTo(piece, r, memory)
 		return err
 	})
 	if memory.Err() != nil {

@@ -13,7 +13,6 @@ import (
 
 	index "github.com/blevesearch/bleve_index_api"
 
-	"github.com/chronik-stream/chronik/index/inverted"
 	"github.com/chronik-stream/chronik/index/schema"
 	"github.com/chronik-stream/chronik/internal/base/vfs"
 )
@@ -29,7 +28,8 @@ type chunk struct {
 	n       int
 	mapping *schema.Mapping // without learned fields
 	config  schema.Config
-	format  format
+
+	otherLayout bool // only while Open runs, which discards such a chunk
 
 	// gate is held while opening, closing, writing or moving the index, or changing the chunk's position in the list.
 	// It is acquired after Set.writer and before Set.mu.
@@ -48,6 +48,7 @@ type chunk struct {
 	files    map[string]fileSum // the files of a sealed chunk; nil for any other
 	handle   *handle            // nil while closed
 	old      *chunk             // a sealed chunk of the same range that serves searches until this one is sealed
+	kept     *extent            // of the chunk that had this range before; nil if there was none. It is immutable
 	refs     int                // of views and of work that reads the files
 	dropped  bool               // no longer in the list
 	removed  bool               // its directory is deleted with the last reference
@@ -64,16 +65,9 @@ type chunk struct {
 	suspected bool                // a search has found a corrupt page, and a scrub is running
 }
 
-// format is the segment format of a chunk, from its manifest. Bleve keeps using the format that an index was created
-// with.
-type format struct{ segments, zap uint32 }
-
-// newest is the format of new chunks.
-var newest = format{segments: inverted.Version}
-
 // outdatedLocked reports whether c would be different if it were built now.
 func (c *chunk) outdatedLocked() bool {
-	return c.servedByLocked(&c.state).String() != c.set.mapping.String() || c.format != newest || c.decodedOtherwise(&c.state)
+	return c.servedByLocked(&c.state).String() != c.set.mapping.String() || c.decodedOtherwise(&c.state.extent)
 }
 
 // servedByLocked returns the topic's mapping if that would have built the same documents as c has in a state, and else
@@ -89,25 +83,22 @@ func (c *chunk) servedByLocked(st *state) *schema.Mapping {
 	return now
 }
 
-// decodedOtherwise reports whether the records in a state of c would decode differently now. Earlier releases did not
-// record which schemas they used.
-func (c *chunk) decodedOtherwise(st *state) bool {
+// decodedOtherwise reports whether the records in an extent of c would decode differently now.
+func (c *chunk) decodedOtherwise(e *extent) bool {
 	registry := c.set.opt.Schemas
-	if registry == nil || !c.config.Decodes() {
-		return false
-	} else if !c.mapping.Foreign() {
-		return st.Schemas.Stale(registry)
-	}
-	now := registry.State()
-	return now.LastID > 0 || now.Generation > 0
+	return registry != nil && c.config.Decodes() && e.Schemas.Stale(registry)
 }
 
 func (c *chunk) manifestLocked() *manifest {
 	m := &manifest{
-		Format: manifestFormat, TopicID: c.set.opt.TopicID, Base: c.base, End: c.end,
-		Mapping: c.mapping.String(), Config: c.config, Bleve: bleveVersion(), Segments: c.format.segments, Zap: c.format.zap,
+		identity: identity{
+			Format: manifestFormat, TopicID: c.set.opt.TopicID, Base: c.base, End: c.end,
+			Mapping: c.mapping.String(), Segments: ownLayout.Segments, Kept: c.kept,
+		},
+		Config: c.config, Bleve: bleveVersion(),
 	}
 	if c.files != nil {
+		m.Kept = nil
 		m.Sealed = &seal{State: c.state, Files: c.files}
 		if served := c.servedByLocked(&c.state); served != c.mapping { // for other replicas and tiered storage, too
 			m.Mapping, m.Config = served.String(), served.Config()

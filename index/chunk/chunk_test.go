@@ -171,9 +171,7 @@ func offsetsOf(t testing.TB, v *View) (offsets []int64) {
 			t.Errorf("[%d, %d) says it has %d documents, and has %d", p.Base, p.End, p.Docs, n)
 		}
 		docs.Close()
-		if p.chunk.format == newest {
-			checkDirect(t, r)
-		}
+		checkDirect(t, r)
 		r.Close()
 	}
 	slices.Sort(offsets)

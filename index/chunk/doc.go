@@ -8,7 +8,9 @@
 // Invariants:
 //
 //   - The list of chunks has no gaps. Each chunk begins where the previous one ends, and the last is open-ended. A
-//     range that is not indexed is represented by an incomplete chunk: see Pending.
+//     range that is not indexed is represented by an incomplete chunk: see Pending. It keeps the time bounds of the
+//     chunk that it replaces, so that searches of other times are complete.
+//   - All chunks have this release's Layout: see layout.go.
 //   - A chunk's documents and its checkpoint are written in one batch. Whatever a crash leaves, the index has
 //     exactly the documents below the checkpoint.
 //   - Every offset is indexed by one chunk, or served by one while another is built to replace it.
@@ -44,6 +46,8 @@
 //	          before 2: the old one answers, the new one is Pending   before 3: Open removes the old one
 //	quarantine  1 an empty chunk is made   2 the corrupt one is renamed
 //	          before 2: as in replace; the corruption is met again
+//	layout    1 an empty chunk is made, with the extent of the one that has another Layout   2 that one is dropped
+//	          before 2: Open does it again
 //	copy      1 files come into new-…   2 a chunk is made for what follows   3 chunk.json is added, and new-… renamed
 //	          4 the chunk before gets its end, or the one that was being built there is removed
 //	          before 3: new-… is removed, and the rest as after a roll   before 4: Open does it

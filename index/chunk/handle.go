@@ -136,9 +136,8 @@ func openHandle(o *Options, dir string, readOnly bool, onFailure func(*handle, e
 	}()
 	config := map[string]any{
 		"path": dir, "unsafe_batch": true, "bolt_timeout": "2s", "asyncErrorCallbackName": callbackName, "eventCallbackName": callbackName,
-		// These apply to a new index. An existing one keeps the format that its root.bolt names.
 		"forceSegmentType": invert.Plugin{}.Type(), "forceSegmentVersion": int(invert.Plugin{}.Version()),
-		"segmentConfig":          map[string]any{invert.AdmitKey: invert.Admit(o.Pool.admitMerge), invert.CompatibleKey: o.Compatible},
+		"segmentConfig":          map[string]any{invert.AdmitKey: invert.Admit(o.Pool.admitMerge)},
 		"scorchMergePlanOptions": map[string]any{"MaxSegmentSize": maxMergedDocs},
 		"scorchPersisterOptions": map[string]any{"PersisterNapTimeMSec": 0, "PersisterNapUnderNumFiles": 1000},
 	}

@@ -26,19 +26,23 @@ const (
 // manifest is the content of chunk.json. While a chunk is being built, it has only the chunk's identity. The chunk's
 // progress (state) is stored in its index, with the documents.
 type manifest struct {
-	Format  int           `json:"format"`
-	TopicID string        `json:"topic_id"`
-	Base    int64         `json:"base"`
-	End     int64         `json:"end"` // openEnd if it is not known
-	Mapping string        `json:"mapping"`
-	Config  schema.Config `json:"config"`
-	Bleve   string        `json:"bleve"`
+	identity
+	Config schema.Config `json:"config"`
+	Bleve  string        `json:"bleve"`
+	Sealed *seal         `json:"sealed,omitempty"`
 
-	// Segments is the segment format version of package inverted. 0 means Bleve's own format, whose version is in Zap.
-	Segments uint32 `json:"segments"`
-	Zap      uint32 `json:"zap,omitempty"`
+	otherLayout bool // it has only the identity, and the extent of Sealed
+}
 
-	Sealed *seal `json:"sealed,omitempty"`
+// identity is the part of a manifest that is the same in every Layout.
+type identity struct {
+	Format   int     `json:"format"`
+	TopicID  string  `json:"topic_id"`
+	Base     int64   `json:"base"`
+	End      int64   `json:"end"` // openEnd if it is not known
+	Mapping  string  `json:"mapping"`
+	Segments uint32  `json:"segments"`       // Layout.Segments
+	Kept     *extent `json:"kept,omitempty"` // see chunk.kept
 }
 
 // seal holds the final properties of a chunk that is no longer written.
@@ -90,8 +94,8 @@ func parseManifest(data []byte) (*manifest, error) {
 	if crc32.ChecksumIEEE(e.Chunk) != e.CRC32 {
 		return nil, fmt.Errorf("%s does not match its CRC", manifestName)
 	}
-	m := new(manifest)
-	if err := json.Unmarshal(e.Chunk, m); err != nil {
+	m, err := decodeManifest(e.Chunk)
+	if err != nil {
 		return nil, err
 	}
 	if m.Format != manifestFormat || m.Base < 0 || m.End < m.Base {
@@ -99,6 +103,26 @@ func parseManifest(data []byte) (*manifest, error) {
 	}
 	if m.Sealed != nil && m.Sealed.State.Next != m.End {
 		return nil, fmt.Errorf("%s is sealed at %d of [%d, %d)", manifestName, m.Sealed.State.Next, m.Base, m.End)
+	}
+	return m, nil
+}
+
+// decodeManifest reads the config, the fields and the files only in a chunk of this Layout. Those of another may not parse.
+func decodeManifest(raw []byte) (*manifest, error) {
+	var common struct {
+		identity
+		Sealed *struct{ State extent }
+	}
+	if err := json.Unmarshal(raw, &common); err != nil {
+		return nil, err
+	}
+	m := &manifest{identity: common.identity}
+	if (Layout{schema.LayoutOf(m.Mapping), m.Segments}) == ownLayout {
+		return m, json.Unmarshal(raw, m)
+	}
+	m.otherLayout = true
+	if common.Sealed != nil {
+		m.Sealed = &seal{State: state{extent: common.Sealed.State}, Files: map[string]fileSum{}}
 	}
 	return m, nil
 }

@@ -41,9 +41,9 @@ type pages struct {
 
 // pagedSegment returns the name of the segment among the files of a sealed chunk. ok is false if it gets no checksums by
 // page.
-func (c *chunk) pagedSegment(files map[string]fileSum) (name string, ok bool) {
+func pagedSegment(files map[string]fileSum) (name string, ok bool) {
 	for name, file := range files {
-		if name != boltName && len(files) == 2 && file.Bytes >= minPagedBytes && c.format == newest {
+		if name != boltName && len(files) == 2 && file.Bytes >= minPagedBytes {
 			return name, true
 		}
 	}
@@ -77,7 +77,7 @@ func (c *chunk) updatePages() {
 		return
 	}
 	err = os.Remove(filepath.Join(dir, pagesName)) // it may have terms that the chunk has lost
-	if name, paged := c.pagedSegment(m.Sealed.Files); paged {
+	if name, paged := pagedSegment(m.Sealed.Files); paged {
 		err = guarded(func() error { return c.writePages(dir, name, m, old) })
 	}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) && s.life.Err() == nil {
@@ -133,7 +133,7 @@ func (c *chunk) readPaged() index.IndexReader {
 	s.mu.Lock()
 	dir, files, p, usable := c.dir, c.files, c.pages.Value(), !s.closed && !c.dropped
 	s.mu.Unlock()
-	name, paged := c.pagedSegment(files)
+	name, paged := pagedSegment(files)
 	if !paged || !usable {
 		return nil
 	}

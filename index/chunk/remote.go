@@ -120,8 +120,11 @@ func (p *Pool) OpenRemote(ctx context.Context, path string, s *Summary, download
 		return nil, fmt.Errorf("%v: %w", err, errCorruptObject)
 	}
 	m := o.manifest
+	if m.otherLayout {
+		return nil, fmt.Errorf("its layout is not the one in the catalog: %w", errCorruptObject)
+	}
 	part := Part{chunk: &chunk{set: new(Set), base: m.Base}}
-	part.describe(m.Sealed.State, schema.MadeMapping(m.Config, m.Mapping).With(m.Sealed.State.Learned), m.End, true)
+	part.describe(m.Sealed.State, schema.NewMapping(m.Config).With(m.Sealed.State.Learned), m.End, true)
 	if part.Base != s.Base || part.End != s.End || part.Docs != s.Docs {
 		return nil, fmt.Errorf("it has offsets %d to %d: %w", part.Base, part.End-1, errCorruptObject)
 	}

@@ -3,7 +3,6 @@ package chunk
 import (
 	"bytes"
 	"fmt"
-	"math"
 	"os"
 	"path/filepath"
 	"slices"
@@ -139,39 +138,7 @@ func TestIndexOfAnotherTopicIsRemoved(t *testing.T) {
 	}
 }
 
-// A topic that is no longer written to also gets its new mapping. A chunk that an older release started is rebuilt, no
-// matter how often it is written to and reopened first.
-func TestOldLayoutStaysKnown(t *testing.T) {
-	dir, l := builtRow(t)
-	names, err := filepath.Glob(filepath.Join(dir, "0*"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, name := range names {
-		m, err := readManifest(name)
-		if err != nil {
-			t.Fatal(err)
-		}
-		m.Mapping = "layout=0"
-		if err := m.write(name); err != nil {
-			t.Fatal(err)
-		}
-	}
-	s := open(t, testOptions(t, dir))
-	l.start, l.end = 20, l.end+100 // both write to chunks
-	if err := s.DeleteBefore(t.Context(), l.start); err != nil {
-		t.Fatal(err)
-	}
-	l.catchUp(t, s)
-	sealAll(t, s)
-	stale := s.Stale()
-	closeSet(t, s)
-	s = open(t, testOptions(t, dir))
-	if got := s.Stale(); len(stale) != len(names) || !slices.Equal(got, stale) {
-		t.Errorf("of %d old chunks %v are to be built again, and after a restart %v", len(names), stale, got)
-	}
-}
-
+// A topic that is no longer written to also gets its new mapping.
 func TestChangedMappingWithoutNewRecords(t *testing.T) {
 	l := &modelLog{end: 20, border: 100}
 	s := open(t, testOptions(t, t.TempDir()))
@@ -189,48 +156,6 @@ func TestChangedMappingWithoutNewRecords(t *testing.T) {
 		t.Errorf("stale %v, next %d", stale, s.Next())
 	}
 	l.check(t, s)
-}
-
-// An older release used another document layout. Its chunks serve searches until they are rebuilt, and get no new
-// documents.
-func TestOlderLayoutIsBuiltAgain(t *testing.T) {
-	dir, l := builtRow(t)
-	const older = "layout=0"
-	dirs, err := filepath.Glob(filepath.Join(dir, "*", manifestName))
-	if err != nil || len(dirs) != 4 {
-		t.Fatal(dirs, err)
-	}
-	for _, path := range dirs {
-		m, err := readManifest(filepath.Dir(path))
-		if err != nil {
-			t.Fatal(err)
-		}
-		m.Mapping = older
-		if err := m.write(filepath.Dir(path)); err != nil {
-			t.Fatal(err)
-		}
-	}
-	o := testOptions(t, dir)
-	closeSet(t, open(t, o)) // it stays so
-	s := open(t, o)
-	end := l.end
-	l.end += 30
-	l.catchUp(t, s)
-	l.check(t, s)
-	view, err := s.Acquire(0, math.MaxInt64)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer view.Release()
-	for _, p := range view.Parts {
-		if old := p.Mapping.String() == older; old != (p.End <= end) {
-			t.Errorf("the chunk over [%d, %d) is of layout %s, and ours begins at %d", p.Base, p.End, p.Mapping, end)
-		}
-	}
-	sealAll(t, s)
-	if stale := s.Stale(); len(stale) != 4 {
-		t.Errorf("stale %v", stale)
-	}
 }
 
 func TestChangedMappingRollsAndRebuilds(t *testing.T) {

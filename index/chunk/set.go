@@ -49,9 +49,6 @@ type Options struct {
 	Now     func() time.Time
 	// Schemas detects chunks that are stale because their records would now be decoded differently. It may be nil.
 	Schemas schemaid.Registry
-	// Compatible reports whether release 0.3 may still get to read new segments: as another replica, from tiered storage,
-	// or after a rollback. They then have its format. nil means never.
-	Compatible func() bool
 
 	// A chunk ends at the end of a log segment once it has RollDocs documents or RollBytes of input, and at MaxDocs in
 	// any case. Smaller chunks make queries slower, and larger ones cost more to rebuild. Default 64k, 64 MiB, 1M.
@@ -88,9 +85,6 @@ func (o *Options) setDefaults() {
 	}
 	if o.Now == nil {
 		o.Now = time.Now
-	}
-	if o.Compatible == nil {
-		o.Compatible = func() bool { return false }
 	}
 	if o.AtStep == nil {
 		o.AtStep = func(string) {}
@@ -174,11 +168,8 @@ func (s *Set) Epochs() (history []EpochStart) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, c := range s.row {
-		if c.old != nil {
-			c = c.old
-		}
-		for _, e := range c.state.Epochs {
-			if n := len(history); n == 0 || history[n-1].Epoch != e.Epoch {
+		for _, e := range cmp.Or(c.extentLocked(), &c.state.extent).Epochs {
+			if n := len(history); e.From < c.end && (n == 0 || history[n-1].Epoch < e.Epoch) {
 				history = append(history, e)
 			}
 		}
@@ -206,8 +197,8 @@ func (s *Set) Missing() []Range {
 }
 
 // Stale lists, newest first, the ranges of the chunks that are worth rebuilding (Rebuild): their mapping is no longer
-// the topic's, their segments have an older format, compaction removed many of their records, or their deleted
-// documents are due to be erased. A chunk under construction is not listed until it is sealed. The last chunk is the
+// the topic's, compaction removed many of their records, or their deleted documents
+// are due to be erased. A chunk under construction is not listed until it is sealed. The last chunk is the
 // exception, because it may never get the batch that ends it.
 func (s *Set) Stale() []Range {
 	s.mu.Lock()
@@ -223,7 +214,7 @@ func (s *Set) Stale() []Range {
 	return stale
 }
 
-// Degraded reports whether a chunk that serves searches has an earlier mapping or layout, or lacks records that could
+// Degraded reports whether a chunk that serves searches has an earlier mapping, or lacks records that could
 // not be indexed.
 func (s *Set) Degraded() bool {
 	s.mu.Lock()

@@ -86,7 +86,7 @@ func (s *Set) roomLocked(o *Offer) (*chunk, error) {
 		return nil, OtherTopic
 	case m.Mapping != s.mapping.String():
 		return nil, OtherMapping
-	case m.Bleve != bleveVersion() || format{m.Segments, m.Zap} != newest:
+	case m.Bleve != bleveVersion() || m.otherLayout:
 		return nil, OtherVersion
 	case m.Sealed.State.Docs != o.End-o.known():
 		return nil, Incomplete

@@ -14,9 +14,9 @@ import (
 	"github.com/chronik-stream/chronik/index/schema"
 )
 
-// Open opens the chunks in Dir and repairs the set: corrupt, missing and duplicate ranges are added to Pending. It
-// fails only because of the machine or ctx, never because of the data. Indexes that were being built are read in full
-// (1.8 GB/s), and sealed ones only when needed.
+// Open opens the chunks in Dir and repairs the set: corrupt, missing and duplicate ranges, and those of another
+// Layout, are added to Pending. It fails only because of the machine or ctx, never because of the data. Indexes that
+// were being built are read in full (1.8 GB/s), and sealed ones only when needed.
 func Open(ctx context.Context, o Options) (*Set, error) {
 	o.setDefaults()
 	if _, twice := openDirs.LoadOrStore(o.Dir, true); twice {
@@ -47,6 +47,12 @@ func (s *Set) recover(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	for i, c := range found {
+		found[i], err = s.discardOtherLayout(c)
+		if err != nil {
+			return err
+		}
+	}
 	if err := s.line(found, start); err != nil {
 		return err
 	}
@@ -55,7 +61,7 @@ func (s *Set) recover(ctx context.Context) error {
 			return err
 		}
 	}
-	return nil
+	return s.noteEpoch(ctx)
 }
 
 // scan reads the directory. start is the base of the first chunk, even an unreadable one.
@@ -119,7 +125,7 @@ func (s *Set) load(dir string, base int64, n int) (c *chunk, ours bool, err erro
 	}
 	c = &chunk{
 		set: s, base: base, n: n, dir: dir, end: m.End, gate: newGate(), state: newState(base),
-		mapping: schema.MadeMapping(m.Config, m.Mapping), config: m.Config, format: format{m.Segments, m.Zap},
+		mapping: schema.NewMapping(m.Config), config: m.Config, kept: m.Kept, otherLayout: m.otherLayout,
 	}
 	if m.Config.Declared != "" && m.Mapping == s.mapping.String() { // a manifest has only the hash of search.mapping
 		c.mapping = s.mapping
@@ -230,14 +236,19 @@ func (s *Set) append(base, end int64) error {
 	return nil
 }
 
+// newChunk returns an empty chunk. If it takes over offsets from a chunk in the list, it keeps that chunk's extent.
 func (s *Set) newChunk(base, end int64) *chunk {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.lastN++
-	return &chunk{
+	c := &chunk{
 		set: s, base: base, n: s.lastN, end: end, dir: filepath.Join(s.opt.Dir, nameOf(base, s.lastN)),
-		gate: newGate(), state: newState(base), mapping: s.mapping, config: s.opt.Config, format: newest,
+		gate: newGate(), state: newState(base), mapping: s.mapping, config: s.opt.Config,
 	}
+	if i := slices.IndexFunc(s.row, func(r *chunk) bool { return r.base <= base && end <= r.end }); i >= 0 {
+		c.kept = s.row[i].extentLocked()
+	}
+	return c
 }
 
 // recover opens an unsealed index, and finishes an interrupted truncation.

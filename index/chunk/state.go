@@ -25,24 +25,30 @@ type EpochStart struct {
 	From  int64 `json:"from"`
 }
 
-// state is a chunk's metadata about its documents. It is written in the same batch as the documents, so the two are
-// consistent after any crash.
-type state struct {
+// extent is what a chunk knows about the records below its checkpoint, apart from their documents. Releases read it from
+// each other's chunks, whatever their Layout, so its JSON may only gain fields.
+type extent struct {
 	Checkpoint
 	Low          int64           `json:"low"`           // documents below it were deleted by retention
 	MinTimestamp int64           `json:"min_timestamp"` // ms since 1970; above MaxTimestamp if no document has one
 	MaxTimestamp int64           `json:"max_timestamp"`
-	Untimed      bool            `json:"untimed,omitempty"`       // a document has no timestamp
-	EventTimes   schema.TimeSpan `json:"event_times,omitzero"`    // of @timestamp
-	Docs         int64           `json:"docs"`                    // exactly what the index counts
-	Deleted      int64           `json:"deleted"`                 // documents deleted by compaction, as a measure of wasted space
-	DeletedSince int64           `json:"deleted_since,omitempty"` // when the first document was deleted, in ms
-	InputBytes   int64           `json:"input_bytes"`             // of keys, values and headers
-	Epochs       []EpochStart    `json:"epochs,omitempty"`        // below Next, ascending
-	Omitted      Range           `json:"omitted,omitzero"`        // covers the records that have no document, or an abridged one
-	Omission     schema.Omission `json:"omission,omitzero"`       // of the records in Omitted
-	Learned      []schema.Field  `json:"learned,omitempty"`
-	Schemas      schemaid.Uses   `json:"schemas,omitzero"` // the schemas that its records were decoded with
+	Untimed      bool            `json:"untimed,omitempty"`    // a document has no timestamp
+	EventTimes   schema.TimeSpan `json:"event_times,omitzero"` // of @timestamp
+	Epochs       []EpochStart    `json:"epochs,omitempty"`     // below Next, ascending
+	Omitted      Range           `json:"omitted,omitzero"`     // covers the records that have no document, or an abridged one
+	Omission     schema.Omission `json:"omission,omitzero"`    // of the records in Omitted
+	Schemas      schemaid.Uses   `json:"schemas,omitzero"`     // the schemas that its records were decoded with
+}
+
+// state is a chunk's metadata about its documents. It is written in the same batch as the documents, so the two are
+// consistent after any crash.
+type state struct {
+	extent
+	Docs         int64          `json:"docs"`                    // exactly what the index counts
+	Deleted      int64          `json:"deleted"`                 // documents deleted by compaction, as a measure of wasted space
+	DeletedSince int64          `json:"deleted_since,omitempty"` // when the first document was deleted, in ms
+	InputBytes   int64          `json:"input_bytes"`             // of keys, values and headers
+	Learned      []schema.Field `json:"learned,omitempty"`
 
 	// Fields counts all documents that were ever added, so that deletes do not change scores.
 	Fields map[string]schema.FieldCount `json:"fields,omitempty"`
@@ -52,7 +58,7 @@ type state struct {
 var checkpointKey = []byte("ck")
 
 func newState(base int64) state {
-	return state{Checkpoint: Checkpoint{Next: base, Epoch: -1, LastStable: base}, Low: base, MaxTimestamp: -1}
+	return state{extent: extent{Checkpoint: Checkpoint{Next: base, Epoch: -1, LastStable: base}, Low: base, MaxTimestamp: -1}}
 }
 
 func (s state) clone() state {
@@ -112,8 +118,13 @@ func (s state) encode() []byte {
 	return append(binary.BigEndian.AppendUint32(nil, crc32.ChecksumIEEE(raw)), raw...)
 }
 
+// isState reports whether raw is the result of encode.
+func isState(raw []byte) bool {
+	return len(raw) > 4 && binary.BigEndian.Uint32(raw) == crc32.ChecksumIEEE(raw[4:])
+}
+
 func decodeState(raw []byte) (s state, err error) {
-	if len(raw) < 4 || binary.BigEndian.Uint32(raw) != crc32.ChecksumIEEE(raw[4:]) {
+	if !isState(raw) {
 		return s, errors.New("the checkpoint does not match its CRC")
 	}
 	return s, json.Unmarshal(raw[4:], &s)

@@ -33,7 +33,7 @@ type Info struct {
 	// Max if there are none. Untimed means that at least one document has no timestamp.
 	MinTimestamp, MaxTimestamp int64
 	Untimed                    bool
-	EventTimes                 schema.TimeSpan // the same range for @timestamp; usually unknown in a chunk of an earlier release
+	EventTimes                 schema.TimeSpan // the same range for @timestamp
 
 	Fields  map[string]schema.FieldCount // counts all documents that were ever added; must not be modified
 	Mapping *schema.Mapping              // the layout of its documents, with learned fields
@@ -43,7 +43,7 @@ type Info struct {
 // may lack documents that were deleted in between.
 type View struct {
 	Parts   []*Part // newest first
-	Missing []Range // unindexed ranges below Next within the requested range, newest first
+	Missing []Gap   // unindexed ranges below Next within the requested range, newest first
 
 	set  *Set
 	once sync.Once
@@ -84,7 +84,7 @@ func (s *Set) Acquire(from, end int64) (*View, error) {
 		}
 		if c.end != openEnd && p.End < c.end {
 			if gap := (Range{max(p.End, from), min(c.end, end)}); gap.From < gap.End {
-				v.Missing = append(v.Missing, gap)
+				v.Missing = append(v.Missing, c.gapLocked(gap))
 			}
 		}
 	}
@@ -125,13 +125,10 @@ func (p *Part) describe(st state, mapping *schema.Mapping, end int64, sealed boo
 	c := p.chunk
 	p.Info = Info{
 		Base: max(c.base, st.Low), End: min(st.Next, end), Sealed: sealed, Omitted: st.Omitted, Omission: st.Omission,
-		Checkpoint: st.Checkpoint, StaleSchemas: c.decodedOtherwise(&st), Decoding: st.Schemas.Faults,
+		Checkpoint: st.Checkpoint, StaleSchemas: c.decodedOtherwise(&st.extent), Decoding: st.Schemas.Faults,
 		Docs: st.Docs, InputBytes: st.InputBytes,
 		MinTimestamp: st.MinTimestamp, MaxTimestamp: st.MaxTimestamp, Untimed: st.Untimed,
 		EventTimes: st.EventTimes, Fields: st.Fields, Mapping: mapping,
-	}
-	if f, ok := p.Mapping.EventTimeStandIn(st.Fields); ok && f.Kind == schema.Timestamp {
-		p.EventTimes = schema.TimeSpan{Known: true, Min: st.MinTimestamp, Max: st.MaxTimestamp}
 	}
 }
 

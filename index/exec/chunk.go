@@ -31,8 +31,6 @@ type Chunk struct {
 	Fields  map[string]schema.FieldCount // counts all records that it ever had
 	Learned []schema.Field               // fields that the topic's mapping does not name (schema.Builder.Learned)
 
-	Earlier bool // schema.Mapping.Earlier
-
 	// Counted is shared by the chunks of one search, so that they stop counting once they have enough hits together. It
 	// never exceeds their total. It may be nil.
 	Counted counter

@@ -19,8 +19,7 @@ import (
 type layout struct {
 	name    string
 	configs map[string]string
-	release string // the start of the mapping's name, if an earlier release made the chunks
-	size    int    // of a chunk, in records
+	size    int // of a chunk, in records
 	how     storage
 }
 
@@ -31,7 +30,6 @@ var layouts = []layout{
 	{name: "one field indexed", size: 3, configs: map[string]string{schema.KeyMaxFields: "1"}},
 	{name: "no field indexed", size: 1 << 20, configs: map[string]string{schema.KeyFields: "_value:text"}},
 	{name: "nothing indexed", size: 1 << 20, configs: map[string]string{schema.KeyFields: "other:long"}},
-	{name: "release 0.2", size: 5, release: "layout=6 "},
 	{name: "in tiered storage", size: 1 << 20, how: sparse},
 }
 
@@ -42,10 +40,6 @@ func (l layout) open(t cleanTB, values []string) (*schema.Mapping, []*Chunk) {
 		t.Fatal(err)
 	}
 	made, topic := schema.NewMapping(config), schema.NewMapping(schema.DefaultConfig())
-	if l.release != "" {
-		config.MaxFields = 0 // it has reached its limit of learned fields
-		made = schema.MadeMapping(config, l.release)
-	}
 	all := topic.NewBuilder()
 	var records []schema.Record
 	for i, v := range values {

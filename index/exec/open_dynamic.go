@@ -19,7 +19,7 @@ func (o *opener) onField(n fieldNode, scores bool, how certainty) (cursor, error
 	case n.indexOnly || isEmpty(candidates) || o.chunk.Record == nil:
 		return emptyCursor{}, nil
 	}
-	if value, has := o.made.Field(schema.ValueField); has && value.Analyzer == schema.DefaultAnalyzer && !o.made.Earlier() {
+	if value, has := o.made.Field(schema.ValueField); has && value.Analyzer == schema.DefaultAnalyzer {
 		if words := wordsImplied(n.node, value); words != nil {
 			narrow, err := o.open(words, false, maybe)
 			if err != nil {

@@ -109,20 +109,8 @@ func (p *Plan) newCompiler(mapping *schema.Mapping, part bool, memory *budget.Me
 	return c
 }
 
-// programFor returns the program for a chunk, which may have learned new fields or come from an earlier release. made is
-// the mapping of its documents.
-func (p *Plan) programFor(c *Chunk, made *schema.Mapping) (*program, error) {
-	if made.Foreign() {
-		mapping := p.mapping
-		if c.Earlier {
-			mapping = mapping.AsEarlier()
-		}
-		compiler := p.newCompiler(mapping, true, c.Memory)
-		if f, ok := made.EventTimeStandIn(c.Fields); ok {
-			compiler.mapping.eventTime = &f
-		}
-		return p.compile(compiler)
-	}
+// programFor returns the program for a chunk, which may have learned new fields.
+func (p *Plan) programFor(c *Chunk) (*program, error) {
 	learned := schema.Union(p.mapping.Learned(), c.Learned)
 	if slices.Equal(learned, p.mapping.Learned()) {
 		return p.program, nil
@@ -132,11 +120,8 @@ func (p *Plan) programFor(c *Chunk, made *schema.Mapping) (*program, error) {
 
 // madeBy returns the mapping of the documents of a chunk.
 func (p *Plan) madeBy(c *Chunk) *schema.Mapping {
-	switch {
-	case c.Mapping != nil:
+	if c.Mapping != nil {
 		return c.Mapping
-	case c.Earlier:
-		return schema.EarlierMapping(p.mapping.Config()).With(c.Learned)
 	}
 	return p.mapping.With(c.Learned)
 }

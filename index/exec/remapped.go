@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"unicode/utf8"
 
 	"github.com/chronik-stream/chronik/index/dsl"
 	"github.com/chronik-stream/chronik/index/schema"
@@ -20,7 +19,6 @@ type lookup struct {
 	names, patterns []string
 	expanded        map[string]bool // the paths that patterns other than * stand for
 	objects         []string        // the paths that Below was asked for
-	eventTime       *schema.Field   // the substitute for @timestamp in one chunk; may be nil
 	leftOut         error           // see Plan.LeftOut
 }
 
@@ -35,11 +33,7 @@ func (l *lookup) Field(path string) (schema.Field, bool) {
 		return f, true
 	}
 	l.names = append(l.names, path)
-	f, ok := l.mapping.Resolve(path)
-	if f.IsEventTime() && l.eventTime != nil {
-		return *l.eventTime, true
-	}
-	return f, ok
+	return l.mapping.Resolve(path)
 }
 
 func (l *lookup) Expand(pattern string) []string {
@@ -79,9 +73,6 @@ func (l *lookup) expand(pattern string) []string {
 // mapping. That holds if the fields of this search are unchanged, or can be read from the records.
 func (p *Plan) Reads(earlier *schema.Mapping) bool {
 	asked := p.program.asked
-	if earlier.Earlier() && p.program.newer() || earlier.Foreign() && p.program.needsCompounds() {
-		return false
-	}
 	return p.mapping.DiffersInFields(earlier) &&
 		!slices.ContainsFunc(asked.names, func(path string) bool {
 			now, known := p.mapping.Resolve(path)
@@ -117,77 +108,4 @@ func (p *Plan) UsesKey() bool {
 		return strings.HasPrefix(prefix, schema.KeyField) || isPattern && name != dsl.AllFields && strings.HasPrefix(schema.KeyField, prefix)
 	}
 	return slices.ContainsFunc(p.program.asked.names, ofKey) || slices.ContainsFunc(p.program.asked.patterns, ofKey)
-}
-
-// anyNode reports whether test is true for a node of the queries and filters of g.
-func (g *program) anyNode(test func(node) bool) (found bool) {
-	roots := append(filtersOf(g.aggs), g.query)
-	if g.post != nil {
-		roots = append(roots, g.post)
-	}
-	for _, root := range roots {
-		visit(root, false, func(n node) { found = found || test(n) })
-	}
-	return found
-}
-
-// newer reports whether the search needs something that chunks of release 0.1 lack: the counts of repeated numbers, or
-// the words of some scripts.
-func (g *program) newer() bool {
-	notASCII := func(term string) bool {
-		return strings.ContainsFunc(term, func(r rune) bool { return r >= utf8.RuneSelf })
-	}
-	return counts(g.aggs) || g.anyNode(func(n node) bool { return slices.ContainsFunc(spelledTerms(n), notASCII) })
-}
-
-// needsCompounds reports whether the search may be for a compound in a mapped text. Earlier releases indexed none.
-func (g *program) needsCompounds() bool {
-	return g.anyNode(func(n node) bool {
-		fields := nodeFields(n)
-		if len(fields) != 1 || fields[0].Kind != schema.Text || fields[0].Analyzer != schema.DefaultAnalyzer {
-			return false
-		}
-		if _, isDynamic := fields[0].ValuesField(); isDynamic {
-			return false
-		}
-		isCompound := func(term string) bool { return len(fields[0].Analyze([]byte(term))) > 1 }
-		switch n := n.(type) {
-		case termNode:
-			return isCompound(n.term)
-		case anyTermNode:
-			return slices.ContainsFunc(n.terms, isCompound)
-		case patternNode:
-			prefix, is := n.pattern.(prefixPattern)
-			return !matchesInOneWord(n.pattern) && (!is || isCompound(string(prefix)+"0") && isCompound(string(prefix)+"a"))
-		}
-		return false
-	})
-}
-
-// counts reports whether an aggregation counts values rather than documents.
-func counts(aggs []aggPlan) bool {
-	return slices.ContainsFunc(aggs, func(p aggPlan) bool {
-		switch a := p.agg.(type) {
-		case dsl.MetricAgg:
-			return a.Op != dsl.Min && a.Op != dsl.Max
-		case dsl.PercentilesAgg:
-			return true
-		}
-		return counts(p.subs)
-	})
-}
-
-// spelledTerms returns the terms of a leaf on a text field.
-func spelledTerms(n node) (terms []string) {
-	switch n := n.(type) {
-	case termNode:
-		if n.field.Kind == schema.Text {
-			terms = []string{n.term}
-		}
-	case phraseNode:
-		for _, t := range n.terms {
-			terms = append(terms, t.term)
-		}
-	}
-	return terms
 }

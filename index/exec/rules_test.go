@@ -174,22 +174,17 @@ func TestOwnFields(t *testing.T) {
 	}
 }
 
-// Chunks of the previous release serve searches until they are rebuilt.
-func TestEarlierChunks(t *testing.T) {
-	m := testMapping(t, "m:text,n:long")
-	records := []*brute.Record{{Offset: 0, Doc: obj{"m": "refused by 10.0.0.1:80"}, Kinds: brute.Kinds{}}, {Offset: 1, Doc: obj{"m": "took 10 ms, 0.1 s"}, Kinds: brute.Kinds{}}}
-	c := openChunk(t, m.AsEarlier(), Info{Topic: "t", Base: 0, End: 2}, records, nil)
-	c.Earlier = true
-	check(t, m, c, map[string]string{`{"match":{"m":"10.0.0.1"}}`: "[0]", `{"match":{"m":"refused"}}`: "[0]", `{"match":{"m":"0.1"}}`: "[0 1]", `{"match":{"m":"10"}}`: "[0 1]"})
+// A chunk with an earlier config serves the searches that do not depend on the difference.
+func TestChunksOfAnEarlierConfig(t *testing.T) {
 	named, err := schema.ParseConfig(map[string]string{schema.KeyFields: "_value:text"})
 	if err != nil {
 		t.Fatal(err)
 	}
-	earlier := schema.MadeMapping(named, "layout=5 format=auto")
+	earlier := schema.NewMapping(named)
 	for body, want := range map[string]bool{
-		`{"query":{"match":{"_value":"10.0.0.1"}}}`: true, `{"query":{"match":{"_value":"สวัสดี"}}}`: false, `{"aggs":{"a":{"sum":{"field":"_offset"}}}}`: false,
-		`{"query":{"term":{"level":"x"}}}`: true, `{"query":{"exists":{"field":"level"}}}`: true, `{}`: true, // from the records
-		`{"query":{"wildcard":{"_value":"*.pdf"}}}`: false, `{"query":{"multi_match":{"query":"x","fields":["l*"]}}}`: false,
+		`{"query":{"match":{"_value":"10.0.0.1"}}}`: true,
+		`{"query":{"term":{"level":"x"}}}`:          true, `{"query":{"exists":{"field":"level"}}}`: true, `{}`: true, // from the records
+		`{"query":{"multi_match":{"query":"x","fields":["l*"]}}}`: false,
 	} {
 		plan, err := NewPlan(parse(t, body), "t", schema.NewMapping(schema.DefaultConfig()), DefaultLimits())
 		if err != nil || plan.Reads(earlier) != want {

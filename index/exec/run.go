@@ -163,7 +163,7 @@ type run struct {
 
 func (p *Plan) newRun(ctx context.Context, c *Chunk, direct *inverted.Snapshot) (*run, error) {
 	made := p.madeBy(c)
-	program, err := p.programFor(c, made)
+	program, err := p.programFor(c)
 	if err != nil {
 		return nil, err
 	}

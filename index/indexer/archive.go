@@ -19,7 +19,8 @@ import (
 // drop what it covers below the start of their logs. So a new replica indexes only the tail.
 //
 // Replicas end their chunks at different offsets, so chunks can overlap: see cover.go. Whatever is in neither the
-// catalog nor the local index, for example after a change of the mapping, is indexed again from the tiered records.
+// catalog nor the local index, for example after a change of the mapping or the layout, is indexed again from the tiered
+// records.
 
 const (
 	// standInAfter is how long a replica leaves an upload to the replica that is responsible for it.
@@ -38,10 +39,10 @@ type archive struct {
 	fields archivedFields
 }
 
-// archivedFields are what the chunks of the newest layout have learned.
+// archivedFields are what the chunks of the newest fingerprint have learned.
 type archivedFields struct {
-	Layout  uint32         `json:"layout"`
-	Learned []schema.Field `json:"learned"`
+	Fingerprint uint32         `json:"layout"`
+	Learned     []schema.Field `json:"learned"`
 }
 
 // StoredChunk is a chunk in tiered storage.
@@ -82,8 +83,8 @@ func (a *archive) catalog(
 	if add != nil {
 		next.chunks = append(next.chunks, *add)
 		slices.SortStableFunc(next.chunks, func(a, b StoredChunk) int { return cmp.Compare(a.Base, b.Base) })
-		if a.fields.Layout != add.Layout {
-			next.fields = archivedFields{Layout: add.Layout}
+		if a.fields.Fingerprint != add.Fingerprint {
+			next.fields = archivedFields{Fingerprint: add.Fingerprint}
 		}
 		if union := schema.Union(next.fields.Learned, learned); len(union) <= maxLearned {
 			next.fields.Learned = union
@@ -169,6 +170,12 @@ func (k *Keeper) archiveAll(ctx context.Context) {
 	})
 }
 
+// stays returns a function that reports whether a stored chunk is not to be replaced now.
+func (k *Keeper) stays(set *chunk.Set) func(*chunk.Summary) bool {
+	current, upgraded := set.Current(), k.opt.Upgraded()
+	return func(c *chunk.Summary) bool { return current(c) || !c.Readable() && !upgraded }
+}
+
 // archiveNext reports whether it has changed the catalog.
 func (s *Shard) archiveNext(ctx context.Context) bool {
 	k, set := s.keeper, s.index()
@@ -184,7 +191,7 @@ func (s *Shard) archiveNext(ctx context.Context) bool {
 	if err != nil { // the download is still running, or its error has been reported
 		return false
 	}
-	reach := a.reach(s.origin(set, a, p), set.Current())
+	reach := a.reach(s.origin(set, a, p), k.stays(set))
 	if err := s.meet(set, reach); err != nil && ctx.Err() == nil && !atLimit(err) {
 		k.opt.Logger.Warn("failed to align an index with tiered storage; will retry", "partition", s.name(), "err", err)
 	}
@@ -243,7 +250,7 @@ func (s *Shard) upload(ctx context.Context, set *chunk.Set, a *archive, p tier.P
 		object.End = export.End
 		add, learned = &StoredChunk{export.Summary, object}, export.Learned
 	}
-	c, err := a.catalog(head.Start, set.Current(), add, learned)
+	c, err := a.catalog(head.Start, s.keeper.stays(set), add, learned)
 	if err != nil {
 		return false, err
 	}
@@ -274,7 +281,7 @@ func (s *Shard) addArchive(st *Status, set *chunk.Set) {
 func (s *Shard) archivedFields(learned []schema.Field, mapping *schema.Mapping) []schema.Field {
 	switch a := s.archive.Load(); {
 	case a == nil:
-	case a.fields.Layout == s.index().Layout():
+	case a.fields.Fingerprint == s.index().Fingerprint():
 		return schema.Union(learned, a.fields.Learned)
 	case mapping.Dynamic():
 		return schema.Union(learned, schema.Uncertain(a.fields.Learned))

@@ -1,6 +1,7 @@
 package indexer
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -18,7 +19,7 @@ import (
 type Cover struct {
 	Local   map[*chunk.Part]int64 // the parts of a view that are needed, each from an offset on
 	Stored  []CoveredBy
-	Missing []chunk.Range
+	Missing []chunk.Gap
 	Err     error // why the list of stored chunks may be out of date
 }
 
@@ -38,7 +39,7 @@ func (s *Shard) Cover(view *chunk.View) *Cover {
 	}
 	set := s.index()
 	a, err := s.refresh(p) // after the view was made, so it includes every chunk that was dropped before
-	c := cover(view, a.chunks, set.Current(), chunk.Range{From: s.origin(set, a, p), End: set.Start()})
+	c := cover(view, a.chunks, set.Current(), set.Gap, chunk.Range{From: s.origin(set, a, p), End: set.Start()})
 	for i := range c.Stored {
 		c.Stored[i].StaleSchemas = set.StaleSchemas(&c.Stored[i].Summary)
 	}
@@ -59,15 +60,23 @@ func (s *Shard) Downloading() <-chan struct{} {
 }
 
 // cover chooses chunks from needed.From on. It prefers a sealed local chunk, then a current stored one, then another
-// stored one. Offsets below needed.End without a chunk are missing.
-func cover(view *chunk.View, stored []StoredChunk, isCurrent func(*chunk.Summary) bool, needed chunk.Range) *Cover {
+// stored one that is readable. Offsets below needed.End without a chunk are missing.
+func cover(
+	view *chunk.View, stored []StoredChunk, isCurrent func(*chunk.Summary) bool, gapOf func(*chunk.Summary) chunk.Gap, needed chunk.Range,
+) *Cover {
 	var sealed, current, outdated, growing candidates
 	for i, p := range slices.Backward(view.Parts) {
 		choose(p.Sealed, &sealed, &growing).add(p.Base, p.End, i)
 	}
+	gaps := slices.DeleteFunc(slices.Clone(view.Missing), func(g chunk.Gap) bool { return g == chunk.Gap{Range: g.Range} })
 	for i := range stored {
-		choose(isCurrent(&stored[i].Summary), &current, &outdated).add(stored[i].Base, stored[i].End, i)
+		if c := &stored[i].Summary; c.Readable() {
+			choose(isCurrent(c), &current, &outdated).add(c.Base, c.End, i)
+		} else {
+			gaps = append(gaps, gapOf(c))
+		}
 	}
+	slices.SortFunc(gaps, func(a, b chunk.Gap) int { return cmp.Compare(a.From, b.From) })
 	for _, gap := range view.Missing {
 		needed.End = max(needed.End, gap.End)
 	}
@@ -89,8 +98,28 @@ func cover(view *chunk.View, stored []StoredChunk, isCurrent func(*chunk.Summary
 		if next <= at {
 			return c
 		}
-		c.Missing, at = append(c.Missing, chunk.Range{From: at, End: next}), next
+		c.Missing = append(c.Missing, split(chunk.Range{From: at, End: next}, gaps)...)
+		at = next
 	}
+}
+
+// split divides r into parts that have the times of the known gaps, which are sorted by From, and parts between those.
+func split(r chunk.Range, known []chunk.Gap) (parts []chunk.Gap) {
+	for _, g := range known {
+		g.Range = chunk.Range{From: max(g.From, r.From), End: min(g.End, r.End)}
+		if g.From >= g.End {
+			continue
+		}
+		if r.From < g.From {
+			parts = append(parts, chunk.Gap{Range: chunk.Range{From: r.From, End: g.From}})
+		}
+		parts = append(parts, g)
+		r.From = g.End
+	}
+	if r.From < r.End {
+		parts = append(parts, chunk.Gap{Range: r})
+	}
+	return parts
 }
 
 func choose(first bool, a, b *candidates) *candidates {

@@ -226,7 +226,7 @@ func (s *Shard) open() error {
 	}
 	options := chunk.Options{
 		Dir: k.dir(s.id), TopicID: s.id.Topic.String(), Config: p.Config, Pool: k.pool, Start: start,
-		Logger: k.opt.Logger, Now: k.opt.Now, MaxBytes: k.limits.chunkBytes, Compatible: k.opt.Compatible,
+		Logger: k.opt.Logger, Now: k.opt.Now, MaxBytes: k.limits.chunkBytes,
 	}
 	if vfs.Missing(vfs.OS{}, options.Dir) { // an index that exists must open, to be searched and to shrink
 		if err := s.checkDisk(0, 0); err != nil {

@@ -61,8 +61,9 @@ type Options struct {
 	Schemas func(tenant string) serde.Registry
 	// Tier has the records and chunks of tiered partitions. It may be nil.
 	Tier *tier.Node
-	// Compatible is chunk.Options.Compatible.
-	Compatible func() bool
+	// Upgraded reports whether the cluster can no longer return to the previous release. Until then, chunks of another
+	// layout stay in tiered storage, because that release and its backups use them. nil means true.
+	Upgraded func() bool
 
 	upkeepEvery time.Duration             // default 1 s
 	copyFrom    int64                     // an index that lacks more records than this tries to copy chunks; default batchDocs
@@ -143,6 +144,9 @@ func New(o Options) (*Keeper, error) {
 	}
 	if o.Waiting == nil {
 		o.Waiting = func() time.Duration { return 0 }
+	}
+	if o.Upgraded == nil {
+		o.Upgraded = func() bool { return true }
 	}
 	if o.Allowance == nil {
 		o.Allowance = Unlimited{}

@@ -294,7 +294,7 @@ func indexed(t testing.TB, s *Shard) (offsets []int64, missing []chunk.Range) {
 	for _, part := range view.Parts {
 		r, err := part.Open(context.Background())
 		if err != nil {
-			view.Missing = append(view.Missing, chunk.Range{From: part.Base, End: part.End})
+			missing = append(missing, chunk.Range{From: part.Base, End: part.End})
 			continue
 		}
 		docs, err := r.DocIDReaderAll()
@@ -322,7 +322,10 @@ func indexed(t testing.TB, s *Shard) (offsets []int64, missing []chunk.Range) {
 		docs.Close()
 		r.Close()
 	}
-	return slices.Sorted(maps.Keys(found)), view.Missing
+	for _, gap := range view.Missing {
+		missing = append(missing, gap.Range)
+	}
+	return slices.Sorted(maps.Keys(found)), missing
 }
 
 // committed scans the log for the records that must be found.

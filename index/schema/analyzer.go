@@ -2,7 +2,6 @@ package schema
 
 import (
 	"slices"
-	"strings"
 
 	"github.com/blevesearch/bleve/v2/analysis"
 	_ "github.com/blevesearch/bleve/v2/analysis/analyzer/keyword" // the analyzers that search.fields may name
@@ -44,9 +43,6 @@ var analyzerNames = []string{
 	"no", "pl", "pt", "ro", "ru", "sv", "tr",
 }
 
-// earlierSuffix marks an analyzer as it was in earlierLayout. No config can name one.
-const earlierSuffix = "@5"
-
 // Analyzers lists the analyzers that a text may have.
 func Analyzers() []string { return slices.Clone(analyzerNames) }
 
@@ -61,18 +57,16 @@ var analyzers = registry.NewCache()
 const ourPrefix = "chronik/"
 
 func init() {
-	register := func(as, name string) {
-		err := registry.RegisterAnalyzer(as, func(map[string]any, *registry.Cache) (analysis.Analyzer, error) { return newAnalyzer(name), nil })
-		if err != nil {
+	for _, name := range analyzerNames {
+		build := func(map[string]any, *registry.Cache) (analysis.Analyzer, error) { return newAnalyzer(name), nil }
+		if err := registry.RegisterAnalyzer(ourPrefix+name, build); err != nil {
 			panic(err)
 		}
-	}
-	for _, name := range analyzerNames {
-		register(ourPrefix+name, name)
-		register(ourPrefix+name+earlierSuffix, name+earlierSuffix)
-	}
-	for _, name := range []string{DefaultAnalyzer, DefaultAnalyzer + earlierSuffix} { // for IndexMapping
-		register(name, name)
+		if name == DefaultAnalyzer { // for IndexMapping
+			if err := registry.RegisterAnalyzer(name, build); err != nil {
+				panic(err)
+			}
+		}
 	}
 }
 
@@ -88,15 +82,10 @@ func fromRegistry(name string) analysis.Analyzer {
 }
 
 func newAnalyzer(name string) analysis.Analyzer {
-	original, earlier := strings.CutSuffix(name, earlierSuffix)
-	if original == DefaultAnalyzer {
-		return &analysis.DefaultAnalyzer{Tokenizer: tokenizer{earlier: earlier}}
+	if name == DefaultAnalyzer {
+		return &analysis.DefaultAnalyzer{Tokenizer: tokenizer{}}
 	}
-	analyzer := fromRegistry(original)
-	if earlier {
-		return analyzer
-	}
-	return widened(analyzer)
+	return widened(fromRegistry(name))
 }
 
 // widened adapts one of Bleve's analyzers so that it drops no script, and lower-cases by the rules of its language.

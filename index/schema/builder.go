@@ -136,23 +136,17 @@ const none = -1
 
 // NewBuilder makes a Builder that knows the fields of m, including the learned ones.
 func (m *Mapping) NewBuilder() *Builder {
-	foreign := m.foreign // a chunk that an earlier release began; searches read its other fields from the records
-	if m.earlier {
-		m = m.AsEarlier()
-	}
 	b := newBuilder(m)
 	for _, f := range m.config.Fields {
-		if foreign || m.byPath[f.Path] == f {
+		if m.byPath[f.Path] == f {
 			b.addMapped(f)
 		}
 	}
-	if !foreign {
-		b.dynamic = m.config.Dynamic
-		b.keyFields = m.config.Key && m.config.readsJSON()
-		b.overflow = b.plan(Field{Path: OverflowField, Kind: Keyword})
-		if m.byPath[eventTimePath] == eventTime {
-			b.addMapped(eventTime)
-		}
+	b.dynamic = m.config.Dynamic
+	b.keyFields = m.config.Key && m.config.readsJSON()
+	b.overflow = b.plan(Field{Path: OverflowField, Kind: Keyword})
+	if m.byPath[eventTimePath] == eventTime {
+		b.addMapped(eventTime)
 	}
 	return b
 }

@@ -50,7 +50,7 @@ func (m *Mapping) IDSources(f Field) (sources []IDSource) {
 
 // SharesIDs reports whether f can have IDSources, whatever fields a chunk has learned.
 func (m *Mapping) SharesIDs(f Field) bool {
-	if m.foreign || !m.config.Dynamic {
+	if !m.config.Dynamic {
 		return false
 	}
 	return f.View == wordView || f.Path == ValueField && f.Kind == Text && m.byPath[ValueField].plain()

@@ -62,8 +62,8 @@ func Union(a, b []Field) []Field {
 	return append(append(all, a...), b...)
 }
 
-// Uncertain returns learned fields of an earlier layout as this one would list them. That layout took the Kind from
-// the first value, so there may be values of any other.
+// Uncertain returns learned fields of a chunk with another mapping. Its config may have declared their Kind, so there
+// may be values of any other.
 func Uncertain(learned []Field) []Field {
 	learned = slices.DeleteFunc(slices.Clone(learned), func(f Field) bool { return f.Path == eventTimePath })
 	for i := range learned {
@@ -97,7 +97,7 @@ func (m *Mapping) Coverage(f Field) Coverage {
 	known, listed := m.byPath[f.Path]
 	switch _, words := f.ValuesField(); {
 	case f.View == eventView:
-		if m.foreign || known != f {
+		if known != f {
 			return Unindexed
 		}
 	case f.Kind == Dynamic || words || f.View == declaredView:
@@ -105,32 +105,14 @@ func (m *Mapping) Coverage(f Field) Coverage {
 		if f.View == declaredView {
 			alike = known == f.asLearned()
 		}
-		if m.foreign || !m.config.Dynamic || listed && !alike && f.View != belowView {
+		if !m.config.Dynamic || listed && !alike && f.View != belowView {
 			return Unindexed
 		}
 		if !listed || f.View == belowView {
 			return Overflowed
 		}
 	case f.IsHeader() && !listed:
-		if m.foreign && len(m.learned) >= m.config.MaxFields {
-			return Unindexed
-		}
 		return Overflowed
 	}
 	return Indexed
-}
-
-// EventTimeStandIn returns a field with the values of @timestamp for a chunk of the previous layout, which lacks that
-// field. counts holds the chunk's field counts. ok is false if only the records have the values.
-func (m *Mapping) EventTimeStandIn(counts map[string]FieldCount) (f Field, ok bool) {
-	if !m.previous {
-		return f, false
-	}
-	named := slices.IndexFunc(m.Fields(), func(f Field) bool { return f.Path == eventTimePath })
-	if named < 0 {
-		return Field{Path: TimestampField, Kind: Timestamp}, m.ListsAll()
-	}
-	// Only a learned date was written as text. A mapped one may be seconds that were read as ms.
-	f = m.Fields()[named]
-	return f, f.Kind == Date && f.learned() && counts[f.Path].Docs == counts[TimestampField].Docs
 }

@@ -6,26 +6,28 @@ import (
 	"strings"
 )
 
-// layout is the version of the document layout: terms, levels of Cover, analyzers, and statistics. It is part of
-// Mapping.String, so that chunks built with another layout are recognized.
-const layout = 7
+// Layout is the version of the document layout: terms, levels of Cover, analyzers, and statistics. It is part of
+// Mapping.String, so that chunks built with another layout are recognized, and rebuilt. Searches trust the bounds of
+// @timestamp in those chunks meanwhile (chunk.Gap), so a layout that reads times differently must drop these bounds.
+const Layout = 7
 
-// Chunks of these layouts serve searches until they are rebuilt.
-const (
-	previousLayout = 6 // release 0.2: it has no compounds, and its learned paths are unusable
-	earlierLayout  = 5 // release 0.1: it also analyzed text differently (Mapping.Earlier)
-)
+const layoutPrefix = "layout=%d "
+
+// LayoutOf returns the Layout in the String of a mapping, or 0.
+func LayoutOf(name string) (layout int) {
+	if _, err := fmt.Sscanf(name, layoutPrefix, &layout); err != nil {
+		return 0
+	}
+	return layout
+}
 
 // Mapping holds the fields of a topic's documents: the configured fields, the built-in fields, and the fields learned
 // from records under search.dynamic and search.headers. It is immutable.
 type Mapping struct {
-	config   Config
-	name     string  // see String
-	foreign  bool    // another version of this package made it
-	earlier  bool    // see Earlier
-	previous bool    // it is of previousLayout
-	learned  []Field // sorted by path, none of them mapped
-	byPath   map[string]Field
+	config  Config
+	name    string  // see String
+	learned []Field // sorted by path, none of them mapped
+	byPath  map[string]Field
 }
 
 // mappings holds the mappings that are in use, by name. A mapping can take hundreds of kilobytes, so all partitions and
@@ -54,53 +56,12 @@ func (m *Mapping) With(learned []Field) *Mapping {
 		return m
 	}
 	other := m.config.mapping(learned)
-	other.name, other.foreign, other.earlier, other.previous = m.name, m.foreign, m.earlier, m.previous
+	other.name = m.name
 	return other
 }
 
-// MadeMapping returns the mapping for config whose String was made. Another release may lay out the same fields
-// differently.
-func MadeMapping(config Config, made string) *Mapping {
-	shared := NewMapping(config)
-	if shared.name == made {
-		return shared
-	}
-	m := *shared
-	m.name, m.foreign, m.earlier = made, true, strings.HasPrefix(made, layoutPrefix(earlierLayout))
-	m.previous = strings.HasPrefix(made, layoutPrefix(previousLayout))
-	return &m
-}
-
-// EarlierMapping is the mapping by which release 0.1 indexes config.
-func EarlierMapping(config Config) *Mapping { return MadeMapping(config, layoutPrefix(earlierLayout)) }
-
-// PreviousMapping is the mapping by which release 0.2 indexes config.
-func PreviousMapping(config Config) *Mapping {
-	return MadeMapping(config, layoutPrefix(previousLayout))
-}
-
-func layoutPrefix(layout int) string { return fmt.Sprintf("layout=%d ", layout) }
-
 // Config returns the config that made m. The caller must not change its Fields.
 func (m *Mapping) Config() Config { return m.config }
-
-// Foreign reports whether another release made the documents of m.
-func (m *Mapping) Foreign() bool { return m.foreign }
-
-// Earlier reports whether release 0.1 made the documents of m.
-func (m *Mapping) Earlier() bool { return m.earlier }
-
-// AsEarlier returns m for searching Earlier documents, whose texts were analyzed differently.
-func (m *Mapping) AsEarlier() *Mapping {
-	config := m.config
-	config.Fields = slices.Clone(config.Fields)
-	for i := range config.Fields {
-		if f := &config.Fields[i]; f.Kind == Text {
-			f.Analyzer += earlierSuffix
-		}
-	}
-	return config.mapping(m.learned)
-}
 
 func (c Config) mapping(learned []Field) *Mapping {
 	m := &Mapping{config: c, byPath: map[string]Field{}}
@@ -151,18 +112,18 @@ func (c Config) name() string {
 	if c.Declared != "" {
 		optional += " mapping=" + c.Declared
 	}
-	return layoutPrefix(layout) + fmt.Sprintf("format=%s key=%t headers=%t dynamic=%t%s fields=%s",
-		c.Format, c.Key, c.Headers, c.Dynamic, optional, strings.Join(fields, ","))
+	return fmt.Sprintf(layoutPrefix+"format=%s key=%t headers=%t dynamic=%t%s fields=%s",
+		Layout, c.Format, c.Key, c.Headers, c.Dynamic, optional, strings.Join(fields, ","))
 }
 
-// DiffersInFields reports whether the documents of m and other, which may be Earlier, differ only in which fields they
-// have. The fields that both have are the same.
+// DiffersInFields reports whether the documents of m and other differ only in which fields they have.
+// The fields that both have are the same.
 func (m *Mapping) DiffersInFields(other *Mapping) bool {
 	rest := func(c Config) string {
 		c.Fields, c.Declared, c.Key, c.Dynamic, c.MaxFields = nil, "", false, false, 0
 		return c.name()
 	}
-	return !m.foreign && (!other.foreign || other.earlier || other.previous) && rest(m.config) == rest(other.config)
+	return rest(m.config) == rest(other.config)
 }
 
 // keywordSuffix is Elasticsearch's suffix for the keyword sub-field of a text.

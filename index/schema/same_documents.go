@@ -9,7 +9,7 @@ func (m *Mapping) SameDocuments(other *Mapping, learned []Field, counts map[stri
 		c.Fields, c.Declared = nil, ""
 		return c.name()
 	}
-	if m.foreign || other.foreign || rest(m.config) != rest(other.config) {
+	if rest(m.config) != rest(other.config) {
 		return false
 	}
 	if slices.ContainsFunc(learned, func(f Field) bool { return !m.config.learnsAlike(f) }) {

@@ -17,13 +17,11 @@ const maxToken = 255
 // time, so that an accented letter affects only its own word and not its neighbors:
 //
 //	GET /café/v1.2?x_id=7 from 10.0.0.1:80   ->   get café v1.2 x_id 7 from 10.0.0.1 80
-type tokenizer struct {
-	earlier bool // as in earlierLayout: no points, and not all scripts
-}
+type tokenizer struct{}
 
 // Tokenize does not modify input, but terms may point into it.
-func (t tokenizer) Tokenize(input []byte) analysis.TokenStream {
-	w := words{input: input, earlier: t.earlier}
+func (tokenizer) Tokenize(input []byte) analysis.TokenStream {
+	w := words{input: input}
 	for w.next() {
 		if !w.ascii {
 			w.unicode()
@@ -65,7 +63,6 @@ type words struct {
 	lowered []byte // input in lower case, built at the first capital letter
 	tokens  analysis.TokenStream
 	slab    []analysis.Token
-	earlier bool
 
 	start, end int  // the piece that next found
 	ascii      bool // the piece is all ASCII
@@ -90,7 +87,7 @@ func (w *words) next() bool {
 
 // isPoint reports whether the separator at i is a period between two digits.
 func (w *words) isPoint(i int) bool {
-	return w.input[i] == '.' && !w.earlier && i > w.start && i+1 < len(w.input) && isDigit(w.input[i-1]) && isDigit(w.input[i+1])
+	return w.input[i] == '.' && i > w.start && i+1 < len(w.input) && isDigit(w.input[i-1]) && isDigit(w.input[i+1])
 }
 
 func isDigit(c byte) bool { return '0' <= c && c <= '9' }
@@ -123,14 +120,8 @@ func (w *words) unicode() {
 			}
 			end += size
 		}
-		if w.earlier {
-			for _, t := range byUnicode.Tokenize(w.input[start:end]) {
-				w.addCut(bytes.ToLower(t.Term), start+t.Start, start+t.End, t.Type)
-			}
-		} else {
-			for _, t := range (everyScript{}).Tokenize(w.input[start:end]) {
-				w.addCut(foldCase(bytes.Clone(t.Term), false), start+t.Start, start+t.End, t.Type)
-			}
+		for _, t := range (everyScript{}).Tokenize(w.input[start:end]) {
+			w.addCut(foldCase(bytes.Clone(t.Term), false), start+t.Start, start+t.End, t.Type)
 		}
 		start = end + 1
 	}

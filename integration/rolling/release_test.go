@@ -79,6 +79,7 @@ func TestUpgradeAndRollback(t *testing.T) {
 	}
 	current, err := fleet.Build(t.Context(), "../..", t.TempDir())
 	must(t, err)
+	t.Run("during a rebuild of the index", func(t *testing.T) { rollBackDuringRebuild(t, previous, current) })
 	s := newSite(t, fleet.Options{Binary: previous, Flags: []string{"--kafka-auth=required", gossipKey}})
 	must(t, s.Start(s.ctx))
 	must(t, s.try(s.Node(1), "a long password\n", "user", "create", "app", "--super", "--new-password-file", "-"))

@@ -116,7 +116,7 @@ func New(life context.Context, o Options) (*Node, error) {
 		Dir: o.Dir, Settings: func() indexer.Settings { return n.settings.now().indexing },
 		Now: o.Now, Logger: o.Logger, Registerer: o.Registerer, Waiting: waits.p99, Allowance: o.Indexing,
 		Budget: o.Budget, MaxUnsealed: o.MaxOpen / 2, Schemas: o.Schemas, Tier: o.Tier,
-		Compatible: func() bool { return o.Meta.Image().FeatureLevel() < raftmeta.IntegrityLevel },
+		Upgraded: func() bool { return o.Meta.Image().FeatureLevel() >= raftmeta.SafeDefaultsLevel },
 	})
 	if err != nil {
 		return nil, err
