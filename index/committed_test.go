@@ -4,14 +4,11 @@ import (
 	"context"
 	"errors"
 	"net/url"
-	"slices"
 	"testing"
 	"time"
 
 	"github.com/chronik-stream/chronik/index/dsl"
 	"github.com/chronik-stream/chronik/index/indexer"
-	"github.com/chronik-stream/chronik/index/schema"
-	"github.com/chronik-stream/chronik/internal/base/uuid"
 	"github.com/chronik-stream/chronik/partition"
 	"github.com/chronik-stream/chronik/partition/core"
 	"github.com/chronik-stream/chronik/wire/record"
@@ -115,13 +112,5 @@ func TestReleasesBeforeCommitReportsAreRejected(t *testing.T) {
 	const plainReport = 1
 	if _, err := w.nodes[2].searcher.Serve(t.Context(), []byte{wireVersion, plainReport}); !errors.Is(err, errMessage) {
 		t.Errorf("the request of release 0.2 for a report: %v; want %v", err, errMessage)
-	}
-}
-
-func TestReportHasTheFlagsThatEarlierReleasesRead(t *testing.T) {
-	learned := newWorld(t, 1).nodes[1].searcher.report().Learned
-	want := []schema.Field{{Path: "yes"}, {Path: "commits"}}
-	if len(learned) != 1 || learned[0].Topic != (uuid.ID{}) || !slices.Equal(learned[0].Fields, want) {
-		t.Errorf("the report lists %+v; want %+v under the zero ID", learned, want)
 	}
 }

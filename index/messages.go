@@ -95,7 +95,7 @@ func (f *finding) code(c *coder) {
 	f.codeSchemas(c)
 }
 
-// codeSchemas ends a message. Indexes record these faults only at feature level 5, so a node of release 0.3 never gets this part.
+// codeSchemas ends a message. It is left out if no index has these faults.
 func (f *finding) codeSchemas(c *coder) {
 	if c.reading && len(c.buf) > 0 || slices.ContainsFunc(f.Parts, func(p finished) bool { return p.LacksSchemas || p.DoubtsSchemas }) {
 		for i := range f.Parts {
@@ -239,7 +239,7 @@ func (r *reads) code(c *coder) {
 	})
 	c.int64(&r.Next)
 	c.int64(&r.Offset)
-	// Only a cluster whose nodes all decode has reasons, so an earlier release never gets them.
+	// The reasons are left out if there are none.
 	if c.reading && len(c.buf) > 0 || slices.ContainsFunc(r.Records, func(one readRecord) bool { return one.Undecoded != "" }) {
 		for i := range r.Records {
 			c.string(&r.Records[i].Undecoded)

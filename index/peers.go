@@ -166,13 +166,8 @@ func (s *Searcher) report() *report {
 	for topic, fields := range learned {
 		r.Learned = append(r.Learned, learnedFields{topic, fields})
 	}
-	r.Learned = append(r.Learned, featureFlags)
 	return r
 }
-
-// featureFlags ends every report, as the fields of a topic whose ID is zero. Nodes of releases 0.3 and 0.4 take a peer
-// that lacks them for one of 0.1 or 0.2, and mark its results as incomplete. This release does not read them.
-var featureFlags = learnedFields{Fields: []schema.Field{{Path: "yes"}, {Path: "commits"}}}
 
 // taught returns the fields that a shard has learned from records.
 func taught(shard *indexer.Shard) []schema.Field {

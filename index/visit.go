@@ -330,11 +330,11 @@ func (v *visit) withChunk(ctx context.Context, p *piece, look func(context.Conte
 		}
 		defer release()
 	}
-	reader, err := p.part.Open(ctx)
+	snapshot, err := p.part.Open(ctx)
 	if err != nil {
 		return err
 	}
-	defer reader.Close()
+	defer snapshot.Close()
 	p.info.Untimed = p.part.Untimed
 	if !p.fixed {
 		p.info.End = p.part.End // a chunk that was closed may have grown
@@ -346,7 +346,7 @@ func (v *visit) withChunk(ctx context.Context, p *piece, look func(context.Conte
 	records.Aside = aside
 	defer memory.Release()
 	return look(ctx, p, &exec.Chunk{
-		Info: p.info, Reader: reader, Fields: p.part.Fields,
+		Info: p.info, Snapshot: snapshot, Fields: p.part.Fields,
 		Mapping: p.part.Mapping, Learned: p.part.Mapping.Learned(),
 		Record: records.Record, Memory: memory,
 	})

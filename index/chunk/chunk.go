@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math"
 	"os"
 	"path/filepath"
 	"sync/atomic"
@@ -13,6 +12,7 @@ import (
 
 	index "github.com/blevesearch/bleve_index_api"
 
+	"github.com/chronik-stream/chronik/index/inverted"
 	"github.com/chronik-stream/chronik/index/schema"
 	"github.com/chronik-stream/chronik/internal/base/vfs"
 )
@@ -335,28 +335,24 @@ func (c *chunk) flush(ctx context.Context, h *handle) error {
 // deleteBatch is how many deletions are committed together.
 const deleteBatch = 5000
 
-// deleteIDs durably deletes the documents among ids that exist. also makes each batch's other state changes, and the
-// last batch commits all of them.
-func (c *chunk) deleteIDs(ctx context.Context, h *handle, ids []string, also func(st *state, gone int64, last bool)) error {
+// deleteIDs durably deletes documents, which h must have. also makes each batch's other state changes, and the last batch
+// commits all of them.
+func (c *chunk) deleteIDs(ctx context.Context, h *handle, ids []int64, also func(st *state, gone int64, last bool)) error {
 	for {
 		part := ids[:min(len(ids), deleteBatch)]
 		ids = ids[len(part):]
-		live, err := h.live(part)
-		if err != nil {
-			return err
-		}
 		c.set.mu.Lock()
 		st := c.state.clone()
 		c.set.mu.Unlock()
 		batch := index.NewBatch()
-		for _, id := range live {
-			batch.Delete(id)
+		for _, id := range part {
+			batch.Delete(inverted.ID(id))
 		}
-		st.Docs -= int64(len(live))
-		if len(live) > 0 && st.DeletedSince == 0 {
+		st.Docs -= int64(len(part))
+		if len(part) > 0 && st.DeletedSince == 0 {
 			st.DeletedSince = c.set.opt.Now().UnixMilli()
 		}
-		also(&st, int64(len(live)), len(ids) == 0)
+		also(&st, int64(len(part)), len(ids) == 0)
 		if err := c.apply(ctx, h, batch, st, len(ids) == 0); err != nil {
 			return err
 		}
@@ -366,46 +362,8 @@ func (c *chunk) deleteIDs(ctx context.Context, h *handle, ids []string, also fun
 	}
 }
 
-// live returns the ids that have a document.
-func (h *handle) live(ids []string) (live []string, err error) {
-	if len(ids) == 0 {
-		return nil, nil
-	}
-	r, err := h.reader()
-	if err != nil {
-		return nil, err
-	}
-	defer r.Close()
-	return liveOf(r, ids)
-}
-
-func liveOf(r index.IndexReader, ids []string) (live []string, err error) {
-	err = guarded(func() error {
-		docs, err := r.DocIDReaderOnly(ids)
-		if err != nil {
-			return err
-		}
-		defer docs.Close()
-		for {
-			id, err := docs.Next()
-			if err != nil || id == nil {
-				return err
-			}
-			name, err := r.ExternalID(id)
-			if err != nil {
-				return err
-			}
-			live = append(live, name)
-		}
-	})
-	return live, err
-}
-
-// idsBetween lists the ids in [from, end) that the index knows, which may include deleted ones.
-func (h *handle) idsBetween(from, end int64) (ids []string, err error) {
-	if from >= end {
-		return nil, nil
-	}
+// idsBetween lists the ids in [from, end) that have a document.
+func (h *handle) idsBetween(from, end int64) (ids []int64, err error) {
 	r, err := h.reader()
 	if err != nil {
 		return nil, err
@@ -414,27 +372,13 @@ func (h *handle) idsBetween(from, end int64) (ids []string, err error) {
 	return idsOf(r, from, end)
 }
 
-func idsOf(r index.IndexReader, from, end int64) (ids []string, err error) {
-	if from >= end {
-		return nil, nil
-	}
-	last := int64(math.MaxInt64)
-	if end != openEnd {
-		last = end - 1
-	}
+func idsOf(r index.IndexReader, from, end int64) (ids []int64, err error) {
 	err = guarded(func() error {
-		dict, err := r.FieldDictRange(schema.IDField, []byte(schema.OffsetTerm(from)), []byte(schema.OffsetTerm(last)))
-		if err != nil {
-			return err
+		snapshot, err := inverted.Of(r)
+		if err == nil {
+			ids = snapshot.IDs(from, end)
 		}
-		defer dict.Close()
-		for {
-			entry, err := dict.Next()
-			if err != nil || entry == nil {
-				return err
-			}
-			ids = append(ids, entry.Term)
-		}
+		return err
 	})
 	return ids, err
 }

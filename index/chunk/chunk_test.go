@@ -12,7 +12,6 @@ import (
 	"testing"
 	"time"
 
-	index "github.com/blevesearch/bleve_index_api"
 	"go.uber.org/goleak"
 
 	"github.com/chronik-stream/chronik/index/inverted"
@@ -144,62 +143,38 @@ func offsetsOf(t testing.TB, v *View) (offsets []int64) {
 		if err != nil {
 			t.Fatalf("open [%d, %d): %v", p.Base, p.End, err)
 		}
-		docs, err := r.DocIDReaderAll()
-		if err != nil {
-			t.Fatal(err)
+		ids := r.IDs(0, openEnd)
+		if outside := len(ids) - len(r.IDs(p.Base, p.End)); outside > 0 {
+			t.Errorf("%d documents are not in [%d, %d)", outside, p.Base, p.End)
 		}
-		n := int64(0)
-		for {
-			id, err := docs.Next()
-			if err != nil {
-				t.Fatal(err)
-			}
-			if id == nil {
-				break
-			}
-			name, err := r.ExternalID(id)
-			if err != nil {
-				t.Fatal(err)
-			}
-			offset, ok := schema.ParseOffset([]byte(name))
-			if !ok || offset < p.Base || offset >= p.End {
-				t.Errorf("document %q in [%d, %d)", name, p.Base, p.End)
-			}
-			offsets, n = append(offsets, offset), n+1
-		}
+		offsets = append(offsets, ids...)
+		n := int64(len(ids))
 		if n > p.Docs { // fewer if some were deleted since
 			t.Errorf("[%d, %d) says it has %d documents, and has %d", p.Base, p.End, p.Docs, n)
 		}
-		docs.Close()
-		checkDirect(t, r)
+		checkDocuments(t, r)
 		r.Close()
 	}
 	slices.Sort(offsets)
 	return offsets
 }
 
-// checkDirect reads a term's documents and their cached times, both with Bleve and without it.
-func checkDirect(t testing.TB, r index.IndexReader) {
+// checkDocuments reads the documents of a term, and the times of all.
+func checkDocuments(t testing.TB, snapshot *inverted.Snapshot) {
 	t.Helper()
-	theirs, err := r.TermFieldReader(t.Context(), []byte("warn"), "level", false, false, false)
+	postings, err := snapshot.Postings("level", []byte("warn"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer theirs.Close()
-	direct, err := inverted.Of(r)
-	if err != nil {
-		t.Fatal(err)
-	}
-	postings, err := direct.Postings("level", []byte("warn"))
 	found := int64(0)
 	for n := 1; n > 0 && err == nil; found += int64(n) {
 		n, err = postings.Next()
 	}
-	if err != nil || found != int64(theirs.Count()) {
-		t.Errorf("%d documents, not %d, %v", found, theirs.Count(), err)
+	if err != nil || found != int64(postings.Count) {
+		t.Errorf("%d documents, not %d, %v", found, postings.Count, err)
 	}
-	times := direct.Column("_timestamp")
-	for doc := range direct.Docs() {
+	times := snapshot.Column("_timestamp")
+	for doc := range snapshot.Docs() {
 		terms, err := times.Terms(doc)
 		if err != nil {
 			t.Fatal(err)
@@ -256,14 +231,13 @@ func (l *modelLog) checkTerms(t testing.TB, v *View) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		found, err := r.TermFieldReader(t.Context(), fmt.Append(nil, l.generation), "msg", false, false, false)
+		n, err := r.Count("msg", fmt.Append(nil, l.generation))
 		if err != nil {
 			t.Fatal(err)
 		}
-		if n := found.Count(); int64(n) < p.Docs {
+		if int64(n) < p.Docs {
 			t.Errorf("[%d, %d): %d of %d documents are of generation %d", p.Base, p.End, n, p.Docs, l.generation)
 		}
-		found.Close()
 		r.Close()
 	}
 }

@@ -11,7 +11,6 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/chronik-stream/chronik/index/schema"
 	"github.com/chronik-stream/chronik/internal/testkit/testutil"
 )
 
@@ -75,14 +74,9 @@ func (l *modelLog) checkTermsGone(t *testing.T, v *View) {
 			t.Fatal(err)
 		}
 		defer r.Close()
-		ids, err := r.DocIDReaderOnly([]string{schema.OffsetTerm(p.Base)})
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer ids.Close()
 		// "0" occurs in the text of every record of generation 0, and in no newer record from 200 on.
-		if found, err := r.TermFieldReader(t.Context(), fmt.Append(nil, l.generation), "msg", false, false, false); err != nil || found.Count() > 0 {
-			t.Errorf("[%d, %d): %v documents of generation %d, err %v", p.Base, p.End, found.Count(), l.generation, err)
+		if found, err := r.Count("msg", fmt.Append(nil, l.generation)); err != nil || found > 0 {
+			t.Errorf("[%d, %d): %v documents of generation %d, err %v", p.Base, p.End, found, l.generation, err)
 		}
 	}
 }
@@ -368,17 +362,9 @@ func TestViewOutlivesDropAndClose(t *testing.T) {
 	}
 	v.Release()
 	closeSet(t, s)
-	if n, err := r.DocCount(); err != nil || n == 0 {
-		t.Errorf("%d documents, err %v", n, err)
+	if ids := r.IDs(0, openEnd); len(ids) == 0 || uint64(len(ids)) != r.Live() {
+		t.Errorf("%d of %d documents are readable", len(ids), r.Live())
 	}
-	ids, err := r.DocIDReaderAll()
-	if err != nil {
-		t.Fatal(err)
-	}
-	if id, err := ids.Next(); err != nil || id == nil {
-		t.Errorf("no document: %v", err)
-	}
-	ids.Close()
 	r.Close()
 }
 

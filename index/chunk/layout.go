@@ -107,10 +107,10 @@ func (s *Set) discardOtherLayout(c *chunk) (*chunk, error) {
 // corrupt. root.bolt has one for each of its snapshots, and the one that reaches furthest covers the others.
 func readExtent(dir string) (furthest *extent, err error) {
 	found, err := checkBolt(dir)
+	if err != nil && isDamaged(damaged(dir, err)) {
+		return nil, nil
+	}
 	if err != nil {
-		if err = damaged(dir, err); isDamaged(err) {
-			return nil, nil
-		}
 		return nil, err
 	}
 	for _, raw := range found.states {

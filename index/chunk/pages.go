@@ -10,7 +10,6 @@ import (
 	"path/filepath"
 	"weak"
 
-	index "github.com/blevesearch/bleve_index_api"
 	mmap "github.com/blevesearch/mmap-go"
 
 	"github.com/chronik-stream/chronik/index/inverted"
@@ -123,9 +122,9 @@ func (c *chunk) writePages(dir, segment string, m *manifest, old *pages) error {
 	return vfs.WriteFileAtomic(vfs.OS{}, filepath.Join(dir, pagesName), packed)
 }
 
-// readPaged returns a reader that checks each page when it first needs it. It returns nil if the chunk needs none, or if
+// readPaged returns a snapshot that checks each page when it first needs it. It returns nil if the chunk needs none, or if
 // anything is amiss, which the usual way of opening it will report.
-func (c *chunk) readPaged() index.IndexReader {
+func (c *chunk) readPaged() *inverted.Snapshot {
 	if c.verified.Load() {
 		return nil
 	}
@@ -182,7 +181,7 @@ type pagedFile struct {
 	corrupt func() // is called if a page does not match its checksum
 }
 
-func openPaged(path string, h *head, corrupt func()) (r index.IndexReader, err error) {
+func openPaged(path string, h *head, corrupt func()) (r *inverted.Snapshot, err error) {
 	f := &pagedFile{head: h, checked: make([]bool, len(h.Sums)), buffer: make([]byte, h.PageBytes), corrupt: corrupt}
 	f.file, err = os.Open(path)
 	if err != nil {
@@ -198,7 +197,7 @@ func openPaged(path string, h *head, corrupt func()) (r index.IndexReader, err e
 		}
 		sparse, err := inverted.OpenSparse(f.mapped, &h.Outline)
 		if err == nil {
-			r = sparse.OwningReader(f.check, f.close)
+			r, err = sparse.Snapshot(f.check, f.close)
 		}
 		return err
 	})

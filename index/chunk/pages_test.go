@@ -54,12 +54,9 @@ func countLevel(t *testing.T, s *Set, field string) (docs uint64, verified bool,
 			err = failed.(inverted.LoadError).Err
 		}
 	}()
-	snapshot, err := inverted.Of(r)
+	err = r.EachTerm(field, nil, nil, func([]byte, uint64) error { return nil })
 	if err == nil {
-		err = snapshot.EachTerm(field, func([]byte, uint64) error { return nil })
-	}
-	if err == nil {
-		docs, err = snapshot.Count("level", []byte("level0"))
+		docs, err = r.Count("level", []byte("level0"))
 	}
 	return docs, part.chunk.verified.Load(), err
 }

@@ -13,7 +13,6 @@ import (
 	"slices"
 	"sync/atomic"
 
-	index "github.com/blevesearch/bleve_index_api"
 	mmap "github.com/blevesearch/mmap-go"
 
 	"github.com/chronik-stream/chronik/index/inverted"
@@ -171,7 +170,7 @@ func (r *Remote) Close() error {
 
 // Part returns the chunk as a part that belongs to no View. Its readers call aside to run each wait for a download.
 func (r *Remote) Part(aside func(wait func())) *Part {
-	return &Part{Info: r.info, remote: func(ctx context.Context) (index.IndexReader, error) {
+	return &Part{Info: r.info, remote: func(ctx context.Context) (*inverted.Snapshot, error) {
 		loads, verified := 0, make([]bool, len(r.present))
 		need := func(from, end int) (err error) {
 			first, last := from/r.page, (end+r.page-1)/r.page
@@ -194,7 +193,7 @@ func (r *Remote) Part(aside func(wait func())) *Part {
 				return nil, err
 			}
 		}
-		return r.sparse.Reader(need), nil
+		return r.sparse.Snapshot(need, nil)
 	}}
 }
 

@@ -49,16 +49,13 @@ func TestRemote(t *testing.T) {
 				err = failed.(inverted.LoadError).Err
 			}
 		}()
-		r, err := remote.Part(func(wait func()) { wait() }).Open(t.Context())
-		testutil.Must(t, err)
-		snapshot, err := inverted.Of(r)
+		snapshot, err := remote.Part(func(wait func()) { wait() }).Open(t.Context())
 		testutil.Must(t, err)
 		if !all {
 			return snapshot.Count("msg", []byte("31415"))
 		}
-		fields, err := r.Fields()
-		for _, field := range fields {
-			err = errors.Join(err, snapshot.EachTerm(field, func(term []byte, _ uint64) error {
+		for field := range export.manifest.Sealed.State.Fields {
+			err = errors.Join(err, snapshot.EachTerm(field, nil, nil, func(term []byte, _ uint64) error {
 				n, err := snapshot.Count(field, term)
 				docs += n
 				return err

@@ -5,8 +5,6 @@ import (
 	"errors"
 	"os"
 	"slices"
-
-	"github.com/chronik-stream/chronik/index/schema"
 )
 
 // TruncateTo durably removes everything from offset on, after an unclean election has truncated the log there. After an
@@ -278,15 +276,12 @@ func (s *Set) retainIn(ctx context.Context, c *chunk, within Range, offsets []in
 	if err != nil {
 		return err
 	}
-	ids, err := idsOf(r, within.From, within.End)
-	ids = slices.DeleteFunc(ids, func(id string) bool {
-		offset, ok := schema.ParseOffset([]byte(id))
+	isLeft := func(offset int64) bool {
 		_, left := slices.BinarySearch(offsets, offset)
-		return !ok || left
-	})
-	if err == nil && len(ids) > 0 {
-		ids, err = liveOf(r, ids)
+		return left
 	}
+	ids, err := idsOf(r, within.From, within.End)
+	ids = slices.DeleteFunc(ids, isLeft)
 	if closeErr := r.Close(); err != nil || len(ids) == 0 { // opening for writing costs more than this check
 		return errors.Join(err, closeErr)
 	}
@@ -294,7 +289,11 @@ func (s *Set) retainIn(ctx context.Context, c *chunk, within Range, offsets []in
 	end := c.end
 	s.mu.Unlock()
 	return s.modify(ctx, c, end, func(h *handle) error {
-		return c.deleteIDs(ctx, h, ids, func(st *state, gone int64, _ bool) { st.Deleted += gone })
+		ids, err := h.idsBetween(within.From, within.End) // the index may have rolled back since
+		if err != nil {
+			return err
+		}
+		return c.deleteIDs(ctx, h, slices.DeleteFunc(ids, isLeft), func(st *state, gone int64, _ bool) { st.Deleted += gone })
 	})
 }
 

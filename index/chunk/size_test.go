@@ -2,6 +2,7 @@ package chunk
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 
 	"github.com/chronik-stream/chronik/index/schema"
@@ -71,18 +72,7 @@ func TestDocumentsOfABatchAreInOrder(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer r.Close()
-	docs, err := r.DocIDReaderAll()
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer docs.Close()
-	for _, offset := range l.offsets(0, l.end) {
-		id, err := docs.Next()
-		if err != nil {
-			t.Fatal(err)
-		}
-		if name, err := r.ExternalID(id); err != nil || name != schema.OffsetTerm(offset) {
-			t.Fatalf("%s where %d was to be (%v)", name, offset, err)
-		}
+	if got, want := r.IDs(0, openEnd), l.offsets(0, l.end); !slices.Equal(got, want) {
+		t.Fatalf("the documents are%s, want%s", spans(got), spans(want))
 	}
 }

@@ -3,6 +3,7 @@ package chunk
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"sync"
@@ -11,6 +12,7 @@ import (
 	"github.com/blevesearch/bleve/v2/index/scorch"
 	index "github.com/blevesearch/bleve_index_api"
 
+	"github.com/chronik-stream/chronik/index/inverted"
 	"github.com/chronik-stream/chronik/index/schema"
 	"github.com/chronik-stream/chronik/wire/serde/schemaid"
 )
@@ -56,7 +58,7 @@ type Part struct {
 	chunk  *chunk
 	reader index.IndexReader // for an unsealed chunk: its snapshot from when the view was made
 
-	remote func(context.Context) (index.IndexReader, error) // instead of chunk, for one from tiered storage
+	remote func(context.Context) (*inverted.Snapshot, error) // instead of chunk, for one from tiered storage
 }
 
 // Acquire returns a view of the chunks that overlap [from, end). Parts may hold offsets outside that range.
@@ -150,31 +152,40 @@ type decoded struct {
 	state state
 }
 
-// Open returns a reader, which the caller must close. Do not call Open after Release. It may have to open the chunk
+// Open returns a snapshot, which the caller must close. Do not call Open after Release. It may have to open the chunk
 // first. An error affects only this chunk, and a corrupt chunk is scheduled for a rebuild. Undetected corruption in a
-// segment may make the reader panic or fault in mapped memory, so use it under recover, with debug.SetPanicOnFault.
+// segment may make a read panic or fault in mapped memory, so use it under recover, with debug.SetPanicOnFault.
 // A page that is found corrupt makes it panic with an inverted.LoadError.
-func (p *Part) Open(ctx context.Context) (index.IndexReader, error) {
+func (p *Part) Open(ctx context.Context) (*inverted.Snapshot, error) {
 	if p.remote != nil {
 		return p.remote(ctx)
 	}
+	if p.reader == nil && p.Sealed {
+		if s := p.chunk.readPaged(); s != nil {
+			return s, nil
+		}
+	}
+	r, err := p.openReader(ctx)
+	if err != nil {
+		return nil, err
+	}
+	s, err := inverted.Of(r)
+	if err != nil {
+		return nil, errors.Join(err, r.Close())
+	}
+	return s, nil
+}
+
+func (p *Part) openReader(ctx context.Context) (index.IndexReader, error) {
 	if p.reader != nil {
 		p.reader.(*scorch.IndexSnapshot).AddRef() // Close releases it
 		return p.reader, nil
-	}
-	if p.Sealed {
-		if r := p.chunk.readPaged(); r != nil {
-			return r, nil
-		}
 	}
 	r, err := p.chunk.read(ctx)
 	if err == nil && !p.Sealed {
 		err = p.reaches(r)
 	}
-	if err != nil {
-		return nil, err
-	}
-	return r, nil
+	return r, err
 }
 
 // reaches updates Info to describe r, which may include batches added after the view was made. If r has less than the

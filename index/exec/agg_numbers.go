@@ -45,7 +45,7 @@ func (c *numberCollector) collect(docs []uint32, s *state) error {
 		return err
 	}
 	if len(c.table) > 0 {
-		c.column.direct.OrdinalsOf(docs, c.ordinals)
+		c.column.indexed.OrdinalsOf(docs, c.ordinals)
 	}
 	n, numbers, table := 0, c.numbers, c.table
 	for i, ordinal := range c.ordinals {
@@ -93,7 +93,7 @@ func (c *numberCollector) addTerms(doc uint64, s *state) error {
 func (c *numberCollector) learn(ordinal uint32) bool {
 	if math.IsNaN(c.table[ordinal]) {
 		c.table[ordinal] = math.Inf(1)
-		_ = c.column.direct.Walk(uint64(ordinal), true, func(other uint64, term []byte) { // addTerms reports an error
+		_ = c.column.indexed.Walk(uint64(ordinal), true, func(other uint64, term []byte) { // addTerms reports an error
 			v, ok := c.field.Number(term)
 			if !ok || c.field.InRecord(term) {
 				v = math.Inf(1)

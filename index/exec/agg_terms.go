@@ -207,8 +207,8 @@ func (r *run) eachTerm(p *aggPlan, visit func(term []byte) error) error {
 	switch complete, err := r.dictionaryHasAll(p.field); {
 	case err != nil:
 		return err
-	case complete && r.direct.Whole() && !r.bounded():
-		return r.direct.EachTerm(p.field.IndexName(), checked)
+	case complete && r.snapshot.Whole() && !r.bounded():
+		return r.snapshot.EachTerm(p.field.IndexName(), nil, nil, checked)
 	}
 	clear(r.columns)
 	values, err := r.column(p.field)
@@ -237,11 +237,11 @@ func (r *run) eachTerm(p *aggPlan, visit func(term []byte) error) error {
 
 // dictionaryHasAll reports whether the dictionary of f has every value of the chunk, so that no record has to be read.
 func (o *opener) dictionaryHasAll(f schema.Field) (bool, error) {
-	if _, own := ownFields[f.Path]; own || o.direct == nil || o.made.Coverage(f) != schema.Indexed {
+	if _, own := ownFields[f.Path]; own || o.made.Coverage(f) != schema.Indexed {
 		return false, nil
 	}
 	for _, i := range f.InRecords() {
-		if some, err := o.direct.Range(f.IndexName(), []byte(i.Lo), []byte(i.End)); err != nil || some.Terms > 0 {
+		if some, err := o.snapshot.Range(f.IndexName(), []byte(i.Lo), []byte(i.End)); err != nil || some.Terms > 0 {
 			return false, err
 		}
 	}
@@ -254,8 +254,8 @@ func (o *opener) mayHaveTwins(f schema.Field) (bool, error) {
 		return false, nil
 	}
 	for _, pair := range schema.Twins() {
-		plain, plainErr := o.direct.Range(f.IndexName(), []byte(pair[0].Lo), []byte(pair[0].End))
-		quoted, quotedErr := o.direct.Range(f.IndexName(), []byte(pair[1].Lo), []byte(pair[1].End))
+		plain, plainErr := o.snapshot.Range(f.IndexName(), []byte(pair[0].Lo), []byte(pair[0].End))
+		quoted, quotedErr := o.snapshot.Range(f.IndexName(), []byte(pair[1].Lo), []byte(pair[1].End))
 		if err := cmp.Or(plainErr, quotedErr); err != nil || plain.Terms > 0 && quoted.Terms > 0 {
 			return true, err
 		}

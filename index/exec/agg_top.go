@@ -120,12 +120,11 @@ func (c *topCollector) collectOne(one []uint32, s *state) (err error) {
 	if err != nil {
 		return err
 	}
-	offset, err := r.offset(doc)
-	h := Hit{Topic: r.chunk.Topic, Partition: r.chunk.Partition, Offset: offset, Score: score, Key: c.key}
+	h := Hit{Topic: r.chunk.Topic, Partition: r.chunk.Partition, Offset: r.offset(doc), Score: score, Key: c.key}
 	last := len(s.hits) - 1
 	switch {
-	case err != nil || last+1 == c.size && compareHits(&h, &s.hits[last]) > 0:
-		return err
+	case last+1 == c.size && compareHits(&h, &s.hits[last]) > 0:
+		return nil
 	case last+1 == c.size:
 		h.Key, s.hits = append(s.hits[last].Key[:0], c.key...), s.hits[:last]
 		err = r.limits.Memory.Add(int64(max(0, cap(h.Key)-cap(s.hits[:last+1][last].Key))))

@@ -54,7 +54,7 @@ type witnessWord struct {
 // newAnyPath returns nil if the index cannot help with a test on the values of f. Every value that passes matches all
 // implied nodes.
 func (o *opener) newAnyPath(f schema.Field, implied []node, plain *plainPhrase, test func([]byte) bool) (*anyPath, error) {
-	if o.direct == nil || f.Path != schema.ValueField || f.Analyzer != schema.DefaultAnalyzer || !o.made.SharesIDs(f) {
+	if f.Path != schema.ValueField || f.Analyzer != schema.DefaultAnalyzer || !o.made.SharesIDs(f) {
 		return nil, nil
 	}
 	witness, err := o.witnessAmong(implied)
@@ -139,11 +139,7 @@ func (a *anyPath) decideByKeywords(doc uint64) (verdict, error) {
 			if f.Kind != schema.Keyword || f.IsLearnedString() || !inValue(f) || a.o.chunk.Fields[f.Path].Docs == 0 {
 				continue
 			}
-			values, err := a.o.indexColumn(f)
-			if err != nil {
-				return notJudged, err
-			}
-			a.keywords = append(a.keywords, newValueJudge(values, &plainPhrase{}, a.test))
+			a.keywords = append(a.keywords, newValueJudge(a.o.indexColumn(f), &plainPhrase{}, a.test))
 		}
 	}
 	for i, judge := range a.keywords {
@@ -205,7 +201,7 @@ func (a *anyPath) openWords() error {
 		words = []string{n.term}
 	case patternNode:
 		var err error
-		words, err = a.o.listTerms(termSpan{field: schema.ValueField, Interval: beginningWith(n.pattern), accept: matcherOf(n.pattern)})
+		words, err = a.o.expand([]termSpan{{field: schema.ValueField, Interval: beginningWith(n.pattern), accept: matcherOf(n.pattern)}})
 		if err != nil && err != errTooMany {
 			return err
 		}
@@ -214,7 +210,7 @@ func (a *anyPath) openWords() error {
 		}
 	}
 	for _, word := range words {
-		all, err := a.o.directTerm(fieldTerm{schema.ValueField, word}, nil)
+		all, err := a.o.storedTerm(fieldTerm{schema.ValueField, word}, nil)
 		if err != nil {
 			return err
 		}
@@ -234,8 +230,7 @@ func (a *anyPath) openPath(words schema.Field) error {
 		return nil
 	}
 	f, _ := words.ValuesField()
-	values, err := a.o.indexColumn(f)
-	a.paths = append(a.paths, witnessPath{docs, newValueJudge(values, a.plain, a.test)})
+	a.paths = append(a.paths, witnessPath{docs, newValueJudge(a.o.indexColumn(f), a.plain, a.test)})
 	for i := range a.words {
 		w := &a.words[i]
 		t := fieldTerm{words.IndexName(), w.term}
@@ -243,7 +238,7 @@ func (a *anyPath) openPath(words schema.Field) error {
 		err = cmp.Or(err, countErr)
 		if err == nil && count > 0 && !schema.IsID([]byte(w.term)) { // ValueField does not repeat the ids of a path
 			var c *termCursor
-			c, err = a.o.directTerm(t, nil)
+			c, err = a.o.storedTerm(t, nil)
 			w.paths = append(w.paths, c)
 		}
 	}

@@ -38,3 +38,22 @@ func BenchmarkRun(b *testing.B) {
 		})
 	}
 }
+
+// BenchmarkPhrase searches a field with positions.
+func BenchmarkPhrase(b *testing.B) {
+	const count = 50_000
+	m := testMapping(b, "msg:text(positions=true)")
+	c := openRecords(b, m, Info{Topic: "t", End: count}, blockRecords(count), nil, sealed)
+	for name, query := range map[string]string{
+		"common": `{"match_phrase":{"msg":"has paid"}}`,
+		"rare":   `{"match_phrase":{"msg":"u7 has paid"}}`,
+		"prefix": `{"match_phrase_prefix":{"msg":"user u12"}}`,
+	} {
+		s := parse(b, `{"track_total_hits":true,"query":`+query+`}`)
+		b.Run(name, func(b *testing.B) {
+			for b.Loop() {
+				search(b, s, m, c)
+			}
+		})
+	}
+}

@@ -33,8 +33,8 @@ func blockRecords(count int64) (records []schema.Record) {
 	return records
 }
 
-// TestBlocksAgreeWithSingleDocuments has chunks of several blocks, which TestAgreesWithBruteForce lacks. The reference is an
-// index in Bleve's own format, which has no ordinals and is read one document at a time.
+// TestBlocksAgreeWithSingleDocuments has chunks of several blocks, which TestAgreesWithBruteForce lacks. The reference is a
+// chunk that indexes none of the fields. It has no ordinals, and its records are read one at a time.
 func TestBlocksAgreeWithSingleDocuments(t *testing.T) {
 	const (
 		count   = 3000
@@ -70,8 +70,14 @@ func TestBlocksAgreeWithSingleDocuments(t *testing.T) {
 	}
 	records, info, deleted := blockRecords(count), Info{Topic: "t", End: count}, []int64{0, 1023, 1024, 2999}
 	m := schema.NewMapping(schema.DefaultConfig())
-	for how, deleted := range map[storage][]int64{sealed: nil, inMemory: deleted} {
-		blocks, single := openRecords(t, m, info, records, deleted, how), openRecords(t, m, info, records, deleted, foreign)
+	config, err := schema.ParseConfig(map[string]string{schema.KeyFields: "_value:text"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	unindexed := schema.NewMapping(config)
+	for how, deleted := range map[storage][]int64{sealed: nil, inBatches: deleted} {
+		blocks, single := openRecords(t, m, info, records, deleted, how), openRecords(t, unindexed, info, records, deleted, how)
+		single.Mapping = unindexed
 		m := m.With(blocks.Learned)
 		for _, query := range queries {
 			for _, rest := range rests {
@@ -93,7 +99,7 @@ func TestBlocksAgreeWithSingleDocuments(t *testing.T) {
 // documents are read one at a time.
 func TestBucketsGetDocumentsInOrder(t *testing.T) {
 	m := schema.NewMapping(schema.DefaultConfig())
-	c := openRecords(t, m, Info{Topic: "t", End: 3000}, blockRecords(3000), nil, inMemory)
+	c := openRecords(t, m, Info{Topic: "t", End: 3000}, blockRecords(3000), nil, inBatches)
 	s := parse(t, `{"size":0,"aggs":{"a":{"histogram":{"field":"ms","interval":20},"aggs":{"a":{"percentiles":{"field":"n"}}}}}}`)
 	_, blocks := search(t, s, m, c)
 	s.TrackScores = true

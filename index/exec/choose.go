@@ -7,7 +7,7 @@ import (
 
 // chooserOf returns c as a chooser, or nil if it cannot be one.
 func (r *run) chooserOf(c cursor) chooser {
-	if r.direct != nil && isConstant(c) {
+	if isConstant(c) {
 		return constantChooser{c, r}
 	}
 	able, _ := c.(chooser)

@@ -26,7 +26,7 @@ func TestSkippingChangesNoResult(t *testing.T) {
 		records[i] = schema.Record{Offset: int64(i), Timestamp: recordTime, Value: value}
 	}
 	made := schema.NewMapping(schema.DefaultConfig())
-	for _, how := range []storage{sealed, onDisk} {
+	for _, how := range []storage{sealed, interleaved} {
 		c := openRecords(t, made, Info{Topic: "t", End: int64(len(records))}, records, []int64{3, 2500}, how)
 		m := made.With(c.Learned)
 		c.Mapping = m

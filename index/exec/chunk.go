@@ -3,8 +3,7 @@ package exec
 import (
 	"context"
 
-	index "github.com/blevesearch/bleve_index_api"
-
+	"github.com/chronik-stream/chronik/index/inverted"
 	"github.com/chronik-stream/chronik/index/schema"
 	"github.com/chronik-stream/chronik/internal/base/budget"
 )
@@ -27,9 +26,9 @@ type Info struct {
 // Chunk is an open chunk. All its fields come from the same snapshot of the index.
 type Chunk struct {
 	Info
-	Reader  index.IndexReader
-	Fields  map[string]schema.FieldCount // counts all records that it ever had
-	Learned []schema.Field               // fields that the topic's mapping does not name (schema.Builder.Learned)
+	Snapshot *inverted.Snapshot
+	Fields   map[string]schema.FieldCount // counts all records that it ever had
+	Learned  []schema.Field               // fields that the topic's mapping does not name (schema.Builder.Learned)
 
 	// Counted is shared by the chunks of one search, so that they stop counting once they have enough hits together. It
 	// never exceeds their total. It may be nil.

@@ -4,8 +4,6 @@ import (
 	"bytes"
 	"slices"
 
-	index "github.com/blevesearch/bleve_index_api"
-
 	"github.com/chronik-stream/chronik/index/inverted"
 	"github.com/chronik-stream/chronik/index/schema"
 	"github.com/chronik-stream/chronik/internal/base/budget"
@@ -15,19 +13,16 @@ import (
 type column struct {
 	field   schema.Field
 	memory  *budget.Meter
-	counted int64            // of direct.Bytes
-	direct  *inverted.Column // nil: reader has the values
-	reader  index.DocValueReader
+	counted int64            // of indexed.Bytes
+	indexed *inverted.Column // nil if own has the values
 	doc     uint64
 	read    bool
-	id      [8]byte
 	buf     []byte
-	values  [][]byte // each once
-	visit   index.DocValueVisitor
-	own     func(doc uint64) (term string, err error) // computes values that the index does not hold; nil if it holds them
-	record  *decider                                  // supplies values that the index lacks; nil if it has all
-	asked   bool                                      // values come from the record, and may have duplicates
-	dates   bool                                      // a record that was read has a date
+	values  [][]byte                       // each once
+	own     func(doc uint64) (term string) // computes values that the index does not hold; nil if it holds them
+	record  *decider                       // supplies values that the index lacks; nil if it has all
+	asked   bool                           // values come from the record, and may have duplicates
+	dates   bool                           // a record that was read has a date
 
 	constant bool // all documents have the same value, or none
 
@@ -40,10 +35,7 @@ func (o *opener) column(f schema.Field) (*column, error) {
 	if c := o.columns[f]; c != nil {
 		return c, nil
 	}
-	c, err := o.indexColumn(f)
-	if err != nil {
-		return nil, err
-	}
+	c := o.indexColumn(f)
 	unindexed, indexed, err := o.unindexed(f)
 	if err != nil {
 		return nil, err
@@ -63,29 +55,22 @@ func (o *opener) column(f schema.Field) (*column, error) {
 }
 
 // indexColumn returns a new column with what the index has of f.
-func (o *opener) indexColumn(f schema.Field) (*column, error) {
+func (o *opener) indexColumn(f schema.Field) *column {
 	c := &column{field: f, memory: o.limits.Memory, buf: make([]byte, 0, 64)} // never nil, because an empty value is a value
-	var err error
 	if _, own := ownFields[f.Path]; own {
 		c.constant = f.Path == indexField || f.Path == partitionField
-		c.own = func(doc uint64) (string, error) {
-			offset, err := o.offset(doc)
-			return ownTerm(f.Path, o.place(offset)), err
-		}
-	} else if o.direct != nil {
-		c.direct = o.direct.Column(f.IndexName())
+		c.own = func(doc uint64) string { return ownTerm(f.Path, o.place(o.offset(doc))) }
 	} else {
-		c.reader, err = o.chunk.Reader.DocValueReader([]string{f.IndexName()})
+		c.indexed = o.snapshot.Column(f.IndexName())
 	}
-	if err != nil {
-		return nil, err
-	}
-	c.visit = func(_ string, term []byte) {
-		start := len(c.buf)
-		c.buf = append(c.buf, term...)
-		c.values = append(c.values, c.buf[start:len(c.buf):len(c.buf)])
-	}
-	return c, nil
+	return c
+}
+
+// add adds a value of the current document.
+func (c *column) add(term string) {
+	start := len(c.buf)
+	c.buf = append(c.buf, term...)
+	c.values = append(c.values, c.buf[start:len(c.buf):len(c.buf)])
 }
 
 // terms returns a document's values, which are valid until the next document is read. Each value occurs once, because
@@ -97,10 +82,8 @@ func (c *column) terms(doc uint64) ([][]byte, error) {
 	c.doc, c.read = doc, true
 	c.buf, c.values = c.buf[:0], c.values[:0]
 	if c.own != nil {
-		term, err := c.own(doc)
-		c.buf = append(c.buf, term...)
-		c.values = append(c.values, c.buf)
-		return c.values, err
+		c.add(c.own(doc))
+		return c.values, nil
 	}
 	c.asked = false
 	if c.unindexed != nil {
@@ -110,13 +93,9 @@ func (c *column) terms(doc uint64) ([][]byte, error) {
 		return c.ask(doc)
 	}
 	var err error
-	if c.direct != nil {
-		c.values, err = c.direct.Terms(doc)
-		if bytes := c.direct.Bytes(); bytes > c.counted && err == nil {
-			err, c.counted = c.memory.Add(bytes-c.counted), bytes
-		}
-	} else {
-		err = c.reader.VisitDocValues(index.NewIndexInternalID(c.id[:], doc), c.visit)
+	c.values, err = c.indexed.Terms(doc)
+	if bytes := c.indexed.Bytes(); bytes > c.counted && err == nil {
+		err, c.counted = c.memory.Add(bytes-c.counted), bytes
 	}
 	if err != nil || c.record == nil || !slices.ContainsFunc(c.values, c.field.InRecord) {
 		return c.values, err
@@ -132,7 +111,7 @@ func (c *column) ask(doc uint64) ([][]byte, error) {
 		return nil, err
 	}
 	for _, v := range c.record.record.of(c.field) {
-		c.visit("", []byte(v.term))
+		c.add(v.term)
 		c.dates = c.dates || c.field.Kind == schema.Dynamic && schema.IsDate(c.values[len(c.values)-1])
 	}
 	if len(c.values) > 1 { // as in the index, only numbers, dates and booleans count more than once

@@ -11,8 +11,6 @@ import (
 	"unicode"
 	"unicode/utf8"
 
-	index "github.com/blevesearch/bleve_index_api"
-
 	"github.com/chronik-stream/chronik/index/dsl"
 	"github.com/chronik-stream/chronik/index/schema"
 )
@@ -304,7 +302,3 @@ func (p addressPattern) score(term string) float64 {
 
 func (addressPattern) anchored() bool  { return false }
 func (p addressPattern) start() string { return p.prefix }
-
-func (addressPattern) candidates(r index.IndexReader, field string) (index.FieldDict, error) {
-	return r.FieldDict(field)
-}

@@ -39,7 +39,7 @@ func (r *run) countAll(remember bool) error {
 		r.found.Total = int64(r.docs)
 		return err
 	}
-	if remember && !all && r.direct != nil {
+	if remember && !all {
 		r.matches, err = r.newSet()
 	}
 	var buffer block

@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"math"
 	"slices"
-
-	index "github.com/blevesearch/bleve_index_api"
 )
 
 // end is greater than every document number.
@@ -78,7 +76,7 @@ func isEmpty(c cursor) bool {
 	switch c := c.(type) {
 	case emptyCursor:
 		return true
-	case *termCursor, *setCursor, *postingsCursor:
+	case *termCursor, *setCursor, placesCursor:
 		return c.cost() == 0
 	case scored:
 		return isEmpty(c.cursor)
@@ -97,65 +95,6 @@ func (p *place) reached(target uint64) bool { return p.begun && p.doc >= target 
 func (p *place) stand(doc uint64) uint64 {
 	p.doc, p.begun = doc, true
 	return doc
-}
-
-// postingsCursor iterates over Bleve's postings for a term, or for a union of terms.
-type postingsCursor struct {
-	place
-	reader index.TermFieldReader
-	count  uint64
-	found  index.TermFieldDoc
-	id     [8]byte
-	weigh  *bm25 // nil: every document scores 1
-}
-
-func (c *postingsCursor) cost() uint64 { return c.count }
-
-func (c *postingsCursor) score() float64 {
-	if c.weigh == nil {
-		return 1
-	}
-	return c.weigh.scoreNorm(c.found.Freq, c.found.Norm)
-}
-
-func (c *postingsCursor) seek(target uint64) (uint64, error) {
-	if c.reached(target) {
-		return c.doc, nil
-	}
-	next := !c.begun && target == 0 || c.begun && target == c.doc+1
-	var found *index.TermFieldDoc
-	var err error
-	if next {
-		found, err = c.reader.Next(c.found.Reset())
-	} else {
-		id := index.NewIndexInternalID(c.id[:], target)
-		found, err = c.reader.Advance(id, c.found.Reset())
-	}
-	if err != nil || found == nil {
-		return c.stand(end), err
-	}
-	return c.stand(found.ID.Value()), nil
-}
-
-// everyCursor walks all documents of an index that only Bleve can read.
-type everyCursor struct {
-	place
-	reader index.DocIDReader
-	count  uint64
-}
-
-func (c *everyCursor) cost() uint64   { return c.count }
-func (c *everyCursor) score() float64 { return 1 }
-
-func (c *everyCursor) seek(target uint64) (uint64, error) {
-	for !c.reached(target) {
-		id, err := c.reader.Next()
-		if err != nil || id == nil {
-			return c.stand(end), err
-		}
-		c.stand(id.Value())
-	}
-	return c.doc, nil
 }
 
 // allOf iterates over the documents that are in all of its cursors, of which there is at least one. It sums the scores

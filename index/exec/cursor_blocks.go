@@ -76,14 +76,6 @@ func subtract(docs, others []uint32) []uint32 {
 func (emptyCursor) fill(uint64, *block) ([]uint32, uint64, error) { return nil, end, nil }
 func (emptyCursor) keep([]uint32) ([]uint32, error)               { return nil, nil }
 
-func (c *postingsCursor) fill(from uint64, to *block) ([]uint32, uint64, error) {
-	return fillBySeek(c, from, to[:])
-}
-
-func (c *everyCursor) fill(from uint64, to *block) ([]uint32, uint64, error) {
-	return fillBySeek(c, from, to[:])
-}
-
 func (c *someOf) fill(from uint64, to *block) ([]uint32, uint64, error) {
 	return fillBySeek(c, from, to[:])
 }
@@ -92,11 +84,9 @@ func (u *union) fill(from uint64, to *block) ([]uint32, uint64, error) {
 	return fillBySeek(u, from, to[:])
 }
 
-func (c *postingsCursor) keep(docs []uint32) ([]uint32, error) { return keepBySeek(c, docs) }
-func (c *everyCursor) keep(docs []uint32) ([]uint32, error)    { return keepBySeek(c, docs) }
-func (c *someOf) keep(docs []uint32) ([]uint32, error)         { return keepBySeek(c, docs) }
-func (u *union) keep(docs []uint32) ([]uint32, error)          { return keepBySeek(u, docs) }
-func (c *rangeCursor) keep(docs []uint32) ([]uint32, error)    { return keepBySeek(c, docs) }
+func (c *someOf) keep(docs []uint32) ([]uint32, error)      { return keepBySeek(c, docs) }
+func (u *union) keep(docs []uint32) ([]uint32, error)       { return keepBySeek(u, docs) }
+func (c *rangeCursor) keep(docs []uint32) ([]uint32, error) { return keepBySeek(c, docs) }
 
 func (c *rangeCursor) fill(from uint64, to *block) ([]uint32, uint64, error) {
 	n := c.docs.Fill(from, to)

@@ -1,4 +1,4 @@
-// Package exec runs a search over chunks, which are Bleve indexes over ranges of a partition, and merges
+// Package exec runs a search over chunks, which are indexes over ranges of a partition, and merges
 // their results. It has no access to the disk, the network or logs. Invariants:
 //
 //   - A Plan is built once per topic and search, and is safe for concurrent use. A Partial is the result of one chunk,

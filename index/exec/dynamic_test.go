@@ -26,7 +26,7 @@ type layout struct {
 var layouts = []layout{
 	{name: "one chunk", size: 1 << 20},
 	{name: "a chunk per record", size: 1},
-	{name: "read by Bleve", size: 4, how: foreign},
+	{name: "four records in a chunk", size: 4},
 	{name: "one field indexed", size: 3, configs: map[string]string{schema.KeyMaxFields: "1"}},
 	{name: "no field indexed", size: 1 << 20, configs: map[string]string{schema.KeyFields: "_value:text"}},
 	{name: "nothing indexed", size: 1 << 20, configs: map[string]string{schema.KeyFields: "other:long"}},
@@ -40,11 +40,9 @@ func (l layout) open(t cleanTB, values []string) (*schema.Mapping, []*Chunk) {
 		t.Fatal(err)
 	}
 	made, topic := schema.NewMapping(config), schema.NewMapping(schema.DefaultConfig())
-	all := topic.NewBuilder()
 	var records []schema.Record
 	for i, v := range values {
 		records = append(records, schema.Record{Offset: int64(i), Timestamp: recordTime + int64(i), Value: []byte(v)})
-		all.Build(&records[i])
 	}
 	var chunks []*Chunk
 	for part := range slices.Chunk(records, l.size) {
@@ -53,7 +51,7 @@ func (l layout) open(t cleanTB, values []string) (*schema.Mapping, []*Chunk) {
 		c.Mapping = made.With(c.Learned)
 		chunks = append(chunks, c)
 	}
-	return topic.With(all.Learned()), chunks
+	return topic.With(openRecords(t, topic, Info{}, records, nil, inBatches).Learned), chunks
 }
 
 const recordTime = 1_700_000_000_000 // 2023-11-14T22:13:20Z
@@ -236,7 +234,7 @@ func TestLayoutsAgree(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		values := rapid.SliceOfN(record, 1, 8).Draw(t, "records")
 		m, first := layouts[0].open(t, values)
-		l := layouts[rapid.SampledFrom([]int{1, 2, 3, 4, 6, 7}).Draw(t, "layout")]
+		l := layouts[rapid.SampledFrom([]int{1, 2, 3, 4, 6}).Draw(t, "layout")]
 		_, other := l.open(t, values)
 		for _, template := range templates {
 			given := scalar.Filter(func(v string) bool { return v != "null" })

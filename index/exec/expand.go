@@ -1,20 +1,15 @@
 package exec
 
 import (
-	"cmp"
 	"errors"
+	"maps"
 	"slices"
-
-	index "github.com/blevesearch/bleve_index_api"
 
 	"github.com/chronik-stream/chronik/index/dsl"
 	"github.com/chronik-stream/chronik/index/schema"
 )
 
-// joinAtOnce is how many terms are open at the same time.
-const joinAtOnce = 1024
-
-// anyTerm opens the documents that have any of the terms, which score 1. Bleve joins their postings as bitmaps.
+// anyTerm opens the documents that have any of the terms, which score 1.
 func (o *opener) anyTerm(field string, terms []string) (cursor, error) {
 	switch len(terms) {
 	case 0:
@@ -22,86 +17,34 @@ func (o *opener) anyTerm(field string, terms []string) (cursor, error) {
 	case 1:
 		return o.term(termNode{schema.Field{Path: field}, terms[0]}, false)
 	}
-	if o.direct != nil {
-		return o.anyOf(field, terms, false)
-	}
-	var joined []index.TermFieldReader
-	var count uint64
-	for part := range slices.Chunk(terms, joinAtOnce) {
-		for _, term := range part {
-			if err := cmp.Or(o.leaf(), o.limits.Memory.Add(leafCost)); err != nil {
-				return nil, err
-			}
-			reader, err := o.chunk.Reader.TermFieldReader(o.ctx, []byte(term), field, false, false, false)
-			if err != nil {
-				return nil, err
-			}
-			o.closers = append(o.closers, reader.Close)
-			count += reader.Count()
-			joined = append(joined, reader)
-		}
-		whole, err := joinPostings(joined)
-		if err != nil {
-			return nil, err
-		}
-		if whole != nil {
-			joined = []index.TermFieldReader{whole}
-		}
-	}
-	if len(joined) == 1 {
-		return &postingsCursor{reader: joined[0], count: count}, nil
-	}
-	cursors := make([]cursor, len(joined)) // an index that cannot join
-	for i, reader := range joined {
-		cursors[i] = &postingsCursor{reader: reader, count: reader.Count()}
-	}
-	return scored{newSomeOf(cursors, 1), 1}, nil
-}
-
-// joinPostings merges many readers into one. It returns nil if the index cannot do that.
-func joinPostings(readers []index.TermFieldReader) (index.TermFieldReader, error) {
-	var joining index.OptimizableContext
-	for _, reader := range readers {
-		able, ok := reader.(index.Optimizable)
-		if !ok {
-			return nil, nil
-		}
-		var err error
-		joining, err = able.Optimize("disjunction:unadorned", joining)
-		if err != nil || joining == nil {
-			return nil, err
-		}
-	}
-	joined, err := joining.Finish()
-	if err != nil || joined == nil {
-		return nil, err
-	}
-	reader, _ := joined.(index.TermFieldReader)
-	return reader, nil
+	return o.anyOf(field, terms, false)
 }
 
 // errTooMany stops an expansion.
 var errTooMany = errors.New("too many terms")
 
-// expand lists the terms of dict that pass accept, up to MaxExpansions, and closes dict.
-func (o *opener) expand(dict index.FieldDict, accept func(term string) bool) (terms []string, err error) {
-	defer dict.Close()
-	for seen := 1; ; seen++ {
-		entry, err := dict.Next()
-		if err != nil || entry == nil {
-			return terms, err
+// expand returns the sorted terms of spans without their prefixes, or errTooMany if there are more than MaxExpansions.
+func (o *opener) expand(spans []termSpan) ([]string, error) {
+	found, seen := map[string]bool{}, 0
+	for _, s := range spans {
+		err := o.snapshot.EachTerm(s.field, []byte(s.Lo), []byte(s.End), func(term []byte, _ uint64) error {
+			seen++
+			if seen%checkEvery == 0 && o.ctx.Err() != nil {
+				return o.ctx.Err()
+			}
+			if s.accept == nil || s.accept(term) {
+				found[string(term[len(s.prefix):])] = true
+			}
+			if len(found) > o.limits.MaxExpansions {
+				return errTooMany
+			}
+			return nil
+		})
+		if err != nil {
+			return nil, err
 		}
-		if seen%1024 == 0 && o.ctx.Err() != nil {
-			return nil, o.ctx.Err()
-		}
-		if !accept(entry.Term) {
-			continue
-		}
-		if len(terms) == o.limits.MaxExpansions {
-			return nil, errTooMany
-		}
-		terms = append(terms, entry.Term)
 	}
+	return slices.Sorted(maps.Keys(found)), nil
 }
 
 func (o *opener) tooMany(err error, f schema.Field, what string) error {
@@ -113,43 +56,27 @@ func (o *opener) tooMany(err error, f schema.Field, what string) error {
 
 // matching returns the terms that match a pattern, or errTooMany.
 func (o *opener) matching(f schema.Field, p pattern) ([]string, error) {
-	dict, err := p.candidates(o.chunk.Reader, f.IndexName())
-	if err != nil {
+	if err := o.checkDictionary(f, p); err != nil {
 		return nil, err
 	}
-	if err := o.checkDictionary(f, p, uint64(dict.Cardinality())); err != nil {
-		dict.Close()
-		return nil, err
-	}
-	terms, err := o.expand(dict, func(term string) bool { return p.score(term) > 0 })
-	if err == nil {
-		terms, err = o.matchingIDs(terms, f, p)
-	}
-	return terms, err
+	return o.expand(o.termSpans(f, beginningWith(p), matcherOf(p)))
 }
 
-func (o *opener) checkDictionary(f schema.Field, p pattern, terms uint64) error {
-	if !p.anchored() && terms >= uint64(o.limits.MaxDictionary) {
+func (o *opener) checkDictionary(f schema.Field, p pattern) error {
+	if p.anchored() {
+		return nil
+	}
+	all, err := o.snapshot.Range(f.IndexName(), nil, nil)
+	if err == nil && all.Terms >= uint64(o.limits.MaxDictionary) {
 		return refusef(dsl.TooManyClauses, "a pattern on field [%s] without a fixed beginning would look at more than "+
 			"%d terms [search.max.leading.wildcard.terms]", f.Path, o.limits.MaxDictionary)
 	}
-	return nil
+	return err
 }
 
 // anyMatching opens the documents with a term that matches, which score 1.
 func (o *opener) anyMatching(f schema.Field, p pattern) (cursor, error) {
-	if o.direct == nil {
-		terms, err := o.matching(f, p)
-		if err != nil {
-			return nil, o.tooMany(err, f, "a pattern")
-		}
-		return o.anyTermIn(f, terms)
-	}
-	all, err := o.direct.Range(f.IndexName(), nil, nil)
-	if err == nil {
-		err = o.checkDictionary(f, p, all.Terms)
-	}
-	if err != nil {
+	if err := o.checkDictionary(f, p); err != nil {
 		return nil, err
 	}
 	accept := matcherOf(p)
@@ -167,13 +94,9 @@ func beginningWith(p pattern) schema.Interval {
 // termsIn opens the documents with a term in an interval that passes accept, which may be nil. They score 1.
 // Every term that passes contains text.
 func (o *opener) termsIn(f schema.Field, i schema.Interval, accept func(term []byte) bool, text []byte) (cursor, error) {
-	if o.direct == nil {
-		c, err := o.listedTerms(f, i, accept)
-		return c, o.tooMany(err, f, "a pattern")
-	}
 	var c *setCursor
 	for _, s := range o.termSpans(f, i, accept) {
-		some, err := o.direct.Range(s.field, []byte(s.Lo), []byte(s.End))
+		some, err := o.snapshot.Range(s.field, []byte(s.Lo), []byte(s.End))
 		if err == nil && some.Terms > 0 && c == nil {
 			c, err = o.newSet()
 		}
@@ -193,7 +116,7 @@ func (o *opener) termsIn(f schema.Field, i schema.Interval, accept func(term []b
 // mark adds the documents of some terms to c.
 func (o *opener) mark(s termSpan, text []byte, c *setCursor) error {
 	seen := 0
-	docs, err := o.direct.MarkWithout(s.field, []byte(s.Lo), []byte(s.End), text, s.separators, func(term []byte) (bool, error) {
+	docs, err := o.snapshot.MarkWithout(s.field, []byte(s.Lo), []byte(s.End), text, s.separators, func(term []byte) (bool, error) {
 		seen++
 		if seen%checkEvery == 0 && o.ctx.Err() != nil {
 			return false, o.ctx.Err()
@@ -202,38 +125,6 @@ func (o *opener) mark(s termSpan, text []byte, c *setCursor) error {
 	}, c.marks)
 	c.count += docs
 	return err
-}
-
-// listedTerms is like termsIn, for an index that only Bleve can read.
-func (o *opener) listedTerms(f schema.Field, i schema.Interval, accept func(term []byte) bool) (cursor, error) {
-	var cursors []cursor
-	for _, s := range o.termSpans(f, i, accept) {
-		terms, err := o.listTerms(s)
-		if err != nil {
-			return nil, err
-		}
-		c, err := o.anyTerm(s.field, terms)
-		cursors = append(cursors, c)
-		if err != nil {
-			return nil, err
-		}
-	}
-	return scored{newSomeOf(cursors, 1), 1}, nil
-}
-
-// listTerms lists up to MaxExpansions terms.
-func (o *opener) listTerms(s termSpan) ([]string, error) {
-	var last []byte
-	if s.End != "" {
-		last = []byte(s.End)
-	}
-	dict, err := o.chunk.Reader.FieldDictRange(s.field, []byte(s.Lo), last)
-	if err != nil {
-		return nil, err
-	}
-	return o.expand(dict, func(term string) bool {
-		return s.Contains([]byte(term)) && (s.accept == nil || s.accept([]byte(term)))
-	})
 }
 
 // pattern opens the documents with a matching term. Each scores as its best term.
@@ -267,7 +158,7 @@ func (o *opener) rangeOf(n rangeNode) (cursor, error) {
 		return emptyCursor{}, nil
 	}
 	open := o.termRange
-	if f.Ranged() && (f.Kind != schema.Timestamp || o.direct == nil) { // timestamps follow the log, which suits ordinals
+	if f.Ranged() && f.Kind != schema.Timestamp { // timestamps follow the log, which suits ordinals
 		open = o.cover
 	}
 	c, err := open(n)
@@ -281,20 +172,13 @@ func (o *opener) rangeOf(n rangeNode) (cursor, error) {
 func (o *opener) cover(n rangeNode) (cursor, error) {
 	defer func(leaves int) { o.leaves = leaves + 1 }(o.leaves) // how many prefixes there are depends on the chunk's size
 	cover := n.field.Cover(n.interval)
-	var terms []string
+	var spans []termSpan
 	for _, span := range cover.Whole {
-		dict, err := o.chunk.Reader.FieldDictRange(n.field.RangeName(), []byte(span.First), []byte(span.Last))
-		if err != nil {
-			return nil, err
-		}
-		more, err := o.expand(dict, func(string) bool { return true })
-		if err != nil {
-			return nil, err
-		}
-		terms = append(terms, more...)
-		if len(terms) > o.limits.MaxExpansions {
-			return nil, errTooMany
-		}
+		spans = append(spans, termSpan{field: n.field.RangeName(), Interval: schema.Interval{Lo: span.First, End: span.Last + "\x00"}})
+	}
+	terms, err := o.expand(spans)
+	if err != nil {
+		return nil, err
 	}
 	whole, err := o.anyTerm(n.field.RangeName(), terms)
 	if err != nil || len(cover.Edges) == 0 {
@@ -304,23 +188,16 @@ func (o *opener) cover(n rangeNode) (cursor, error) {
 	if err != nil {
 		return nil, err
 	}
-	inside, err := o.inside(edges, n)
-	if err != nil {
-		return nil, err
-	}
-	return scored{newSomeOf([]cursor{whole, inside}, 1), 1}, nil
+	return scored{newSomeOf([]cursor{whole, o.inside(edges, n)}, 1), 1}, nil
 }
 
 // inside filters c to the documents with a value in the interval of n.
-func (o *opener) inside(c cursor, n rangeNode) (cursor, error) {
-	values, err := o.indexColumn(n.field)
-	if err != nil {
-		return nil, err
-	}
+func (o *opener) inside(c cursor, n rangeNode) cursor {
+	values := o.indexColumn(n.field)
 	return &checked{cursor: c, accept: func(doc uint64) (bool, error) {
 		terms, err := values.terms(doc)
 		return slices.ContainsFunc(terms, n.interval.Contains), err
-	}}, nil
+	}}
 }
 
 // manyRangeTerms is the number of terms above which reading the column is faster than reading their posting lists.
@@ -328,11 +205,8 @@ const manyRangeTerms = 1024
 
 // termRange opens n by the terms themselves, or by their ordinals.
 func (o *opener) termRange(n rangeNode) (cursor, error) {
-	if o.direct == nil {
-		return o.listedTerms(n.field, n.interval, nil)
-	}
 	if n.field.DocValues() {
-		docs, err := o.direct.Range(n.field.IndexName(), []byte(n.interval.Lo), []byte(n.interval.End))
+		docs, err := o.snapshot.Range(n.field.IndexName(), []byte(n.interval.Lo), []byte(n.interval.End))
 		if err != nil || docs.Terms > manyRangeTerms {
 			return &rangeCursor{docs: docs}, err
 		}
@@ -349,5 +223,5 @@ func (o *opener) scan(n rangeNode) (cursor, error) {
 	if err != nil {
 		return nil, err
 	}
-	return o.inside(every, n)
+	return o.inside(every, n), nil
 }

@@ -194,19 +194,14 @@ func (r *run) behind(doc uint64) (bool, error) {
 	if c := compareKeys(r.key, r.program.after); c != 0 || place == nil {
 		return c > 0, nil
 	}
-	offset, err := r.offset(doc)
-	hit := Hit{Topic: r.chunk.Topic, Partition: r.chunk.Partition, Offset: offset}
-	return compareHits(&hit, &Hit{Topic: place.Topic, Partition: place.Partition, Offset: place.Offset}) > 0, err
+	hit := Hit{Topic: r.chunk.Topic, Partition: r.chunk.Partition, Offset: r.offset(doc)}
+	return compareHits(&hit, &Hit{Topic: place.Topic, Partition: place.Partition, Offset: place.Offset}) > 0, nil
 }
 
 // keep adds a hit to the top hits, and evicts the last one if they are full.
 func (r *run) keep(doc uint64, score float64) error {
 	full := len(r.top) == r.room()
-	offset, err := r.offset(doc)
-	if err != nil {
-		return err
-	}
-	h := Hit{Topic: r.chunk.Topic, Partition: r.chunk.Partition, Offset: offset, Score: score, Key: r.key}
+	h := Hit{Topic: r.chunk.Topic, Partition: r.chunk.Partition, Offset: r.offset(doc), Score: score, Key: r.key}
 	if r.groups != nil {
 		return r.groups.keep(r, doc, h)
 	}
@@ -228,7 +223,7 @@ func (r *run) keep(doc uint64, score float64) error {
 	}
 	if len(r.top) == r.room() && r.bestFirst() {
 		r.least = max(r.least, r.top[0].Score)
-		if len(r.program.sorts) == 1 && r.direct != nil && r.direct.LeastID(doc+1) > r.top[0].Offset {
+		if len(r.program.sorts) == 1 && r.snapshot.LeastID(doc+1) > r.top[0].Offset {
 			r.least = max(r.least, math.Nextafter(r.top[0].Score, math.Inf(1))) // the rest would lose a tie
 		}
 	}
@@ -245,11 +240,7 @@ func (r *run) appendKey(dst []byte, keys []sortKey, from []*column, doc uint64, 
 		case k.score:
 			dst = k.appendScore(dst, score)
 		case k.offset:
-			offset, err := r.offset(doc)
-			if err != nil {
-				return nil, err
-			}
-			dst = k.appendOffset(dst, offset)
+			dst = k.appendOffset(dst, r.offset(doc))
 		case from[i] == nil:
 			dst = k.appendMissing(dst)
 		default:

@@ -2,7 +2,6 @@ package exec
 
 import (
 	"cmp"
-	"slices"
 
 	"github.com/chronik-stream/chronik/index/schema"
 )
@@ -74,7 +73,7 @@ func (o *opener) anyTermIn(f schema.Field, terms []string) (cursor, error) {
 	}
 	var c cursor
 	var err error
-	if _, words := f.ValuesField(); o.direct != nil && (words || f.Kind == schema.Dynamic) {
+	if _, words := f.ValuesField(); words || f.Kind == schema.Dynamic {
 		c, err = o.anyOf(f.IndexName(), own, true) // each value of the query is there in several forms
 	} else {
 		c, err = o.anyTerm(f.IndexName(), own)
@@ -113,23 +112,4 @@ func (o *opener) termSpans(f schema.Field, i schema.Interval, accept func(term [
 		}, source.Prefix, notInIDs})
 	}
 	return all
-}
-
-// matchingIDs adds to terms the ids that p matches in the other fields of f.
-func (o *opener) matchingIDs(terms []string, f schema.Field, p pattern) ([]string, error) {
-	for _, s := range o.termSpans(f, beginningWith(p), matcherOf(p))[1:] {
-		ids, err := o.listTerms(s)
-		if err != nil {
-			return nil, err
-		}
-		for _, id := range ids {
-			terms = append(terms, id[len(s.prefix):])
-		}
-		slices.Sort(terms)
-		terms = slices.Compact(terms)
-		if len(terms) > o.limits.MaxExpansions {
-			return nil, errTooMany
-		}
-	}
-	return terms, nil
 }

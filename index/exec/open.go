@@ -3,30 +3,26 @@ package exec
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"slices"
-
-	index "github.com/blevesearch/bleve_index_api"
 
 	"github.com/chronik-stream/chronik/index/dsl"
 	"github.com/chronik-stream/chronik/index/inverted"
 	"github.com/chronik-stream/chronik/index/schema"
 )
 
-// opener opens the cursors of one search in one chunk. It closes them all together.
+// opener opens the cursors of one search in one chunk.
 type opener struct {
-	ctx    context.Context
-	chunk  *Chunk
-	direct *inverted.Snapshot // direct access to Reader's segments; nil if only Bleve can read them
-	limits Limits
-	stats  *Statistics
-	docs   uint64 // in the chunk
-	leaves int    // opened so far
+	ctx      context.Context
+	chunk    *Chunk
+	snapshot *inverted.Snapshot // of chunk
+	limits   Limits
+	stats    *Statistics
+	docs     uint64 // in the chunk
+	leaves   int    // opened so far
 
 	sets      []string // the terms of FieldsField, once they are needed
 	liveMarks []uint64 // see live
 	columns   map[schema.Field]*column
-	closers   []func() error
 	mapping   *schema.Mapping // of the program
 	made      *schema.Mapping // of the chunk's documents
 	decide    *decider        // checks every phrase that the index cannot decide; if nil, see certainty
@@ -37,19 +33,6 @@ type opener struct {
 	// inOrder means that something that is open cannot go back to an earlier document, or only at the cost of reading
 	// records again. Blocks then have one document, so that no aggregation runs ahead of another.
 	inOrder bool
-
-	numbered bool
-	number   struct { // the offset read last
-		doc    uint64
-		offset int64
-		id     [8]byte
-	}
-}
-
-func (o *opener) close() {
-	for _, c := range o.closers {
-		_ = c() // closing a snapshot reader cannot lose data
-	}
 }
 
 // certainty selects what to open for a phrase that the index cannot decide: all documents that may match, or only those
@@ -121,18 +104,10 @@ func (o *opener) all(nodes []node, scores bool, how certainty) ([]cursor, error)
 }
 
 func (o *opener) every() (cursor, error) {
-	if o.direct != nil && o.direct.Whole() {
+	if o.snapshot.Whole() {
 		return &wholeCursor{count: o.docs}, nil
 	}
-	if o.direct != nil {
-		return o.live()
-	}
-	reader, err := o.chunk.Reader.DocIDReaderAll()
-	if err != nil {
-		return nil, err
-	}
-	o.closers = append(o.closers, reader.Close)
-	return &everyCursor{reader: reader, count: o.docs}, nil
+	return o.live()
 }
 
 // live opens the documents that are not deleted. All its cursors share their marks.
@@ -142,7 +117,7 @@ func (o *opener) live() (cursor, error) {
 		if err != nil {
 			return nil, err
 		}
-		o.direct.MarkLive(c.marks)
+		o.snapshot.MarkLive(c.marks)
 		o.liveMarks = c.marks
 	}
 	return &setCursor{marks: o.liveMarks, count: o.docs}, nil
@@ -172,46 +147,17 @@ func (o *opener) term(n termNode, scores bool) (cursor, error) {
 }
 
 // storedTerm opens one list of the index.
-func (o *opener) storedTerm(t fieldTerm, weigh *bm25) (cursor, error) {
-	if o.direct == nil {
-		return o.postings(t.field, t.term, weigh, false)
-	}
-	return o.directTerm(t, weigh)
-}
-
-func (o *opener) directTerm(t fieldTerm, weigh *bm25) (*termCursor, error) {
+func (o *opener) storedTerm(t fieldTerm, weigh *bm25) (*termCursor, error) {
 	if err := o.limits.Memory.Add(leafCost); err != nil {
 		return nil, err
 	}
-	postings, err := o.direct.Postings(t.field, []byte(t.term))
+	postings, err := o.snapshot.Postings(t.field, []byte(t.term))
 	return &termCursor{postings: postings, weigh: weigh}, err
 }
 
 // countTerm returns how many documents one list of the index has.
 func (o *opener) countTerm(t fieldTerm) (uint64, error) {
-	if o.direct != nil {
-		return o.direct.Count(t.field, []byte(t.term))
-	}
-	postings, err := o.chunk.Reader.TermFieldReader(o.ctx, []byte(t.term), t.field, false, false, false)
-	if err != nil {
-		return 0, err
-	}
-	defer postings.Close()
-	return postings.Count(), o.ctx.Err()
-}
-
-// postings opens one term. It reads frequencies only if the scorer needs them.
-func (o *opener) postings(field, term string, weigh *bm25, positions bool) (*postingsCursor, error) {
-	if err := o.limits.Memory.Add(leafCost); err != nil {
-		return nil, err
-	}
-	frequencies := weigh != nil && weigh.average > 0
-	reader, err := o.chunk.Reader.TermFieldReader(o.ctx, []byte(term), field, frequencies, frequencies, positions)
-	if err != nil {
-		return nil, err
-	}
-	o.closers = append(o.closers, reader.Close)
-	return &postingsCursor{reader: reader, count: reader.Count(), weigh: weigh}, nil
+	return o.snapshot.Count(t.field, []byte(t.term))
 }
 
 func (o *opener) exists(n existsNode) (cursor, error) {
@@ -248,21 +194,15 @@ func (o *opener) having(paths ...string) (cursor, error) {
 // field.
 func (o *opener) fieldSets(paths ...string) (sets []string, err error) {
 	if o.sets == nil {
-		dict, err := o.chunk.Reader.FieldDict(schema.FieldsField)
+		err := o.snapshot.EachTerm(schema.FieldsField, nil, nil, func(term []byte, _ uint64) error {
+			o.sets = append(o.sets, string(term))
+			return nil
+		})
 		if err != nil {
 			return nil, err
 		}
-		defer dict.Close()
-		for {
-			entry, err := dict.Next()
-			if err != nil {
-				return nil, err
-			}
-			if entry == nil {
-				break
-			}
-			o.sets = append(o.sets, entry.Term)
-		}
+		slices.Sort(o.sets)
+		o.sets = slices.Compact(o.sets)
 	}
 	for _, set := range o.sets {
 		if slices.ContainsFunc(paths, func(path string) bool { return schema.HasField(set, path) }) {
@@ -336,22 +276,5 @@ func (o *opener) not(c cursor, nodes []node, how certainty) (cursor, error) {
 	return &without{cursor: c, not: newSomeOf(cursors, 1)}, nil
 }
 
-// offset returns a document's offset. It caches the last one, which the bounds, the sort key and the hit may each need.
-func (o *opener) offset(doc uint64) (int64, error) {
-	if o.direct != nil {
-		return o.direct.ID(doc), nil
-	}
-	if o.numbered && o.number.doc == doc {
-		return o.number.offset, nil
-	}
-	id, err := o.chunk.Reader.ExternalID(index.NewIndexInternalID(o.number.id[:], doc))
-	if err != nil {
-		return 0, err
-	}
-	offset, ok := schema.ParseOffset([]byte(id))
-	if !ok {
-		return 0, fmt.Errorf("document %d of the index has the id %q, which is no offset", doc, id)
-	}
-	o.numbered, o.number.doc, o.number.offset = true, doc, offset
-	return offset, nil
-}
+// offset returns a document's offset.
+func (o *opener) offset(doc uint64) int64 { return o.snapshot.ID(doc) }

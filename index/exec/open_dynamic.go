@@ -240,10 +240,7 @@ func (o *opener) phraseInValues(candidates cursor, n phraseNode, f schema.Field)
 	if isEmpty(candidates) {
 		return emptyCursor{}, nil
 	}
-	values, err := o.indexColumn(f)
-	if err != nil {
-		return nil, err
-	}
+	values := o.indexColumn(f)
 	judge, records := newValueJudge(values, newPlainPhrase(n), n.occursIn), o.newDecider(n)
 	c := &checked{cursor: candidates, accept: func(doc uint64) (bool, error) {
 		v, err := judge.decide(doc)
@@ -252,7 +249,7 @@ func (o *opener) phraseInValues(candidates cursor, n phraseNode, f schema.Field)
 		}
 		return records.holds(doc, n)
 	}}
-	if values.direct != nil && judge.wanted != nil {
+	if judge.wanted != nil {
 		c.judge = judge
 	}
 	return c, nil

@@ -22,16 +22,16 @@ type ordinalSpan struct{ from, end uint32 }
 func (s ordinalSpan) has(ordinal uint32) bool { return ordinal-s.from < s.end-s.from }
 
 // hasOrdinals reports whether c is not nil, and reads the ordinals of the index.
-func (c *column) hasOrdinals() bool { return c != nil && c.direct != nil && c.unindexed == nil }
+func (c *column) hasOrdinals() bool { return c != nil && c.indexed != nil && c.unindexed == nil }
 
 // around returns the span around an ordinal above 0 whose terms pass test. Those terms must be adjacent, and include
 // that of the ordinal.
 func (c *column) around(ordinal uint32, test func(term []byte) bool) (s ordinalSpan, err error) {
 	fails := func(other int) (failed bool) {
-		err = cmp.Or(err, c.direct.Walk(uint64(other), false, func(_ uint64, term []byte) { failed = !test(term) }))
+		err = cmp.Or(err, c.indexed.Walk(uint64(other), false, func(_ uint64, term []byte) { failed = !test(term) }))
 		return failed || err != nil
 	}
-	from, end := c.direct.Segment(uint64(ordinal))
+	from, end := c.indexed.Segment(uint64(ordinal))
 	at := int(ordinal)
 	s.from = uint32(at - gallop(at-int(from), func(i int) bool { return fails(at - 1 - i) }))
 	s.end = uint32(at + 1 + gallop(int(end)-at-1, func(i int) bool { return fails(at + 1 + i) }))
@@ -94,7 +94,7 @@ func (c *cutoffs) excludes(doc uint64) bool {
 	if len(c.all) == 0 {
 		return false
 	}
-	ordinal, _ := c.values.direct.Ordinal(doc)
+	ordinal, _ := c.values.indexed.Ordinal(doc)
 	known := c.find(uint32(ordinal))
 	return known != nil && known.late.has(uint32(ordinal))
 }
@@ -104,7 +104,7 @@ func (c *cutoffs) learn(doc uint64, last []byte) error {
 	if !c.values.hasOrdinals() {
 		return nil
 	}
-	ordinal, _ := c.values.direct.Ordinal(doc)
+	ordinal, _ := c.values.indexed.Ordinal(doc)
 	terms, err := c.values.terms(doc)
 	if err != nil || ordinal == 0 || c.values.asked {
 		return err
@@ -152,7 +152,7 @@ func (r *run) classifierOf(values *column, round *rounding) classifier {
 	case round != nil:
 		return &timeClasses{values: values, round: round}
 	case r.tableSize(values, classBytes) > 0:
-		return valueClasses{values.direct}
+		return valueClasses{values.indexed}
 	}
 	return nil
 }
@@ -163,7 +163,7 @@ func (r *run) tableSize(c *column, entryBytes int64) int {
 	if !c.hasOrdinals() {
 		return 0
 	}
-	n := c.direct.Ordinals()
+	n := c.indexed.Ordinals()
 	if bytes := int64(n) * entryBytes; n > r.query.cost()/2+64 || bytes > r.limits.Memory.Most()/16 || r.limits.Memory.Add(bytes) != nil {
 		return 0
 	}
@@ -213,12 +213,12 @@ const (
 
 func (c *timeClasses) classify(docs, classes []uint32) (bool, error) {
 	c.docs += len(docs)
-	least, greatest, known := c.values.direct.OrdinalBounds(docs)
+	least, greatest, known := c.values.indexed.OrdinalBounds(docs)
 	if known && c.recent.has(least) && c.recent.has(greatest) {
 		classes[0] = c.recent.class
 		return true, nil
 	}
-	c.values.direct.OrdinalsOf(docs, classes)
+	c.values.indexed.OrdinalsOf(docs, classes)
 	span, same := c.recent, true
 	for i, ordinal := range classes {
 		if !span.has(ordinal) {
@@ -275,7 +275,7 @@ func (c *timeClasses) bucketOf(ordinal uint32) (ordinalSpan, error) {
 	}
 	var ms int64
 	var order int
-	err := c.values.direct.Walk(uint64(ordinal), false, func(_ uint64, term []byte) { ms, order = timeOf(term) })
+	err := c.values.indexed.Walk(uint64(ordinal), false, func(_ uint64, term []byte) { ms, order = timeOf(term) })
 	if err != nil || order == 0 {
 		return ordinalSpan{}, err
 	}

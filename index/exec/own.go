@@ -88,8 +88,7 @@ func (o *opener) own(n ownNode) (cursor, error) {
 		return every, err
 	}
 	return &checked{cursor: every, accept: func(doc uint64) (bool, error) {
-		offset, err := o.offset(doc)
-		return n.matches(o.place(offset)), err
+		return n.matches(o.place(o.offset(doc))), nil
 	}}, nil
 }
 

@@ -5,8 +5,6 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	index "github.com/blevesearch/bleve_index_api"
-
 	"github.com/chronik-stream/chronik/index/dsl"
 	"github.com/chronik-stream/chronik/index/schema"
 )
@@ -15,9 +13,6 @@ import (
 type pattern interface {
 	// score returns a term's score, or 0 if it does not match. It does not keep term.
 	score(term string) float64
-
-	// candidates lists the matching terms of a dictionary, and possibly others.
-	candidates(r index.IndexReader, field string) (index.FieldDict, error)
 
 	// anchored reports whether matching terms have a fixed prefix, so that only part of a dictionary is scanned.
 	anchored() bool
@@ -32,9 +27,6 @@ type equalPattern string
 func (p equalPattern) score(term string) float64 { return oneIf(term == string(p)) }
 func (p equalPattern) anchored() bool            { return true }
 func (p equalPattern) start() string             { return string(p) }
-func (p equalPattern) candidates(r index.IndexReader, field string) (index.FieldDict, error) {
-	return r.FieldDictPrefix(field, []byte(p))
-}
 
 // intervalPattern matches the terms of an interval.
 type intervalPattern schema.Interval
@@ -43,9 +35,6 @@ func (p intervalPattern) score(term string) float64 {
 	return oneIf(schema.Interval(p).Contains([]byte(term)))
 }
 func (p intervalPattern) anchored() bool { return true }
-func (p intervalPattern) candidates(r index.IndexReader, field string) (index.FieldDict, error) {
-	return r.FieldDictPrefix(field, []byte(p.start()))
-}
 
 func (p intervalPattern) start() string {
 	n := 0
@@ -63,10 +52,6 @@ func (p prefixPattern) start() string { return string(p) }
 
 func (p prefixPattern) score(term string) float64 { return oneIf(strings.HasPrefix(term, string(p))) }
 
-func (p prefixPattern) candidates(r index.IndexReader, field string) (index.FieldDict, error) {
-	return r.FieldDictPrefix(field, []byte(p))
-}
-
 // maxPattern bounds a pattern, in bytes. A term has at most 1 KiB.
 const maxPattern = 2 << 10
 
@@ -78,17 +63,6 @@ func checkPattern(text string) error {
 		return refusef(dsl.IllegalArgument, "a pattern may be %d bytes long, found [%d]", maxPattern, len(text))
 	}
 	return nil
-}
-
-// beginning lists the terms that begin with prefix. Bleve could run a whole expression over its dictionary, but the
-// automaton for that may take minutes to build (10,000 states of .*1.{20} and the like), and no deadline can interrupt
-// that. This automaton is small, and avoids the counts that FieldDictPrefix looks up for each term.
-func beginning(r index.IndexReader, field, prefix string) (index.FieldDict, error) {
-	by, ok := r.(index.IndexReaderRegexp)
-	if !ok {
-		return r.FieldDictPrefix(field, []byte(prefix))
-	}
-	return by.FieldDictRegexp(field, "(?s:"+regexp.QuoteMeta(prefix)+".*)")
 }
 
 // expression is a regular expression that must match a whole term. Go's regexp takes linear time.
@@ -118,10 +92,6 @@ func (e expression) score(term string) float64 {
 func (e expression) anchored() bool { return e.prefix != "" }
 
 func (e expression) start() string { return e.prefix }
-
-func (e expression) candidates(r index.IndexReader, field string) (index.FieldDict, error) {
-	return beginning(r, field, e.prefix)
-}
 
 // wildcard is a pattern with * and ?.
 type wildcard struct {
@@ -195,10 +165,6 @@ func newFoldedTerm(text string) (pattern, error) {
 func (w wildcard) anchored() bool { return w.prefix != "" }
 
 func (w wildcard) start() string { return w.prefix }
-
-func (w wildcard) candidates(r index.IndexReader, field string) (index.FieldDict, error) {
-	return beginning(r, field, w.prefix)
-}
 
 func (w wildcard) score(term string) float64 {
 	return oneIf(w.literal.mayBeIn(term) && w.matches(term))
@@ -279,13 +245,6 @@ func (p fuzzyPattern) lacksTooMany(term string) bool {
 		}
 	}
 	return lacking > p.edits
-}
-
-func (p fuzzyPattern) candidates(r index.IndexReader, field string) (index.FieldDict, error) {
-	if by, ok := r.(index.IndexReaderFuzzy); ok && p.edits > 0 {
-		return by.FieldDictFuzzy(field, p.text, p.edits, p.prefix)
-	}
-	return r.FieldDictPrefix(field, []byte(p.prefix))
 }
 
 // editDistance returns the optimal string alignment distance, or limit + 1 if that exceeds limit.

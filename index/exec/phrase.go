@@ -2,10 +2,9 @@ package exec
 
 import (
 	"cmp"
-	"encoding/binary"
 	"slices"
 
-	index "github.com/blevesearch/bleve_index_api"
+	"github.com/chronik-stream/chronik/index/inverted"
 )
 
 // phrase opens the documents with a phrase. If the field has no positions, it opens the documents with all its terms,
@@ -34,12 +33,12 @@ func (o *opener) phrase(n phraseNode, scores bool, how certainty) (cursor, error
 		if scores {
 			weigh = o.stats.weigh(n.field, t.term)
 		}
-		c, err := o.postings(n.field.Path, t.term, weigh, positions)
+		c, err := o.storedTerm(fieldTerm{n.field.Path, t.term}, weigh)
 		if err != nil {
 			return nil, err
 		}
 		p.terms = append(p.terms, c)
-		cursors = append(cursors, c)
+		cursors = append(cursors, placesCursor{c})
 	}
 	var filters []cursor
 	if n.last != nil {
@@ -104,15 +103,18 @@ func (o *opener) lastOf(n phraseNode, p *phraseCheck) (cursor, error) {
 		if err := o.leaf(); err != nil {
 			return nil, err
 		}
-		c, err := o.postings(n.field.Path, term, nil, true)
+		c, err := o.storedTerm(fieldTerm{n.field.Path, term}, nil)
 		if err != nil {
 			return nil, err
 		}
 		p.last = append(p.last, c)
-		cursors = append(cursors, c)
+		cursors = append(cursors, placesCursor{c})
 	}
 	return newSomeOf(cursors, 1), nil
 }
+
+// placesCursor hides the type of a termCursor whose places are read, so that no other cursor takes whole blocks from it.
+type placesCursor struct{ cursor }
 
 // positioned is the documents that pass a phraseCheck. That reads the positions at the current document of each term,
 // so the terms must not run ahead by a block.
@@ -127,17 +129,18 @@ func (c positioned) keep(docs []uint32) ([]uint32, error) { return keepBySeek(c,
 // phraseCheck checks the term positions in the document that all its cursors are on.
 type phraseCheck struct {
 	phrase phraseNode
-	terms  []*postingsCursor
-	last   []*postingsCursor // any of them
+	terms  []*termCursor
+	last   []*termCursor // any of them
 
 	unplaced bool // it may end with too many terms to open them all, so the records decide instead
 
 	starts, next []spot
+	places       []inverted.Place
 }
 
 // spot is a position in one value of the field.
 type spot struct {
-	value string // identifies the value by its array positions
+	value uint64
 	at    uint64
 }
 
@@ -148,7 +151,10 @@ func compareSpots(a, b spot) int {
 func (p *phraseCheck) accept(doc uint64) (bool, error) {
 	p.starts = p.starts[:0]
 	for i, t := range p.phrase.terms {
-		p.next = spotsOf(p.next[:0], t.at, p.terms[i].found.Vectors)
+		p.next = p.next[:0]
+		if err := p.addSpots(p.terms[i], t.at); err != nil {
+			return false, err
+		}
 		if !p.narrow(i == 0) {
 			return false, nil
 		}
@@ -159,11 +165,11 @@ func (p *phraseCheck) accept(doc uint64) (bool, error) {
 	p.next = p.next[:0]
 	for _, c := range p.last {
 		at, err := c.seek(doc)
+		if err == nil && at == doc {
+			err = p.addSpots(c, p.phrase.at)
+		}
 		if err != nil {
 			return false, err
-		}
-		if at == doc {
-			p.next = spotsOf(p.next, p.phrase.at, c.found.Vectors)
 		}
 	}
 	return p.narrow(false), nil
@@ -183,17 +189,13 @@ func (p *phraseCheck) narrow(first bool) bool {
 	return len(p.starts) > 0
 }
 
-// spotsOf appends the phrase starts that are implied by the positions of its term at the given distance.
-func spotsOf(spots []spot, distance int, places []*index.TermFieldVector) []spot {
-	for _, v := range places {
-		if v.Pos < uint64(distance) {
-			continue
+// addSpots adds to next the phrase starts that are implied by the places of its term at the given distance.
+func (p *phraseCheck) addSpots(c *termCursor, distance int) (err error) {
+	p.places, err = c.postings.AppendPlaces(p.places[:0], c.at)
+	for _, place := range p.places {
+		if place.Position >= uint64(distance) {
+			p.next = append(p.next, spot{place.Value, place.Position - uint64(distance)})
 		}
-		var value []byte
-		for _, n := range v.ArrayPositions {
-			value = binary.AppendUvarint(value, n)
-		}
-		spots = append(spots, spot{string(value), v.Pos - uint64(distance)})
 	}
-	return spots
+	return err
 }

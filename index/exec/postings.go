@@ -154,10 +154,10 @@ type setCursor struct {
 
 // newSet returns a setCursor without documents.
 func (o *opener) newSet() (*setCursor, error) {
-	if err := o.limits.Memory.Add(int64(o.direct.Docs() / 8)); err != nil {
+	if err := o.limits.Memory.Add(int64(o.snapshot.Docs() / 8)); err != nil {
 		return nil, err
 	}
-	return &setCursor{marks: make([]uint64, o.direct.Docs()/64+1)}, nil
+	return &setCursor{marks: make([]uint64, o.snapshot.Docs()/64+1)}, nil
 }
 
 // anyOf opens the documents that have any of the terms. If sparse is true, only the terms that exist count as read.
@@ -167,7 +167,7 @@ func (o *opener) anyOf(field string, terms []string, sparse bool) (cursor, error
 		return nil, err
 	}
 	for _, term := range terms {
-		postings, err := o.direct.Postings(field, []byte(term))
+		postings, err := o.snapshot.Postings(field, []byte(term))
 		if err == nil && (!sparse || postings.Count > 0) {
 			err = o.leaf()
 		}

@@ -3,7 +3,6 @@ package exec
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"math"
 	"runtime/debug"
@@ -27,23 +26,10 @@ func (e *PanicError) Error() string { return fmt.Sprintf("panic in an index chun
 // ctx ends. After any error there is no result.
 func (p *Plan) Run(ctx context.Context, c *Chunk, stats *Statistics, last []byte) (found *Partial, err error) {
 	defer recovered(&err)
-	direct, err := inverted.Of(c.Reader)
-	if err == nil {
-		found, err = p.run(ctx, c, direct, stats, last)
-	}
-	if errors.Is(err, inverted.ErrFormat) {
-		return p.run(ctx, c, nil, stats, last)
-	}
-	return found, err
-}
-
-// run searches a chunk. If direct is nil, it uses only Bleve.
-func (p *Plan) run(ctx context.Context, c *Chunk, direct *inverted.Snapshot, stats *Statistics, last []byte) (found *Partial, err error) {
-	r, err := p.newRun(ctx, c, direct)
+	r, err := p.newRun(ctx, c)
 	if err != nil {
 		return nil, err
 	}
-	defer r.close()
 	if r.docs == 0 {
 		return r.finish()
 	}
@@ -91,22 +77,10 @@ func (p *Plan) Nothing() *Partial {
 // Statistics collects one chunk's statistics for scoring.
 func (p *Plan) Statistics(ctx context.Context, c *Chunk) (stats *Statistics, err error) {
 	defer recovered(&err)
-	direct, err := inverted.Of(c.Reader)
-	if err == nil {
-		stats, err = p.statistics(ctx, c, direct)
-	}
-	if errors.Is(err, inverted.ErrFormat) {
-		return p.statistics(ctx, c, nil)
-	}
-	return stats, err
-}
-
-func (p *Plan) statistics(ctx context.Context, c *Chunk, direct *inverted.Snapshot) (*Statistics, error) {
-	r, err := p.newRun(ctx, c, direct)
+	r, err := p.newRun(ctx, c)
 	if err != nil {
 		return nil, err
 	}
-	defer r.close()
 	if r.docs == 0 {
 		return NewStatistics(), nil
 	}
@@ -161,22 +135,15 @@ type run struct {
 	passed bool     // some hits were not checked
 }
 
-func (p *Plan) newRun(ctx context.Context, c *Chunk, direct *inverted.Snapshot) (*run, error) {
+func (p *Plan) newRun(ctx context.Context, c *Chunk) (*run, error) {
 	made := p.madeBy(c)
 	program, err := p.programFor(c)
 	if err != nil {
 		return nil, err
 	}
-	docs, err := c.Reader.DocCount()
-	if err != nil {
-		return nil, err
-	}
-	if direct != nil && !program.mapping.HasPositions() { // no cursor comes from Bleve, which numbers documents differently
-		direct.SortByID() // documents are then in offset order, which breaks ties and roughly follows time
-	}
 	r := &run{plan: p, program: program, size: p.window(), bucketsLeft: liveBuckets * p.limits.MaxBuckets}
-	r.opener = opener{ctx: ctx, chunk: c, direct: direct, limits: p.limits, docs: docs, mapping: program.mapping, made: made}
-	r.inOrder, r.optional = direct == nil, hasOptions(program.query)
+	r.opener = opener{ctx: ctx, chunk: c, snapshot: c.Snapshot, limits: p.limits, docs: c.Snapshot.Live(), mapping: program.mapping, made: made}
+	r.optional = hasOptions(program.query)
 	r.limits.Memory = c.Memory
 	r.found = Partial{MaxScore: math.NaN(), size: r.size, kinds: shownKinds(program.aggs)}
 	r.states = newStates(program.aggs)
@@ -192,7 +159,6 @@ func (p *Plan) newRun(ctx context.Context, c *Chunk, direct *inverted.Snapshot) 
 		r.late = r.sure != nil
 	}
 	if err := r.checkPatterns(program.asked.patterns); err != nil {
-		r.close()
 		return nil, err
 	}
 	return r, nil
@@ -224,8 +190,8 @@ func (r *run) visibleOnly(c cursor) cursor {
 	}
 	from, to := r.plan.visible(&r.chunk.Info)
 	return newChecked(c, func(doc uint64) (bool, error) {
-		offset, err := r.offset(doc)
-		return offset >= from && offset < to, err
+		offset := r.offset(doc)
+		return offset >= from && offset < to, nil
 	})
 }
 

@@ -8,7 +8,6 @@ import (
 	"strings"
 	"testing"
 
-	index "github.com/blevesearch/bleve_index_api"
 	"pgregory.net/rapid"
 
 	"github.com/chronik-stream/chronik/index/dsl"
@@ -330,8 +329,7 @@ func TestRejections(t *testing.T) {
 	}
 }
 
-// A pattern that works on a young chunk works when the chunk has more terms than a search may open. Only an index in
-// Bleve's own format is limited by that.
+// A pattern that works on a young chunk works when the chunk has more terms than a search may open.
 func TestPatternsOverManyTerms(t *testing.T) {
 	m, info := testMapping(t, "msg:text,said:text(positions=true),n:long"), Info{Topic: "t", End: 300}
 	var records []schema.Record
@@ -358,9 +356,6 @@ func TestPatternsOverManyTerms(t *testing.T) {
 		if found, err := run(c, query); err != nil || found.Total != want {
 			t.Errorf("%s: %+v, %v, want %d hits", query, found, err, want)
 		}
-	}
-	if _, err := run(openRecords(t, m, info, records, nil, foreign), fuzzy); err == nil || !strings.Contains(err.Error(), "search.max.expansions") {
-		t.Errorf("in Bleve's format: %v", err)
 	}
 	if most := DefaultLimits().MaxDictionary; most < inverted.MaxDocs {
 		t.Errorf("by default, a leading wildcard is rejected from %d terms on", most)
@@ -389,17 +384,21 @@ func TestRangesOverManyTerms(t *testing.T) {
 	}
 }
 
-// brokenReader fails as damaged files do.
-type brokenReader struct{ index.IndexReader }
-
-func (brokenReader) TermFieldReader(context.Context, []byte, string, bool, bool, bool) (index.TermFieldReader, error) {
-	panic("index out of range")
-}
-
 func TestPanicIsThatChunksError(t *testing.T) {
 	m := testMapping(t, brute.Fields)
-	c := *openChunk(t, m, Info{Topic: "t", Base: 0, End: 9}, logLines(0, 0, 9), nil)
-	c.Reader = brokenReader{c.Reader}
+	c := *openStored(t, m, Info{Topic: "t", Base: 0, End: 9}, logLines(0, 0, 9), nil, sealed)
+	outline, data, err := c.Snapshot.Outline(500)
+	if err != nil {
+		t.Fatal(err)
+	}
+	segment, err := inverted.OpenSparse(data, &outline)
+	if err != nil {
+		t.Fatal(err)
+	}
+	c.Snapshot, err = segment.Snapshot(func(int, int) error { panic("index out of range") }, nil) // as a corrupt file may
+	if err != nil {
+		t.Fatal(err)
+	}
 	plan, err := NewPlan(parse(t, `{"query":{"term":{"level":"warn"}}}`), "t", m, DefaultLimits())
 	if err != nil {
 		t.Fatal(err)

@@ -45,14 +45,6 @@ func (m *bm25) most() float64 {
 
 func (m *bm25) lengthened(length uint32) float64 { return k1 * (1 - b + b*float64(length)/m.average) }
 
-// scoreNorm scores a posting from Bleve, which encodes the length as a float32 norm.
-func (m *bm25) scoreNorm(freq uint64, norm float64) float64 {
-	if norm == 0 {
-		return m.score(uint32(freq), 0)
-	}
-	return m.score(uint32(freq), uint32(math.Round(1/(norm*norm))))
-}
-
 // Statistics holds what scores depend on besides the record itself: how many records have a field, its length, and how
 // many records have a term. The statistics of all chunks in a search are merged before the first chunk is searched, so
 // that all of them score consistently.

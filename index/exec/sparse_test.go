@@ -8,8 +8,6 @@ import (
 	"reflect"
 	"testing"
 
-	index "github.com/blevesearch/bleve_index_api"
-
 	"github.com/chronik-stream/chronik/index/inverted"
 	"github.com/chronik-stream/chronik/index/schema"
 )
@@ -25,26 +23,23 @@ type remoteSegment struct {
 var remoteSegments = map[*Chunk]*remoteSegment{}
 
 func makeSparse(t cleanTB, c *Chunk) {
-	snapshot, err := inverted.Of(c.Reader)
-	if err != nil {
-		t.Fatal(err)
-	}
 	r := new(remoteSegment)
-	if snapshot.Segments() > 0 {
-		r.outline, r.data, err = snapshot.Outline(500)
+	if c.Snapshot.Segments() > 0 {
+		var err error
+		r.outline, r.data, err = c.Snapshot.Outline(500)
 		if err != nil {
 			t.Fatal(err)
 		}
 	}
 	remoteSegments[c] = r
 	t.Cleanup(func() { delete(remoteSegments, c) })
-	c.Reader = r.reader()
+	c.Snapshot = r.snapshot()
 }
 
-// reader fills the holes with garbage, so that a read without a Load shows.
-func (r *remoteSegment) reader() index.IndexReader {
+// snapshot fills the holes with garbage, so that a read without a Load shows.
+func (r *remoteSegment) snapshot() *inverted.Snapshot {
 	if r.data == nil {
-		return (*inverted.Sparse)(nil).Reader(nil)
+		return inverted.NewSnapshot()
 	}
 	data, present := bytes.Repeat([]byte{0xA5}, len(r.data)), make([]bool, len(r.data))
 	copy(data[len(data)-len(r.outline.Tail):], r.outline.Tail)
@@ -53,7 +48,7 @@ func (r *remoteSegment) reader() index.IndexReader {
 		panic(err)
 	}
 	r.loaded = 0
-	return s.Reader(func(from, end int) error {
+	snapshot, err := s.Snapshot(func(from, end int) error {
 		for i := from; i < end && r.err == nil; i++ {
 			if !present[i] {
 				data[i], present[i] = r.data[i], true
@@ -61,13 +56,17 @@ func (r *remoteSegment) reader() index.IndexReader {
 			}
 		}
 		return r.err
-	})
+	}, nil)
+	if err != nil {
+		panic(err)
+	}
+	return snapshot
 }
 
 // cold forgets what a sparse chunk has loaded.
 func cold(c *Chunk) *Chunk {
 	if r := remoteSegments[c]; r != nil {
-		c.Reader = r.reader()
+		c.Snapshot = r.snapshot()
 	}
 	return c
 }
@@ -98,7 +97,11 @@ func TestSparseAgreesWithWhole(t *testing.T) {
 		`"size":0,"aggs":{"a":{"terms":{"field":"tags"}},"b":{"stats":{"field":"n"}},"c":{"cardinality":{"field":"trace"}},` +
 			`"d":{"date_histogram":{"field":"_timestamp","fixed_interval":"10m"}}}`,
 	}
-	for fields, deleted := range map[string][]int64{"default": nil, "level:keyword,msg:text,n:long,tags:keyword,trace:keyword": {43, 742, 4999}} {
+	for fields, deleted := range map[string][]int64{
+		"default": nil,
+		"level:keyword,msg:text,n:long,tags:keyword,trace:keyword":   {43, 742, 4999},
+		"msg:text(positions=true),n:long,tags:keyword,trace:keyword": {43, 742, 4999},
+	} {
 		m, info := schema.NewMapping(schema.DefaultConfig()), Info{Topic: "t", End: count}
 		if fields != "default" {
 			m = testMapping(t, fields)

@@ -51,10 +51,8 @@ func newValueJudge(values *column, plain *plainPhrase, test func(text []byte) bo
 
 // decide returns passes if a string of a document does, and else fails or inRecord.
 func (j *valueJudge) decide(doc uint64) (verdict, error) {
-	if j.values.direct != nil {
-		if ordinal, _ := j.values.direct.Ordinal(doc); ordinal > 0 {
-			return j.judge(ordinal)
-		}
+	if ordinal, _ := j.values.indexed.Ordinal(doc); ordinal > 0 {
+		return j.judge(ordinal)
 	}
 	terms, err := j.values.terms(doc)
 	all := fails
@@ -72,8 +70,8 @@ func (j *valueJudge) decide(doc uint64) (verdict, error) {
 // prefetch lets the cache misses for the values of up to a block of documents overlap.
 func (j *valueJudge) prefetch(docs []uint32) {
 	var ordinals [inverted.BlockDocs]uint32
-	j.values.direct.OrdinalsOf(docs, ordinals[:])
-	j.values.direct.Prefetch(slices.DeleteFunc(ordinals[:len(docs)], func(ordinal uint32) bool {
+	j.values.indexed.OrdinalsOf(docs, ordinals[:])
+	j.values.indexed.Prefetch(slices.DeleteFunc(ordinals[:len(docs)], func(ordinal uint32) bool {
 		return ordinal == 0 || ordinal == inverted.NoOrdinal || j.known(uint64(ordinal)) != notJudged
 	}))
 }
@@ -101,7 +99,7 @@ func (j *valueJudge) judge(ordinal uint64) (verdict, error) {
 	}
 	j.walks++
 	if j.verdicts == nil {
-		n, memory := int64(j.values.direct.Ordinals()), j.values.memory
+		n, memory := int64(j.values.indexed.Ordinals()), j.values.memory
 		bytes := n/4 + n/inverted.BlockTerms + 2
 		if int64(j.walks) < n/ordinalsPerWalk || memory.Used()+bytes > memory.Most()/16 {
 			return j.judgeOne(ordinal)
@@ -123,7 +121,7 @@ func (j *valueJudge) judge(ordinal uint64) (verdict, error) {
 }
 
 func (j *valueJudge) judgeOne(ordinal uint64) (v verdict, err error) {
-	err = j.values.direct.Walk(ordinal, false, func(_ uint64, term []byte) { v = j.verdictOf(term) })
+	err = j.values.indexed.Walk(ordinal, false, func(_ uint64, term []byte) { v = j.verdictOf(term) })
 	return v, err
 }
 
@@ -132,7 +130,7 @@ func (j *valueJudge) judgeOne(ordinal uint64) (v verdict, err error) {
 // contains it.
 func (j *valueJudge) judgeBlock(ordinal uint64) error {
 	first := true
-	err := j.values.direct.Walk(ordinal, true, func(other uint64, term []byte) {
+	err := j.values.indexed.Walk(ordinal, true, func(other uint64, term []byte) {
 		if first {
 			j.shared, first = append(j.shared[:0], term[:j.endIn(term)]...), false
 		}
@@ -153,7 +151,7 @@ func (j *valueJudge) judgeBlock(ordinal uint64) error {
 		return err
 	}
 	above := append(bytes.Clone(j.shared[:len(j.shared)-1]), ' '+1)
-	from, end, err := j.values.direct.Between(ordinal, j.shared, above)
+	from, end, err := j.values.indexed.Between(ordinal, j.shared, above)
 	for other := from; other < end && err == nil; other++ {
 		j.verdicts.set(other, passes)
 	}

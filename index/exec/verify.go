@@ -37,11 +37,7 @@ func filtersOf(aggs []aggPlan) (nodes []node) {
 
 // holds reports whether a document matches all nodes.
 func (d *decider) holds(doc uint64, nodes ...node) (bool, error) {
-	offset, err := d.opener.offset(doc)
-	if err != nil {
-		return false, err
-	}
-	return d.holdsAt(offset, nodes...)
+	return d.holdsAt(d.opener.offset(doc), nodes...)
 }
 
 func (d *decider) holdsAt(offset int64, nodes ...node) (bool, error) {
@@ -51,11 +47,7 @@ func (d *decider) holdsAt(offset int64, nodes ...node) (bool, error) {
 
 // read reads the record of a document, unless it is gone.
 func (d *decider) read(doc uint64) (there bool, err error) {
-	offset, err := d.opener.offset(doc)
-	if err != nil {
-		return false, err
-	}
-	return d.readAt(offset)
+	return d.readAt(d.opener.offset(doc))
 }
 
 func (d *decider) readAt(offset int64) (there bool, err error) {

@@ -63,7 +63,7 @@ const manyTerms = 1000
 
 // collectWhole takes the counts from the dictionary. It knows all terms unless the records have some of the values.
 func (c *termCounter) collectWhole(s *state) (done bool, err error) {
-	direct, field := c.run.direct, c.plan.field
+	snapshot, field := c.run.snapshot, c.plan.field
 	if complete, err := c.run.dictionaryHasAll(field); err != nil || !complete {
 		return false, err
 	}
@@ -75,7 +75,7 @@ func (c *termCounter) collectWhole(s *state) (done bool, err error) {
 	byCount := c.agg.Order[0].Path[0] == "_count" && c.agg.Order[0].Desc
 	ascending := len(c.agg.Order) > 1 && c.agg.Order[1].Path[0] == "_key" && !c.agg.Order[1].Desc // in the order of the dictionary
 	seen, counted, least := 0, 0, int64(0)
-	if byCount && direct.Segments() == 1 {
+	if byCount && snapshot.Segments() == 1 {
 		keep, least, err = c.threshold()
 		if err != nil {
 			return true, err
@@ -84,7 +84,7 @@ func (c *termCounter) collectWhole(s *state) (done bool, err error) {
 			s.buckets = make(map[string]*bucket, keep)
 		}
 	}
-	err = direct.EachTerm(field.IndexName(), func(term []byte, docs uint64) error {
+	err = snapshot.EachTerm(field.IndexName(), nil, nil, func(term []byte, docs uint64) error {
 		seen++
 		if seen%checkEvery == 0 && c.run.ctx.Err() != nil {
 			return c.run.ctx.Err()
@@ -112,7 +112,7 @@ func (c *termCounter) collectWhole(s *state) (done bool, err error) {
 		}
 		s.buckets[key] = &bucket{docs: int64(docs)}
 		switch {
-		case direct.Segments() > 1: // another segment may add to any term
+		case snapshot.Segments() > 1: // another segment may add to any term
 			*c.left--
 			if *c.left < 0 {
 				return tooManyBuckets(c.limits)
@@ -137,7 +137,7 @@ func (c *termCounter) threshold() (keep int, least int64, err error) {
 	var terms [256]int // by their count; the last has all greater ones
 	var typed []byte
 	field, seen, taken := c.plan.field, 0, 0
-	err = c.run.direct.EachTerm(field.IndexName(), func(term []byte, docs uint64) error {
+	err = c.run.snapshot.EachTerm(field.IndexName(), nil, nil, func(term []byte, docs uint64) error {
 		seen++
 		if seen%checkEvery == 0 && c.run.ctx.Err() != nil {
 			return c.run.ctx.Err()

@@ -1,18 +1,12 @@
 package exec
 
 import (
+	"cmp"
 	"context"
-	"errors"
 	"fmt"
-	"os"
 	"slices"
-	"time"
 
-	"github.com/blevesearch/bleve/v2"
-	"github.com/blevesearch/bleve/v2/index/scorch"
-	"github.com/blevesearch/bleve/v2/index/scorch/mergeplan"
-	index "github.com/blevesearch/bleve_index_api"
-	zap "github.com/blevesearch/zapx/v17"
+	"github.com/RoaringBitmap/roaring/v2"
 	"pgregory.net/rapid"
 
 	"github.com/chronik-stream/chronik/index/dsl"
@@ -20,6 +14,7 @@ import (
 	"github.com/chronik-stream/chronik/index/invert"
 	"github.com/chronik-stream/chronik/index/inverted"
 	"github.com/chronik-stream/chronik/index/schema"
+	"github.com/chronik-stream/chronik/internal/testkit/indextest"
 )
 
 func testMapping(t rapid.TB, fields string) *schema.Mapping {
@@ -41,15 +36,14 @@ type cleanTB interface {
 type storage int
 
 const (
-	inMemory storage = iota
-	onDisk           // in several segments
-	sealed           // in one segment
-	foreign          // in Bleve's own format, as release 0.1 wrote it
-	sparse           // in tiered storage: each search gets only the bytes that it asks for
+	inBatches   storage = iota // a segment for each
+	interleaved                // Bleve has merged segments that are no neighbors
+	sealed                     // in one segment
+	sparse                     // in tiered storage: each search gets only the bytes that it asks for
 )
 
-// storages is the list to choose from. Writing files is slow, so most chunks are in memory.
-var storages = []storage{inMemory, sealed, inMemory, inMemory, onDisk, foreign, inMemory, sealed, sparse}
+// storages is the list to choose from.
+var storages = []storage{inBatches, sealed, inBatches, inBatches, interleaved, interleaved, inBatches, sealed, sparse}
 
 // openChunk indexes records in a few batches so that there are several segments, and deletes some. The chunk's storage
 // depends on its content.
@@ -69,130 +63,61 @@ func openStored(t cleanTB, m *schema.Mapping, info Info, records []*brute.Record
 
 func openRecords(t cleanTB, m *schema.Mapping, info Info, records []schema.Record, deleted []int64, how storage) *Chunk {
 	t.Helper()
-	dir := ""
-	config := map[string]any{
-		"unsafe_batch": true, "forceSegmentType": invert.Plugin{}.Type(), "forceSegmentVersion": inverted.Version,
-	}
-	if how == foreign {
-		config["forceSegmentType"], config["forceSegmentVersion"] = "zap", zap.Version
-	}
-	if how != inMemory && how != foreign {
-		var err error
-		dir, err = os.MkdirTemp("", "chunk-")
-		if err != nil {
-			t.Fatal(err)
-		}
-		t.Cleanup(func() { os.RemoveAll(dir) })
-	}
-	idx, err := bleve.NewUsing(dir, m.IndexMapping(), scorch.Name, scorch.Name, config)
-	if err != nil {
-		t.Fatal(err)
-	}
-	advanced, err := idx.Advanced()
-	if err != nil {
-		t.Fatal(err)
-	}
 	c := &Chunk{Info: info, Fields: map[string]schema.FieldCount{}}
 	c.MinTimestamp, c.MaxTimestamp = 1<<62, -1
 	builder := m.NewBuilder()
+	var segments []*inverted.Segment
 	for piece := range slices.Chunk(records, max(5, len(records)/8)) {
-		if err := advanced.Batch(batchOf(t, builder, c, piece, how)); err != nil {
-			t.Fatal(err)
-		}
+		segments = append(segments, indextest.Segment(t, func(b *invert.Batch) { addRecords(t, b, builder, c, piece) }).Segment)
 	}
-	batch := idx.NewBatch()
-	for _, offset := range deleted {
-		batch.Delete(schema.OffsetTerm(offset))
+	switch {
+	case how == interleaved && len(segments) > 2:
+		segments[0] = indextest.Merge(t, []*inverted.Segment{segments[0], segments[2]}, nil)
+		segments = slices.Delete(segments, 2, 3)
+	case (how == sealed || how == sparse) && len(segments) > 1:
+		segments = []*inverted.Segment{indextest.Merge(t, segments, nil)}
 	}
-	if err := idx.Batch(batch); err != nil {
-		t.Fatal(err)
-	}
-	if dir != "" {
-		store(t, advanced.(*scorch.Scorch), how != onDisk)
-	}
-	c.Reader, err = advanced.Reader()
-	if err != nil {
-		t.Fatal(err)
-	}
-	c.Learned = builder.Learned()
-	c.Record = func(_ context.Context, offset int64) (*schema.Record, error) {
-		for i := range records {
-			if records[i].Offset == offset {
-				return new(records[i]), nil
+	var gone []*roaring.Bitmap
+	for i, s := range segments {
+		gone = append(gone, roaring.New())
+		for _, offset := range deleted {
+			if doc, ok := s.Find(offset); ok {
+				gone[i].Add(doc)
 			}
 		}
-		return nil, nil
 	}
-	reader := c.Reader
-	t.Cleanup(func() {
-		if err := errors.Join(reader.Close(), idx.Close()); err != nil {
-			t.Error(err)
+	c.Snapshot = indextest.Snapshot(t, segments, gone)
+	c.Learned = builder.Learned()
+	c.Record = func(_ context.Context, offset int64) (*schema.Record, error) {
+		i, found := slices.BinarySearchFunc(records, offset, func(r schema.Record, o int64) int { return cmp.Compare(r.Offset, o) })
+		if !found {
+			return nil, nil
 		}
-	})
+		return new(records[i]), nil
+	}
 	if how == sparse {
 		makeSparse(t, c)
 	}
 	return c
 }
 
-// batchOf builds the documents of records as package chunk does, and adds their times and fields to c.
-func batchOf(t cleanTB, builder *schema.Builder, c *Chunk, records []schema.Record, how storage) *index.Batch {
+// addRecords builds the documents of records as package chunk does, and adds their times and fields to c.
+func addRecords(t cleanTB, batch *invert.Batch, builder *schema.Builder, c *Chunk, records []schema.Record) {
 	t.Helper()
-	batch, direct := index.NewBatch(), invert.NewBatch()
-	defer direct.Release()
 	for _, r := range records {
 		if r.Timestamp == schema.NoTimestamp {
 			c.Untimed = true
 		} else {
 			c.MinTimestamp, c.MaxTimestamp = min(c.MinTimestamp, r.Timestamp), max(c.MaxTimestamp, r.Timestamp)
 		}
-		if how == foreign {
-			document, _ := builder.Build(&r)
-			document.VisitFields(func(f index.Field) { f.Analyze() })
-			schema.Count(document, c.Fields)
-			batch.Update(document)
-		} else if _, err := builder.AddTo(direct, &r, nil); err != nil {
+		if _, err := builder.AddTo(batch, &r, nil); err != nil {
 			t.Fatal(err)
 		}
 		if ms, ok := builder.EventTime(); ok {
 			c.EventTimes.Add(ms)
 		}
 	}
-	schema.CountBatch(direct, c.Fields)
-	all, err := direct.Document()
-	if err != nil {
-		t.Fatal(err)
-	}
-	if all != nil {
-		batch.Update(all)
-	}
-	return batch
-}
-
-// store waits until all segments are on disk, and merges them into one if whole.
-func store(t cleanTB, s *scorch.Scorch, whole bool) {
-	t.Helper()
-	for range 1000 {
-		r, err := s.Reader()
-		if err != nil {
-			t.Fatal(err)
-		}
-		segments := r.(*scorch.IndexSnapshot).Segments()
-		stored := !slices.ContainsFunc(segments, func(s *scorch.SegmentSnapshot) bool { _, file := s.Segment().(*inverted.File); return !file })
-		if err := r.Close(); err != nil {
-			t.Fatal(err)
-		}
-		if stored && (!whole || len(segments) <= 1) {
-			return
-		}
-		if stored {
-			if err := s.ForceMerge(context.Background(), &mergeplan.SingleSegmentMergePlanOptions); err != nil {
-				t.Fatal(err)
-			}
-		}
-		time.Sleep(time.Millisecond) // Bleve does not tell
-	}
-	t.Fatal("the index does not reach the disk")
+	schema.CountBatch(batch, c.Fields)
 }
 
 // parse reads a search body.

@@ -297,29 +297,12 @@ func indexed(t testing.TB, s *Shard) (offsets []int64, missing []chunk.Range) {
 			missing = append(missing, chunk.Range{From: part.Base, End: part.End})
 			continue
 		}
-		docs, err := r.DocIDReaderAll()
-		if err != nil {
-			t.Fatal(err)
-		}
-		for {
-			id, err := docs.Next()
-			if err != nil {
-				t.Fatal(err)
-			}
-			if id == nil {
-				break
-			}
-			name, err := r.ExternalID(id)
-			if err != nil {
-				t.Fatal(err)
-			}
-			offset, ok := schema.ParseOffset([]byte(name))
-			if !ok || found[offset] {
-				t.Fatalf("id %q is no offset, or there twice", name)
+		for _, offset := range r.IDs(0, math.MaxInt64) {
+			if found[offset] {
+				t.Fatalf("offset %d is there twice", offset)
 			}
 			found[offset] = true
 		}
-		docs.Close()
 		r.Close()
 	}
 	for _, gap := range view.Missing {

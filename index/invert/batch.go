@@ -11,11 +11,8 @@ import (
 	"github.com/chronik-stream/chronik/index/inverted"
 )
 
-// Batch builds one segment from terms, without a Bleve document for each record. One goroutine uses it.
+// Batch builds one segment from terms. One goroutine uses it.
 type Batch struct {
-	// Compatible makes Document write a segment that release 0.3 can read, which is larger.
-	Compatible bool
-
 	b      *builder
 	number uint64
 }
@@ -26,7 +23,7 @@ var batches atomic.Uint64
 // NewBatch returns an empty Batch. The caller releases it.
 func NewBatch() *Batch { return &Batch{b: takeBuilder(), number: batches.Add(1)} }
 
-// Release frees the Batch for reuse. The result of Document stays valid.
+// Release frees the Batch for reuse. The results of Segment and Document stay valid.
 func (b *Batch) Release() { b.b.release() }
 
 // Begin starts the next document. Ids must ascend.
@@ -64,6 +61,9 @@ func (b *Batch) Bytes() (bytes int64) {
 // Columns yields the fields of all documents.
 func (b *Batch) Columns() iter.Seq[*Column] { return slices.Values(b.b.columns) }
 
+// Segment writes the segment. The Batch must have a document.
+func (b *Batch) Segment() (*inverted.Memory, error) { return b.b.write() }
+
 // Document writes the segment, and returns it as one Bleve document, or nil if the Batch is empty. It must be the only
 // document of its Bleve batch, in an index that uses Plugin. Bleve does not look for documents with the same ids, so
 // the index must have none.
@@ -72,7 +72,7 @@ func (b *Batch) Document() (index.Document, error) {
 		return nil, nil
 	}
 	first := document.NewDocument(inverted.ID(int64(b.b.ids[0])))
-	segment, err := b.b.write(b.Compatible)
+	segment, err := b.Segment()
 	return &carrier{first, segment}, err
 }
 

@@ -78,10 +78,7 @@ func (d *dictionary) addStored(term []byte, l *list) {
 	}
 	d.encode(l)
 	shared := d.write(len(l.docs) > inverted.BlockDocs)
-	size := uint64(d.file.at() - d.start - at)
-	if d.file.lists.enabled() {
-		size <<= 1
-	}
+	size := uint64(d.file.at()-d.start-at) << 1
 	if shared {
 		size |= 1
 	}

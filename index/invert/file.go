@@ -105,11 +105,7 @@ func (f *file) finish(ids []uint64) error {
 	f.out = append(f.out, f.fields...)
 	f.out = binary.LittleEndian.AppendUint32(f.out, uint32(docs))
 	f.out = binary.LittleEndian.AppendUint64(f.out, uint64(directory))
-	version := uint32(inverted.FooterVersion)
-	if f.lists.enabled() {
-		version = inverted.SharingVersion
-	}
-	f.out = binary.LittleEndian.AppendUint32(f.out, version)
+	f.out = binary.LittleEndian.AppendUint32(f.out, inverted.SharingVersion)
 	f.out = binary.BigEndian.AppendUint32(f.out, crc32.Update(f.sum, crc32.IEEETable, f.out))
 	return f.flush(0)
 }

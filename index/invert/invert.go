@@ -1,20 +1,17 @@
 package invert
 
 import (
-	"fmt"
 	"slices"
 	"sync"
 	"weak"
 
 	index "github.com/blevesearch/bleve_index_api"
-
-	"github.com/chronik-stream/chronik/index/inverted"
 )
 
-// Field is the interface that a document's fields must implement. They must have distinct names, and are already
-// analyzed.
+// Field is an analyzed field of one document.
 type Field interface {
-	index.Field
+	Name() string
+	Options() index.FieldIndexingOptions
 
 	// Terms lists the terms in text order, with repeats. For a field with doc values these are its values, and
 	// duplicates are ignored.
@@ -22,20 +19,6 @@ type Field interface {
 
 	// Places returns the position of each of Terms. It is nil unless the options include term vectors.
 	Places() []index.TokenLocation
-}
-
-// Segment makes a segment of docs, at least one, in ascending order of their ids.
-func Segment(docs []index.Document) (*inverted.Memory, error) { return segmentOf(docs, false) }
-
-func segmentOf(docs []index.Document, compatible bool) (*inverted.Memory, error) {
-	b := takeBuilder()
-	defer b.release()
-	for i, doc := range docs {
-		if err := b.add(uint32(i), doc); err != nil {
-			return nil, err
-		}
-	}
-	return b.write(compatible)
 }
 
 // idle caches the most recently used builder and its memory. A sync.Pool alone would hold one for each P, at about 30 MB
@@ -77,25 +60,6 @@ type builder struct {
 	values     values
 	postings   postings
 	where      []byte
-}
-
-func (b *builder) add(doc uint32, d index.Document) (err error) {
-	id, ok := inverted.ParseID([]byte(d.ID()))
-	if !ok {
-		return fmt.Errorf("document %q: its id is no offset", d.ID())
-	}
-	b.ids = append(b.ids, uint64(id))
-	d.VisitFields(func(f index.Field) {
-		switch f := f.(type) {
-		case Field:
-			b.column(f.Name(), f.Options()).addField(doc, f)
-		default:
-			if f.Name() != inverted.IDField {
-				err = fmt.Errorf("field %s of document %s is a %T", f.Name(), d.ID(), f)
-			}
-		}
-	})
-	return err
 }
 
 func (b *builder) column(name string, options index.FieldIndexingOptions) *Column {

@@ -44,7 +44,7 @@ func (m *merger) run(segments []*inverted.Segment, drops []*roaring.Bitmap) (num
 	if len(m.ids) == 0 {
 		return nil, 0, errNothing
 	}
-	m.file.lists = newSharedLists(len(m.ids), m.compatible)
+	m.file.lists = newSharedLists(len(m.ids))
 	for _, name := range m.names() {
 		if err := m.field(name); err != nil {
 			return nil, 0, err
@@ -58,8 +58,6 @@ type merger struct {
 	parts  []*mergePart // by the id of the first document
 	ids    []uint64     // of all documents that stay
 	closed <-chan struct{}
-
-	compatible bool // see Batch.Compatible
 
 	file       file
 	dictionary dictionary

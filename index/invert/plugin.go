@@ -1,10 +1,9 @@
 package invert
 
 import (
-	"cmp"
+	"errors"
 	"fmt"
 	"os"
-	"slices"
 
 	"github.com/RoaringBitmap/roaring/v2"
 	"github.com/blevesearch/bleve/v2/index/scorch"
@@ -14,7 +13,7 @@ import (
 	"github.com/chronik-stream/chronik/index/inverted"
 )
 
-// Plugin makes Bleve write this format. An existing index keeps the format that it was created with.
+// Plugin makes Bleve write this format.
 type Plugin struct{}
 
 var _ scorch.SegmentPlugin = Plugin{}
@@ -30,15 +29,6 @@ const AdmitKey = "chronik.admit"
 // segment.ErrClosed. done is called when the merge has ended.
 type Admit func(segments []segment.Segment, closed <-chan struct{}) (done func(), err error)
 
-// CompatibleKey is the key of a func() bool in the segmentConfig of an index. While that returns true, new segments are
-// written as under Batch.Compatible.
-const CompatibleKey = "chronik.compatible"
-
-func isCompatible(config map[string]any) bool {
-	compatible, set := config[CompatibleKey].(func() bool)
-	return set && compatible()
-}
-
 func (Plugin) Type() string    { return "chronik" }
 func (Plugin) Version() uint32 { return inverted.Version }
 
@@ -46,19 +36,14 @@ func (p Plugin) New(docs []index.Document) (segment.Segment, uint64, error) {
 	return p.NewUsing(docs, nil)
 }
 
-// NewUsing builds a segment from documents, sorted by offset. Bleve passes them in random map order.
-func (Plugin) NewUsing(docs []index.Document, config map[string]any) (segment.Segment, uint64, error) {
+// NewUsing unwraps the result of Batch.Document.
+func (Plugin) NewUsing(docs []index.Document, _ map[string]any) (segment.Segment, uint64, error) {
 	if len(docs) == 1 {
 		if c, is := docs[0].(*carrier); is {
 			return c.segment, uint64(c.segment.Size()), nil
 		}
 	}
-	slices.SortFunc(docs, func(a, b index.Document) int { return cmp.Compare(a.ID(), b.ID()) })
-	s, err := segmentOf(docs, isCompatible(config))
-	if err != nil {
-		return nil, 0, err
-	}
-	return s, uint64(s.Size()), nil
+	return nil, 0, errors.New("the documents are not those of one Batch")
 }
 
 func (p Plugin) Open(path string) (segment.Segment, error) { return p.OpenUsing(path, nil) }
@@ -103,8 +88,7 @@ func (Plugin) MergeUsing(segments []segment.Segment, drops []*roaring.Bitmap, pa
 			_ = os.Remove(path) // the earlier error is more useful
 		}
 	}()
-	m := &merger{closed: closed, file: file{to: f}, compatible: isCompatible(config)}
-	numbers, size, err = m.run(insides, drops)
+	numbers, size, err = Merge(insides, drops, f, closed)
 	if err != nil {
 		return nil, 0, err
 	}

@@ -1,13 +1,10 @@
 package invert_test
 
 import (
-	"bytes"
 	"testing"
 
-	gocmp "github.com/google/go-cmp/cmp"
-
-	"github.com/chronik-stream/chronik/index/invert"
 	"github.com/chronik-stream/chronik/index/inverted"
+	"github.com/chronik-stream/chronik/internal/testkit/indextest"
 )
 
 func TestRecordTimeIsStoredOnce(t *testing.T) {
@@ -26,23 +23,12 @@ func TestRecordTimeIsStoredOnce(t *testing.T) {
 			}
 			return s
 		}
-		docs := documents(t, values)
-		first, _ := both(t, docs[:half])
-		second, _ := both(t, docs[half:])
+		docs := records(t, values)
 		parts := []*inverted.Segment{
-			check("first", first.(*inverted.Memory).Segment, true), check("second", second.(*inverted.Memory).Segment, !dated),
+			check("first", written(t, docs[:half]).Segment, true), check("second", written(t, docs[half:]).Segment, !dated),
 		}
-		var out bytes.Buffer
-		if _, _, err := invert.Merge(parts, nil, &out, nil); err != nil {
-			t.Fatal(err)
-		}
-		got, err := inverted.NewMemory(out.Bytes())
-		if err != nil {
-			t.Fatal(err)
-		}
-		check("merged", got.Segment, !dated)
-		_, want := both(t, docs)
-		if diff := gocmp.Diff(content(t, want), content(t, got)); diff != "" {
+		got := check("merged", indextest.Merge(t, parts, nil), !dated)
+		if diff := indextest.Diff(indextest.Content(t, parts, nil), content(t, got)); diff != "" {
 			t.Errorf("dated %v: %s", dated, diff)
 		}
 	}

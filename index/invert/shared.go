@@ -6,7 +6,7 @@ package invert
 
 // sharedLists remembers where the data of the posting lists of a segment is.
 type sharedLists struct {
-	least int            // the size from which data is shared; 0 if the segment shares nothing
+	least int            // the size from which data is shared
 	at    map[string]int // by data
 	bytes int            // of at
 }
@@ -21,15 +21,10 @@ const (
 	sharedEntryBytes = 64
 )
 
-// newSharedLists returns the table for a segment of docs documents. Release 0.3 can read only a compatible segment.
-func newSharedLists(docs int, compatible bool) sharedLists {
-	if compatible {
-		return sharedLists{}
-	}
+// newSharedLists returns the table for a segment of docs documents.
+func newSharedLists(docs int) sharedLists {
 	return sharedLists{least: max(leastShared, docs/docsPerByte), at: map[string]int{}}
 }
-
-func (s *sharedLists) enabled() bool { return s.least > 0 }
 
 // find returns where the segment already has data.
 func (s *sharedLists) find(data []byte) (at int, ok bool) {
@@ -41,7 +36,7 @@ func (s *sharedLists) find(data []byte) (at int, ok bool) {
 
 // add records where data is written.
 func (s *sharedLists) add(data []byte, at int) {
-	if cost := len(data) + sharedEntryBytes; s.enabled() && len(data) >= s.least && s.bytes+cost <= maxSharedBytes {
+	if cost := len(data) + sharedEntryBytes; len(data) >= s.least && s.bytes+cost <= maxSharedBytes {
 		s.at[string(data)] = at
 		s.bytes += cost
 	}

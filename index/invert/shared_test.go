@@ -1,20 +1,17 @@
 package invert_test
 
 import (
-	"encoding/binary"
 	"fmt"
 	"os"
-	"path/filepath"
 	"testing"
 
-	segment "github.com/blevesearch/scorch_segment_api/v2"
-
-	"github.com/chronik-stream/chronik/index/invert"
 	"github.com/chronik-stream/chronik/index/inverted"
+	"github.com/chronik-stream/chronik/internal/testkit/indextest"
 	"github.com/chronik-stream/chronik/internal/testkit/testutil"
 )
 
-// Shared lists change only the size of a segment, whether it is built or merged, and from whichever format.
+// Shared lists change only the size of a segment, whether it is built, or merged from one of version 2, which shares none.
+// The file has the first 800 records, as release 0.5 wrote them below feature level 5.
 func TestSharedListsHaveTheSameContent(t *testing.T) {
 	var values []map[string]any
 	for i := range 1500 {
@@ -25,40 +22,20 @@ func TestSharedListsHaveTheSameContent(t *testing.T) {
 			values[i]["said"] = statement
 		}
 	}
-	docs := documents(t, values)
-	config := func(compatible bool) map[string]any {
-		return map[string]any{invert.CompatibleKey: func() bool { return compatible }}
+	docs := records(t, values)
+	data, err := os.ReadFile("testdata/version-2.zap")
+	testutil.Must(t, err)
+	unshared, err := inverted.Open(data)
+	testutil.Must(t, err)
+	shared := written(t, docs[:800])
+	if diff := indextest.Diff(content(t, unshared), content(t, shared.Segment)); diff != "" {
+		t.Error("built:", diff)
 	}
-	var want string
-	sizes := map[bool]int{}
-	for _, compatible := range []bool{true, false} {
-		first, _, err := invert.Plugin{}.NewUsing(docs[:800], config(true))
-		testutil.Must(t, err)
-		second, _, err := invert.Plugin{}.NewUsing(docs[800:], config(false))
-		testutil.Must(t, err)
-		whole, _, err := invert.Plugin{}.NewUsing(docs, config(compatible))
-		testutil.Must(t, err)
-		built, merged := filepath.Join(t.TempDir(), "built"), filepath.Join(t.TempDir(), "merged")
-		testutil.Must(t, whole.(*inverted.Memory).Persist(built))
-		_, _, err = invert.Plugin{}.MergeUsing([]segment.Segment{first, second}, nil, merged, nil, nil, config(compatible))
-		testutil.Must(t, err)
-		for _, path := range []string{built, merged} {
-			data, err := os.ReadFile(path)
-			testutil.Must(t, err)
-			s, err := inverted.NewMemory(data)
-			testutil.Must(t, err)
-			if got := content(t, s); want == "" {
-				want = got
-			} else if got != want {
-				t.Errorf("%s, compatible %t: the content differs", path, compatible)
-			}
-			if version := binary.LittleEndian.Uint32(data[len(data)-8:]); (version == inverted.FooterVersion) != compatible {
-				t.Errorf("%s, compatible %t: version %d", path, compatible, version)
-			}
-			sizes[compatible] = max(sizes[compatible], len(data))
-		}
+	if shared.Size() >= len(data)*19/20 {
+		t.Errorf("%d bytes with shared lists, and %d without", shared.Size(), len(data))
 	}
-	if sizes[false] >= sizes[true]*19/20 {
-		t.Errorf("%d bytes with shared lists, and %d without", sizes[false], sizes[true])
+	merged := indextest.Merge(t, []*inverted.Segment{unshared, written(t, docs[800:]).Segment}, nil)
+	if diff := indextest.Diff(content(t, written(t, docs).Segment), content(t, merged)); diff != "" {
+		t.Error("merged:", diff)
 	}
 }

@@ -8,9 +8,9 @@ import (
 	"github.com/chronik-stream/chronik/index/inverted"
 )
 
-func (b *builder) write(compatible bool) (*inverted.Memory, error) {
+func (b *builder) write() (*inverted.Memory, error) {
 	docs := len(b.ids)
-	b.file.lists = newSharedLists(docs, compatible)
+	b.file.lists = newSharedLists(docs)
 	byName := func(a, b *Column) int { return cmp.Compare(a.name, b.name) }
 	for _, c := range slices.SortedFunc(slices.Values(b.columns), byName) {
 		if len(c.entries) > 0 && !b.writePrefixed(c) {

@@ -6,8 +6,7 @@
 //
 //   - Segments are untrusted input: every read is bounds-checked, and every list and column ends. Bytes that do not fit
 //     the format give an ErrFormat.
-//   - A Snapshot, and everything obtained from it, reads memory-mapped files. It is valid until the Bleve reader that it
-//     was made from is closed.
+//   - A Snapshot, and everything obtained from it, reads memory-mapped files. It is valid until it is closed.
 //
 // Bleve keeps the list of segments and schedules their merges. It sees a segment as a File, or as a Memory until the
 // segment is on disk. A Sparse is a segment in tiered storage, which is read without Bleve.

@@ -89,7 +89,7 @@ func (f *File) DecRef() error {
 // Close is DecRef.
 func (f *File) Close() error { return f.DecRef() }
 
-// Inside returns the segment behind Bleve's s. ok is false if s has Bleve's own format.
+// Inside returns the segment behind Bleve's s. ok is false if s is of another plugin.
 func Inside(s segment.Segment) (inside *Segment, ok bool) {
 	switch s := s.(type) {
 	case *File:
@@ -103,5 +103,4 @@ func Inside(s segment.Segment) (inside *Segment, ok bool) {
 var (
 	_ segment.UnpersistedSegment = (*Memory)(nil)
 	_ segment.PersistedSegment   = (*File)(nil)
-	_ segment.DocValueVisitable  = (*File)(nil)
 )

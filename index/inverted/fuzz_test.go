@@ -21,7 +21,7 @@ func sampleSegment(t testing.TB, docs int) []byte {
 		values[i] = map[string]any{"n": i % 300, "tag": []string{"x", "y"}[:i%3], "text": "disk full, disk gone", "said": "disk disk"}
 	}
 	path := filepath.Join(t.TempDir(), "s")
-	if err := written(t, 0, values).ours.Persist(path); err != nil {
+	if err := written(t, 0, values).Persist(path); err != nil {
 		t.Fatal(err)
 	}
 	whole, err := os.ReadFile(path)
@@ -83,7 +83,7 @@ func readCorrupt(t *testing.T, whole []byte, at uint32, bytes []byte) {
 			readAll(t, p)
 		}
 		visited := 0
-		_ = s.EachTerm(field, func([]byte, uint64) error {
+		_ = s.EachTerm(field, nil, nil, func([]byte, uint64) error {
 			visited++
 			if visited > len(data) {
 				return errors.New("more terms than bytes")
@@ -119,6 +119,7 @@ func readAll(t *testing.T, p *inverted.Postings) {
 		for i := range n {
 			p.Freq(i)
 			p.Length(i)
+			_, _ = p.AppendPlaces(nil, i)
 		}
 		total += n
 		if total > 1<<20 {

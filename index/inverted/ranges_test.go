@@ -29,8 +29,8 @@ func TestMarkContaining(t *testing.T) {
 		tags, values = append(tags, tag), append(values, map[string]any{"tag": tag})
 	}
 	s := inverted.NewSnapshot()
-	testutil.Must(t, s.Add(written(t, 0, values[:1300]).ours.Segment, nil))
-	testutil.Must(t, s.Add(written(t, 1300, values[1300:]).ours.Segment, nil))
+	testutil.Must(t, s.Add(written(t, 0, values[:1300]).Segment, nil))
+	testutil.Must(t, s.Add(written(t, 1300, values[1300:]).Segment, nil))
 	for _, text := range []string{"", "declined", "order 1", "é-", "s9e", "abc", "7", "missing"} {
 		for _, within := range [][2]string{{"", ""}, {"2", "order 2"}, {"order 15", "s8"}} {
 			got, want, read := make([]uint64, len(tags)/64+1), make([]uint64, len(tags)/64+1), 0

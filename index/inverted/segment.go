@@ -11,11 +11,8 @@ import (
 const (
 	// Version is the format version in Bleve and in a chunk's manifest.
 	Version = 1
-	// FooterVersion is the version in the footer of segments that release 0.3 can read. Release 0.2 wrote Version there.
-	// It cannot read Spliced dictionaries, Bounded lists, Prefixed fields or bitmaps, so it rejects such a segment and
-	// reindexes its records.
-	FooterVersion = 2
-	// SharingVersion is the version in the footer of segments in which terms can share the data of a posting list.
+	// SharingVersion is the version in the footer of new segments, in which terms can share the data of a posting list.
+	// Segments with the versions 1 and 2 there are read too.
 	SharingVersion = 3
 	// MaxDocs is how many documents a segment may have.
 	MaxDocs = 1<<31 - 1

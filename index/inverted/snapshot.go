@@ -1,6 +1,7 @@
 package inverted
 
 import (
+	"bytes"
 	"cmp"
 	"math"
 	"slices"
@@ -10,11 +11,12 @@ import (
 	index "github.com/blevesearch/bleve_index_api"
 )
 
-// Snapshot is the segments of an index at one moment. Documents are numbered consecutively across segments, as in Bleve.
+// Snapshot is the segments of an index at one moment. Documents are numbered consecutively across segments.
 type Snapshot struct {
-	parts []part
-	docs  uint64
-	whole bool
+	parts   []part
+	docs    uint64
+	deleted uint64
+	release func() error // may be nil
 }
 
 type part struct {
@@ -24,29 +26,37 @@ type part struct {
 }
 
 // NewSnapshot returns an empty Snapshot.
-func NewSnapshot() *Snapshot { return &Snapshot{whole: true} }
+func NewSnapshot() *Snapshot { return new(Snapshot) }
 
-// Of returns the snapshot that r reads. Segments in Bleve's own format cause ErrFormat, because only Bleve can read
-// them.
+// Of returns the snapshot that r reads, which is a reader of scorch. Closing the snapshot closes r.
+//
+// Bleve's merges do not keep the segments in the order of their ids. Here they are, so that documents are mostly in
+// offset order, which breaks ties and roughly follows time.
 func Of(r index.IndexReader) (*Snapshot, error) {
-	if sparse, ok := r.(*sparseReader); ok {
-		return sparse.snapshot()
-	}
-	bleve, ok := r.(*scorch.IndexSnapshot)
-	if !ok {
-		return nil, ErrFormat
-	}
-	s := NewSnapshot()
-	for _, one := range bleve.Segments() {
-		segment, ok := Inside(one.Segment())
+	var parts []part
+	for _, one := range r.(*scorch.IndexSnapshot).Segments() {
+		inside, ok := Inside(one.Segment())
 		if !ok {
 			return nil, ErrFormat
 		}
-		if err := s.Add(segment, one.Deleted()); err != nil {
+		parts = append(parts, part{Segment: inside, deleted: one.Deleted()})
+	}
+	slices.SortFunc(parts, func(a, b part) int { return cmp.Compare(a.Segment.first, b.Segment.first) })
+	s := &Snapshot{release: r.Close}
+	for _, p := range parts {
+		if err := s.Add(p.Segment, p.deleted); err != nil {
 			return nil, err
 		}
 	}
 	return s, nil
+}
+
+// Close releases the segments.
+func (s *Snapshot) Close() error {
+	if s.release == nil {
+		return nil
+	}
+	return s.release()
 }
 
 // Add appends a segment with its deleted documents, which may be nil.
@@ -54,7 +64,9 @@ func (s *Snapshot) Add(segment *Segment, deleted *roaring.Bitmap) error {
 	if deleted != nil && deleted.IsEmpty() {
 		deleted = nil
 	}
-	s.whole = s.whole && deleted == nil
+	if deleted != nil {
+		s.deleted += deleted.GetCardinality()
+	}
 	s.parts = append(s.parts, part{segment, uint32(s.docs), deleted})
 	s.docs += uint64(segment.docs)
 	if s.docs > MaxDocs {
@@ -64,7 +76,7 @@ func (s *Snapshot) Add(segment *Segment, deleted *roaring.Bitmap) error {
 }
 
 // Whole reports whether no document is deleted, so that all numbers below Docs are documents.
-func (s *Snapshot) Whole() bool { return s.whole }
+func (s *Snapshot) Whole() bool { return s.deleted == 0 }
 
 // MarkLive sets a bit in marks for each document that is not deleted. marks must be clear, and have more than Docs bits.
 func (s *Snapshot) MarkLive(marks []uint64) {
@@ -91,6 +103,21 @@ func (s *Snapshot) Segments() int { return len(s.parts) }
 
 // Docs is how many documents there are, deleted ones included.
 func (s *Snapshot) Docs() uint64 { return s.docs }
+
+// Live is how many documents are not deleted.
+func (s *Snapshot) Live() uint64 { return s.docs - s.deleted }
+
+// IDs lists the ids in [from, end) of the documents that are not deleted, segment by segment.
+func (s *Snapshot) IDs(from, end int64) (ids []int64) {
+	for _, p := range s.parts {
+		for doc, _ := p.Find(from); doc < p.docs && p.ID(doc) < end; doc++ {
+			if p.deleted == nil || !p.deleted.Contains(doc) {
+				ids = append(ids, p.ID(doc))
+			}
+		}
+	}
+	return ids
+}
 
 // ID returns the id of a document, which must be below Docs.
 func (s *Snapshot) ID(doc uint64) int64 {
@@ -123,17 +150,16 @@ func (p *part) live(field string, term []byte) (l List, docs uint64, err error) 
 	return l, l.Docs - gone, err
 }
 
-// EachTerm visits the terms of a field in ascending order, segment by segment, with how many documents have each, deleted ones
-// included. A term is valid during its visit.
-func (s *Snapshot) EachTerm(field string, visit func(term []byte, docs uint64) error) error {
+// EachTerm visits the terms of a field in [lo, end) in ascending order, segment by segment, with how many documents have
+// each, deleted ones included. An empty end is unbounded. A term is valid during its visit.
+func (s *Snapshot) EachTerm(field string, lo, end []byte, visit func(term []byte, docs uint64) error) error {
 	for _, part := range s.parts {
 		f := part.Field(field)
 		if f == nil {
 			continue
 		}
-		terms := f.All()
-		ok, err := terms.Next()
-		for ; ok; ok, err = terms.Next() {
+		terms, ok, err := f.From(lo)
+		for ; ok && (len(end) == 0 || bytes.Compare(terms.Term, end) < 0); ok, err = terms.Next() {
 			if err := visit(terms.Term, terms.Docs); err != nil {
 				return err
 			}
@@ -155,6 +181,9 @@ type Postings struct {
 	lists []partList // the current block belongs to the first one
 	slots [BlockDocs]uint8
 	thin  bool // some documents of the block are deleted, and slots has the original indexes of the others
+
+	placed int    // how many documents of the block AppendPlaces has passed
+	places []byte // of the last of them
 }
 
 type partList struct {
@@ -233,6 +262,7 @@ func (p *Postings) Next() (n int, err error) {
 			p.lists = p.lists[1:]
 			continue
 		}
+		p.placed = 0
 		p.thin = l.part.deleted != nil
 		if p.thin {
 			n = p.drop(n, l.part.deleted)
@@ -272,6 +302,33 @@ func (p *Postings) Freq(at int) uint32 {
 func (p *Postings) Length(at int) uint32 {
 	l := &p.lists[0]
 	return l.field.Length(p.Docs[at] - l.part.first)
+}
+
+// Place is where a term is in a document.
+type Place struct {
+	Value      uint64 // which of the field's values has it, from 0
+	Position   uint64 // among the words of that value, from 1
+	Start, End uint64 // its bytes in that value
+}
+
+// AppendPlaces appends the places of the term in a document of the block, if the field has them. Within a block, at must
+// not decrease.
+func (p *Postings) AppendPlaces(to []Place, at int) ([]Place, error) {
+	if p.thin {
+		at = int(p.slots[at])
+	}
+	for ; p.placed <= at; p.placed++ {
+		p.places = p.lists[0].Places()
+	}
+	in := source{data: p.places}
+	for len(in.data) > 0 && !in.bad {
+		place := Place{Position: in.number(), Start: in.number(), End: in.number()}
+		for range min(in.number(), uint64(len(in.data))) { // at most one
+			place.Value = in.number()
+		}
+		to = append(to, place)
+	}
+	return to, in.err()
 }
 
 // Counts holds the term frequencies and field lengths of a block's documents, which scoring needs.
@@ -321,17 +378,6 @@ func (p *Postings) SkipWhile(unwanted func(Bound) bool) (docs uint64, err error)
 		p.lists = p.lists[1:]
 	}
 	return docs, nil
-}
-
-// SortByID puts the segments in the order of their first ids, which Bleve's merges do not keep. The numbers of the
-// documents are then not Bleve's. It must be called before anything is read.
-func (s *Snapshot) SortByID() {
-	slices.SortFunc(s.parts, func(a, b part) int { return cmp.Compare(a.Segment.first, b.Segment.first) })
-	next := uint32(0)
-	for i := range s.parts {
-		s.parts[i].first = next
-		next += s.parts[i].docs
-	}
 }
 
 // LeastID returns the smallest id of the documents from doc on. Merges can leave segments out of the order of their ids.

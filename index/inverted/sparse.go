@@ -83,6 +83,18 @@ func OpenSparse(data []byte, o *Outline) (*Sparse, error) {
 // Close does nothing: a Sparse holds no resources.
 func (s *Sparse) Close() {}
 
+// Snapshot returns a snapshot for one goroutine, which must recover a LoadError. It is valid as long as the data of s.
+// Closing it calls release, unless that is nil. A nil s has no documents.
+func (s *Sparse) Snapshot(load Load, release func() error) (*Snapshot, error) {
+	snapshot := &Snapshot{release: release}
+	if s == nil {
+		return snapshot, nil
+	}
+	own := *s.segment
+	own.loading = &loading{s, load, map[*Field]*Field{}}
+	return snapshot, snapshot.Add(&own, s.deleted)
+}
+
 // Load makes the bytes [from, end) of a Sparse readable. It is called often, mostly for bytes that are already loaded.
 type Load func(from, end int) error
 

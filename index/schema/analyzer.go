@@ -62,11 +62,6 @@ func init() {
 		if err := registry.RegisterAnalyzer(ourPrefix+name, build); err != nil {
 			panic(err)
 		}
-		if name == DefaultAnalyzer { // for IndexMapping
-			if err := registry.RegisterAnalyzer(name, build); err != nil {
-				panic(err)
-			}
-		}
 	}
 }
 

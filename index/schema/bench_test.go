@@ -3,9 +3,6 @@ package schema
 import (
 	"fmt"
 	"testing"
-
-	"github.com/blevesearch/bleve/v2"
-	"github.com/blevesearch/bleve/v2/index/scorch"
 )
 
 // benchFields map all seven fields of benchRecord.
@@ -28,56 +25,18 @@ func benchRecords(n int) []Record {
 	return records
 }
 
-// BenchmarkBuild measures the indexing cost of a record. build creates the document, analyze is the part of our code
-// that Bleve calls, and index includes scorch's own work, in batches of 1,000.
-func BenchmarkBuild(b *testing.B) {
+// BenchmarkSegment measures the cost of a batch of 1,000 records.
+func BenchmarkSegment(b *testing.B) {
 	records := benchRecords(1000)
 	for name, fields := range map[string]string{"fields": benchFields, "fields+value": benchFields + ",_value:text"} {
-		m := newMapping(b, map[string]string{KeyFields: fields})
-		b.Run("build/"+name, func(b *testing.B) {
-			builder := m.NewBuilder()
-			b.SetBytes(int64(len(records[0].Value)))
+		builder := newMapping(b, map[string]string{KeyFields: fields}).NewBuilder()
+		b.Run(name, func(b *testing.B) {
+			b.SetBytes(int64(len(records) * len(records[0].Value)))
 			b.ReportAllocs()
-			for i := 0; b.Loop(); i++ {
-				builder.Build(&records[i%len(records)])
+			for b.Loop() {
+				written(b, builder, records, map[string]FieldCount{})
 			}
 		})
-		b.Run("analyze/"+name, func(b *testing.B) {
-			builder := m.NewBuilder()
-			b.SetBytes(int64(len(records[0].Value)))
-			b.ReportAllocs()
-			for i := 0; b.Loop(); i++ {
-				doc, _ := builder.Build(&records[i%len(records)])
-				for _, f := range doc.Fields {
-					f.Analyze()
-				}
-			}
-		})
-		b.Run("index/"+name, func(b *testing.B) { benchmarkIndex(b, m, records) })
-	}
-}
-
-func benchmarkIndex(b *testing.B, m *Mapping, records []Record) {
-	idx, err := bleve.NewUsing("", m.IndexMapping(), scorch.Name, scorch.Name, ownFormat())
-	if err != nil {
-		b.Fatal(err)
-	}
-	defer idx.Close()
-	builder, batch := m.NewBuilder(), idx.NewBatch()
-	b.SetBytes(int64(len(records[0].Value)))
-	for i := 0; b.Loop(); i++ {
-		r := records[i%len(records)]
-		r.Offset = int64(i)
-		doc, _ := builder.Build(&r)
-		if err := batch.IndexAdvanced(doc); err != nil {
-			b.Fatal(err)
-		}
-		if batch.Size() == len(records) {
-			if err := idx.Batch(batch); err != nil {
-				b.Fatal(err)
-			}
-			batch.Reset()
-		}
 	}
 }
 

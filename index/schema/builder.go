@@ -7,7 +7,6 @@ import (
 	"unicode/utf8"
 
 	"github.com/blevesearch/bleve/v2/analysis"
-	"github.com/blevesearch/bleve/v2/document"
 	index "github.com/blevesearch/bleve_index_api"
 
 	"github.com/chronik-stream/chronik/index/invert"
@@ -42,7 +41,6 @@ type Reason uint8
 
 const (
 	WrongType     Reason = iota // it does not fit the kind of its field
-	TooLong                     // no longer used: earlier releases did not truncate keywords
 	TooManyValues               // of one field
 	TooManyFields               // search.max.fields is reached; searches read the value from the record
 	BadName                     // of a header or a path; searches read the value from the record if they can name it
@@ -51,7 +49,7 @@ const (
 )
 
 var reasonNames = [reasons]string{
-	WrongType: "wrong_type", TooLong: "too_long", TooManyValues: "too_many_values",
+	WrongType: "wrong_type", TooManyValues: "too_many_values",
 	TooManyFields: "too_many_fields", BadName: "bad_name", NotJSON: "not_json",
 }
 
@@ -118,9 +116,8 @@ type plan struct {
 	summary Field
 	long    map[uint32]struct{} // CRCs of the strings above maxKept that the index keeps
 
-	start, placed int  // for its values in the current document (assemble)
-	firstValue    int  // in the current record, if it has any
-	ignored       bool // the current document already records that a value was omitted
+	firstValue int  // in the current record, if it has any
+	ignored    bool // the current document already records that a value was omitted
 }
 
 // value is buf[start:end] as a value of a plan. The prefixes of its term follow after end.
@@ -221,12 +218,6 @@ func (b *Builder) Learned() []Field {
 // the field is not indexed by itself.
 func (b *Builder) EventTime() (ms int64, ok bool) {
 	return b.eventTime, b.event != none && b.count[b.event] > 0
-}
-
-// Build returns the document for r, which does not reference r, and reports what it omitted.
-func (b *Builder) Build(r *Record) (*document.Document, Skipped) {
-	b.collect(r)
-	return b.assemble(r.Offset), b.skipped
 }
 
 // collect reads r into values and the related buffers.

@@ -7,8 +7,8 @@ import (
 	"github.com/chronik-stream/chronik/internal/base/budget"
 )
 
-// AddTo adds the document of r to batch. It has the effect of BuildWithin and invert.Segment, without the allocations
-// for a Bleve document. If it fails or panics, batch is unchanged.
+// AddTo adds the document of r to batch. Before allocating, it adds to memory what the document needs until its segment
+// is written. If it fails or panics, batch is unchanged.
 func (b *Builder) AddTo(batch *invert.Batch, r *Record, memory *budget.Meter) (Skipped, error) {
 	b.memory = memory
 	defer b.shed()
@@ -114,7 +114,7 @@ func (b *Builder) addRepeats(batch *invert.Batch, plan int) {
 	}
 }
 
-// CountBatch adds the fields of the documents of batch to counts, as Count does for one document.
+// CountBatch adds the fields of the documents of batch to counts.
 func CountBatch(batch *invert.Batch, counts map[string]FieldCount) {
 	for c := range batch.Columns() {
 		if isCounted(c.Options()) {

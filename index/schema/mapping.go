@@ -214,11 +214,6 @@ func (m *Mapping) HasDefaultFields() bool {
 	return slices.ContainsFunc(m.config.Fields, func(f Field) bool { return f.Kind == Text })
 }
 
-// HasPositions reports whether a field has the positions of its words.
-func (m *Mapping) HasPositions() bool {
-	return slices.ContainsFunc(m.config.Fields, func(f Field) bool { return f.Positions })
-}
-
 // Expand returns the sorted names that pattern matches, where '*' matches any text: fields, aliases, and the declared subfields
 // PATH.text. "*" alone means the default search fields: ValueField if it is mapped, or else every Text, or else all fields.
 func (m *Mapping) Expand(pattern string) (paths []string) {

@@ -3,8 +3,6 @@ package schema
 import (
 	"unicode/utf8"
 
-	"github.com/blevesearch/bleve/v2/document"
-
 	"github.com/chronik-stream/chronik/internal/base/budget"
 )
 
@@ -22,18 +20,6 @@ const (
 // maxIdleBytes is the size above which a Builder does not keep a buffer for the next record. There is one Builder for
 // each partition that is being indexed.
 const maxIdleBytes = 64 << 10
-
-// BuildWithin is like Build, for records of any size. Before allocating, it adds the memory that the document needs
-// until its segment is written. If that fails, it returns the Meter's error and no document.
-func (b *Builder) BuildWithin(r *Record, memory *budget.Meter) (*document.Document, Skipped, error) {
-	b.memory = memory
-	defer b.shed()
-	b.collect(r)
-	if memory.Err() != nil {
-		return nil, Skipped{}, memory.Err()
-	}
-	return b.assemble(r.Offset), b.skipped, nil
-}
 
 // shed drops the buffers that a large record has grown.
 func (b *Builder) shed() {

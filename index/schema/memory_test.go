@@ -6,10 +6,9 @@ import (
 	"strings"
 	"testing"
 
-	bleveapi "github.com/blevesearch/bleve_index_api"
-
 	"github.com/chronik-stream/chronik/index/invert"
 	"github.com/chronik-stream/chronik/internal/base/budget"
+	"github.com/chronik-stream/chronik/internal/testkit/indextest"
 )
 
 // expensiveValues are record values that take the most memory for their size, each in its own way.
@@ -56,14 +55,11 @@ func TestEstimateCoversAllocations(t *testing.T) {
 			r, memory, b := &Record{Value: []byte(value)}, pool.Meter(""), NewMapping(config).NewBuilder()
 			var before, after runtime.MemStats
 			runtime.ReadMemStats(&before)
-			doc, _, err := b.BuildWithin(r, memory)
-			if err != nil {
-				t.Fatal(err)
-			}
-			doc.VisitFields(func(f bleveapi.Field) { f.Analyze() })
-			if _, err := invert.Segment([]bleveapi.Document{doc}); err != nil {
-				t.Fatal(err)
-			}
+			indextest.Segment(t, func(batch *invert.Batch) {
+				if _, err := b.AddTo(batch, r, memory); err != nil {
+					t.Fatal(err)
+				}
+			})
 			runtime.ReadMemStats(&after)
 			if allocated := int64(after.TotalAlloc - before.TotalAlloc); allocated > 3*memory.Used()+64<<10 {
 				t.Errorf("%s as %s: %d bytes allocated, %d estimated", name, fields, allocated, memory.Used())

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"math"
 	"slices"
@@ -12,17 +11,15 @@ import (
 	"testing"
 	"time"
 
-	"github.com/blevesearch/bleve/v2"
-	"github.com/blevesearch/bleve/v2/index/scorch"
-	bleveindex "github.com/blevesearch/bleve_index_api"
-
 	"github.com/chronik-stream/chronik/index"
 	"github.com/chronik-stream/chronik/index/dsl"
 	"github.com/chronik-stream/chronik/index/exec"
 	"github.com/chronik-stream/chronik/index/indexer"
 	"github.com/chronik-stream/chronik/index/invert"
+	"github.com/chronik-stream/chronik/index/inverted"
 	"github.com/chronik-stream/chronik/index/schema"
 	"github.com/chronik-stream/chronik/internal/base/uuid"
+	"github.com/chronik-stream/chronik/internal/testkit/indextest"
 )
 
 // now is the moment of all requests in tests.
@@ -74,36 +71,18 @@ func (m *memory) add(name, fields string, partitions int, values ...string) {
 }
 
 func (m *memory) chunk(topic *memoryTopic, partition int32) *exec.Chunk {
-	idx, err := bleve.NewUsing("", topic.mapping.IndexMapping(), scorch.Name, scorch.Name, map[string]any{
-		"forceSegmentType": invert.Plugin{}.Type(), "forceSegmentVersion": int(invert.Plugin{}.Version()),
-	})
-	if err != nil {
-		m.t.Fatal(err)
-	}
 	records := topic.records[partition]
-	builder, batch, counts := topic.mapping.NewBuilder(), idx.NewBatch(), map[string]schema.FieldCount{}
+	builder, counts := topic.mapping.NewBuilder(), map[string]schema.FieldCount{}
+	var segments []*inverted.Segment
 	for i := range records {
-		document, _ := builder.Build(&records[i])
-		document.VisitFields(func(f bleveindex.Field) { f.Analyze() })
-		schema.Count(document, counts)
-		if err := batch.IndexAdvanced(document); err != nil {
-			m.t.Fatal(err)
-		}
+		segments = append(segments, indextest.Segment(m.t, func(batch *invert.Batch) {
+			if _, err := builder.AddTo(batch, &records[i], nil); err != nil {
+				m.t.Fatal(err)
+			}
+			schema.CountBatch(batch, counts)
+		}).Segment)
 	}
-	advanced, err := idx.Advanced()
-	if err := errors.Join(err, idx.Batch(batch)); err != nil {
-		m.t.Fatal(err)
-	}
-	reader, err := advanced.Reader()
-	if err != nil {
-		m.t.Fatal(err)
-	}
-	m.t.Cleanup(func() {
-		if err := errors.Join(reader.Close(), idx.Close()); err != nil {
-			m.t.Error(err)
-		}
-	})
-	return &exec.Chunk{Reader: reader, Fields: counts, Info: exec.Info{
+	return &exec.Chunk{Snapshot: indextest.Snapshot(m.t, segments, nil), Fields: counts, Info: exec.Info{
 		Topic: topic.Name, Partition: partition, End: int64(len(records)), MaxTimestamp: math.MaxInt64,
 	}}
 }

@@ -68,7 +68,7 @@ func searchRequestKeys() []*Key {
 		key("search.max.msearch", TypeInt, "100", "Maximum number of searches in an _msearch request.", between(1, 10_000)),
 		key("search.max.request.bytes", TypeInt, "16777216", "Maximum size of a search request after decompression, in bytes.", between(1<<10, 1<<26)),
 		key("search.max.response.bytes", TypeInt, "33554432", "Maximum size of a search response before compression, in bytes.", between(1<<10, 1<<30)),
-		key("search.max.expansions", TypeInt, "1024", "Maximum number of terms that a range or the end of a phrase prefix opens one by one. With more, the search takes a slower way. An index of release 0.1 rejects a pattern with more.", between(1, 100_000)),
+		key("search.max.expansions", TypeInt, "1024", "Maximum number of terms that a range or the end of a phrase prefix opens one by one. With more, the search takes a slower way.", between(1, 100_000)),
 		key("search.max.leaf.terms", TypeInt, "8192", "Maximum number of terms that a search reads from one index chunk.", between(1, 1_000_000)),
 		key("search.max.leading.wildcard.terms", TypeInt, "2147483647", "A pattern that begins with a wildcard is rejected if one index chunk has this many distinct terms in its field. By default only the timeout limits it.", atLeast(0)),
 	}
