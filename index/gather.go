@@ -216,10 +216,10 @@ func (g *gathering) stillUnknown(ctx context.Context) []string {
 	}
 	g.s.peers.need(ctx, g.s.others(g.topics), 0)
 	for _, t := range g.topics {
-		mapping := schema.NewMapping(t.Config).With(g.s.learned(t))
+		m := schema.NewMapping(t.Config).With(g.s.learned(t))
 		names = slices.DeleteFunc(names, func(name string) bool {
-			_, known := mapping.Field(name)
-			return known || (strings.Contains(name, "*") && len(mapping.Expand(name)) > 0)
+			_, known := m.Field(name)
+			return known || (strings.Contains(name, "*") && len(m.Expand(name)) > 0)
 		})
 	}
 	return names

@@ -26,22 +26,22 @@ type presenter struct {
 	whole       *schema.Extractor // finds what the index omitted; nil if it cannot omit anything
 }
 
-func newPresenter(search *dsl.Search, plan *exec.Plan, mapping *schema.Mapping, memory *budget.Meter) *presenter {
-	p := &presenter{search: search, memory: memory, mapping: mapping}
+func newPresenter(search *dsl.Search, plan *exec.Plan, m *schema.Mapping, memory *budget.Meter) *presenter {
+	p := &presenter{search: search, memory: memory, mapping: m}
 	if len(search.Highlight) > 0 {
 		p.highlighter = plan.NewHighlighter()
 	}
-	if paths := ignorable(mapping); len(paths) > 0 {
-		p.whole = mapping.NewExtractor(append(paths, schema.IgnoredField)...).Within(memory)
+	if paths := ignorable(m); len(paths) > 0 {
+		p.whole = m.NewExtractor(append(paths, schema.IgnoredField)...).Within(memory)
 	}
 	var paths []string
 	for i, f := range slices.Concat(search.Fields, search.DocvalueFields) {
 		if f.IncludeUnmapped {
 			p.unmapped = append(p.unmapped, f.Field)
-		} else if strings.Contains(f.Field, "*") && !mapping.ListsAll() {
+		} else if strings.Contains(f.Field, "*") && !m.ListsAll() {
 			p.unlisted = append(p.unlisted, f)
 		}
-		for _, path := range named(mapping, f.Field) {
+		for _, path := range named(m, f.Field) {
 			if !slices.Contains(paths, path) {
 				paths = append(paths, path)
 				p.fields = append(p.fields, dsl.FieldFormat{Field: path, Format: f.Format})
@@ -52,17 +52,17 @@ func newPresenter(search *dsl.Search, plan *exec.Plan, mapping *schema.Mapping, 
 		}
 	}
 	if len(paths) > 0 {
-		p.extractor = mapping.NewExtractor(paths...).Whole().Within(memory)
+		p.extractor = m.NewExtractor(paths...).Whole().Within(memory)
 	}
 	return p
 }
 
 // named returns the fields that a pattern of fields or docvalue_fields matches.
-func named(mapping *schema.Mapping, pattern string) (paths []string) {
+func named(m *schema.Mapping, pattern string) (paths []string) {
 	if !strings.Contains(pattern, "*") {
 		return []string{pattern}
 	}
-	for _, f := range mapping.Fields() {
+	for _, f := range m.Fields() {
 		if schema.Matches(pattern, f.Path) {
 			paths = append(paths, f.Path)
 		}
@@ -160,13 +160,13 @@ func (h *Hit) addField(name string, values ...any) {
 }
 
 // ignorable returns the fields whose values the index can leave out.
-func ignorable(mapping *schema.Mapping) (paths []string) {
-	for _, f := range mapping.Config().Fields {
+func ignorable(m *schema.Mapping) (paths []string) {
+	for _, f := range m.Config().Fields {
 		if f.Kind != schema.Text {
 			paths = append(paths, f.Path)
 		}
 	}
-	for _, f := range mapping.Learned() {
+	for _, f := range m.Learned() {
 		if _, is := f.Declared(); is {
 			paths = append(paths, f.Path)
 		}
@@ -175,11 +175,11 @@ func ignorable(mapping *schema.Mapping) (paths []string) {
 }
 
 // sourceOf returns the requested parts of a record's value as a JSON object. It keeps no reference to the rest.
-func sourceOf(mapping *schema.Mapping, r *schema.Record, wanted dsl.Source) (source []byte, wrapped string) {
+func sourceOf(m *schema.Mapping, r *schema.Record, wanted dsl.Source) (source []byte, wrapped string) {
 	if wanted.Disabled {
 		return nil, ""
 	}
-	source, wrapped = mapping.WrappedSource(r.Value)
+	source, wrapped = m.WrappedSource(r.Value)
 	if len(wanted.Includes)+len(wanted.Excludes) > 0 {
 		source = schema.FilterSource(source, wanted.Includes, wanted.Excludes)
 	}

@@ -78,7 +78,7 @@ func (v *visit) release() {
 
 func (v *visit) addTopic(t *topicPart) {
 	var plan *exec.Plan
-	var mapping *schema.Mapping
+	var m *schema.Mapping
 	for _, partition := range t.Partitions {
 		shard := v.s.o.Keeper.Shard(indexer.ID{Topic: t.ID, Partition: partition})
 		if shard == nil {
@@ -86,11 +86,11 @@ func (v *visit) addTopic(t *topicPart) {
 			continue
 		}
 		if plan == nil { // all shards of a topic have the same config, except while it changes
-			mapping = schema.NewMapping(shard.Partition().Config).With(schema.Union(t.Learned, taught(shard)))
+			m = schema.NewMapping(shard.Partition().Config).With(schema.Union(t.Learned, taught(shard)))
 			// The coordinating node has validated the search, so a value that does not fit here fits another topic.
 			limits := v.s.settings().Chunk
 			limits.Memory = v.memory
-			made, err := exec.NewPartPlan(v.search, t.Name, mapping, limits)
+			made, err := exec.NewPartPlan(v.search, t.Name, m, limits)
 			if err != nil { // the coordinating node has a different config, because one of the two is behind
 				v.parts = append(v.parts, finished{Absent: true, Failure: err.Error()})
 				continue
@@ -98,13 +98,13 @@ func (v *visit) addTopic(t *topicPart) {
 			plan = made
 			v.nothing = append(v.nothing, plan.Nothing())
 		}
-		f := v.addShard(shard, plan, mapping, exec.Info{Topic: t.Name, Partition: partition})
+		f := v.addShard(shard, plan, m, exec.Info{Topic: t.Name, Partition: partition})
 		v.parts = append(v.parts, f)
 	}
 }
 
 // addShard adds the chunks of a partition, and returns what is known to be missing from it.
-func (v *visit) addShard(shard *indexer.Shard, plan *exec.Plan, mapping *schema.Mapping, info exec.Info) finished {
+func (v *visit) addShard(shard *indexer.Shard, plan *exec.Plan, m *schema.Mapping, info exec.Info) finished {
 	status := shard.Status() // before the view, which then has all that the status promises
 	view, err := shard.Acquire(0, math.MaxInt64)
 	if err != nil {
@@ -113,7 +113,7 @@ func (v *visit) addShard(shard *indexer.Shard, plan *exec.Plan, mapping *schema.
 	v.views = append(v.views, view)
 	f := finished{Skipped: true, End: status.IndexedTo, IndexedTo: status.IndexedTo, HighWatermark: status.HighWatermark, Lag: status.Lag}
 	info.LogStart = shard.Partition().Replica.Offsets().Start
-	current := mapping.String()
+	current := m.String()
 	type omission struct {
 		chunk.Range
 		lacks schema.Omission
@@ -123,7 +123,7 @@ func (v *visit) addShard(shard *indexer.Shard, plan *exec.Plan, mapping *schema.
 	start, missing, cover := info.LogStart, view.Missing, shard.Cover(view)
 	if cover != nil {
 		missing, v.tiered = cover.Missing, true
-		v.addStored(&f, cover, piece{plan: plan, info: info, from: shard, of: len(v.parts)}, mapping)
+		v.addStored(&f, cover, piece{plan: plan, info: info, from: shard, of: len(v.parts)}, m)
 		for _, stored := range cover.Stored {
 			omitted = append(omitted, omission{stored.Omitted, stored.Omission})
 		}

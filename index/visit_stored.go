@@ -51,12 +51,12 @@ func (s *Searcher) awaitCatalogs(ctx context.Context, q *question) {
 }
 
 // addStored adds the chunks in tiered storage that may have hits.
-func (v *visit) addStored(f *finished, c *indexer.Cover, of piece, mapping *schema.Mapping) {
+func (v *visit) addStored(f *finished, c *indexer.Cover, of piece, m *schema.Mapping) {
 	for _, stored := range c.Stored {
 		f.End = max(f.End, stored.End)
 		_ = v.memory.Add(partitionCost) // searchHere checks the Meter
 		p := of
-		p.stored, p.mapping = stored.StoredChunk, mapping
+		p.stored, p.mapping = stored.StoredChunk, m
 		p.info.Base, p.info.End, p.info.LogStart = stored.Base, stored.End, max(of.info.LogStart, stored.From)
 		p.info.MinTimestamp, p.info.MaxTimestamp, p.info.Untimed = stored.MinTimestamp, stored.MaxTimestamp, stored.Untimed
 		f.LacksSchemas = f.LacksSchemas || stored.Schemas != nil && stored.Schemas.Lacks.Affect(p.plan.UsesKey)

@@ -14,7 +14,7 @@ import (
 	"github.com/blevesearch/bleve/v2/index/scorch"
 	"github.com/blevesearch/bleve/v2/index/scorch/mergeplan"
 	index "github.com/blevesearch/bleve_index_api"
-	segment "github.com/blevesearch/scorch_segment_api/v2"
+	segmentapi "github.com/blevesearch/scorch_segment_api/v2"
 
 	"github.com/chronik-stream/chronik/index/invert"
 	"github.com/chronik-stream/chronik/internal/base/lowprio"
@@ -290,7 +290,7 @@ func contentOf(r index.IndexReader, decode func([]byte) (state, error)) (c conte
 		return c, err
 	}
 	for _, s := range r.(*scorch.IndexSnapshot).Segments() {
-		if file, ok := s.Segment().(segment.PersistedSegment); ok {
+		if file, ok := s.Segment().(segmentapi.PersistedSegment); ok {
 			c.segments = append(c.segments, filepath.Base(file.Path()))
 		} else {
 			c.memory++

@@ -85,7 +85,7 @@ func (c *chunk) updatePages() {
 }
 
 // writePages writes the checksums of a segment. old may be nil.
-func (c *chunk) writePages(dir, segment string, m *manifest, old *pages) error {
+func (c *chunk) writePages(dir, name string, m *manifest, old *pages) error {
 	opened, r, err := c.reopenEntered(c.set.life)
 	if err != nil {
 		return err
@@ -96,19 +96,19 @@ func (c *chunk) writePages(dir, segment string, m *manifest, old *pages) error {
 	if err != nil {
 		return err
 	}
-	file := m.Sealed.Files[segment]
+	file := m.Sealed.Files[name]
 	h := &head{Bytes: int(file.Bytes), PageBytes: localPageBytes}
 	var data []byte
 	h.Outline, data, err = snapshot.Outline(localSampleStep)
 	if err != nil {
 		return err
 	}
-	if old != nil && old.files[segment] == file { // only documents were deleted
+	if old != nil && old.files[name] == file { // only documents were deleted
 		h.PageBytes, h.Sums, h.Outline.Samples = old.PageBytes, old.Sums, old.Outline.Samples
 	} else {
 		h.Sums = pageSums(data, h.PageBytes)
 		if crc32.ChecksumIEEE(data) != file.CRC32 { // last, so that it covers all that was read
-			return fmt.Errorf("%s does not match its CRC", segment)
+			return fmt.Errorf("%s does not match its CRC", name)
 		}
 	}
 	h.Manifest, err = m.marshal()

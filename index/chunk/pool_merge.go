@@ -6,7 +6,7 @@ import (
 	"path/filepath"
 	"time"
 
-	segment "github.com/blevesearch/scorch_segment_api/v2"
+	segmentapi "github.com/blevesearch/scorch_segment_api/v2"
 
 	"github.com/chronik-stream/chronik/internal/base/budget"
 )
@@ -24,10 +24,10 @@ const (
 // admitMerge implements invert.Admit. A merge of files waits for memory, and for as much disk space as they have.
 // Failing it instead would make Bleve retry without a pause. A merge of segments in memory is how Bleve persists
 // batches, which were admitted when they were indexed.
-func (p *Pool) admitMerge(segments []segment.Segment, closed <-chan struct{}) (done func(), err error) {
+func (p *Pool) admitMerge(segments []segmentapi.Segment, closed <-chan struct{}) (done func(), err error) {
 	var bytes, docs int64
 	for _, s := range segments {
-		if file, ok := s.(segment.PersistedSegment); ok {
+		if file, ok := s.(segmentapi.PersistedSegment); ok {
 			bytes, docs = bytes+fileSize(file.Path()), docs+int64(s.Count())
 		}
 	}
@@ -46,7 +46,7 @@ func (p *Pool) admitMerge(segments []segment.Segment, closed <-chan struct{}) (d
 		}
 		select {
 		case <-closed:
-			return nil, segment.ErrClosed
+			return nil, segmentapi.ErrClosed
 		case <-time.After(mergeRetry):
 		}
 	}

@@ -40,9 +40,9 @@ type head struct {
 }
 
 // pageBytes cuts a segment into about 512 pages of 4 to 64 KiB.
-func pageBytes(segment int64) int {
+func pageBytes(size int64) int {
 	page := 4 << 10
-	for page < 64<<10 && int64(page)*512 < segment {
+	for page < 64<<10 && int64(page)*512 < size {
 		page *= 2
 	}
 	return page

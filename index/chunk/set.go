@@ -242,10 +242,10 @@ func (s *Set) ranges(which func(c *chunk) bool) (list []Range) {
 
 // SetConfig changes the mapping for future chunks. The chunk that is being written ends with the next batch or Seal.
 func (s *Set) SetConfig(config schema.Config) {
-	mapping := schema.NewMapping(config)
+	m := schema.NewMapping(config)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.opt.Config, s.mapping = config, mapping
+	s.opt.Config, s.mapping = config, m
 }
 
 // maxListed bounds the result of Learned, give or take one chunk. A topic that uses ids as JSON keys has different
@@ -253,16 +253,16 @@ func (s *Set) SetConfig(config schema.Config) {
 const maxListed = 2000
 
 // Learned lists the fields that the newest chunks learned and that mapping would also learn, sorted by path.
-func (s *Set) Learned(mapping *schema.Mapping) (learned []schema.Field) {
+func (s *Set) Learned(m *schema.Mapping) (learned []schema.Field) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for i := len(s.row) - 1; i >= 0 && len(learned) < maxListed; i-- {
 		for c := s.row[i]; c != nil; c = c.old {
 			switch {
 			case len(c.state.Learned) == 0:
-			case c.mapping.String() == mapping.String(), c.servedByLocked(&c.state).String() == mapping.String():
+			case c.mapping.String() == m.String(), c.servedByLocked(&c.state).String() == m.String():
 				learned = schema.Union(learned, c.state.Learned)
-			case mapping.Dynamic():
+			case m.Dynamic():
 				learned = schema.Union(learned, schema.Uncertain(c.state.Learned))
 			}
 		}

@@ -123,14 +123,14 @@ func (c *chunk) mappingLocked(st *state) *schema.Mapping {
 	return m
 }
 
-func (p *Part) describe(st state, mapping *schema.Mapping, end int64, sealed bool) {
+func (p *Part) describe(st state, m *schema.Mapping, end int64, sealed bool) {
 	c := p.chunk
 	p.Info = Info{
 		Base: max(c.base, st.Low), End: min(st.Next, end), Sealed: sealed, Omitted: st.Omitted, Omission: st.Omission,
 		Checkpoint: st.Checkpoint, StaleSchemas: c.decodedOtherwise(&st.extent), Decoding: st.Schemas.Faults,
 		Docs: st.Docs, InputBytes: st.InputBytes,
 		MinTimestamp: st.MinTimestamp, MaxTimestamp: st.MaxTimestamp, Untimed: st.Untimed,
-		EventTimes: st.EventTimes, Fields: st.Fields, Mapping: mapping,
+		EventTimes: st.EventTimes, Fields: st.Fields, Mapping: m,
 	}
 }
 

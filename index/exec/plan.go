@@ -39,14 +39,14 @@ type program struct {
 
 // NewPlan validates a search against a topic's mapping, which should include the fields that the topic's chunks have
 // learned. The error is a *dsl.Error.
-func NewPlan(search *dsl.Search, topic string, mapping *schema.Mapping, limits Limits) (*Plan, error) {
-	return newPlan(&Plan{search: search, mapping: mapping, topic: topic, limits: limits})
+func NewPlan(search *dsl.Search, topic string, m *schema.Mapping, limits Limits) (*Plan, error) {
+	return newPlan(&Plan{search: search, mapping: m, topic: topic, limits: limits})
 }
 
 // NewPartPlan is NewPlan for one of several topics whose fields may have different kinds, when the search is valid for
 // another of them.
-func NewPartPlan(search *dsl.Search, topic string, mapping *schema.Mapping, limits Limits) (*Plan, error) {
-	return newPlan(&Plan{search: search, mapping: mapping, topic: topic, limits: limits, part: true})
+func NewPartPlan(search *dsl.Search, topic string, m *schema.Mapping, limits Limits) (*Plan, error) {
+	return newPlan(&Plan{search: search, mapping: m, topic: topic, limits: limits, part: true})
 }
 
 func newPlan(p *Plan) (*Plan, error) {
@@ -103,9 +103,9 @@ func (p *Plan) compile(c *compiler) (*program, error) {
 	return g, cmp.Or(c.limits.Memory.Err(), err)
 }
 
-func (p *Plan) newCompiler(mapping *schema.Mapping, part bool, memory *budget.Meter) *compiler {
+func (p *Plan) newCompiler(m *schema.Mapping, part bool, memory *budget.Meter) *compiler {
 	c := &compiler{topic: p.topic, search: p.search, limits: p.limits, part: part}
-	c.mapping, c.limits.Memory = &lookup{mapping: mapping, memory: memory}, memory
+	c.mapping, c.limits.Memory = &lookup{mapping: m, memory: memory}, memory
 	return c
 }
 

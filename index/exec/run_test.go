@@ -391,11 +391,11 @@ func TestPanicIsThatChunksError(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	segment, err := inverted.OpenSparse(data, &outline)
+	opened, err := inverted.OpenSparse(data, &outline)
 	if err != nil {
 		t.Fatal(err)
 	}
-	c.Snapshot, err = segment.Snapshot(func(int, int) error { panic("index out of range") }, nil) // as a corrupt file may
+	c.Snapshot, err = opened.Snapshot(func(int, int) error { panic("index out of range") }, nil) // as a corrupt file may
 	if err != nil {
 		t.Fatal(err)
 	}

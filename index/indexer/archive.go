@@ -278,12 +278,12 @@ func (s *Shard) addArchive(st *Status, set *chunk.Set) {
 }
 
 // archivedFields returns learned with the fields of the archive.
-func (s *Shard) archivedFields(learned []schema.Field, mapping *schema.Mapping) []schema.Field {
+func (s *Shard) archivedFields(learned []schema.Field, m *schema.Mapping) []schema.Field {
 	switch a := s.archive.Load(); {
 	case a == nil:
 	case a.fields.Fingerprint == s.index().Fingerprint():
 		return schema.Union(learned, a.fields.Learned)
-	case mapping.Dynamic():
+	case m.Dynamic():
 		return schema.Union(learned, schema.Uncertain(a.fields.Learned))
 	}
 	return learned

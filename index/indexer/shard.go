@@ -162,16 +162,16 @@ func (s *Shard) lag() (p Partition, records int64, age time.Duration) {
 
 // Mapping returns the mapping of the shard's documents, including the fields that its chunks learned.
 func (s *Shard) Mapping() *schema.Mapping {
-	mapping := s.mapping.Load()
-	if config := s.Partition().Config; mapping == nil || !mapping.Config().Equal(config) {
-		mapping = schema.NewMapping(config)
+	m := s.mapping.Load()
+	if config := s.Partition().Config; m == nil || !m.Config().Equal(config) {
+		m = schema.NewMapping(config)
 	}
-	learned := s.archivedFields(s.index().Learned(mapping), mapping)
-	if !slices.Equal(mapping.Learned(), learned) {
-		mapping = mapping.With(learned)
+	learned := s.archivedFields(s.index().Learned(m), m)
+	if !slices.Equal(m.Learned(), learned) {
+		m = m.With(learned)
 	}
-	s.mapping.Store(mapping)
-	return mapping
+	s.mapping.Store(m)
+	return m
 }
 
 // Acquire returns a view of the chunks that overlap [from, end).

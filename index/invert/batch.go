@@ -72,8 +72,8 @@ func (b *Batch) Document() (index.Document, error) {
 		return nil, nil
 	}
 	first := document.NewDocument(inverted.ID(int64(b.b.ids[0])))
-	segment, err := b.Segment()
-	return &carrier{first, segment}, err
+	written, err := b.Segment()
+	return &carrier{first, written}, err
 }
 
 // carrier passes a finished segment through Bleve to Plugin.

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/RoaringBitmap/roaring/v2"
-	segment "github.com/blevesearch/scorch_segment_api/v2"
+	segmentapi "github.com/blevesearch/scorch_segment_api/v2"
 	"pgregory.net/rapid"
 
 	"github.com/chronik-stream/chronik/index/invert"
@@ -64,8 +64,8 @@ func TestMergeThatIsEnded(t *testing.T) {
 	closed := make(chan struct{})
 	close(closed)
 	path := filepath.Join(t.TempDir(), "merged")
-	_, _, err := invert.Plugin{}.Merge([]segment.Segment{s}, make([]*roaring.Bitmap, 1), path, closed, nil)
-	if err != segment.ErrClosed {
+	_, _, err := invert.Plugin{}.Merge([]segmentapi.Segment{s}, make([]*roaring.Bitmap, 1), path, closed, nil)
+	if err != segmentapi.ErrClosed {
 		t.Errorf("%v", err)
 	}
 	if _, err := os.Stat(path); !os.IsNotExist(err) {

@@ -9,7 +9,7 @@ import (
 	"slices"
 
 	"github.com/RoaringBitmap/roaring/v2"
-	segment "github.com/blevesearch/scorch_segment_api/v2"
+	segmentapi "github.com/blevesearch/scorch_segment_api/v2"
 
 	"github.com/chronik-stream/chronik/index/inverted"
 )
@@ -21,7 +21,7 @@ const Gone = math.MaxUint64
 var errNothing = errors.New("all documents of the segments are dropped")
 
 // Merge merges segments into one, without the documents in drops, and returns the new document numbers for each segment.
-// It returns segment.ErrClosed soon after closed is closed.
+// It returns segmentapi.ErrClosed soon after closed is closed.
 func Merge(segments []*inverted.Segment, drops []*roaring.Bitmap, to io.Writer, closed <-chan struct{}) (numbers [][]uint64, size uint64, err error) {
 	m := &merger{closed: closed, file: file{to: to}}
 	return m.run(segments, drops)
@@ -163,7 +163,7 @@ func (m *merger) field(name string) error {
 		if steps%1024 == 0 {
 			select {
 			case <-m.closed:
-				return segment.ErrClosed
+				return segmentapi.ErrClosed
 			default:
 			}
 		}

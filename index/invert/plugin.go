@@ -8,7 +8,7 @@ import (
 	"github.com/RoaringBitmap/roaring/v2"
 	"github.com/blevesearch/bleve/v2/index/scorch"
 	index "github.com/blevesearch/bleve_index_api"
-	segment "github.com/blevesearch/scorch_segment_api/v2"
+	segmentapi "github.com/blevesearch/scorch_segment_api/v2"
 
 	"github.com/chronik-stream/chronik/index/inverted"
 )
@@ -26,18 +26,18 @@ func init() { scorch.RegisterSegmentPlugin(Plugin{}, false) }
 const AdmitKey = "chronik.admit"
 
 // Admit is called before a merge, and may block until it can go ahead. If closed is closed first, it returns
-// segment.ErrClosed. done is called when the merge has ended.
-type Admit func(segments []segment.Segment, closed <-chan struct{}) (done func(), err error)
+// segmentapi.ErrClosed. done is called when the merge has ended.
+type Admit func(segments []segmentapi.Segment, closed <-chan struct{}) (done func(), err error)
 
 func (Plugin) Type() string    { return "chronik" }
 func (Plugin) Version() uint32 { return inverted.Version }
 
-func (p Plugin) New(docs []index.Document) (segment.Segment, uint64, error) {
+func (p Plugin) New(docs []index.Document) (segmentapi.Segment, uint64, error) {
 	return p.NewUsing(docs, nil)
 }
 
 // NewUsing unwraps the result of Batch.Document.
-func (Plugin) NewUsing(docs []index.Document, _ map[string]any) (segment.Segment, uint64, error) {
+func (Plugin) NewUsing(docs []index.Document, _ map[string]any) (segmentapi.Segment, uint64, error) {
 	if len(docs) == 1 {
 		if c, is := docs[0].(*carrier); is {
 			return c.segment, uint64(c.segment.Size()), nil
@@ -46,9 +46,9 @@ func (Plugin) NewUsing(docs []index.Document, _ map[string]any) (segment.Segment
 	return nil, 0, errors.New("the documents are not those of one Batch")
 }
 
-func (p Plugin) Open(path string) (segment.Segment, error) { return p.OpenUsing(path, nil) }
+func (p Plugin) Open(path string) (segmentapi.Segment, error) { return p.OpenUsing(path, nil) }
 
-func (Plugin) OpenUsing(path string, _ map[string]any) (segment.Segment, error) {
+func (Plugin) OpenUsing(path string, _ map[string]any) (segmentapi.Segment, error) {
 	f, err := inverted.OpenFile(path)
 	if err != nil {
 		return nil, err
@@ -56,11 +56,11 @@ func (Plugin) OpenUsing(path string, _ map[string]any) (segment.Segment, error) 
 	return f, nil
 }
 
-func (p Plugin) Merge(segments []segment.Segment, drops []*roaring.Bitmap, path string, closed chan struct{}, stats segment.StatsReporter) ([][]uint64, uint64, error) {
+func (p Plugin) Merge(segments []segmentapi.Segment, drops []*roaring.Bitmap, path string, closed chan struct{}, stats segmentapi.StatsReporter) ([][]uint64, uint64, error) {
 	return p.MergeUsing(segments, drops, path, closed, stats, nil)
 }
 
-func (Plugin) MergeUsing(segments []segment.Segment, drops []*roaring.Bitmap, path string, closed chan struct{}, _ segment.StatsReporter, config map[string]any) (numbers [][]uint64, size uint64, err error) {
+func (Plugin) MergeUsing(segments []segmentapi.Segment, drops []*roaring.Bitmap, path string, closed chan struct{}, _ segmentapi.StatsReporter, config map[string]any) (numbers [][]uint64, size uint64, err error) {
 	insides := make([]*inverted.Segment, len(segments))
 	for i, s := range segments {
 		var ok bool

@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 
 	mmap "github.com/blevesearch/mmap-go"
-	segment "github.com/blevesearch/scorch_segment_api/v2"
+	segmentapi "github.com/blevesearch/scorch_segment_api/v2"
 )
 
 // Memory is a segment that is not on disk yet. It implements Bleve's interface.
@@ -90,7 +90,7 @@ func (f *File) DecRef() error {
 func (f *File) Close() error { return f.DecRef() }
 
 // Inside returns the segment behind Bleve's s. ok is false if s is of another plugin.
-func Inside(s segment.Segment) (inside *Segment, ok bool) {
+func Inside(s segmentapi.Segment) (inside *Segment, ok bool) {
 	switch s := s.(type) {
 	case *File:
 		return s.Segment, true
@@ -101,6 +101,6 @@ func Inside(s segment.Segment) (inside *Segment, ok bool) {
 }
 
 var (
-	_ segment.UnpersistedSegment = (*Memory)(nil)
-	_ segment.PersistedSegment   = (*File)(nil)
+	_ segmentapi.UnpersistedSegment = (*Memory)(nil)
+	_ segmentapi.PersistedSegment   = (*File)(nil)
 )

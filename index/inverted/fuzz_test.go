@@ -67,12 +67,12 @@ func TestEveryBitOfASegmentFlipped(t *testing.T) {
 func readCorrupt(t *testing.T, whole []byte, at uint32, bytes []byte) {
 	data := slices.Clone(whole)
 	copy(data[int(at)%len(data):], bytes)
-	segment, err := inverted.Open(data)
+	opened, err := inverted.Open(data)
 	if err != nil {
 		return
 	}
 	s := inverted.NewSnapshot()
-	if err := s.Add(segment, nil); err != nil {
+	if err := s.Add(opened, nil); err != nil {
 		t.Fatal(err)
 	}
 	for field, term := range map[string]string{"tag": "x", "text": "disk", "said": "disk", "n": schema.LongTerm(7), "_timestamp": ""} {
@@ -100,7 +100,7 @@ func readCorrupt(t *testing.T, whole []byte, at uint32, bytes []byte) {
 	}
 	_, _ = s.MarkContaining("n", nil, nil, []byte("x"), nil, make([]uint64, s.Docs()/64+1))
 	var merged counter
-	_, _, _ = invert.Merge([]*inverted.Segment{segment}, nil, &merged, nil)
+	_, _, _ = invert.Merge([]*inverted.Segment{opened}, nil, &merged, nil)
 	if int(merged) > 100*len(data) {
 		t.Fatalf("%d bytes were merged into %d", len(data), merged)
 	}

@@ -4,7 +4,7 @@ import (
 	"errors"
 
 	"github.com/RoaringBitmap/roaring/v2"
-	segment "github.com/blevesearch/scorch_segment_api/v2"
+	segmentapi "github.com/blevesearch/scorch_segment_api/v2"
 )
 
 // IDField is Bleve's name for the document ID field.
@@ -30,9 +30,9 @@ func (v view) DocNumbers(ids []string) (*roaring.Bitmap, error) {
 
 // Only Bleve's own searches and statistics use the rest of its interface.
 
-func (view) Dictionary(string) (segment.TermDictionary, error) { return nil, errors.ErrUnsupported }
-func (view) DocID(uint64) ([]byte, error)                      { return nil, errors.ErrUnsupported }
-func (view) VisitStoredFields(uint64, segment.StoredFieldValueVisitor) error {
+func (view) Dictionary(string) (segmentapi.TermDictionary, error) { return nil, errors.ErrUnsupported }
+func (view) DocID(uint64) ([]byte, error)                         { return nil, errors.ErrUnsupported }
+func (view) VisitStoredFields(uint64, segmentapi.StoredFieldValueVisitor) error {
 	return errors.ErrUnsupported
 }
 func (view) Fields() []string      { return nil }

@@ -10,7 +10,7 @@ import (
 
 	"github.com/RoaringBitmap/roaring/v2"
 	index "github.com/blevesearch/bleve_index_api"
-	segment "github.com/blevesearch/scorch_segment_api/v2"
+	segmentapi "github.com/blevesearch/scorch_segment_api/v2"
 	zap "github.com/blevesearch/zapx/v17"
 	"pgregory.net/rapid"
 
@@ -75,14 +75,14 @@ func bleveContent(t rapid.TB, b *Builder, records []Record, deleted *roaring.Bit
 	for doc, r := range records {
 		value := func(field string, term []byte) { lines = append(lines, indextest.Value(r.Offset, field, term)) }
 		if !deleted.Contains(uint32(doc)) {
-			_, err := s.(segment.DocValueVisitable).VisitDocValues(uint64(doc), slices.Collect(maps.Keys(options)), value, nil)
+			_, err := s.(segmentapi.DocValueVisitable).VisitDocValues(uint64(doc), slices.Collect(maps.Keys(options)), value, nil)
 			must(t, err)
 		}
 	}
 	return lines
 }
 
-func blevePosting(id int64, field, term string, o index.FieldIndexingOptions, p segment.Posting) string {
+func blevePosting(id int64, field, term string, o index.FieldIndexingOptions, p segmentapi.Posting) string {
 	if o.IncludeDocValues() || o.SkipFreqNorm() {
 		return indextest.Posting(id, field, term, 0, 0, nil)
 	}

@@ -27,7 +27,7 @@ func (w *world) fieldsOf(topic string) string {
 }
 
 func TestMappingsBecomeSearchFields(t *testing.T) {
-	for mapping, want := range map[string]string{
+	for m, want := range map[string]string{
 		`{"properties":{"a":{"properties":{"ip":{"type":"ip"}}},"n":{"type":"short"},"x":{"type":"float"}}}`:        "a.ip:ip,n:long,x:double",
 		`{"_doc":{"properties":{"@timestamp":{"type":"date"},"at":{"type":"date","format":"date_optional_time"}}}}`: "at:date",
 		`{"properties":{"m":{"type":"text","analyzer":"german"},"l":{"type":"flattened"}}}`:                         "m:text(analyzer=de),l.*:keyword",
@@ -37,20 +37,20 @@ func TestMappingsBecomeSearchFields(t *testing.T) {
 			`{"s":{"match_mapping_type":"string","mapping":{"type":"keyword"}}}]}`: "message:text,*.message:text,*:keyword",
 	} {
 		w := newWorld(t)
-		w.expect("PUT /own", `{"mappings":`+mapping+`}`, 200, "")
+		w.expect("PUT /own", `{"mappings":`+m+`}`, 200, "")
 		w.expect("PUT /later", "", 200, "")
-		w.expect("PUT /later/_mapping", mapping, 200, "")
-		w.expect("PUT /later/_mapping", mapping, 200, "")
-		w.expect("PUT /_template/l", `{"index_patterns":"legacy","mappings":`+mapping+`}`, 200, "")
+		w.expect("PUT /later/_mapping", m, 200, "")
+		w.expect("PUT /later/_mapping", m, 200, "")
+		w.expect("PUT /_template/l", `{"index_patterns":"legacy","mappings":`+m+`}`, 200, "")
 		w.expect("PUT /_template/m", `{"index_patterns":"legacy","order":1}`, 200, "")
-		w.expect("PUT /_component_template/c", `{"template":{"mappings":`+mapping+`}}`, 200, "")
+		w.expect("PUT /_component_template/c", `{"template":{"mappings":`+m+`}}`, 200, "")
 		w.expect("PUT /_index_template/i", `{"index_patterns":"composed","composed_of":["c"]}`, 200, "")
 		w.expect("DELETE /_component_template/c", "", 400, "still used")
 		w.expect("POST /legacy/_doc", "{}", 201, "")
 		w.expect("POST /composed/_doc", "{}", 201, "")
 		for _, topic := range []string{"own", "later", "legacy", "composed"} {
 			if got := w.fieldsOf(topic); got != want {
-				t.Errorf("%s: topic %s has %s, want %s", mapping, topic, got, want)
+				t.Errorf("%s: topic %s has %s, want %s", m, topic, got, want)
 			}
 		}
 	}
