@@ -5,7 +5,6 @@ import (
 	"context"
 	"crypto/rand"
 	"encoding/base64"
-	"encoding/json"
 	"fmt"
 	"io"
 	"net"
@@ -26,7 +25,6 @@ import (
 	"github.com/chronik-stream/chronik/broker"
 	"github.com/chronik-stream/chronik/integration/fleet"
 	"github.com/chronik-stream/chronik/internal/base/vfs"
-	"github.com/chronik-stream/chronik/internal/service/status/health"
 	"github.com/chronik-stream/chronik/internal/testkit/testutil"
 )
 
@@ -80,15 +78,6 @@ func TestTopicWithoutALimitIsNamedEarly(t *testing.T) {
 	testutil.Eventually(t, time.Minute, "the warning", warns)
 	ok(t, "", with("topic", "alter", "logs", "--set", "retention.ms=7d")...)
 	testutil.Eventually(t, time.Minute, "the end of the warning", func() bool { return !warns() })
-}
-
-func TestStatusOfAnEarlierRelease(t *testing.T) {
-	var state clusterState
-	testutil.Must(t, json.Unmarshal([]byte(`{"node":1,"controller":1,"brokers":[{"id":1,"state":"active"},{"id":2,"state":"fenced"}]}`), &state))
-	troubles, warnings := summaries(state.problems(), health.Error), summaries(state.problems(), health.Warning)
-	if len(troubles) != 1 || !strings.Contains(troubles[0], "node 2") || len(warnings) != 1 || !strings.Contains(warnings[0], "earlier release") {
-		t.Errorf("%q, %q", troubles, warnings)
-	}
 }
 
 func TestMissedRecordsAreShown(t *testing.T) {

@@ -100,14 +100,6 @@ func (c *clusterDrainCmd) look(ctx context.Context, client *kgo.Client) (left st
 	c.seen = b.Draining
 	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
 	defer cancel()
-	if b.Immovable != nil {
-		staying = *b.Immovable
-	} else {
-		staying, err = c.immovable(ctx, client, state.Brokers)
-		if err != nil {
-			return "", 0, false, err
-		}
-	}
 	moves, err := listMoves(ctx, client, nil) // after the count, which includes the partitions whose move has just begun
 	if err != nil {
 		return "", 0, false, err
@@ -125,25 +117,8 @@ func (c *clusterDrainCmd) look(ctx context.Context, client *kgo.Client) (left st
 	if state.Controller < 0 {
 		left += "; the cluster has no controller, so this may be out of date"
 	}
-	emptied := b.Draining && b.Leaders+b.Coordinators+len(moves) == 0 && b.Replicas <= staying
-	return left, min(staying, b.Replicas), emptied && !votes && state.Controller >= 0, nil
-}
-
-// immovable counts the broker's replicas that no other broker can take, for a node that does not report them.
-func (c *clusterDrainCmd) immovable(ctx context.Context, client *kgo.Client, brokers []brokerState) (n int, err error) {
-	meta, err := metadata(ctx, client, true)
-	if err != nil {
-		return 0, err
-	}
-	for _, t := range meta.Topics {
-		for _, p := range t.Partitions {
-			free := slices.ContainsFunc(brokers, func(b brokerState) bool { return !b.Draining && !slices.Contains(p.Replicas, b.ID) })
-			if slices.Contains(p.Replicas, c.ID) && !free {
-				n++
-			}
-		}
-	}
-	return n, nil
+	emptied := b.Draining && b.Leaders+b.Coordinators+len(moves) == 0 && b.Replicas <= b.Immovable
+	return left, min(b.Immovable, b.Replicas), emptied && !votes && state.Controller >= 0, nil
 }
 
 type clusterTransferCmd struct {

@@ -51,11 +51,9 @@ func (c *clusterMayStopCmd) needed(ctx context.Context) (string, error) {
 	switch b, ok := state.broker(c.ID); {
 	case !ok:
 		return "", fmt.Errorf("there is no broker %d: `chronik cluster brokers` lists them", c.ID)
-	case b.Needed == nil:
-		return "", fmt.Errorf("%s runs an older release, which lacks this check: use another node, or use `chronik status --check`", c.HTTP)
 	case b.Outage == "" || b.State != "active" || c.AcceptOutage:
 		c.accepted = b.Outage
-		return *b.Needed, nil
+		return b.Needed, nil
 	case b.OutageEnds:
 		return "until its reassignments or its drain finish, " + b.Outage, nil
 	default:

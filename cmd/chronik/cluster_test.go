@@ -7,6 +7,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/chronik-stream/chronik/internal/service/apitypes"
 )
 
 // TestTheToolOperatesACluster runs the cluster commands that work with one node.
@@ -27,7 +29,7 @@ func TestTheToolOperatesACluster(t *testing.T) {
 	}
 	var status struct {
 		Healthy bool
-		Brokers []brokerState
+		Brokers []apitypes.Broker
 	}
 	if err := json.Unmarshal([]byte(ok(t, "", with("status", "--json")...)), &status); err != nil || !status.Healthy || len(status.Brokers) != 1 {
 		t.Errorf("status in JSON: %+v, %v", status, err)

@@ -125,33 +125,13 @@ func (f *httpFlags) read(ctx context.Context, wait time.Duration, path string) (
 type unavailableError struct{ error }
 
 // clusterState is the response to GET /v1/cluster.
-type clusterState struct {
-	apitypes.Cluster
-	Brokers []brokerState `json:"brokers"`
-}
-
-type brokerState struct {
-	ID           int32   `json:"id"`
-	State        string  `json:"state"`
-	Host         string  `json:"host"`
-	Port         int32   `json:"port"`
-	Rack         string  `json:"rack"`
-	Draining     bool    `json:"draining"`
-	Leaders      int     `json:"leaders"`
-	Replicas     int     `json:"replicas"`
-	Coordinators int     `json:"coordinators"`
-	Needed       *string `json:"needed,omitempty"` // nil from a node of an older release
-	Outage       string  `json:"outage,omitempty"`
-	OutageEnds   bool    `json:"outage_ends,omitempty"`
-	DrainBlocked string  `json:"drain_blocked,omitempty"`
-	Immovable    *int    `json:"immovable,omitempty"` // nil from a node of release 0.4 or earlier
-}
+type clusterState struct{ apitypes.Cluster }
 
 func (f *httpFlags) cluster(ctx context.Context, wait time.Duration) (state clusterState, err error) {
 	return state, f.get(ctx, wait, "/v1/cluster", &state)
 }
 
-func (s *clusterState) broker(id int32) (b brokerState, ok bool) {
+func (s *clusterState) broker(id int32) (b apitypes.Broker, ok bool) {
 	for _, b := range s.Brokers {
 		if b.ID == id {
 			return b, true

@@ -159,7 +159,7 @@ func levelsOf(ctx context.Context, to *kgo.Broker, id string) (map[string]string
 		}
 	}
 	if len(levels) == 0 {
-		return nil, errors.New("it shows no loggers: it runs an older release, or you ask in a tenant")
+		return nil, errors.New("it shows no loggers in a tenant")
 	}
 	return levels, nil
 }

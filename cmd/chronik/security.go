@@ -3,13 +3,11 @@ package main
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -156,15 +154,7 @@ func setSuperUser(ctx context.Context, adm *kadm.Client, principal string, super
 	if err != nil || len(altered) == 0 {
 		return true, err
 	}
-	if r := altered[0]; !errors.Is(r.Err, kerr.InvalidConfig) || !strings.Contains(r.ErrMessage, "is no list") {
-		return true, detailed(r.Err, r.ErrMessage)
-	}
-	// A broker of release 0.2 can only replace the whole list.
-	list = slices.DeleteFunc(list, func(p string) bool { return p == principal })
-	if super {
-		list = append(list, principal)
-	}
-	return true, setForAll(ctx, adm, config.SuperUsers, strings.Join(list, ";"))
+	return true, detailed(altered[0].Err, altered[0].ErrMessage)
 }
 
 // allowEverything makes a principal a super user of a tenant, by granting it all operations on the cluster resource.

@@ -29,7 +29,7 @@ func (c *statusCmd) Run(a *app) error {
 	if err != nil {
 		return err
 	}
-	problems := state.problems()
+	problems := state.Problems
 	client, unreachable := c.connect(a)
 	if unreachable == nil {
 		client.Close()
@@ -84,18 +84,6 @@ func (c *statusCmd) print(a *app, s *clusterState, raft json.RawMessage, problem
 		fmt.Fprintln(a.stdout)
 	}
 	return a.printTable(s.table())
-}
-
-// problems returns the node's verdict. A node of release 0.4 has none, so the same rules are applied to what it does report.
-func (s *clusterState) problems() []apitypes.Problem {
-	if s.Problems != nil {
-		return s.Problems
-	}
-	cluster := s.Cluster
-	for _, b := range s.Brokers {
-		cluster.Brokers = append(cluster.Brokers, apitypes.Broker{ID: b.ID, State: b.State, Rack: b.Rack})
-	}
-	return health.Assess(&cluster, health.Setup{}, health.Nodes{Older: []int32{s.Node}})
 }
 
 func summaries(problems []apitypes.Problem, severity string) []string {

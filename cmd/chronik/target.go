@@ -115,7 +115,7 @@ func (f *clientFlags) findHTTP(a *app) error {
 	}
 	for _, f.HTTP = range candidates {
 		other, err := f.askHTTP(a)
-		if err == nil && (other.Cluster == link.Cluster || other.Cluster == "" && link.Address == "" && f.hasClusterID(a, link)) {
+		if err == nil && other.Cluster == link.Cluster {
 			return nil
 		}
 	}
@@ -123,17 +123,10 @@ func (f *clientFlags) findHTTP(a *app) error {
 		errNoHTTPPort, strings.Join(f.BootstrapServer, ","), strings.Join(candidates, ", "))
 }
 
-// hasClusterID compares clusters of earlier releases, which send no links. It assumes a match if the user has no
-// permission to see the id.
-func (f *clientFlags) hasClusterID(a *app, link endpoint.Link) bool {
-	state, err := f.cluster(a.ctx, probeWait)
-	return err != nil || f.inTenant() || endpoint.Fingerprint(state.ClusterID) == link.Cluster
-}
-
 // findKafka points --bootstrap-server at the cluster of --http.
 func (f *clientFlags) findKafka(a *app, given source) error {
 	link, err := f.askHTTP(a)
-	if err != nil || link.Cluster == "" { // an earlier release does not report it
+	if err != nil || link.Cluster == "" { // a proxy may have removed the header
 		return err
 	}
 	at, _ := url.Parse(f.HTTP) // it has responded

@@ -30,7 +30,7 @@ func Fingerprint(clusterID string) string {
 
 func (l Link) String() string { return l.Cluster + " " + l.Address }
 
-// Parse reads what String wrote. An empty text, from an earlier release, gives the zero Link.
+// Parse reads what String wrote. An empty text gives the zero Link.
 func Parse(text string) Link {
 	cluster, address, _ := strings.Cut(text, " ")
 	return Link{cluster, address}

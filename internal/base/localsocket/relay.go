@@ -46,11 +46,11 @@ func connect(conn net.Conn, address string) (own bool, _ error) {
 		return false, err
 	case resp.StatusCode == http.StatusOK:
 		return false, nil
-	case resp.StatusCode == http.StatusBadGateway:
-		reason, _ := io.ReadAll(io.LimitReader(resp.Body, 1<<10))
-		return false, errors.New(strings.TrimSpace(string(reason)))
+	case resp.StatusCode == http.StatusNoContent:
+		return true, nil
 	}
-	return true, nil // a node of an earlier release cannot relay, and serves every request itself
+	reason, _ := io.ReadAll(io.LimitReader(resp.Body, 1<<10))
+	return false, errors.New(strings.TrimSpace(string(reason)))
 }
 
 // Relay answers a CONNECT request. dial returns nil if the address is this node's. Relay returns when either side has
