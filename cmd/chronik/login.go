@@ -152,5 +152,8 @@ func (a *app) readPassword(file, question string) (sasl.Secret, error) {
 	if line == "" {
 		return "", errors.New("the password is empty")
 	}
+	if strings.Contains(line, "\ufffd") { // which stands for invalid UTF-16
+		return "", errors.New("the password has a character that cannot be read: save it as UTF-8")
+	}
 	return sasl.Secret(line), nil
 }

@@ -19,7 +19,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/chronik-stream/chronik/internal/base/textfile"
 	"github.com/chronik-stream/chronik/wire/serde/schemaid"
 )
 
@@ -43,6 +42,7 @@ type produceCmd struct {
 	compacted     bool                      `kong:"-"` // known only for --input json
 	warnings      sync.Map                  `kong:"-"` // a set of a few fixed texts
 	matchesSchema func(value []byte) bool   `kong:"-"` // set by encoding
+	typed         bool                      `kong:"-"` // on a terminal, so each line is sent at once
 	detectJSON    bool                      `kong:"-"`
 	shape         atomic.Pointer[jsonShape] `kong:"-"` // set by the reader of the input, unless that is divided by lines
 }
@@ -56,8 +56,8 @@ func (c *produceCmd) Run(a *app) error {
 	if c.Delimiter == "tab" || c.Delimiter == `\t` || c.Delimiter == "" && c.Input == "csv" && extension(c.File) == ".tsv" {
 		c.Delimiter = "\t"
 	}
-	typed := c.readsStdin() && hasTerminal(a.stdin) // each line is sent at once
-	c.detectJSON = !typed && (c.Input == "json" || !a.given["input"] && c.KeySeparator == "")
+	c.typed = c.readsStdin() && hasTerminal(a.stdin)
+	c.detectJSON = !c.typed && (c.Input == "json" || !a.given["input"] && c.KeySeparator == "")
 	options, err := c.options()
 	if err != nil {
 		return err
@@ -286,12 +286,12 @@ func (c *produceCmd) options() ([]kgo.Opt, error) {
 
 // records returns the reader for --input. Blank lines are records only where a line is nothing but a value.
 func (c *produceCmd) records(from io.Reader) nextRecord {
-	if c.Input != "bytes" && c.Input != "whole" {
-		text, err := unpacked(from)
+	if c.Input != "bytes" && c.Input != "whole" && !c.typed {
+		text, err := decoded(from)
 		if err != nil {
 			return failing(err)
 		}
-		from = textfile.NewReader(text)
+		from = text
 	}
 	parse, skipBlank := c.splitLine, c.KeySeparator != "" || c.Schema != "" && !c.Tombstones
 	switch c.Input {

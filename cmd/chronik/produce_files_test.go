@@ -29,16 +29,19 @@ func TestCompressedAndBinaryFiles(t *testing.T) {
 	parts.Create("xl/workbook.xml")
 	parts.Close()
 	encoder, _ := zstd.NewWriter(nil)
+	const binary = "error: the input is not text"
 	for input, want := range map[string]string{
 		gzipped("a\nb\n"):                              "a|b",
 		gzipped("a\n") + gzipped("b\n"):                "a|b",
 		gzipped(gzipped(`[{"a":1}]`)):                  `{"a":1}`,
 		string(encoder.EncodeAll([]byte("a\nb"), nil)): "a|b",
 		"\x50\x2a\x4d\x18\x00\x00\x00\x00" + string(encoder.EncodeAll([]byte("a"), nil)): "a",
-		"\x80\x05\x95\x10\x00":    "error: the input is not text, but in the pickle format",
-		"PK is a word\nPAR1 too":  "PK is a word|PAR1 too",
-		gzipped(archive.String()): "error: the input is not text, but in the tar format",
-		sheet.String():            "error: the input is not text, but in the ZIP or Excel format",
+		"\x80\x05\x95\x10\x00":          binary,
+		"PK is a word\nPAR1 too":        "PK is a word|PAR1 too",
+		gzipped(archive.String()):       binary,
+		sheet.String():                  binary,
+		"a\x00\n\x00":                   binary, // UTF-16 without a byte-order mark
+		"8=FIX.4.4\x019=5\n\x1b[31mBMW": "8=FIX.4.4\x019=5|\x1b[31mBMW",
 	} {
 		if got := valuesOfInput(&produceCmd{}, strings.NewReader(input)); !strings.HasPrefix(got, want) {
 			t.Errorf("%.30q: got %.100q, want %q", input, got, want)

@@ -157,7 +157,12 @@ func (l *ledger) add(line int, value []byte) func(*kgo.Record, error) {
 // exportedRecord matches the start of what consume --json, search --json, the console's export, kcat -J and rpk write.
 var exportedRecord = regexp.MustCompile(`^\{"topic":"[\w.-]+",("partition":\d+,"offset":\d+,|.*"timestamp":\d+,"partition":\d+,"offset":\d+\}$)`)
 
-var joinedObjects = regexp.MustCompile(`^\{".*\}\s*\{"`)
+// startsAsJSON reports whether a line starts as a JSON object, or as an array of objects.
+func startsAsJSON(line []byte) bool {
+	rest := bytes.TrimLeft(line, "[ ")
+	rest, object := bytes.CutPrefix(rest, []byte("{"))
+	return string(line) == "[" || object && (len(rest) == 0 || rest[0] == '"' || rest[0] == '\'')
+}
 
 // oddity describes content that suggests a wrong file encoding or --input. The bytes are still stored unchanged,
 // because they may be intended.
@@ -165,20 +170,13 @@ func oddity(line int, value []byte) string {
 	switch {
 	case line == 1 && exportedRecord.Match(value):
 		return "The lines look like exported records, and each is stored whole, as a value. To restore their keys and values, add --input json."
-	case string(value) == "[":
-		return fmt.Sprintf("Line %d looks like the start of a JSON array, but each line is stored as a record. An array is split only if the input has nothing else, such as comments.", line)
-	case string(value) == "{":
-		return fmt.Sprintf("Line %d looks like the start of an indented JSON object, but each line is stored as a record. `jq -c` prints one object on each line.", line)
-	case line == 1 && jsonStart.Match(value) && !json.Valid(value):
-		return "Line 1 starts as a JSON array but is not valid JSON, so it is stored as one record."
-	case line == 1 && joinedObjects.Match(value) && !json.Valid(value):
-		return "Line 1 has several JSON objects, and is stored as one record. `jq -c` prints one object on each line."
 	case !utf8.Valid(value) || bytes.IndexByte(value, 0) >= 0:
 		return fmt.Sprintf("Line %d is not UTF-8 text, and its bytes are stored as they are. To store text, save or convert it as UTF-8 first.", line)
 	case bytes.IndexByte(value, '\r') >= 0:
 		return fmt.Sprintf("Line %d contains carriage returns, which do not end a record, and is stored as it is. Convert them to line feeds to get one record per line.", line)
-	case (bytes.HasPrefix(value, []byte(`{"`)) || bytes.HasPrefix(value, []byte(`{'`))) && !json.Valid(value):
-		return fmt.Sprintf("Line %d starts as a JSON object but is not valid JSON, as with NaN or single quotes. Such lines are stored as text, so a search finds none of their fields.", line)
+	case startsAsJSON(value) && !json.Valid(value):
+		return fmt.Sprintf("Line %d starts as JSON, but is not one valid JSON value. Such lines are stored as text, so a search finds none "+
+			"of their fields. Remove comments, NaN and single quotes; `jq -c` prints one value on each line.", line)
 	}
 	return ""
 }

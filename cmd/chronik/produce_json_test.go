@@ -123,7 +123,7 @@ func TestProduceReadsExports(t *testing.T) {
 	if r := command(t, `{"key":"k","source":{"app":"shop"}}`, "produce", "new", "--input", "json"); r.code != 1 {
 		t.Errorf("an event with a field named source: %+v", r)
 	}
-	if r := command(t, "// exported\n[\n{}\n]", "produce", "lines"); !strings.Contains(r.stderr, "Line 2 looks like the start of a JSON array") {
+	if r := command(t, "// exported\n[\n{}\n]", "produce", "lines"); !strings.Contains(r.stderr, "Line 2 starts as JSON") {
 		t.Errorf("an array after a comment: %+v", r)
 	}
 	if r := command(t, "[\n{}\n]", "produce", "lines", "--input", "text"); !strings.Contains(r.stderr, "Produced 3 records") {
@@ -134,10 +134,10 @@ func TestProduceReadsExports(t *testing.T) {
 func TestJSONThatIsStoredByLinesGetsAWarning(t *testing.T) {
 	_, flags := node(t)
 	for text, want := range map[string]string{
-		"{}\n{\n  \"a\": 1\n}\n":          "Line 2 looks like the start of an indented JSON object",
-		"{\n\"a\":1\n},\n{\n\"a\":2\n}\n": "Line 1 looks like the start of an indented JSON object",
-		`[{"a":1},{"a":2}`:                "Line 1 starts as a JSON array but is not valid",
-		`[{"a":NaN},{"a":2}]`:             "Line 1 starts as a JSON array but is not valid",
+		"{}\n{\n  \"a\": 1\n}\n":          "Line 2 starts as JSON",
+		"{\n\"a\":1\n},\n{\n\"a\":2\n}\n": "Line 1 starts as JSON",
+		`[{"a":1},{"a":2}`:                "Line 1 starts as JSON",
+		`[{"a":NaN},{"a":2}]`:             "Line 1 starts as JSON",
 	} {
 		if r := command(t, text, append([]string{"produce", "t"}, flags...)...); r.code != 0 || !strings.Contains(r.stderr, want) {
 			t.Errorf("%q: %+v", text, r)

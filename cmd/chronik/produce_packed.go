@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"bytes"
 	"compress/bzip2"
+	"errors"
 	"fmt"
 	"io"
 	"path/filepath"
@@ -12,34 +13,23 @@ import (
 
 	"github.com/klauspost/compress/gzip"
 	"github.com/klauspost/compress/zstd"
+
+	"github.com/chronik-stream/chronik/internal/base/textfile"
 )
 
-// binaryFormat is a kind of file whose bytes are not lines.
-type binaryFormat struct {
+// compression is a format that produce decompresses.
+type compression struct {
 	name   string
 	at     int // the offset of magic
 	magic  string
-	unpack func(io.Reader) (io.Reader, error) // nil if produce cannot read it
+	unpack func(io.Reader) (io.Reader, error)
 }
 
-var binaryFormats = []binaryFormat{
+var compressions = []compression{
 	{"gzip", 0, "\x1f\x8b\x08", func(r io.Reader) (io.Reader, error) { return gzip.NewReader(r) }},
 	{"zstd", 0, "\x28\xb5\x2f\xfd", unpackZstd},
 	{"zstd", 1, "\x2a\x4d\x18", unpackZstd}, // a skippable frame, with which pzstd begins
 	{"bzip2", 4, "1AY&SY", func(r io.Reader) (io.Reader, error) { return bzip2.NewReader(r), nil }},
-	{"xz", 0, "\xfd7zXZ\x00", nil},
-	{"LZ4", 0, "\x04\x22\x4d\x18", nil},
-	{"7z", 0, "7z\xbc\xaf\x27\x1c", nil},
-	{"tar", 257, "ustar\x0000", nil},
-	{"tar", 257, "ustar  \x00", nil},
-	{"ZIP or Excel", 0, "PK\x03\x04", nil},
-	{"Excel", 0, "\xd0\xcf\x11\xe0", nil},
-	{"Parquet", 0, "PAR1\x15", nil},
-	{"Avro", 0, "Obj\x01", nil},
-	{"pickle", 0, "\x80\x04\x95", nil},
-	{"pickle", 0, "\x80\x05\x95", nil},
-	{"SQLite", 0, "SQLite format 3\x00", nil},
-	{"PDF", 0, "%PDF-1.", nil},
 }
 
 func unpackZstd(r io.Reader) (io.Reader, error) {
@@ -49,30 +39,43 @@ func unpackZstd(r io.Reader) (io.Reader, error) {
 // maxPackings is how often an input may be compressed. Twice is a common accident.
 const maxPackings = 3
 
-// unpacked returns the text of an input that may be compressed, or an error if it is a binary file.
+// decoded returns the text of an input that may be compressed. It rejects a binary file by the rule of grep and git: text has no
+// NUL byte near its start.
+func decoded(r io.Reader) (io.Reader, error) {
+	r, err := unpacked(r)
+	if err != nil {
+		return nil, err
+	}
+	text, start, err := peek(textfile.NewReader(r))
+	if bytes.IndexByte(start, 0) >= 0 {
+		return nil, errors.New("the input is not text, because it has NUL bytes: unpack it, or export it as CSV or JSON in UTF-8. " +
+			"To store each line as it is, add --input bytes, and to store the file as one record, --input whole")
+	}
+	return text, err
+}
+
+// peek returns the whole input again, and its start. It reads once, so that a line from a pipe is not held back.
+func peek(r io.Reader) (whole io.Reader, start []byte, err error) {
+	in := bufio.NewReader(r)
+	if _, err := in.Peek(1); err != nil && err != io.EOF {
+		return nil, nil, err
+	}
+	start, err = in.Peek(in.Buffered())
+	return in, start, err
+}
+
 func unpacked(r io.Reader) (io.Reader, error) {
 	for range maxPackings + 1 {
-		in := bufio.NewReader(r)
-		// One read, so that a line from a pipe or a terminal is not held back.
-		if _, err := in.Peek(1); err != nil && err != io.EOF {
-			return nil, err
-		}
-		start, _ := in.Peek(in.Buffered())
-		i := slices.IndexFunc(binaryFormats, func(f binaryFormat) bool {
-			return len(start) > f.at && bytes.HasPrefix(start[f.at:], []byte(f.magic))
+		in, start, err := peek(r)
+		i := slices.IndexFunc(compressions, func(c compression) bool {
+			return len(start) > c.at && bytes.HasPrefix(start[c.at:], []byte(c.magic))
 		})
 		if i < 0 {
-			return in, nil
+			return in, err
 		}
-		format := binaryFormats[i]
-		if format.unpack == nil {
-			return nil, fmt.Errorf("the input is not text, but in the %s format: unpack it, or export it as CSV or JSON. "+
-				"To store the file as one record, add --input whole", format.name)
-		}
-		var err error
-		r, err = format.unpack(in)
+		r, err = compressions[i].unpack(in)
 		if err != nil {
-			return nil, fmt.Errorf("the %s input is corrupt: %w", format.name, err)
+			return nil, fmt.Errorf("the %s input is corrupt: %w", compressions[i].name, err)
 		}
 	}
 	return nil, fmt.Errorf("the input is compressed more than %d times", maxPackings)

@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"os"
 	"path/filepath"
 	"strconv"
 	"strings"
@@ -132,11 +131,7 @@ func (a *app) readFile(name string) ([]byte, error) {
 	if name == "-" {
 		return io.ReadAll(textfile.NewReader(a.input()))
 	}
-	raw, err := os.ReadFile(name)
-	if err != nil {
-		return nil, err
-	}
-	return io.ReadAll(textfile.NewReader(bytes.NewReader(raw)))
+	return textfile.Read(name)
 }
 
 // splitVersion reads SUBJECT[@VERSION]. The latest version is -1.

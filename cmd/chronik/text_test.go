@@ -2,7 +2,6 @@ package main
 
 import (
 	"encoding/binary"
-	"errors"
 	"io"
 	"os"
 	"path/filepath"
@@ -13,8 +12,6 @@ import (
 	"unicode/utf16"
 
 	"github.com/twmb/franz-go/pkg/kerr"
-
-	"github.com/chronik-stream/chronik/internal/base/textfile"
 )
 
 func inUTF16(order binary.AppendByteOrder, text string) string {
@@ -42,8 +39,9 @@ func TestTextAsItIsSaved(t *testing.T) {
 		}
 	}
 	for name, broken := range map[string]string{"half a unit": "\xff\xfea", "half a pair": "\xff\xfe\x3d\xd8", "a pair of two first halves": "\xff\xfe\x3d\xd8\x3d\xd8"} {
-		if got, err := allLines(strings.NewReader(broken), "text"); !errors.Is(err, textfile.ErrNotUTF16) {
-			t.Errorf("%s: %q, %v", name, got, err)
+		a := &app{ctx: t.Context(), stdin: strings.NewReader(broken), stderr: io.Discard}
+		if got, err := a.readPassword("-", ""); err == nil || !strings.Contains(err.Error(), "save it as UTF-8") {
+			t.Errorf("a password with %s: %q, %v", name, string(got), err)
 		}
 	}
 }
@@ -57,7 +55,7 @@ func TestBytesBelongToTheirOwner(t *testing.T) {
 			t.Errorf("%s: %q, %v, want %q", kind, got, err, want)
 		}
 	}
-	if got, err := allLines(strings.NewReader("\xff\xfb\x00\xef\xbb\n\xef\xbb\xbfx"), "text"); err != nil || !slices.Equal(got, []string{"\xff\xfb\x00\xef\xbb", "\ufeffx"}) {
+	if got, err := allLines(strings.NewReader("\xff\xfb\xef\xbb\n\xef\xbb\xbfx"), "text"); err != nil || !slices.Equal(got, []string{"\xff\xfb\xef\xbb", "\ufeffx"}) {
 		t.Errorf("what no mark begins: %q, %v", got, err)
 	}
 }

@@ -4,11 +4,19 @@ package textfile
 
 import (
 	"bytes"
-	"errors"
-	"fmt"
 	"io"
 	"os"
+
+	"golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/transform"
 )
+
+// NewReader reads a text as UTF-8, without the byte-order mark that Windows and spreadsheets put in front of it. Text
+// with a UTF-16 mark is converted, and what is invalid in it becomes U+FFFD. Bytes without a mark are passed on as they are.
+// The first read waits for three bytes, so do not use it on a terminal.
+func NewReader(r io.Reader) io.Reader {
+	return transform.NewReader(r, unicode.BOMOverride(transform.Nop))
+}
 
 // Read reads a whole file as NewReader does.
 func Read(path string) ([]byte, error) { return read(path, os.Open) }
@@ -22,11 +30,7 @@ func read(path string, open func(string) (*os.File, error)) ([]byte, error) {
 		return nil, err
 	}
 	defer file.Close()
-	text, err := io.ReadAll(NewReader(file))
-	if errors.Is(err, ErrNotUTF16) { // the others name the file
-		err = fmt.Errorf("%s: %w", file.Name(), err)
-	}
-	return text, err
+	return io.ReadAll(NewReader(file))
 }
 
 // PEM removes the byte-order marks from concatenated files, such as certificate chains. Package pem would skip a block
