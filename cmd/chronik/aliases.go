@@ -7,9 +7,8 @@ import (
 	"github.com/alecthomas/kong"
 )
 
-// translateSyntax rewrites the syntax of other tools into this program's: `-b HOST topic list --format json` and
-// `topic consume orders` (rpk), `help topic` (git), `get topics` (kubectl) and `consume --topic orders --from-beginning`
-// (Kafka). A command line that is valid as it is keeps its meaning.
+// translateSyntax rewrites what the parser cannot read: global flags before the command, `--format json` for --json, `help topic`,
+// and `topic consume` for consume. A command line that is valid as it is keeps its meaning.
 func translateSyntax(app *kong.Application, args []string) []string {
 	args, global := cutGlobalFlags(app.Node, args)
 	if len(args) > 0 && args[0] == "help" {
@@ -17,9 +16,6 @@ func translateSyntax(app *kong.Application, args []string) []string {
 	}
 	if len(args) > 1 && (args[0] == "topic" || args[0] == "topics") && (args[1] == "produce" || args[1] == "consume") {
 		args = args[1:]
-	}
-	if verbComesFirst(app.Node, args) {
-		args[0], args[1] = args[1], args[0]
 	}
 	node, depth := app.Node, 0
 	for depth < len(args) && childOf(node, args[depth]) != nil {
@@ -34,7 +30,7 @@ func translateSyntax(app *kong.Application, args []string) []string {
 		flag := flagOf(node, leading[0])
 		return flag != nil && flag.IsCumulative() && hasFlag(node, args[depth:], flag)
 	})
-	return slices.Concat(args[:depth], translateFlags(node, append(global.words(), args[depth:]...)))
+	return slices.Concat(args[:depth], translateFormat(node, append(global.words(), args[depth:]...)))
 }
 
 // hasFlag reports whether a command's arguments set a flag.
@@ -80,45 +76,8 @@ func isGlobal(command *kong.Node, flag *kong.Flag) bool {
 	return flag.Group != nil || !slices.Contains(command.Flags, flag)
 }
 
-// verbComesFirst reports whether the first two words are a command in reverse order. As get is also a command itself, it
-// is a verb only in a line that is not a lookup: `get users` lists the users, and `get users u1` looks up a key.
-func verbComesFirst(root *kong.Node, args []string) bool {
-	if len(args) < 2 || childOf(root, args[1]) == nil {
-		return false
-	}
-	command := childOf(childOf(root, args[1]), args[0])
-	if command == nil || args[0] != "get" {
-		return command != nil && childOf(root, args[0]) == nil
-	}
-	lookup := childOf(root, "get")
-	if arguments, ok := countArguments(lookup, args[1:]); ok && arguments == len(lookup.Positional) {
-		return false
-	}
-	arguments, ok := countArguments(command, args[2:])
-	return ok && arguments <= len(command.Positional)
-}
-
-// countArguments returns the number of positional arguments. ok is false if the command lacks one of the flags.
-func countArguments(command *kong.Node, args []string) (arguments int, ok bool) {
-	words := translateFlags(command, args)
-	for i := 0; i < len(words); i++ {
-		switch flag := flagOf(command, words[i]); {
-		case words[i] == "--":
-			return arguments + len(words[i+1:]), true
-		case flag != nil:
-			i += wordsOfFlag(flag, words[i]) - 1
-		case strings.HasPrefix(words[i], "-"):
-			return 0, false
-		default:
-			arguments++
-		}
-	}
-	return arguments, true
-}
-
-// translateFlags rewrites the flags that a command does not have. It leaves the values of its own flags alone.
-func translateFlags(command *kong.Node, args []string) (out []string) {
-	takesTopic := len(command.Positional) > 0 && strings.HasSuffix(command.Positional[0].Tag.Get("complete"), "topic")
+// translateFormat rewrites --format json for a command that has no such flag. It leaves the values of its own flags alone.
+func translateFormat(command *kong.Node, args []string) (out []string) {
 	for len(args) > 0 && args[0] != "--" {
 		name, value, joined := strings.Cut(args[0], "=")
 		n := 1
@@ -129,12 +88,8 @@ func translateFlags(command *kong.Node, args []string) (out []string) {
 		case flag != nil:
 			n = min(wordsOfFlag(flag, args[0]), len(args))
 			out = append(out, args[:n]...)
-		case name == "--topic" && takesTopic && value != "" && value[0] != '-': // as an argument, such a name would be a flag
-			out = append([]string{value}, out...)
 		case name == "--format" && strings.EqualFold(value, "json"):
 			out = append(out, "--json")
-		case args[0] == "--from-beginning" && command.Name == "consume": // that is the default
-			n = 1
 		default:
 			out, n = append(out, args[0]), 1
 		}

@@ -156,7 +156,7 @@ func (c *cli) parse(parser *kong.Kong, args []string, variable func(string) (str
 // onlyCommand leaves the other commands out of the parser if the first argument names one. Describing all of them takes
 // more time than the rest of a command's start, and some megabytes.
 func onlyCommand(args []string) []kong.Option {
-	if len(args) == 0 || args[0] == "man" || args[0] == "complete" || args[0] == "get" { // these describe the others, or may be their verb
+	if len(args) == 0 || args[0] == "man" || args[0] == "complete" { // these describe the others
 		return nil
 	}
 	if args[0] == "topic" && (slices.Contains(args, "produce") || slices.Contains(args, "consume")) { // see translateSyntax

@@ -86,7 +86,7 @@ func TestCommandsAsUsersOfRpkTypeThem(t *testing.T) {
 		{"cluster reassign nope:0 --replicas 1", 1, "nope:0: the topic or partition does not exist"},
 		{"cluster elect nope:0", 1, "nope 0 the topic or partition does not exist"},
 		{"cluster elect nope", 1, missing},
-		{"get topics", 0, "TOPIC PARTITIONS REPLICAS t 2 1"},
+		{"topic list", 0, "TOPIC PARTITIONS REPLICAS t 2 1"},
 	} {
 		r := command(t, "1\n2\n3\n4\n5\n", append([]string{"-b", flags[1]}, strings.Fields(step.line)...)...)
 		output := strings.Join(strings.Fields(r.stderr+r.stdout), " ")
