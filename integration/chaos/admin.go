@@ -3,6 +3,7 @@ package chaos
 import (
 	"context"
 	"errors"
+	"fmt"
 	"math/rand/v2"
 	"net"
 	"strconv"
@@ -53,7 +54,7 @@ func (a *adminLoad) run(ctx, writing context.Context, r *router, rng *rand.Rand)
 		}
 		o := a.draw(rng)
 		o.Broker = broker
-		a.do(ctx, r, o)
+		_ = a.do(ctx, r, o) // the faults cause errors
 	}
 }
 
@@ -76,8 +77,8 @@ func (a *adminLoad) draw(rng *rand.Rand) AdminOp {
 
 func adminName(n int) string { return "admin-" + strconv.Itoa(n) }
 
-// do sends the operation and records its response.
-func (a *adminLoad) do(ctx context.Context, r *router, o AdminOp) {
+// do sends the operation and records its response. It returns an error if there was none.
+func (a *adminLoad) do(ctx context.Context, r *router, o AdminOp) error {
 	o.Start = a.ledger.Now()
 	answer, err := r.ask(ctx, o.Broker, o.request())
 	var dial *net.OpError
@@ -89,6 +90,7 @@ func (a *adminLoad) do(ctx context.Context, r *router, o AdminOp) {
 		o.Result = NotDone // no request was sent
 	}
 	a.ledger.SawAdmin(o)
+	return err
 }
 
 func (o AdminOp) request() kmsg.Request {
@@ -216,7 +218,9 @@ func (w *Workload) SettledReads(ctx context.Context, brokers []int32) error {
 	for n := range (int(w.admin.ops.Load())/opsPerName + 1) * adminNames {
 		for _, broker := range brokers {
 			for _, kind := range []AdminKind{CountPartitions, ReadRetention} {
-				w.admin.do(ctx, r, AdminOp{Kind: kind, Topic: adminName(n), Broker: broker, Settled: true})
+				if err := w.admin.do(ctx, r, AdminOp{Kind: kind, Topic: adminName(n), Broker: broker, Settled: true}); err != nil {
+					return fmt.Errorf("ask broker %d about %s: %w", broker, adminName(n), err)
+				}
 			}
 		}
 	}

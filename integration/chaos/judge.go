@@ -26,9 +26,12 @@ func (r *run) judge(ctx context.Context, load *Workload, shippers []*shipper) er
 	if err := errors.Join(w.AwaitWhole(ctx), w.AwaitApplied(ctx)); err != nil {
 		return r.broken(ctx, "I27", err)
 	}
+	if err := load.SettledReads(ctx, w.ids()); err != nil { // their number grows with the round, and each has its own deadline
+		return r.broken(ctx, "I47", err)
+	}
 	reading, cancel := context.WithTimeout(ctx, 2*drainDeadline)
 	defer cancel()
-	if err := errors.Join(load.SettledReads(reading, w.ids()), load.SettledOffsets(reading)); err != nil {
+	if err := load.SettledOffsets(reading); err != nil {
 		return r.broken(ctx, "I47", err)
 	}
 	final, err := ReadAll(reading, w.Fleet.Bootstrap(), slices.Concat(w.Topics, w.Tiered))
