@@ -4,6 +4,7 @@ package recordjson
 
 import (
 	"encoding/base64"
+	"errors"
 	"time"
 	"unicode/utf8"
 )
@@ -65,4 +66,21 @@ func encodePair(key, value []byte) (k, v *string, encoded bool) {
 		return new(string(b))
 	}
 	return text(key), text(value), encoded
+}
+
+// DecodePair returns the bytes of the key and the value of a Record or a Header.
+func DecodePair(k, v *string, encoded bool) (key, value []byte, err error) {
+	raw := func(s *string) []byte {
+		if s == nil {
+			return nil
+		}
+		if !encoded {
+			return []byte(*s)
+		}
+		b, failed := base64.StdEncoding.DecodeString(*s)
+		err = errors.Join(err, failed)
+		return b
+	}
+	key, value = raw(k), raw(v)
+	return key, value, err
 }

@@ -1,0 +1,397 @@
+package cli
+
+import (
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/dustin/go-humanize"
+
+	"github.com/chronik-stream/chronik/cmd/chronik/internal/cmdline"
+	"github.com/chronik-stream/chronik/internal/base/deadline"
+	"github.com/chronik-stream/chronik/internal/base/objstore"
+	"github.com/chronik-stream/chronik/internal/service/backup"
+)
+
+type backupCmd struct {
+	Now     backupNowCmd     `cmd:"" aliases:"create" help:"Back up the cluster to its object store, and wait until that is done."`
+	List    backupListCmd    `cmd:"" aliases:"ls" help:"List the points that can be restored, and the topics of one."`
+	Restore backupRestoreCmd `cmd:"" help:"Restore one topic into the running cluster, as a new topic."`
+	Verify  backupVerifyCmd  `cmd:"" help:"Download a point and check everything that a restore needs."`
+	Delete  backupDeleteCmd  `cmd:"" aliases:"rm" help:"Delete a point before it expires."`
+}
+
+type backupNowCmd struct {
+	clientFlags
+	httpOnly
+	Full bool `help:"Upload all records again, instead of only the new ones." env:"-"`
+}
+
+func (c *backupNowCmd) Run(a *app) error {
+	var run backup.Run
+	if err := c.send(a.ctx, c.Timeout, http.MethodPost, fmt.Sprint("/v1/backups?full=", c.Full), nil, &run); err != nil {
+		return err
+	}
+	run, err := c.await(a, run)
+	if err != nil {
+		return err
+	}
+	if a.json {
+		err = a.printJSON(run)
+	} else if run.State == backup.Complete {
+		_, err = fmt.Fprintf(a.stdout, "Backup %s is complete: %s, %s, of which %s are new.\n",
+			run.Point.ID(), counted(run.Partitions, "partition"), byteSize(run.Point.Bytes), byteSize(run.NewBytes))
+	}
+	switch problems := strings.Join(run.Problems, "\n"); run.State {
+	case backup.Partial:
+		return fmt.Errorf("backup %s is partial: %d of %d partitions could not be uploaded\n%s",
+			run.Point.ID(), run.Failed, run.Partitions, problems)
+	case backup.Failed:
+		return fmt.Errorf("the backup failed: %s", problems)
+	}
+	return err
+}
+
+// await follows a run to its end. The backup goes on if the command is interrupted.
+func (c *backupNowCmd) await(a *app, run backup.Run) (backup.Run, error) {
+	meter := progressMeter{a: a, shown: time.Now()}
+	for pause := 20 * time.Millisecond; run.State == backup.Waiting || run.State == backup.Running; pause = min(2*pause, time.Second) {
+		if err := deadline.Sleep(a.ctx, pause); err != nil {
+			return run, err
+		}
+		var known struct{ Runs []backup.Run }
+		if err := c.get(a.ctx, c.Timeout, "/v1/backups/runs", &known); err != nil {
+			return run, fmt.Errorf("%w\nThe backup may still finish; `chronik backup list` shows that", err)
+		}
+		at := slices.IndexFunc(known.Runs, func(r backup.Run) bool { return r.ID == run.ID })
+		if at < 0 {
+			return run, errors.New("the controller changed during the backup; `chronik backup list` shows whether it finished")
+		}
+		run = known.Runs[at]
+		meter.show(describeRun(run))
+	}
+	return run, nil
+}
+
+// progressMeter prints how far a long command is, and less often if no user is watching.
+type progressMeter struct {
+	a     *app
+	shown time.Time
+}
+
+func (m *progressMeter) show(text string) {
+	if since := time.Since(m.shown); since >= 5*progressEvery || m.a.attended && since >= progressEvery {
+		m.shown = time.Now()
+		m.a.note("progress", text)
+	}
+}
+
+func describeRun(r backup.Run) string {
+	switch r.State {
+	case backup.Waiting:
+		return "waiting for the backup before it"
+	case backup.Running:
+		return fmt.Sprintf("%d of %s, %s uploaded", r.PartitionsDone, counted(r.Partitions, "partition"), byteSize(r.NewBytes))
+	}
+	return strings.Join(append([]string{r.State}, r.Problems[:min(len(r.Problems), 1)]...), ": ")
+}
+
+func byteSize(n int64) string { return humanize.IBytes(uint64(n)) }
+
+// storeFlags are the flags of commands that work either with a cluster or directly with an object store.
+type storeFlags struct {
+	clientFlags
+	httpOnly
+	ObjectStore string `help:"Read this store instead of asking a cluster: s3://BUCKET/PREFIX?endpoint=URL or a directory." placeholder:"LOCATION"`
+}
+
+// prepare selects no cluster if there is a store, because the cluster may be gone. An address on the command line
+// overrides a store in the environment.
+func (f *storeFlags) prepare(a *app, cmd any) error {
+	if !a.given["object-store"] && (a.given["bootstrap-server"] || a.given["http"] || a.given["profile"]) {
+		f.ObjectStore = ""
+	}
+	if f.ObjectStore != "" || a.given["object-store"] {
+		_, err := objstore.Open(f.ObjectStore)
+		if err != nil {
+			return cmdline.WrongUse("--object-store: %w", err)
+		}
+		return nil
+	}
+	return f.clientFlags.prepare(a, cmd)
+}
+
+func (f *storeFlags) status(a *app) (s backup.Status, err error) {
+	if f.ObjectStore == "" {
+		err = f.get(a.ctx, f.Timeout, "/v1/backups", &s)
+		return s, err
+	}
+	store, _ := objstore.Open(f.ObjectStore) // see prepare
+	s.Store, s.Runs = store.String(), []backup.Run{}
+	s.Points, err = backup.List(a.ctx, store)
+	return s, err
+}
+
+// topics returns those of a point.
+func (f *storeFlags) topics(a *app, p backup.Point) ([]backup.Topic, error) {
+	if f.ObjectStore == "" {
+		var found struct{ Topics []backup.Topic }
+		err := f.get(a.ctx, f.Timeout, "/v1/backups/points/"+p.ID(), &found)
+		return found.Topics, err
+	}
+	store, _ := objstore.Open(f.ObjectStore) // see prepare
+	return p.Topics(a.ctx, store)
+}
+
+type backupListCmd struct {
+	Point string `arg:"" optional:"" help:"List all topics of the point with this ID. Default: the first topics of the newest complete point."`
+	storeFlags
+}
+
+// shownTopics is how many topics a list has without a named point.
+const shownTopics = 20
+
+func (c *backupListCmd) Run(a *app) error {
+	s, err := c.status(a)
+	if err != nil {
+		return err
+	}
+	var topics []backup.Topic
+	at, topicsErr := c.choose(s.Points), error(nil)
+	if at >= 0 {
+		topics, topicsErr = c.topics(a, s.Points[at])
+	}
+	switch {
+	case c.Point != "" && at < 0 && s.StoreError == "":
+		return fmt.Errorf("there is no point %q; `chronik backup list` shows the points", c.Point)
+	case c.Point != "" && topicsErr != nil:
+		return topicsErr
+	case a.json:
+		err = a.printJSON(struct {
+			backup.Status
+			Topics []backup.Topic `json:"topics,omitempty"`
+		}{s, topics})
+	case c.Point == "":
+		err = c.print(a, s)
+	}
+	if s.StoreError != "" {
+		return fmt.Errorf("the node cannot list its object store: %s", s.StoreError)
+	}
+	if err == nil && !a.json && at >= 0 {
+		err = c.printTopics(a, s.Points[at], topics, topicsErr)
+	}
+	return err
+}
+
+// choose returns the position of the point whose topics are listed, or -1.
+func (c *backupListCmd) choose(points []backup.Point) (at int) {
+	at = -1
+	for i, p := range points {
+		if p.ID() == c.Point || c.Point == "" && !p.Partial && (at < 0 || !p.Time.Before(points[at].Time)) {
+			at = i
+		}
+	}
+	return at
+}
+
+func (c *backupListCmd) printTopics(a *app, p backup.Point, topics []backup.Topic, failure error) error {
+	if failure != nil {
+		a.note("warning", fmt.Sprintf("cannot list the topics of %s: %v", p.ID(), failure))
+		return nil
+	}
+	shown := topics
+	if c.Point == "" {
+		shown = topics[:min(len(topics), shownTopics)]
+		fmt.Fprintln(a.stdout)
+	}
+	fmt.Fprintf(a.stdout, "Point %d of cluster %s has %s.\n", p.Index, p.Cluster, counted(len(topics), "topic"))
+	if len(shown) < len(topics) {
+		fmt.Fprintf(a.stdout, "`chronik backup list %s` shows them all.\n", p.ID())
+	}
+	if len(shown) == 0 {
+		return nil
+	}
+	t := newTable("TOPIC", "PARTITIONS", "SIZE")
+	for _, topic := range shown {
+		t.add(strings.TrimPrefix(topic.Tenant+"/"+topic.Name, "/"), fmt.Sprint(topic.Partitions), byteSize(topic.Bytes))
+	}
+	return a.printTable(t)
+}
+
+func (c *backupListCmd) print(a *app, s backup.Status) error {
+	fmt.Fprintln(a.stdout, "Object store:", s.Store)
+	if c.ObjectStore == "" {
+		schedule := "none; set backup.interval.ms"
+		if s.IntervalMS > 0 {
+			schedule = fmt.Sprint("every ", time.Duration(s.IntervalMS)*time.Millisecond)
+		}
+		fmt.Fprintf(a.stdout, "Schedule:     %s\nRetention:    %v\n", schedule, time.Duration(s.RetentionMS)*time.Millisecond)
+	}
+	for _, r := range slices.Backward(s.Runs) {
+		if r.State == backup.Running {
+			fmt.Fprintln(a.stdout, "Running:     ", describeRun(r))
+		} else if r.State != backup.Waiting {
+			fmt.Fprintln(a.stdout, "Last run:    ", describeRun(r))
+			break
+		}
+	}
+	if v := s.Verification; v.Running {
+		fmt.Fprintf(a.stdout, "Verified:     running, %s so far\n", byteSize(v.CheckedBytes))
+	} else if !v.Finished.IsZero() {
+		fmt.Fprintf(a.stdout, "Verified:     %s, %s missing or corrupt\n", v.Finished.Format(time.RFC3339), counted(v.LostObjects, "object"))
+	}
+	for _, problem := range s.Problems {
+		fmt.Fprintln(a.stdout, "Problem:     ", escape(problem, ""))
+	}
+	for _, warning := range s.Warnings {
+		fmt.Fprintln(a.stdout, "Warning:     ", escape(warning, ""))
+	}
+	if s.StoreError != "" { // the caller reports it
+		return nil
+	}
+	if len(s.Points) == 0 {
+		_, err := fmt.Fprintln(a.stdout, "\nNo backups found.")
+		return err
+	}
+	t := newTable("POINT", "TIME", "SIZE", "STATE")
+	for _, p := range s.Points {
+		t.add(p.ID(), p.Time.Format(timeWithMillis), byteSize(p.Bytes), p.State())
+	}
+	fmt.Fprintln(a.stdout)
+	return a.printTable(t)
+}
+
+// timeWithMillis is exact, so that a time from the list selects its point.
+const timeWithMillis = "2006-01-02T15:04:05.000Z07:00"
+
+type backupVerifyCmd struct {
+	Point string `arg:"" optional:"" help:"ID of a point or of a cluster. Default: the newest complete point."`
+	storeFlags
+	Repair bool `help:"Have the cluster check all points and tiered storage now, and repair what it can." env:"-"`
+}
+
+func (c *backupVerifyCmd) Run(a *app) error {
+	if c.Repair {
+		return c.repair(a)
+	}
+	store, point, err := c.find(a)
+	if err != nil {
+		return err
+	}
+	meter := progressMeter{a: a, shown: time.Now()}
+	report, err := backup.Verify(a.ctx, store, point, func(bytes int64) { meter.show(byteSize(bytes) + " of " + byteSize(point.Bytes)) })
+	if err != nil {
+		return fmt.Errorf("backup %s cannot be restored: %w", point.ID(), err)
+	}
+	if a.json {
+		err = a.printJSON(struct {
+			Point string `json:"point"`
+			backup.Report
+		}{point.ID(), report})
+	} else if len(report.Problems) == 0 {
+		_, err = fmt.Fprintf(a.stdout, "Backup %s of %s is intact: %s, %s, %s.\n", point.ID(), point.Time.Format(time.RFC3339),
+			counted(report.Partitions, "partition"), counted(report.Objects, "object"), byteSize(report.Bytes))
+	}
+	if n := len(report.Problems); n > 0 {
+		return fmt.Errorf("backup %s lacks records of %s; `chronik backup verify --repair` has the cluster repair "+
+			"what it can\n%s",
+			point.ID(), counted(n, "partition"), strings.Join(report.Problems[:min(n, 20)], "\n"))
+	}
+	return err
+}
+
+// find reads the store itself, also if a cluster has named it.
+func (c *backupVerifyCmd) find(a *app) (store objstore.Store, p backup.Point, err error) {
+	location, choice := c.ObjectStore, backup.Choice{ID: c.Point}
+	if location == "" {
+		s, err := c.status(a)
+		switch {
+		case err != nil:
+			return nil, p, err
+		case s.StoreError != "":
+			return nil, p, fmt.Errorf("the node cannot list its object store: %s", s.StoreError)
+		case len(s.Points) == 0:
+			return nil, p, errors.New("the cluster has no backup: run `chronik backup now`")
+		case choice.ID == "":
+			choice.ID = s.Points[0].Cluster.String()
+		}
+		location = s.Store
+	}
+	store, err = objstore.Open(location)
+	if err == nil {
+		p, err = choice.Find(a.ctx, store)
+	}
+	if err != nil && c.ObjectStore == "" && filepath.IsAbs(location) {
+		err = fmt.Errorf("%w\nThe store is a directory of the node: run the command there, or give --object-store", err)
+	}
+	return store, p, err
+}
+
+// repair follows the cluster's verification to its end. That goes on if the command is interrupted.
+func (c *backupVerifyCmd) repair(a *app) error {
+	if c.Point != "" || a.given["object-store"] {
+		return cmdline.WrongUse("--repair checks all that a running cluster has: leave out the point and --object-store")
+	}
+	if c.ObjectStore != "" { // from the environment
+		if err := c.clientFlags.prepare(a, c); err != nil {
+			return err
+		}
+	}
+	meter, v := progressMeter{a: a, shown: time.Now()}, backup.Verification{Running: true}
+	for method := http.MethodPost; v.Running; method = http.MethodGet {
+		before := v.Finished
+		v = backup.Verification{}
+		err := c.send(a.ctx, c.Timeout, method, "/v1/backups/verification", nil, &v)
+		switch {
+		case err != nil:
+			return err
+		case v.Error != "":
+			return fmt.Errorf("the verification does not get further: %s\nThe cluster keeps trying", v.Error)
+		case !v.Running && v.Finished.Equal(before):
+			return errors.New("the controller changed during the verification: repeat the command")
+		}
+		meter.show(byteSize(v.CheckedBytes))
+		if err := deadline.Sleep(a.ctx, 100*time.Millisecond); err != nil {
+			return err
+		}
+	}
+	if a.json {
+		return a.printJSON(v)
+	}
+	fmt.Fprintf(a.stdout, "Checked %s: %s missing or corrupt.\n", byteSize(v.CheckedBytes), counted(v.LostObjects, "object"))
+	if v.LostObjects > 0 {
+		fmt.Fprintln(a.stdout, "The cluster repairs what it can. `chronik status --check` fails for whatever is left.")
+	}
+	return nil
+}
+
+type backupDeleteCmd struct {
+	Point string `arg:"" help:"ID of the point, from 'chronik backup list'."`
+	clientFlags
+	httpOnly
+	confirmFlags
+}
+
+func (c *backupDeleteCmd) question() string { return "Delete backup " + c.Point }
+
+func (c *backupDeleteCmd) Run(a *app) error {
+	cluster, index, ok := strings.Cut(c.Point, "/")
+	if !ok || cluster == "" || index == "" {
+		return cmdline.WrongUse("%q is not the ID of a point, which is CLUSTER/NUMBER; `chronik backup list` shows them", c.Point)
+	}
+	var result map[string]any
+	path := "/v1/backups/points/" + url.PathEscape(cluster) + "/" + url.PathEscape(index)
+	if err := c.send(a.ctx, c.Timeout, http.MethodDelete, path, nil, &result); err != nil {
+		return err
+	}
+	if a.json {
+		return a.printJSON(result)
+	}
+	_, err := fmt.Fprintf(a.stdout, "Deleted backup %s.\n", c.Point)
+	return err
+}

@@ -1,0 +1,191 @@
+package cli
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/chronik-stream/chronik/broker"
+	"github.com/chronik-stream/chronik/internal/base/config"
+	"github.com/chronik-stream/chronik/internal/base/deadline"
+)
+
+type clusterDrainCmd struct {
+	clientFlags
+	bothPorts
+	waitFlags
+	ID   int32 `arg:"" help:"Id of the broker."`
+	Undo bool  `help:"Stop draining. Replicas that have moved stay where they are." env:"-"`
+
+	seen bool // the node has reported the broker as draining
+}
+
+func (c *clusterDrainCmd) Run(a *app) error {
+	return c.onCluster(a, func(ctx context.Context, client *kgo.Client) error {
+		if err := c.set(ctx, client); err != nil {
+			return err
+		}
+		staying := 0
+		if c.Wait && !c.Undo {
+			err := c.until(a, func(ctx context.Context) (left string, done bool, err error) {
+				left, staying, done, err = c.look(ctx, client)
+				return left, done, err
+			})
+			if err != nil {
+				return err
+			}
+		}
+		if staying > 0 {
+			return fmt.Errorf("broker %d leads nothing, but still has %s that no other broker can take\n"+
+				"Add a broker, or lower the replication factor with `chronik topic alter`. The drain then continues", c.ID, counted(staying, "replica"))
+		}
+		if c.Undo {
+			a.note("note", "reassignments that have started go on; `chronik cluster reassign --cancel` cancels them")
+		}
+		switch {
+		case a.json:
+			return a.printJSON(map[string]any{"broker": c.ID, "draining": !c.Undo})
+		case c.Undo:
+			fmt.Fprintf(a.stdout, "Broker %d takes part again.\n", c.ID)
+		case c.Wait:
+			fmt.Fprintf(a.stdout, "Broker %d is drained.\n", c.ID)
+		default:
+			fmt.Fprintf(a.stdout, "Broker %d is draining. Check the progress with `chronik cluster brokers`, or wait with --wait.\n", c.ID)
+		}
+		return nil
+	})
+}
+
+// set alters the config. The request goes to any live broker, because the affected broker may be down.
+func (c *clusterDrainCmd) set(ctx context.Context, client *kgo.Client) error {
+	value := strconv.FormatBool(!c.Undo)
+	req := kmsg.NewPtrIncrementalAlterConfigsRequest()
+	req.Resources = []kmsg.IncrementalAlterConfigsRequestResource{{
+		ResourceType: kmsg.ConfigResourceTypeBroker, ResourceName: strconv.Itoa(int(c.ID)),
+		Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: config.Draining, Op: kmsg.IncrementalAlterConfigOpSet, Value: &value}},
+	}}
+	resp, _, err := c.ask(ctx, client, req)
+	if err != nil {
+		return err
+	}
+	altered := resp.(*kmsg.IncrementalAlterConfigsResponse).Resources
+	if len(altered) != 1 {
+		return errors.New("the response does not include the broker")
+	}
+	return detailed(kerr.ErrorForCode(altered[0].ErrorCode), said(altered[0].ErrorMessage))
+}
+
+// look reports what is still on the broker. The wait ends when the only replicas left cannot move, because every
+// other broker already has a replica of that partition.
+func (c *clusterDrainCmd) look(ctx context.Context, client *kgo.Client) (left string, staying int, done bool, err error) {
+	state, err := c.cluster(ctx, c.Timeout)
+	if err != nil {
+		return "", 0, false, err
+	}
+	b, ok := state.broker(c.ID)
+	switch {
+	case !ok:
+		return "", 0, false, fmt.Errorf("broker %d is not registered any more", c.ID)
+	case !b.Draining && c.seen:
+		return "", 0, false, fmt.Errorf("the drain of broker %d was undone", c.ID)
+	}
+	c.seen = b.Draining
+	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
+	defer cancel()
+	moves, err := listMoves(ctx, client, nil) // after the count, which includes the partitions whose move has just begun
+	if err != nil {
+		return "", 0, false, err
+	}
+	moves = slices.DeleteFunc(moves, func(m partitionMove) bool { return !slices.Contains(m.Removing, c.ID) })
+	left = fmt.Sprintf("broker %d: %d leaders, %d coordinators, %d replicas left%s",
+		c.ID, b.Leaders, b.Coordinators, b.Replicas, copyProgress(ctx, client, moves))
+	if b.DrainBlocked != "" {
+		left += "; waiting: " + b.DrainBlocked
+	}
+	votes := state.Votes != nil && slices.Contains(state.Votes.Leaving, c.ID)
+	if votes {
+		left += "; its vote has yet to move, which needs all other voters up"
+	}
+	if state.Controller < 0 {
+		left += "; the cluster has no controller, so this may be out of date"
+	}
+	emptied := b.Draining && b.Leaders+b.Coordinators+len(moves) == 0 && b.Replicas <= b.Immovable
+	return left, min(b.Immovable, b.Replicas), emptied && !votes && state.Controller >= 0, nil
+}
+
+type clusterTransferCmd struct {
+	clientFlags
+	To int32 `help:"Id of the broker to become the controller. Default: the most up-to-date voter." placeholder:"ID" env:"-"`
+}
+
+func (c *clusterTransferCmd) Run(a *app) error {
+	return c.onCluster(a, func(ctx context.Context, client *kgo.Client) error {
+		ctx, cancel := context.WithTimeout(ctx, c.Timeout)
+		defer cancel()
+		from, err := c.transfer(ctx, client)
+		if err != nil {
+			return err
+		}
+		to, err := c.newController(ctx, client, from)
+		if err != nil {
+			return err
+		}
+		if a.json {
+			return a.printJSON(map[string]int32{"from": from, "controller": to})
+		}
+		_, err = fmt.Fprintf(a.stdout, "Broker %d is the controller now, after broker %d.\n", to, from)
+		return err
+	})
+}
+
+// transfer asks the controller to transfer its role, and retries if the controller has just changed.
+func (c *clusterTransferCmd) transfer(ctx context.Context, client *kgo.Client) (from int32, err error) {
+	req := kmsg.NewPtrElectLeadersRequest()
+	req.TimeoutMillis = int32(min(c.Timeout, time.Minute).Milliseconds())
+	req.Topics = []kmsg.ElectLeadersRequestTopic{{Topic: broker.MetadataLog, Partitions: []int32{0}}}
+	if c.To > 0 {
+		req.UnknownTags.Set(broker.ControllerTag, binary.BigEndian.AppendUint32(nil, uint32(c.To)))
+	}
+	for {
+		resp, from, err := c.ask(ctx, client, req)
+		if err != nil {
+			return from, err
+		}
+		elected, ok := resp.(*kmsg.ElectLeadersResponse)
+		if !ok || len(elected.Topics) != 1 || len(elected.Topics[0].Partitions) != 1 {
+			return from, errors.New("the response does not describe the metadata log: is it a Chronik broker?")
+		}
+		p := elected.Topics[0].Partitions[0]
+		err = detailed(kerr.ErrorForCode(p.ErrorCode), said(p.ErrorMessage))
+		if p.ErrorCode != kerr.NotController.Code {
+			return from, err
+		}
+		if deadline.Sleep(ctx, pollPause) != nil {
+			return from, err
+		}
+	}
+}
+
+// newController waits until the brokers name another controller.
+func (c *clusterTransferCmd) newController(ctx context.Context, client *kgo.Client, from int32) (int32, error) {
+	for {
+		meta, err := metadata(ctx, client, false)
+		if err != nil {
+			return -1, err
+		}
+		if id := meta.ControllerID; id >= 0 && id != from && (c.To == 0 || id == c.To) {
+			return id, nil
+		}
+		if deadline.Sleep(ctx, pollPause) != nil {
+			return -1, fmt.Errorf("the transfer was accepted, but broker %d is still reported as the controller: see `chronik status`", meta.ControllerID)
+		}
+	}
+}

@@ -1,0 +1,85 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/chronik-stream/chronik/cmd/chronik/internal/cmdline"
+)
+
+// confirmFlags are those of destructive commands.
+type confirmFlags struct {
+	Yes bool `short:"y" help:"Do not ask for confirmation. Without a terminal, the command never asks." env:"-"`
+}
+
+func (f *confirmFlags) confirmed() bool { return f.Yes }
+
+// destructive is a command that deletes something or cannot be undone.
+type destructive interface {
+	confirmed() bool
+	// question says what the command is about to do, such as "Delete topic orders". It is empty if the flags make the
+	// command harmless.
+	question() string
+}
+
+var errNotConfirmed = errors.New("not confirmed; nothing was changed")
+
+// confirm names the cluster and asks the user, if there is one at a terminal.
+func (f *clientFlags) confirm(a *app, cmd destructive) error {
+	if cmd.confirmed() || cmd.question() == "" || !a.attended || !cmdline.HasTerminal(a.stdin) {
+		return nil
+	}
+	_, usesHTTP := cmd.(httpCommand)
+	cluster, err := f.clusterName(a, usesHTTP)
+	if err != nil {
+		return err
+	}
+	fmt.Fprintf(a.stderr, "%s on %s? [y/N] ", escape(cmd.question(), ""), cluster)
+	answer, _ := a.readLine() // no answer is a no
+	if word := strings.ToLower(strings.TrimSpace(answer)); word != "y" && word != "yes" {
+		return errNotConfirmed
+	}
+	return nil
+}
+
+func (f *clientFlags) clusterName(a *app, overHTTP bool) (name string, err error) {
+	name = "the cluster at " + strings.Join(f.BootstrapServer, ",")
+	if _, local := f.localSocket(); overHTTP && !local {
+		name = "the cluster at " + f.HTTP
+	} else {
+		err = f.inTime(a, func(ctx context.Context, client *kgo.Client) error {
+			meta, err := metadata(ctx, client, false)
+			if err == nil {
+				name = fmt.Sprintf("cluster %s at %s", said(meta.ClusterID), strings.Join(f.BootstrapServer, ","))
+			}
+			return err
+		})
+	}
+	if f.Profile != "" {
+		name += " (profile " + f.Profile + ")"
+	}
+	if f.Tenant != "" {
+		name += ", in tenant " + f.Tenant
+	}
+	return name, err
+}
+
+// named lists things of one kind: "topic a", "topics a, b".
+func named(kind string, names []string) string {
+	if len(names) != 1 {
+		kind += "s"
+	}
+	return kind + " " + strings.Join(names, ", ")
+}
+
+// counted formats a number with its noun: "1 record", "2 records".
+func counted(n int, noun string) string {
+	if n != 1 {
+		noun += "s"
+	}
+	return fmt.Sprint(n, " ", noun)
+}

@@ -1,0 +1,128 @@
+package cli
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"strings"
+	"time"
+
+	"github.com/chronik-stream/chronik/cmd/chronik/internal/cmdline"
+	"github.com/chronik-stream/chronik/internal/base/recordjson"
+)
+
+type getCmd struct {
+	clientFlags
+	httpOnly
+	Topic     string `arg:"" complete:"topic" help:"Topic to read. It must be searchable."`
+	Key       string `arg:"" help:"Key to look up. Write a key that has a schema as consume --decode prints it."`
+	Hex       bool   `help:"The key is given in hexadecimal digits." env:"-"`
+	Partition *int32 `short:"p" help:"Look only in this partition." env:"-" placeholder:"N"`
+	Before    string `help:"Print the latest record before this time, such as 2026-01-31T12:00:00Z or -1h." env:"-" placeholder:"TIME"`
+}
+
+// Help returns the text that --help prints in addition to the flags.
+func (*getCmd) Help() string {
+	return `Prints the value of the latest committed record with the key. Exits with 1 if there is none, or if it is a tombstone.
+Like a read_committed consumer, it sees no record that follows an open transaction in its partition.
+
+  chronik get users u1
+  chronik get users u1 --before -1h --json
+
+Each lookup costs a search, so use it for support and debugging, not as a key-value store.`
+}
+
+// keyLookup is the response of GET /v1/topics/{topic}/record. Partition is nil if no partition has the key.
+type keyLookup struct {
+	printedRecord
+	Deleted *bool `json:"deleted"` // nil if the latest record has a value
+	AlsoIn  []struct {
+		Partition int32 `json:"partition"`
+		Deleted   bool  `json:"deleted"`
+	} `json:"also_in"`
+	Warnings         []string `json:"warnings"`
+	MayBeCompacted   bool     `json:"may_be_compacted"`
+	Undecoded        string   `json:"undecoded"`
+	MaxCompactionLag *int64   `json:"max_compaction_lag_ms"` // nil unless the topic is compacted and has one
+	DeleteRetention  int64    `json:"delete_retention_ms"`
+
+	raw json.RawMessage
+}
+
+// lookUp asks for the latest record with a key. A tombstone or a missing key is not an error.
+func (f *httpFlags) lookUp(ctx context.Context, wait time.Duration, topic string, values url.Values) (*keyLookup, error) {
+	var found keyLookup
+	err := f.send(ctx, wait, http.MethodGet, "/v1/topics/"+url.PathEscape(topic)+"/record?"+values.Encode(), nil, &found.raw)
+	if refused, ok := errors.AsType[*refusedError](err); ok && refused.status == http.StatusNotFound &&
+		json.Unmarshal(refused.body, &found) == nil && found.Deleted != nil {
+		found.raw = refused.body
+		return &found, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	return &found, json.Unmarshal(found.raw, &found)
+}
+
+func (c *getCmd) Run(a *app) error {
+	values, err := c.values(a)
+	if err != nil {
+		return err
+	}
+	found, err := c.lookUp(a.ctx, c.Timeout, c.Topic, values)
+	if err != nil {
+		return err
+	}
+	found.warn(a)
+	switch {
+	case a.json:
+		err = json.NewEncoder(a.stdout).Encode(found.raw)
+	case found.Deleted == nil:
+		_, value, failed := recordjson.DecodePair(found.Key, found.Value, found.Base64)
+		_, err = a.stdout.Write(append(value, '\n'))
+		err = errors.Join(failed, err)
+	}
+	switch {
+	case err != nil || found.Deleted == nil:
+		return err
+	case *found.Deleted:
+		return fmt.Errorf("the key was deleted by a tombstone at offset %d of partition %d", found.Offset, *found.Partition)
+	}
+	return fmt.Errorf("no record of topic %s has this key", c.Topic)
+}
+
+func (c *getCmd) values(a *app) (url.Values, error) {
+	values := url.Values{"key": {c.Key}}
+	if c.Hex {
+		values = url.Values{"key_hex": {strings.TrimPrefix(c.Key, "0x")}}
+	}
+	if c.Partition != nil {
+		values.Set("partition", fmt.Sprint(*c.Partition))
+	}
+	if c.Before != "" {
+		span, err := readTime(c.Before, time.Now())
+		if err != nil {
+			return nil, cmdline.WrongUse("--before %w", err)
+		}
+		a.note("--before", span.note(span.begin))
+		values.Set("before", span.begin.UTC().Format(millisLayout))
+	}
+	return values, nil
+}
+
+func (l *keyLookup) warn(a *app) {
+	a.warnAll(l.Warnings)
+	for _, other := range l.AlsoIn {
+		a.caution("Partition %d also has this key, with an earlier timestamp. Add --partition %[1]d to see it.", other.Partition)
+	}
+	if l.MayBeCompacted {
+		a.caution("The topic is compacted, so the record that was current at that time may have been removed.")
+	}
+	if l.Undecoded != "" {
+		verdict := decodingVerdict(l.Undecoded)
+		a.caution("%s%s: %s", strings.ToUpper(verdict[:1]), verdict[1:], l.Undecoded)
+	}
+}

@@ -1,0 +1,146 @@
+package cli
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"strings"
+)
+
+type savedSearchCmd struct {
+	Save     savedSaveCmd     `cmd:"" aliases:"create" help:"Save a search, or replace the one with that name."`
+	List     savedListCmd     `cmd:"" help:"List saved searches with their last counts."`
+	Describe savedDescribeCmd `cmd:"" aliases:"show" help:"Show a saved search and its last count."`
+	Rule     savedRuleCmd     `cmd:"" help:"Print the Prometheus alert rule for a saved search."`
+	Delete   savedDeleteCmd   `cmd:"" help:"Delete a saved search."`
+}
+
+// savedSearch is what the command line needs of GET /v1/searches/{name}.
+type savedSearch struct {
+	Name, Query, Window, Owner string
+	Topics, Columns            []string
+	TimeField                  string `json:"time_field"`
+	AlertRule                  string `json:"alert_rule"`
+	Last                       *struct {
+		Count          *int64
+		Error, Warning string
+	} `json:"last_evaluation"`
+}
+
+func (s *savedSearch) matches() string {
+	switch {
+	case s.Last == nil:
+		return "-"
+	case s.Last.Count == nil:
+		return "unknown: " + s.Last.Error
+	case s.Last.Warning != "":
+		return fmt.Sprintf("%d, but %s", *s.Last.Count, s.Last.Warning)
+	}
+	return fmt.Sprint(*s.Last.Count)
+}
+
+type savedFlags struct {
+	clientFlags
+	httpOnly
+}
+
+// ask sends a request for one search, or for all without a name. With --json it prints the response, and done is true.
+func (f *savedFlags) ask(a *app, method, name string, body, into any) (done bool, err error) {
+	var response json.RawMessage
+	path := strings.TrimSuffix("/v1/searches/"+url.PathEscape(name), "/")
+	if err := f.send(a.ctx, f.Timeout, method, path, body, &response); err != nil {
+		return true, err
+	}
+	if a.json {
+		return true, a.printJSON(response)
+	}
+	err = json.Unmarshal(response, into)
+	return err != nil, err
+}
+
+type savedSaveCmd struct {
+	savedFlags
+	Name      string   `arg:"" help:"Name of the search."`
+	Topic     string   `arg:"" complete:"topic" help:"Topic to search; several as a,b or with *."`
+	Query     string   `arg:"" optional:"" help:"Query, such as 'level:error timeout'. All words are required."`
+	Window    string   `help:"Count the matches of this period every minute, for alerts. From 1m to 24h." env:"-" placeholder:"DURATION"`
+	TimeField string   `help:"Field that the window applies to. Default: @timestamp." env:"-" placeholder:"FIELD"`
+	Column    []string `help:"Field that the console shows as a column. Can be repeated." env:"-" placeholder:"FIELD"`
+}
+
+func (c *savedSaveCmd) Run(a *app) error {
+	body := map[string]any{
+		"topics": strings.Split(literalTopic(c.Topic), ","), "query": c.Query, "columns": c.Column, "window": c.Window, "time_field": c.TimeField,
+	}
+	if done, err := c.ask(a, http.MethodPut, c.Name, body, new(savedSearch)); done {
+		return err
+	}
+	_, err := fmt.Fprintf(a.stdout, "Saved search %s.\n", c.Name)
+	return err
+}
+
+type savedListCmd struct{ savedFlags }
+
+func (c *savedListCmd) Run(a *app) error {
+	var list struct{ Searches []savedSearch }
+	if done, err := c.ask(a, http.MethodGet, "", nil, &list); done {
+		return err
+	}
+	t := newTable("NAME", "TOPICS", "QUERY", "WINDOW", "MATCHES")
+	for _, s := range list.Searches {
+		t.add(s.Name, strings.Join(s.Topics, ","), s.Query, cmp.Or(s.Window, "-"), s.matches())
+	}
+	return a.printTable(t)
+}
+
+type savedDescribeCmd struct {
+	savedFlags
+	Name string `arg:"" help:"Name of the search."`
+}
+
+func (c *savedDescribeCmd) Run(a *app) error {
+	var s savedSearch
+	if done, err := c.ask(a, http.MethodGet, c.Name, nil, &s); done {
+		return err
+	}
+	for _, line := range [][2]string{
+		{"Name", s.Name}, {"Owner", s.Owner}, {"Topics", strings.Join(s.Topics, ",")}, {"Query", s.Query},
+		{"Columns", strings.Join(s.Columns, ",")}, {"Window", s.Window}, {"Time field", s.TimeField}, {"Matches", s.matches()},
+	} {
+		fmt.Fprintf(a.stdout, "%-12s%s\n", line[0]+":", a.inline(cmp.Or(line[1], "-")))
+	}
+	return nil
+}
+
+type savedRuleCmd savedDescribeCmd
+
+func (c *savedRuleCmd) Run(a *app) error {
+	var s savedSearch
+	if done, err := c.ask(a, http.MethodGet, c.Name, nil, &s); done {
+		return err
+	}
+	if s.AlertRule == "" {
+		return fmt.Errorf("saved search %s has no window, so it has no metric: save it again with --window 5m", c.Name)
+	}
+	_, err := io.WriteString(a.stdout, s.AlertRule)
+	return err
+}
+
+type savedDeleteCmd struct {
+	savedFlags
+	confirmFlags
+	Name string `arg:"" help:"Name of the search."`
+}
+
+func (c *savedDeleteCmd) question() string { return "Delete saved search " + c.Name }
+
+func (c *savedDeleteCmd) Run(a *app) error {
+	if done, err := c.ask(a, http.MethodDelete, c.Name, nil, new(struct{})); done {
+		return err
+	}
+	_, err := fmt.Fprintf(a.stdout, "Deleted saved search %s.\n", c.Name)
+	return err
+}

@@ -1,0 +1,441 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/chronik-stream/chronik/internal/service/schemaregistry/confluent"
+)
+
+// schemaExport is the file that export writes and import reads.
+type schemaExport struct {
+	Schemas []*confluent.Schema       `json:"schemas"`
+	Configs map[string]map[string]any `json:"configs"`         // by subject; "" is the registry
+	Modes   map[string]string         `json:"modes,omitempty"` // likewise; without READWRITE
+
+	unread  []string        // settings that the source did not return
+	leftOut map[string]bool // subjects of other contexts
+	cut     []string        // why the source did not return all versions
+}
+
+// leavesOut reports whether a subject is outside the default context, and records it if so. Its ids would collide.
+func (all *schemaExport) leavesOut(subject string) bool {
+	if !strings.HasPrefix(subject, ":.") || strings.HasPrefix(subject, ":.:") {
+		return false
+	}
+	if all.leftOut == nil {
+		all.leftOut = map[string]bool{}
+	}
+	all.leftOut[subject] = true
+	return true
+}
+
+// readSubject returns the versions of a subject as they were registered.
+func readSubject(a *app, from *confluent.Client, subject string, deleted bool) (list []*confluent.Schema, _ error) {
+	var all, live []int32
+	if err := from.Get(a.ctx, fmt.Sprint(versionsPath(subject), "?deleted=", deleted), &all); err != nil {
+		return nil, err
+	}
+	if err := from.Get(a.ctx, versionsPath(subject), &live); err != nil && !confluent.Is(err, confluent.SubjectNotFound) {
+		return nil, err
+	}
+	for _, version := range all {
+		s, err := from.Version(a.ctx, confluent.Reference{Subject: subject, Version: version})
+		if err != nil {
+			return nil, err
+		}
+		s.Subject, s.Version, s.Deleted = subject, version, !slices.Contains(live, version)
+		list = append(list, s)
+	}
+	return list, nil
+}
+
+// progressOf returns a function that reports, at intervals, how many of total things are done.
+func (a *app) progressOf(total int, things string) func(done int) {
+	shown := time.Now()
+	return func(done int) {
+		if time.Since(shown) >= 5*progressEvery {
+			shown = time.Now()
+			a.note("progress", fmt.Sprintf("%d of %d %s", done, total, things))
+		}
+	}
+}
+
+func readRegistry(a *app, from *confluent.Client) (*schemaExport, error) {
+	all := &schemaExport{Schemas: []*confluent.Schema{}, Configs: map[string]map[string]any{}, Modes: map[string]string{}}
+	var subjects []string
+	if err := from.Get(a.ctx, "/subjects?deleted=true", &subjects); err != nil {
+		return nil, err
+	}
+	listed, progress := len(subjects), a.progressOf(len(subjects), "subjects read")
+	for i, subject := range append(slices.DeleteFunc(subjects, all.leavesOut), "") {
+		progress(i)
+		err := all.readSettings(a.ctx, from, subject)
+		var versions []*confluent.Schema
+		if alias, _ := all.Configs[subject]["alias"].(string); alias != "" && subject != "" { // requests would get the other subject
+			all.cut = append(all.cut, fmt.Sprintf("the versions of %s are hidden by its alias %s; remove that alias at the source", subject, alias))
+		} else if err == nil && subject != "" {
+			versions, err = readSubject(a, from, subject, true)
+		}
+		if err != nil {
+			return nil, fmt.Errorf("read subject %q: %w", subject, err)
+		}
+		all.Schemas = append(all.Schemas, versions...)
+	}
+	if from.BuiltIn {
+		return all, nil
+	}
+	all.readAliases(a, from)
+	return all, all.checkComplete(a, from, listed)
+}
+
+// checkComplete looks for what the lists of a registry lack, because some registries truncate them without saying so:
+// Apicurio at 1,000 subjects and 500 versions, and Confluent at 20,000 subjects.
+func (all *schemaExport) checkComplete(a *app, from *confluent.Client, subjects int) error {
+	if subjects > 0 && subjects%1000 == 0 {
+		all.cut = append(all.cut, fmt.Sprintf("the source listed exactly %d subjects, and may have more; raise its limit for that list", subjects))
+	}
+	newest, lastID := map[string]int32{}, int32(0)
+	for _, s := range all.Schemas {
+		newest[s.Subject], lastID = max(newest[s.Subject], s.Version), max(lastID, s.ID)
+	}
+	for _, subject := range slices.Sorted(maps.Keys(newest)) {
+		s, err := from.GetSchema(a.ctx, versionsPath(subject)+"/latest")
+		switch {
+		case confluent.Rejection(err) == http.StatusNotFound: // all its versions are deleted
+		case err != nil:
+			return fmt.Errorf("read the latest version of subject %q: %w", subject, err)
+		case s.Version > newest[subject]:
+			all.cut = append(all.cut, fmt.Sprintf("the source listed versions of %s up to %d, but has version %d; "+
+				"raise its limit for that list, or repeat the import if that version is new", subject, newest[subject], s.Version))
+		}
+	}
+	// The import only warns here, because some registries keep the schemas of permanently deleted subjects.
+	_, err := from.GetSchema(a.ctx, fmt.Sprint("/schemas/ids/", lastID+1))
+	if err == nil {
+		a.note("warning", fmt.Sprintf("the source has schema %d, but lists no subject for it; if it limits its lists, the import is incomplete", lastID+1))
+	} else if confluent.Rejection(err) == 0 {
+		a.note("warning", fmt.Sprintf("failed to check whether the source has schemas that it does not list: %v", err))
+	}
+	return nil
+}
+
+// readSettings reads the config and the mode of a subject. Some registries have no modes.
+func (all *schemaExport) readSettings(ctx context.Context, from *confluent.Client, subject string) error {
+	var config map[string]any
+	err := from.Get(ctx, "/config"+confluent.Segment(subject), &config)
+	if err != nil && !confluent.Is(err, confluent.NoSubjectConfig, confluent.SubjectNotFound) {
+		return err
+	} else if level := config["compatibilityLevel"]; level != nil {
+		config["compatibility"] = level
+		delete(config, "compatibilityLevel")
+	}
+	if config != nil {
+		all.Configs[subject] = config
+	}
+	var mode confluent.Mode
+	err = from.Get(ctx, "/mode"+confluent.Segment(subject), &mode)
+	if status := confluent.Rejection(err); status == http.StatusUnauthorized || status == http.StatusForbidden ||
+		err != nil && status == 0 && !strings.Contains(err.Error(), http.StatusText(http.StatusNotFound)) {
+		all.unread = append(all.unread, cmp.Or(subject, "the registry"))
+	} else if err == nil && cmp.Or(mode.Mode, confluent.ReadWrite) != confluent.ReadWrite {
+		all.Modes[subject] = mode.Mode
+	}
+	return nil
+}
+
+// readAliases finds the subjects that are only an alias, which the list of subjects lacks. A registry that rejects
+// this request is too old to list them.
+func (all *schemaExport) readAliases(a *app, from *confluent.Client) {
+	var latest []struct {
+		Subject string
+		Aliases []string
+	}
+	if err := from.Get(a.ctx, "/schemas?aliases=true&latestOnly=true", &latest); err != nil && confluent.Rejection(err) == 0 {
+		a.note("warning", fmt.Sprintf("failed to list the source's aliases, which are not imported: %v", err))
+	}
+	for _, s := range latest {
+		for _, alias := range s.Aliases {
+			if all.Configs[alias] == nil {
+				all.Configs[alias] = map[string]any{"alias": s.Subject}
+			}
+		}
+	}
+}
+
+// dropSettings removes the settings that an import does not copy, and describes them.
+func (all *schemaExport) dropSettings() (dropped []string) {
+	for _, subject := range slices.Sorted(maps.Keys(all.Configs)) {
+		config := all.Configs[subject]
+		for _, name := range slices.Sorted(maps.Keys(config)) {
+			value := config[name]
+			if value != nil && slices.Contains([]string{"compatibility", "compatibilityLevel", "normalize"}, name) {
+				continue
+			}
+			delete(config, name)
+			if value != nil && value != "" && value != false {
+				text, _ := json.Marshal(value) // it was read from JSON
+				dropped = append(dropped, fmt.Sprintf("%s of %s is not supported, and is not imported: %.200s",
+					name, cmp.Or(subject, "the registry"), text))
+			}
+		}
+	}
+	for _, subject := range slices.Sorted(maps.Keys(all.Modes)) {
+		dropped = append(dropped, fmt.Sprintf("the mode %s of %s is not imported; `chronik schema config` sets it with --mode",
+			all.Modes[subject], cmp.Or(subject, "the registry")))
+	}
+	if len(all.unread) > 0 {
+		dropped = append(dropped, fmt.Sprintf("modes are not imported, and the source did not return those of %.1000s",
+			strings.Join(all.unread, ", ")))
+	}
+	return dropped
+}
+
+type schemaExportCmd struct{ registryFlags }
+
+func (c *schemaExportCmd) Run(a *app) error {
+	all, err := readRegistry(a, c.registry())
+	if err != nil {
+		return err
+	}
+	return a.printJSON(all)
+}
+
+type schemaImportCmd struct {
+	registryFlags
+	Source   string `arg:"" help:"URL of a registry, which may have USER:PASSWORD@, or a file from 'chronik schema export', or - for standard input."`
+	SourceCA string `name:"source-ca" help:"CA bundle (PEM) that verifies that registry. Default: the system's CAs." placeholder:"FILE" env:"-"`
+}
+
+func (c *schemaImportCmd) readsStdin() bool { return c.Source == "-" }
+
+func (c *schemaImportCmd) read(a *app) (all *schemaExport, _ error) {
+	if isURL(c.Source) {
+		from, err := c.otherRegistry(c.Source, c.SourceCA)
+		if err != nil {
+			return nil, err
+		}
+		all, err = readRegistry(a, from)
+		if err != nil && !strings.Contains(c.Source, "/registry") &&
+			(confluent.Is(err, confluent.NoRoute) || strings.Contains(err.Error(), "like a schema registry")) {
+			err = fmt.Errorf("%w\nOn the HTTP port of a Chronik node, the URL ends with /registry", err)
+		}
+		return all, err
+	}
+	text, err := a.readFile(c.Source)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, errors.New("the source is neither a file nor a URL that begins with http:// or https://")
+	}
+	if err == nil && (json.Unmarshal(text, &all) != nil || all == nil ||
+		all.Schemas == nil || slices.Contains(all.Schemas, nil)) {
+		err = fmt.Errorf("%s is not the output of `chronik schema export`", c.Source)
+	}
+	return all, err
+}
+
+func (c *schemaImportCmd) Run(a *app) error {
+	all, err := c.read(a)
+	if err != nil {
+		return err
+	}
+	if len(all.Schemas) == 0 {
+		a.note("warning", "the source shows no schemas; a registry with ACLs lists only the subjects that its user may describe")
+	}
+	all.Schemas = slices.DeleteFunc(all.Schemas, func(s *confluent.Schema) bool { return all.leavesOut(s.Subject) })
+	maps.DeleteFunc(all.Configs, func(subject string, _ map[string]any) bool { return all.leavesOut(subject) })
+	leftOut := slices.Sorted(maps.Keys(all.leftOut))
+	if len(leftOut) > 0 {
+		a.note("warning", fmt.Sprintf("contexts are not supported; left out %s: %.1000s",
+			counted(len(leftOut), "subject"), strings.Join(leftOut, ", ")))
+	}
+	dropped := all.dropSettings()
+	for _, setting := range dropped {
+		a.note("warning", setting)
+	}
+	run := schemaImport{app: a, to: c.registry(), failed: map[confluent.Reference]bool{}, failures: all.cut}
+	err = inImportMode(a, run.to, func() error { return run.copy(a.ctx, all) })
+	if err == nil && len(run.failures) > 0 {
+		err = fmt.Errorf("imported and verified %d of %s, with %s:\n  %s", len(all.Schemas)-len(run.failed),
+			counted(len(all.Schemas), "version"), counted(len(run.failures), "failure"),
+			strings.Join(run.failures, "\n  "))
+	}
+	if err != nil {
+		return err
+	} else if a.json {
+		return a.printJSON(struct {
+			Versions int      `json:"versions"`
+			LeftOut  []string `json:"left_out,omitempty"`
+			Dropped  []string `json:"dropped,omitempty"`
+		}{len(all.Schemas), leftOut, dropped})
+	}
+	_, err = fmt.Fprintf(a.stdout, "Imported and verified %s.\n", counted(len(all.Schemas), "version"))
+	return err
+}
+
+// inImportMode restores the mode even if work fails or is interrupted. The registry rejects an id that has other
+// content, so existing subjects are no reason to stop.
+func inImportMode(a *app, to *confluent.Client, work func() error) error {
+	const readWrite = "`chronik schema config --mode readwrite`"
+	ctx := a.ctx
+	var old confluent.Mode
+	if err := to.Get(ctx, "/mode", &old); err != nil {
+		return err
+	}
+	switch old.Mode {
+	case confluent.ReadOnly, confluent.ReadOnlyOverride:
+		return fmt.Errorf("the registry is in %s mode; run %s first", old.Mode, readWrite)
+	case confluent.Import:
+		defer a.note("warning", "the registry was in IMPORT mode before, perhaps from an import that was killed, "+
+			"and accepts no new schemas until you run "+readWrite)
+	}
+	if err := to.Call(ctx, http.MethodPut, "/mode?force=true", confluent.Mode{Mode: confluent.Import}, nil); err != nil {
+		return err
+	}
+	err := work()
+	if failed := to.Call(context.WithoutCancel(ctx), http.MethodPut, "/mode?force=true", old, nil); failed != nil {
+		return errors.Join(err, fmt.Errorf("the registry is still in IMPORT mode: %w\nRun %s", failed, readWrite))
+	}
+	return err
+}
+
+// schemaImport is one run of an import. It goes on after a step that the registry rejects, and stops in an outage.
+type schemaImport struct {
+	app      *app
+	to       *confluent.Client
+	failed   map[confluent.Reference]bool // versions that were not imported
+	failures []string
+}
+
+// versionKey identifies a version, whether or not its subject names the default context.
+func versionKey(subject string, version int32) confluent.Reference {
+	return confluent.Reference{Subject: strings.TrimPrefix(subject, ":.:"), Version: version}
+}
+
+// errNotCopied marks a failure of one version that the registry does not report itself.
+var errNotCopied = errors.New("not copied")
+
+// note records the failure of a step, and returns an error if the import must stop.
+func (run *schemaImport) note(step string, err error) error {
+	if confluent.Rejection(err) != 0 || errors.Is(err, errNotCopied) {
+		run.failures = append(run.failures, step+": "+err.Error())
+	} else if err != nil {
+		return fmt.Errorf("%s: %w\nThe import is incomplete; the command can be repeated", step, err)
+	}
+	return nil
+}
+
+func (run *schemaImport) version(ctx context.Context, s *confluent.Schema) error {
+	for _, r := range s.References { // the registry may have another schema as that version
+		if r.Version < 1 {
+			return fmt.Errorf("%w: it references the latest version of %s without its number, which may be another one here", errNotCopied, r.Subject)
+		} else if run.failed[versionKey(r.Subject, r.Version)] {
+			return fmt.Errorf("%w: it references version %d of %s, which failed", errNotCopied, r.Version, r.Subject)
+		}
+	}
+	var got confluent.Schema
+	err := run.to.Call(ctx, http.MethodPost, versionsPath(s.Subject), s, &got)
+	switch {
+	case confluent.Is(err, confluent.NotPermitted) && strings.HasPrefix(err.Error(), "Overwrite"):
+		return fmt.Errorf("%w; %s", err, run.conflict(ctx, s))
+	case err != nil:
+	case got.Deleted && !s.Deleted:
+		return fmt.Errorf("%w: it is soft-deleted here; delete it with --permanent, and import again", errNotCopied)
+	case got.ID != s.ID || got.GUID != "" && got.GUID != cmp.Or(s.GUID, got.GUID):
+		return fmt.Errorf("%w: it has id %d and GUID %s here, instead of %d and %s",
+			errNotCopied, got.ID, got.GUID, s.ID, s.GUID)
+	}
+	return err
+}
+
+// conflict describes what prevents a version from being imported.
+func (run *schemaImport) conflict(ctx context.Context, s *confluent.Schema) string {
+	const remedy = "; `chronik schema delete`, and then the same with --permanent, removes it, but records that were written " +
+		"with it can then no longer be decoded correctly, so first copy or delete their topics"
+	if own, err := run.to.Version(ctx, versionKey(s.Subject, s.Version)); err == nil {
+		return fmt.Sprintf("that version exists here, with id %d%s", own.ID, remedy)
+	}
+	var subjects []string
+	if run.to.Get(ctx, fmt.Sprintf("/schemas/ids/%d/subjects?deleted=true", s.ID), &subjects) == nil {
+		return fmt.Sprintf("id %d is a schema of %.300s here%s", s.ID, strings.Join(subjects, ", "), remedy)
+	}
+	return fmt.Sprintf("its id is %d", s.ID)
+}
+
+// configure warns before it replaces a compatibility level.
+func (run *schemaImport) configure(ctx context.Context, subject string, config map[string]any) error {
+	level, _ := config["compatibility"].(string)
+	var old confluent.Config
+	path := "/config" + confluent.Segment(subject)
+	if run.to.Get(ctx, path, &old) == nil && cmp.Or(level, old.Level) != old.Level {
+		run.app.note("warning", fmt.Sprintf("the compatibility level of %s changes from %s to %s",
+			cmp.Or(subject, "the registry"), old.Level, level))
+	}
+	return run.to.Call(ctx, http.MethodPut, path, config, nil)
+}
+
+func (run *schemaImport) copy(ctx context.Context, all *schemaExport) error {
+	ordered := all.referencesFirst()
+	progress := run.app.progressOf(len(ordered), "versions")
+	for i, s := range ordered {
+		progress(i)
+		if err := run.version(ctx, s); err != nil {
+			run.failed[versionKey(s.Subject, s.Version)] = true
+			if err := run.note(fmt.Sprintf("import version %d of %s", s.Version, s.Subject), err); err != nil {
+				return err
+			}
+		}
+	}
+	for _, s := range slices.Backward(ordered) {
+		if !s.Deleted || run.failed[versionKey(s.Subject, s.Version)] {
+			continue
+		}
+		err := run.to.Call(ctx, http.MethodDelete, fmt.Sprint(versionsPath(s.Subject), "/", s.Version), nil, nil)
+		if confluent.Is(err, confluent.VersionSoftDeleted) {
+			continue
+		}
+		if err := run.note(fmt.Sprintf("soft-delete version %d of %s", s.Version, s.Subject), err); err != nil {
+			return err
+		}
+	}
+	for subject, config := range all.Configs {
+		if len(config) == 0 {
+			continue
+		}
+		err := run.configure(ctx, subject, config)
+		if err := run.note(fmt.Sprintf("set the compatibility of subject %q", subject), err); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (all *schemaExport) referencesFirst() (ordered []*confluent.Schema) {
+	waiting := map[confluent.Reference]*confluent.Schema{}
+	for _, s := range all.Schemas {
+		waiting[versionKey(s.Subject, s.Version)] = s
+	}
+	var add func(subject string, version int32)
+	add = func(subject string, version int32) {
+		key := versionKey(subject, version)
+		if s := waiting[key]; s != nil {
+			delete(waiting, key)
+			for _, r := range s.References {
+				add(r.Subject, r.Version)
+			}
+			ordered = append(ordered, s)
+		}
+	}
+	for _, s := range all.Schemas {
+		add(s.Subject, s.Version)
+	}
+	return ordered
+}
