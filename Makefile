@@ -148,7 +148,7 @@ test-modules: # the operator's decisions have no goroutines for the race detecto
 test-portable: # Type-check the macOS build and vet its system calls, and test its fallbacks on Linux
 	$(TEST) -count=1 -run '^TestProgramTypeChecksForMacOS$$' ./internal/testkit/repocheck
 	GOOS=darwin GOARCH=arm64 $(GO) vet ./internal/base/platform ./internal/base/vfs
-	$(TEST) -short -tags portable ./internal/base/platform ./internal/base/vfs ./internal/base/localsocket ./wire
+	$(TEST) -short -tags portable ./internal/base/platform ./internal/base/vfs ./internal/testkit/memfs ./internal/base/localsocket ./wire
 
 test-background: # work that no delay disturbs, in the CPU time that the integration tests leave
 	$$(chrt --idle 0 echo chrt --idle 0 || echo nice -n 19) $(MAKE) lint test-modules test-portable fuzz-seeded test-long sim mutants SEEDS=2000

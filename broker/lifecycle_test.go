@@ -4,14 +4,14 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/chronik-stream/chronik/internal/base/vfs"
+	"github.com/chronik-stream/chronik/internal/testkit/memfs"
 )
 
 // TestDataDirSurvives checks that a power loss after the first start removes no directory on the data directory's path.
 // A node that lost its identity would be unknown to the other voters.
 func TestDataDirSurvives(t *testing.T) {
 	for _, existing := range []string{"/", "/srv", "/srv/chronik", "/srv/chronik/data"} {
-		m := vfs.NewMem()
+		m := memfs.New()
 		if err := m.MkdirAll(existing); err != nil {
 			t.Fatal(err)
 		}

@@ -15,8 +15,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-stream/chronik/internal/api/kafka"
-	"github.com/chronik-stream/chronik/internal/base/vfs"
 	"github.com/chronik-stream/chronik/internal/security/acl"
+	"github.com/chronik-stream/chronik/internal/testkit/memfs"
 	"github.com/chronik-stream/chronik/partition/manager"
 	"github.com/chronik-stream/chronik/raftmeta"
 )
@@ -280,10 +280,10 @@ func TestTransactionEndsByItself(t *testing.T) {
 }
 
 func TestTransactionEndsOnceTheDiskHasRoom(t *testing.T) {
-	disk := vfs.NewMem()
+	disk := memfs.New()
 	var full, refused atomic.Bool
-	disk.OnOp(func(op vfs.Op) error {
-		if full.Load() && op.Kind == vfs.OpWrite && strings.HasSuffix(op.Name, ".log") {
+	disk.OnOp(func(op memfs.Op) error {
+		if full.Load() && op.Kind == memfs.OpWrite && strings.HasSuffix(op.Name, ".log") {
 			refused.Store(true)
 			return syscall.ENOSPC
 		}

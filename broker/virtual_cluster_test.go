@@ -16,7 +16,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/chronik-stream/chronik/internal/base/vfs"
+	"github.com/chronik-stream/chronik/internal/testkit/memfs"
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
@@ -60,7 +60,7 @@ type virtualNode struct {
 	*virtualRun
 	c     *virtualCluster
 	id    int32
-	disk  *vfs.Mem
+	disk  *memfs.FS
 	dir   string
 	boots int
 	up    atomic.Pointer[Broker] // the running broker, for the goroutines of clients
@@ -105,7 +105,7 @@ func newVirtual(t *testing.T, nodes int32, seed uint64, config map[string]string
 	base := t.TempDir() // removed after the nodes have stopped
 	t.Cleanup(c.end)
 	for id := int32(1); id <= nodes; id++ {
-		n := &virtualNode{c: c, id: id, disk: vfs.NewMem(), dir: filepath.Join(base, fmt.Sprint("node-", id))}
+		n := &virtualNode{c: c, id: id, disk: memfs.New(), dir: filepath.Join(base, fmt.Sprint("node-", id))}
 		c.nodes = append(c.nodes, n)
 	}
 	return c
@@ -205,13 +205,13 @@ func (r *virtualRun) stopped(t *testing.T) error {
 }
 
 // crash kills the process. Everything that it wrote survives, synced or not.
-func (n *virtualNode) crash() { n.endRun(killed, (*vfs.Mem).CrashKeepAll) }
+func (n *virtualNode) crash() { n.endRun(killed, (*memfs.FS).CrashKeepAll) }
 
 // losePower cuts the machine's power, which loses a random part of the unsynced data.
 func (n *virtualNode) losePower() { n.c.cutPower(n) }
 
 // endRun captures the surviving state while all goroutines are blocked, so that it is from one instant.
-func (n *virtualNode) endRun(how lifeState, survives func(*vfs.Mem) *vfs.Mem) {
+func (n *virtualNode) endRun(how lifeState, survives func(*memfs.FS) *memfs.FS) {
 	n.c.t.Helper()
 	synctest.Wait()
 	n.up.Store(nil)

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-stream/chronik/internal/base/vfs"
+	"github.com/chronik-stream/chronik/internal/testkit/memfs"
 	"github.com/chronik-stream/chronik/wire/record"
 )
 
@@ -44,7 +45,7 @@ func (n *virtualNode) segments(topic string) (names []string) {
 }
 
 // restore puts a tree of files back as it was on an earlier disk.
-func (n *virtualNode) restore(from *vfs.Mem, path string) {
+func (n *virtualNode) restore(from *memfs.FS, path string) {
 	n.c.t.Helper()
 	n.lose(path)
 	if err := copyTree(from, n.disk, path); err != nil {
@@ -52,7 +53,7 @@ func (n *virtualNode) restore(from *vfs.Mem, path string) {
 	}
 }
 
-func copyTree(from, to *vfs.Mem, path string) error {
+func copyTree(from, to *memfs.FS, path string) error {
 	entries, err := from.ReadDir(path)
 	if err != nil {
 		return err
@@ -108,18 +109,18 @@ func (n *virtualNode) values(topic string) (values []string) {
 // partLost is a way to lose a part of a node's data directory while all nodes are down.
 type partLost struct {
 	name string
-	lose func(n *virtualNode, earlier *vfs.Mem)
+	lose func(n *virtualNode, earlier *memfs.FS)
 }
 
 var partsLost = []partLost{
-	{"the logs", func(n *virtualNode, _ *vfs.Mem) { n.lose(n.logDir()) }},
-	{"a partition", func(n *virtualNode, _ *vfs.Mem) { n.lose(filepath.Join(n.logDir(), "t-0")) }},
-	{"the first segment", func(n *virtualNode, _ *vfs.Mem) { n.lose(n.segments("t")[0]) }},
-	{"a segment between", func(n *virtualNode, _ *vfs.Mem) { n.lose(n.segments("t")[1]) }},
-	{"the last segment", func(n *virtualNode, _ *vfs.Mem) { n.lose(slices.Max(n.segments("t"))) }},
-	{"an older copy of the logs", func(n *virtualNode, earlier *vfs.Mem) { n.restore(earlier, n.logDir()) }},
-	{"an older copy of a partition", func(n *virtualNode, earlier *vfs.Mem) { n.restore(earlier, filepath.Join(n.logDir(), "t-0")) }},
-	{"an older copy of all but the metadata log", func(n *virtualNode, earlier *vfs.Mem) { n.disk = earlier.CrashKeepAll() }},
+	{"the logs", func(n *virtualNode, _ *memfs.FS) { n.lose(n.logDir()) }},
+	{"a partition", func(n *virtualNode, _ *memfs.FS) { n.lose(filepath.Join(n.logDir(), "t-0")) }},
+	{"the first segment", func(n *virtualNode, _ *memfs.FS) { n.lose(n.segments("t")[0]) }},
+	{"a segment between", func(n *virtualNode, _ *memfs.FS) { n.lose(n.segments("t")[1]) }},
+	{"the last segment", func(n *virtualNode, _ *memfs.FS) { n.lose(slices.Max(n.segments("t"))) }},
+	{"an older copy of the logs", func(n *virtualNode, earlier *memfs.FS) { n.restore(earlier, n.logDir()) }},
+	{"an older copy of a partition", func(n *virtualNode, earlier *memfs.FS) { n.restore(earlier, filepath.Join(n.logDir(), "t-0")) }},
+	{"an older copy of all but the metadata log", func(n *virtualNode, earlier *memfs.FS) { n.disk = earlier.CrashKeepAll() }},
 }
 
 // TestVirtualPartLost kills a leader and deletes part of its data directory. However soon it is back, it must not be

@@ -11,7 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/chronik-stream/chronik/internal/base/vfs"
+	"github.com/chronik-stream/chronik/internal/testkit/memfs"
 	"github.com/chronik-stream/chronik/partition/log"
 	"github.com/chronik-stream/chronik/raftmeta"
 )
@@ -112,17 +112,17 @@ func (c *virtualCluster) cutPower(victims ...*virtualNode) {
 	c.t.Helper()
 	rng := rand.New(rand.NewPCG(c.rng.Uint64(), 0))
 	left := 1 + c.rng.IntN(5)
-	survived := make(chan []*vfs.Mem, 1)
-	var disks []*vfs.Mem
+	survived := make(chan []*memfs.FS, 1)
+	var disks []*memfs.FS
 	var machines []*virtualMachine
 	for _, n := range victims {
 		disks, machines = append(disks, n.disk), append(machines, n.machine)
 	}
 	var mu sync.Mutex // guards left
-	disks[0].OnOp(func(op vfs.Op) error {
+	disks[0].OnOp(func(op memfs.Op) error {
 		mu.Lock()
 		defer mu.Unlock()
-		if op.Kind != vfs.OpSync {
+		if op.Kind != memfs.OpSync {
 			return nil
 		}
 		left--
@@ -132,14 +132,14 @@ func (c *virtualCluster) cutPower(victims ...*virtualNode) {
 		for _, m := range machines { // first, so that no write from here on is acknowledged
 			m.die(powerLost)
 		}
-		var after []*vfs.Mem
+		var after []*memfs.FS
 		for _, d := range disks {
 			after = append(after, d.Crash(rng))
 		}
 		survived <- after
 		return nil
 	})
-	var after []*vfs.Mem
+	var after []*memfs.FS
 	select {
 	case after = <-survived:
 	case <-time.After(time.Second):
@@ -147,7 +147,7 @@ func (c *virtualCluster) cutPower(victims ...*virtualNode) {
 	}
 	for i, n := range victims {
 		n.boots++
-		n.endRun(powerLost, func(m *vfs.Mem) *vfs.Mem {
+		n.endRun(powerLost, func(m *memfs.FS) *memfs.FS {
 			if after != nil {
 				return after[i]
 			}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/chronik-stream/chronik/cluster"
 	"github.com/chronik-stream/chronik/internal/base/vfs"
+	"github.com/chronik-stream/chronik/internal/testkit/memfs"
 	"github.com/chronik-stream/chronik/partition/log"
 	"github.com/chronik-stream/chronik/raftmeta"
 	"github.com/chronik-stream/chronik/wire/record"
@@ -22,7 +23,7 @@ import (
 // with no sign of the loss.
 func (c *virtualCluster) loseSyncedWrites(topic string, short *virtualNode) {
 	c.t.Helper()
-	var earlier *vfs.Mem
+	var earlier *memfs.FS
 	for i := range 8 {
 		if i == 5 {
 			c.settled(topic, 10*time.Second)

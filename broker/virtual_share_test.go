@@ -15,7 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-stream/chronik/internal/base/config"
-	"github.com/chronik-stream/chronik/internal/base/vfs"
+	"github.com/chronik-stream/chronik/internal/testkit/memfs"
 	"github.com/chronik-stream/chronik/internal/testkit/testutil"
 	"github.com/chronik-stream/chronik/raftmeta"
 )
@@ -111,7 +111,7 @@ func TestVirtualShareDeliversReusedOffsets(t *testing.T) {
 	for name, lose := range map[string]func(c *virtualCluster){
 		"power loss": func(c *virtualCluster) {
 			c.node(1).boots++
-			c.node(1).endRun(powerLost, (*vfs.Mem).CrashLoseAll)
+			c.node(1).endRun(powerLost, (*memfs.FS).CrashLoseAll)
 			c.node(1).start()
 		},
 		"unclean election": func(c *virtualCluster) {
@@ -206,8 +206,8 @@ func TestVirtualDeadLettersSurvive(t *testing.T) {
 		alter("cleanup.policy", "delete")
 		owes(2, "the topic is too small")
 
-		old.disk.OnOp(func(op vfs.Op) error {
-			if op.Kind == vfs.OpWrite && strings.Contains(op.Name, "dlq-0") && strings.HasSuffix(op.Name, ".log") {
+		old.disk.OnOp(func(op memfs.Op) error {
+			if op.Kind == memfs.OpWrite && strings.Contains(op.Name, "dlq-0") && strings.HasSuffix(op.Name, ".log") {
 				c.cutOff(old, true, true)
 			}
 			return nil

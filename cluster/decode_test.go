@@ -10,6 +10,7 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/base/uuid"
 	"github.com/chronik-stream/chronik/internal/base/vfs"
+	"github.com/chronik-stream/chronik/internal/testkit/memfs"
 	"github.com/chronik-stream/chronik/internal/testkit/testutil"
 )
 
@@ -77,9 +78,9 @@ func openTestVotes(t *testing.T, disk vfs.FS, node identity) (*bootstrapVotes, e
 	return openBootstrapVotes(&o)
 }
 
-func newDisk(t *testing.T) *vfs.Mem {
+func newDisk(t *testing.T) *memfs.FS {
 	t.Helper()
-	disk := vfs.NewMem()
+	disk := memfs.New()
 	if err := errors.Join(disk.MkdirAll("/data"), disk.SyncDir("/")); err != nil {
 		t.Fatal(err)
 	}
@@ -146,7 +147,7 @@ func TestPledgeSurvivesPowerLoss(t *testing.T) {
 				}
 			}
 			done := 0
-			disk.OnOp(func(vfs.Op) error {
+			disk.OnOp(func(memfs.Op) error {
 				done++
 				if done > at {
 					return errCrash
@@ -158,7 +159,7 @@ func TestPledgeSurvivesPowerLoss(t *testing.T) {
 			} else {
 				err = p.accept(ctx, f)
 			}
-			for _, after := range []*vfs.Mem{disk.CrashLoseAll(), disk.CrashKeepAll()} {
+			for _, after := range []*memfs.FS{disk.CrashLoseAll(), disk.CrashKeepAll()} {
 				again, openErr := openTestVotes(t, after, self)
 				if openErr != nil {
 					t.Fatalf("releasing=%v, %d operations: %v", releasing, at, openErr)

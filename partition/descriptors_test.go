@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/base/uuid"
-	"github.com/chronik-stream/chronik/internal/base/vfs"
+	"github.com/chronik-stream/chronik/internal/testkit/memfs"
 	"github.com/chronik-stream/chronik/partition/log"
 	"github.com/chronik-stream/chronik/wire/record"
 )
@@ -17,7 +17,7 @@ import (
 func TestAppendsThatWaitForDescriptorsBlockNoOtherWork(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const usable = 8
-		dir, err := log.OpenDir(log.DirOptions{Path: "/log", FS: vfs.NewMem(), MaxOpenFiles: 2, MaxUsedFiles: usable})
+		dir, err := log.OpenDir(log.DirOptions{Path: "/log", FS: memfs.New(), MaxOpenFiles: 2, MaxUsedFiles: usable})
 		if err != nil {
 			t.Fatal(err)
 		}

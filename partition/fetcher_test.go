@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/chronik-stream/chronik/internal/base/vfs"
+	"github.com/chronik-stream/chronik/internal/testkit/memfs"
 	"github.com/chronik-stream/chronik/partition/core"
 	"github.com/chronik-stream/chronik/partition/log"
 )
@@ -101,8 +101,8 @@ func TestALongPollEndsForMore(t *testing.T) {
 	gate, reached := make(chan struct{}), make(chan struct{}, 100)
 	open := sync.OnceFunc(func() { close(gate) })
 	defer open()
-	second.fs.OnOp(func(op vfs.Op) error {
-		if op.Kind == vfs.OpSync {
+	second.fs.OnOp(func(op memfs.Op) error {
+		if op.Kind == memfs.OpSync {
 			reached <- struct{}{}
 			<-gate
 		}

@@ -11,7 +11,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/chronik-stream/chronik/internal/base/uuid"
-	"github.com/chronik-stream/chronik/internal/base/vfs"
+	"github.com/chronik-stream/chronik/internal/testkit/memfs"
 	"github.com/chronik-stream/chronik/partition/core"
 	"github.com/chronik-stream/chronik/partition/log"
 	"github.com/chronik-stream/chronik/wire/record"
@@ -22,14 +22,14 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 // world is one replica on an in-memory file system, with its directory's committer running.
 type world struct {
 	t   *testing.T
-	fs  *vfs.Mem
+	fs  *memfs.FS
 	dir *log.Dir
 	r   *Replica
 }
 
 func newWorld(t *testing.T, mode log.FlushMode) *world {
 	t.Helper()
-	w := &world{t: t, fs: vfs.NewMem()}
+	w := &world{t: t, fs: memfs.New()}
 	dir, err := log.OpenDir(log.DirOptions{Path: "/data/log", FS: w.fs})
 	if err != nil {
 		t.Fatal(err)
@@ -113,8 +113,8 @@ func TestAnAckMeansDurable(t *testing.T) {
 				t.Fatal(err)
 			}
 			gate, reached := make(chan struct{}), make(chan struct{}, 100)
-			w.fs.OnOp(func(op vfs.Op) error {
-				if op.Kind == vfs.OpSync {
+			w.fs.OnOp(func(op memfs.Op) error {
+				if op.Kind == memfs.OpSync {
 					reached <- struct{}{}
 					<-gate
 				}
@@ -150,8 +150,8 @@ func TestAFailedSyncAcknowledgesNothing(t *testing.T) {
 	if a := w.append(AcksAll).wait(t); a.err != nil {
 		t.Fatal(a.err)
 	}
-	w.fs.OnOp(func(op vfs.Op) error {
-		if op.Kind == vfs.OpSync {
+	w.fs.OnOp(func(op memfs.Op) error {
+		if op.Kind == memfs.OpSync {
 			return syscall.EIO
 		}
 		return nil
@@ -189,8 +189,8 @@ func TestResignTellsWhoWaits(t *testing.T) {
 		t.Fatal(err)
 	}
 	gate := make(chan struct{})
-	w.fs.OnOp(func(op vfs.Op) error {
-		if op.Kind == vfs.OpSync {
+	w.fs.OnOp(func(op memfs.Op) error {
+		if op.Kind == memfs.OpSync {
 			<-gate
 		}
 		return nil
@@ -244,8 +244,8 @@ func TestGiveUpKeepsTheRole(t *testing.T) {
 		t.Fatal(err)
 	}
 	gate := make(chan struct{})
-	w.fs.OnOp(func(op vfs.Op) error {
-		if op.Kind == vfs.OpSync {
+	w.fs.OnOp(func(op memfs.Op) error {
+		if op.Kind == memfs.OpSync {
 			<-gate
 		}
 		return nil
@@ -325,8 +325,8 @@ func TestReadSeesNothingAboveTheHighWatermark(t *testing.T) {
 	}
 	gate := make(chan struct{})
 	defer close(gate)
-	w.fs.OnOp(func(op vfs.Op) error {
-		if op.Kind == vfs.OpSync {
+	w.fs.OnOp(func(op memfs.Op) error {
+		if op.Kind == memfs.OpSync {
 			<-gate
 		}
 		return nil

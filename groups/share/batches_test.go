@@ -7,7 +7,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/chronik-stream/chronik/internal/base/vfs"
+	"github.com/chronik-stream/chronik/internal/testkit/memfs"
 	"github.com/chronik-stream/chronik/internal/testkit/testutil"
 	"github.com/chronik-stream/chronik/partition/log"
 	"github.com/chronik-stream/chronik/wire/record"
@@ -34,7 +34,7 @@ func TestCorruptHeaderFinishesNoOtherRecords(t *testing.T) {
 	for bit := range 8 * len(intact) {
 		data := bytes.Clone(intact)
 		data[bit/8] ^= 1 << (bit % 8)
-		f, err := vfs.NewMem().OpenFile("/log", os.O_RDWR|os.O_CREATE)
+		f, err := memfs.New().OpenFile("/log", os.O_RDWR|os.O_CREATE)
 		testutil.Must(t, err)
 		_, err = f.WriteAt(data, 0)
 		testutil.Must(t, err)

@@ -20,6 +20,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/base/budget"
 	"github.com/chronik-stream/chronik/internal/base/uuid"
 	"github.com/chronik-stream/chronik/internal/base/vfs"
+	"github.com/chronik-stream/chronik/internal/testkit/memfs"
 	"github.com/chronik-stream/chronik/partition"
 	"github.com/chronik-stream/chronik/partition/core"
 	"github.com/chronik-stream/chronik/partition/log"
@@ -69,7 +70,7 @@ func newWorld(t testing.TB, cfg log.Config) *world {
 	t.Helper()
 	w := &world{t: t, path: t.TempDir(), config: schema.DefaultConfig(), id: ID{topicID, 0}, link: func(p Peer) Peer { return p }}
 	w.config.Linger = 10 * time.Millisecond
-	dir, err := log.OpenDir(log.DirOptions{Path: "/data/log", FS: vfs.NewMem(), CheckpointInterval: 5 * time.Millisecond})
+	dir, err := log.OpenDir(log.DirOptions{Path: "/data/log", FS: memfs.New(), CheckpointInterval: 5 * time.Millisecond})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -16,6 +16,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/chronik-stream/chronik/internal/base/vfs"
+	"github.com/chronik-stream/chronik/internal/testkit/memfs"
 	"github.com/chronik-stream/chronik/internal/testkit/testutil"
 	"github.com/chronik-stream/chronik/wire/record"
 )
@@ -177,8 +178,8 @@ func TestCompactionOfTransactions(t *testing.T) {
 				}
 			}
 			must(t, w.sync())
-			var crashes []*vfs.Mem
-			w.m.OnOp(func(op vfs.Op) error {
+			var crashes []*memfs.FS
+			w.m.OnOp(func(op memfs.Op) error {
 				if op.Kind.Mutates() && rng.IntN(40) == 0 {
 					crashes = append(crashes, w.m.Crash(rng))
 				}
@@ -313,9 +314,9 @@ func TestSplitKeepsAbortedTransactions(t *testing.T) {
 		w.finish(t, 1, i%3 == 0)
 	}
 	must(t, errors.Join(w.l.Roll(), w.sync(), w.l.advanceRecoveryPoint(true), w.d.writeChanged()))
-	var crashes []*vfs.Mem
+	var crashes []*memfs.FS
 	rng := rand.New(rand.NewPCG(1, 2))
-	w.m.OnOp(func(op vfs.Op) error {
+	w.m.OnOp(func(op memfs.Op) error {
 		if op.Kind.Mutates() {
 			crashes = append(crashes, w.m.Crash(rng))
 		}

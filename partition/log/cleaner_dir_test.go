@@ -12,7 +12,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/chronik-stream/chronik/internal/base/uuid"
-	"github.com/chronik-stream/chronik/internal/base/vfs"
+	"github.com/chronik-stream/chronik/internal/testkit/memfs"
 	"github.com/chronik-stream/chronik/internal/testkit/testutil"
 	"github.com/chronik-stream/chronik/wire/record"
 )
@@ -32,7 +32,7 @@ var compactConfig = Config{
 
 func compactIdent(topic string) Ident { return Ident{Topic: topic, TopicID: uuid.ID{1, topic[0]}} }
 
-func openCompacted(t interface{ Fatal(...any) }, m *vfs.Mem) *compactedLog {
+func openCompacted(t interface{ Fatal(...any) }, m *memfs.FS) *compactedLog {
 	dir, err := OpenDir(DirOptions{Path: "/data/log", FS: m, Now: func() time.Time { return testNow }, SoftFreeBytes: -1, JournalBytes: testJournalBytes})
 	must(t, err)
 	l, err := dir.Open(compactIdent("t"), compactConfig)
@@ -41,7 +41,7 @@ func openCompacted(t interface{ Fatal(...any) }, m *vfs.Mem) *compactedLog {
 	return &compactedLog{dir: dir, log: l, values: map[string]string{}}
 }
 
-func testMem(t interface{ Fatal(...any) }) *vfs.Mem {
+func testMem(t interface{ Fatal(...any) }) *memfs.FS {
 	m, _ := testDir(t)
 	return m
 }
@@ -185,12 +185,12 @@ func TestCompactLogCrash(t *testing.T) {
 	c.write(t, c.log, rng, 30)
 	must(t, c.dir.Close())
 	for op, done := 1, false; !done; op++ {
-		after, failed := (*vfs.Mem)(nil), false
+		after, failed := (*memfs.FS)(nil), false
 		run := openCompacted(t, m.CrashKeepAll())
 		run.log.SetHighWatermark(run.log.EndOffset())
-		on := run.dir.options.FS.(*vfs.Mem)
+		on := run.dir.options.FS.(*memfs.FS)
 		first := on.Ops()
-		on.OnOp(func(o vfs.Op) error {
+		on.OnOp(func(o memfs.Op) error {
 			if !failed && on.Ops() >= first+op && o.Kind.Mutates() {
 				failed, after = true, on.Crash(rng)
 			}
@@ -336,8 +336,8 @@ func TestRemovalEndsCompaction(t *testing.T) {
 		c := openCompacted(t, m)
 		c.write(t, c.log, rand.New(rand.NewPCG(6, 6)), 40)
 		removed := false
-		m.OnOp(func(o vfs.Op) error {
-			if !removed && o.Kind == vfs.OpSync && strings.HasSuffix(o.Name, when) {
+		m.OnOp(func(o memfs.Op) error {
+			if !removed && o.Kind == memfs.OpSync && strings.HasSuffix(o.Name, when) {
 				removed = true
 				return c.dir.Remove(c.log)
 			}

@@ -11,10 +11,11 @@ import (
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/base/vfs"
+	"github.com/chronik-stream/chronik/internal/testkit/memfs"
 	"github.com/chronik-stream/chronik/wire/record"
 )
 
-func filesWith(m *vfs.Mem, dir, text string) (paths []string) {
+func filesWith(m *memfs.FS, dir, text string) (paths []string) {
 	entries, _ := m.ReadDir(dir)
 	for _, e := range entries {
 		path := filepath.Join(dir, e.Name())

@@ -10,6 +10,7 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/base/budget"
 	"github.com/chronik-stream/chronik/internal/base/vfs"
+	"github.com/chronik-stream/chronik/internal/testkit/memfs"
 	"github.com/chronik-stream/chronik/wire/record"
 )
 
@@ -24,7 +25,7 @@ func TestCompactionFreesSegmentsWithoutAnotherRoll(t *testing.T) {
 		"at no limit":              {segments: budget.NewPool("segments", 4000), freeInodes: 1000},
 	} {
 		t.Run(name, func(t *testing.T) {
-			m := vfs.NewMem()
+			m := memfs.New()
 			options := DirOptions{
 				Path: "/log", FS: &laggingInodes{m, c.freeInodes}, Segments: c.segments, Now: func() time.Time { return testNow },
 			}
@@ -92,7 +93,7 @@ func TestTheManifestOfAnyGroupCanBeReadBack(t *testing.T) {
 	for _, s := range groupSegments(segments, 2e18, compactionConfig{segmentBytes: 1 << 30})[0] {
 		bases = append(bases, s.base)
 	}
-	m := vfs.NewMem()
+	m := memfs.New()
 	must(t, m.MkdirAll("/log"))
 	must(t, writeManifest(m, "/log", bases))
 	_, err := vfs.ReadFile(m, segmentPath("/log", bases[0], swapSuffix), maxManifestBytes)

@@ -18,6 +18,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/chronik-stream/chronik/internal/base/vfs"
+	"github.com/chronik-stream/chronik/internal/testkit/memfs"
 	"github.com/chronik-stream/chronik/internal/testkit/testutil"
 	"github.com/chronik-stream/chronik/wire/record"
 )
@@ -25,7 +26,7 @@ import (
 // cleanerWorld is a directory of sealed segments, and a record of everything that was written to it.
 type cleanerWorld struct {
 	scanner *batchScanner
-	m       *vfs.Mem
+	m       *memfs.FS
 	dir     string
 	cfg     compactionConfig
 	now     time.Time
@@ -382,9 +383,9 @@ func crashCleaning(w *cleanerWorld, rng *rand.Rand, op int, transient bool) (don
 	defer f.catch()
 	c := *w
 	c.m, c.horizons = w.m.CrashKeepAll(), maps.Clone(w.horizons)
-	var after *vfs.Mem
+	var after *memfs.FS
 	failed := false
-	c.m.OnOp(func(o vfs.Op) error {
+	c.m.OnOp(func(o memfs.Op) error {
 		switch {
 		case failed && transient:
 			return nil

@@ -5,7 +5,7 @@ import (
 	"math/rand/v2"
 	"testing"
 
-	"github.com/chronik-stream/chronik/internal/base/vfs"
+	"github.com/chronik-stream/chronik/internal/testkit/memfs"
 	"github.com/chronik-stream/chronik/internal/testkit/testutil"
 )
 
@@ -59,7 +59,7 @@ func TestCrashAtEveryOperation(t *testing.T) {
 			w.txns = true
 			var failed error
 			mostStart := int64(0)
-			w.m.OnOp(func(op vfs.Op) error {
+			w.m.OnOp(func(op memfs.Op) error {
 				if failed == nil && op.Kind.Mutates() {
 					if err := w.crashNow(crashes, mostStart); err != nil {
 						failed = fmt.Errorf("crash before operation %d, %v: %w", w.m.Ops(), op, err)
@@ -86,7 +86,7 @@ func TestCrashAtEveryOperation(t *testing.T) {
 // crashNow recovers and checks the states that a power loss and a process crash would leave now.
 func (w *logWorld) crashNow(rng *rand.Rand, mostStart int64) error {
 	killed := w.m.CrashKeepAll()
-	for _, after := range []*vfs.Mem{w.m.Crash(rng), killed, w.m.CrashLoseAll()} {
+	for _, after := range []*memfs.FS{w.m.Crash(rng), killed, w.m.CrashLoseAll()} {
 		c := w.after(after)
 		if after == killed {
 			c.options = w.options
@@ -115,7 +115,7 @@ func (w *logWorld) crashNow(rng *rand.Rand, mostStart int64) error {
 }
 
 // after returns the same log on the file system that a power loss left.
-func (w *logWorld) after(left *vfs.Mem) *logWorld {
+func (w *logWorld) after(left *memfs.FS) *logWorld {
 	return &logWorld{m: left, cfg: w.cfg, now: w.now, history: w.clone(), options: DirOptions{BootID: w.options.BootID + "+"}}
 }
 

@@ -11,6 +11,7 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/base/uuid"
 	"github.com/chronik-stream/chronik/internal/base/vfs"
+	"github.com/chronik-stream/chronik/internal/testkit/memfs"
 	"github.com/chronik-stream/chronik/wire/record"
 )
 
@@ -73,7 +74,7 @@ func TestFewDescriptors(t *testing.T) { synctest.Test(t, fewDescriptors) } // wa
 
 func fewDescriptors(t *testing.T) {
 	const partitions, files = 60, 24
-	fsys := &fewFiles{FS: vfs.NewMem(), left: files}
+	fsys := &fewFiles{FS: memfs.New(), left: files}
 	for run := range int64(2) {
 		d, err := OpenDir(DirOptions{Path: "/data", FS: fsys, MaxOpenFiles: 2, MaxUsedFiles: 8, JournalBytes: 128 << 10})
 		if err != nil {
@@ -113,16 +114,16 @@ func fewDescriptors(t *testing.T) {
 // TestPassingErrorsFailNothing checks that a temporary error before an operation starts never fails the directory, for
 // any operation.
 func TestPassingErrorsFailNothing(t *testing.T) {
-	for _, kind := range []vfs.OpKind{vfs.OpOpen, vfs.OpCreate, vfs.OpSyncDir, vfs.OpWrite, vfs.OpTruncate, vfs.OpRename, vfs.OpRemove} {
+	for _, kind := range []memfs.OpKind{memfs.OpOpen, memfs.OpCreate, memfs.OpSyncDir, memfs.OpWrite, memfs.OpTruncate, memfs.OpRename, memfs.OpRemove} {
 		for _, cause := range []error{syscall.EMFILE, syscall.ENFILE, syscall.ENOMEM, syscall.EINTR, syscall.EAGAIN} {
-			if kind == vfs.OpSyncDir && !errors.Is(cause, syscall.EMFILE) && !errors.Is(cause, syscall.ENFILE) {
+			if kind == memfs.OpSyncDir && !errors.Is(cause, syscall.EMFILE) && !errors.Is(cause, syscall.ENFILE) {
 				continue // after a failed sync, it is unknown which writes are durable
 			}
 			w, rng := newTestWorld(t, testConfig())
 			must(t, w.append(rng))
 			must(t, w.sync())
 			times := 0
-			w.m.OnOp(func(op vfs.Op) error {
+			w.m.OnOp(func(op memfs.Op) error {
 				if op.Kind != kind || times == 3 {
 					return nil
 				}
@@ -145,7 +146,7 @@ func TestPassingErrorsFailNothing(t *testing.T) {
 
 func TestIndexesOfClosedSegmentFilesHoldNoDescriptors(t *testing.T) {
 	const files, segments = 1000, 50
-	fsys := &fewFiles{FS: vfs.NewMem(), left: files}
+	fsys := &fewFiles{FS: memfs.New(), left: files}
 	open := func() *Log {
 		d, err := OpenDir(DirOptions{Path: "/data", FS: fsys, MaxOpenFiles: 2})
 		must(t, err)

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/chronik-stream/chronik/internal/base/uuid"
-	"github.com/chronik-stream/chronik/internal/base/vfs"
+	"github.com/chronik-stream/chronik/internal/testkit/memfs"
 )
 
 func TestRemovingManyTopicsWritesCheckpointsOnce(t *testing.T) {
@@ -20,7 +20,7 @@ func TestRemovingManyTopicsWritesCheckpointsOnce(t *testing.T) {
 			ids[l.id.TopicID], w.d.cleaner.cleanedTo[l.key] = true, 1
 		}
 		var n atomic.Int64
-		w.m.OnOp(func(op vfs.Op) error {
+		w.m.OnOp(func(op memfs.Op) error {
 			if strings.Contains(op.Name, "offset-checkpoint") {
 				n.Add(1)
 			}

@@ -17,12 +17,13 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/base/uuid"
 	"github.com/chronik-stream/chronik/internal/base/vfs"
+	"github.com/chronik-stream/chronik/internal/testkit/memfs"
 	"github.com/chronik-stream/chronik/internal/testkit/testutil"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-func openTestDir(t testing.TB, m *vfs.Mem) *Dir {
+func openTestDir(t testing.TB, m *memfs.FS) *Dir {
 	t.Helper()
 	d, err := OpenDir(DirOptions{Path: "/data", FS: m, Now: func() time.Time { return testNow }})
 	must(t, err)
@@ -30,7 +31,7 @@ func openTestDir(t testing.TB, m *vfs.Mem) *Dir {
 }
 
 func TestDirIsLocked(t *testing.T) {
-	m := vfs.NewMem()
+	m := memfs.New()
 	d := openTestDir(t, m)
 	if _, err := OpenDir(DirOptions{Path: "/data", FS: m}); !errors.Is(err, vfs.ErrLocked) {
 		t.Errorf("second OpenDir = %v", err)
@@ -48,7 +49,7 @@ func TestDirIsLocked(t *testing.T) {
 }
 
 func TestPreviousStop(t *testing.T) {
-	m := vfs.NewMem()
+	m := memfs.New()
 	open := func(boot string) *Dir {
 		d, err := OpenDir(DirOptions{Path: "/data", FS: m, BootID: boot})
 		must(t, err)
@@ -82,7 +83,7 @@ func TestPreviousStop(t *testing.T) {
 }
 
 func TestLogsAreFoundByName(t *testing.T) {
-	m := vfs.NewMem()
+	m := memfs.New()
 	d := openTestDir(t, m)
 	ids := []Ident{
 		{"", "a", 0, uuid.ID{1}}, {"", "a", 10, uuid.ID{1}}, {"", "a-1", 2, uuid.ID{2}}, {"", "x.y_z", 0, uuid.ID{3}},
@@ -155,7 +156,7 @@ func TestAnotherTopicIDIsNeverReused(t *testing.T) {
 	}
 }
 
-func logBytes(t testing.TB, m *vfs.Mem, dir string) (size int64) {
+func logBytes(t testing.TB, m *memfs.FS, dir string) (size int64) {
 	entries, err := m.ReadDir(dir)
 	must(t, err)
 	for _, e := range entries {
@@ -170,15 +171,15 @@ func logBytes(t testing.TB, m *vfs.Mem, dir string) (size int64) {
 
 // TestUnfinishedCreationIsTakenUp checks that the log can be opened after a crash at any operation of its creation.
 func TestUnfinishedCreationIsTakenUp(t *testing.T) {
-	m := vfs.NewMem()
+	m := memfs.New()
 	d := openTestDir(t, m)
 	rng := rand.New(rand.NewPCG(testutil.Seed(t), 0))
 	id := Ident{"acme", "a", 0, uuid.ID{1}}
-	m.OnOp(func(op vfs.Op) error {
+	m.OnOp(func(op memfs.Op) error {
 		if !op.Kind.Mutates() {
 			return nil
 		}
-		for _, after := range []*vfs.Mem{m.Crash(rng), m.CrashKeepAll(), m.CrashLoseAll()} {
+		for _, after := range []*memfs.FS{m.Crash(rng), m.CrashKeepAll(), m.CrashLoseAll()} {
 			d := openTestDir(t, after)
 			l, err := d.Open(id, Config{})
 			if err != nil || l.Failed() != nil {
@@ -254,7 +255,7 @@ func TestRemoveDeletesLater(t *testing.T) {
 	}
 }
 
-func countNames(t testing.TB, m *vfs.Mem, suffix string) int {
+func countNames(t testing.TB, m *memfs.FS, suffix string) int {
 	entries, err := m.ReadDir("/data/log")
 	must(t, err)
 	n := 0
@@ -267,7 +268,7 @@ func countNames(t testing.TB, m *vfs.Mem, suffix string) int {
 }
 
 func TestRemoveTopicTakesClosedLogsToo(t *testing.T) {
-	m := vfs.NewMem()
+	m := memfs.New()
 	d := openTestDir(t, m)
 	for i := range int32(3) {
 		_, err := d.Open(Ident{"", "a", i, uuid.ID{1}}, Config{})
@@ -288,7 +289,7 @@ func TestRemoveTopicTakesClosedLogsToo(t *testing.T) {
 
 // TestIdleLogsCostNothing checks that reopening clean logs, empty or not, writes nothing per log and keeps no file open.
 func TestIdleLogsCostNothing(t *testing.T) {
-	m := vfs.NewMem()
+	m := memfs.New()
 	const logs = 300
 	ident := func(i int) Ident { return Ident{"", "t", int32(i), uuid.ID{1}} }
 	w := &logWorld{now: testNow}

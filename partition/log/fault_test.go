@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/base/vfs"
+	"github.com/chronik-stream/chronik/internal/testkit/memfs"
 	"github.com/chronik-stream/chronik/wire/record"
 )
 
@@ -25,10 +26,10 @@ func newTestWorld(t interface{ Fatal(...any) }, cfg Config) (*logWorld, *rand.Ra
 }
 
 // failOn makes operations of one kind fail with err on files with the given suffix, until the flag is cleared.
-func failOn(m *vfs.Mem, kind vfs.OpKind, suffix string, err error) *atomic.Bool {
+func failOn(m *memfs.FS, kind memfs.OpKind, suffix string, err error) *atomic.Bool {
 	on := new(atomic.Bool)
 	on.Store(true)
-	m.OnOp(func(op vfs.Op) error {
+	m.OnOp(func(op memfs.Op) error {
 		if on.Load() && op.Kind == kind && strings.HasSuffix(op.Name, suffix) {
 			return err
 		}
@@ -45,7 +46,7 @@ func TestFailedSyncFailsTheDirectory(t *testing.T) {
 	must(t, w.sync())
 	durable := w.l.DurableOffset()
 	must(t, w.append(rng))
-	failing := failOn(w.m, vfs.OpSync, logSuffix, syscall.EIO)
+	failing := failOn(w.m, memfs.OpSync, logSuffix, syscall.EIO)
 	if err := w.l.Sync(); !errors.Is(err, ErrDirFailed) || !errors.Is(err, syscall.EIO) {
 		t.Fatalf("Sync = %v", err)
 	}
@@ -79,7 +80,7 @@ func TestFailedWriteFailsTheDirectory(t *testing.T) {
 	w, rng := newTestWorld(t, testConfig())
 	must(t, w.append(rng))
 	end := w.l.EndOffset()
-	failOn(w.m, vfs.OpWrite, logSuffix, syscall.EIO)
+	failOn(w.m, memfs.OpWrite, logSuffix, syscall.EIO)
 	if err := w.append(rng); !errors.Is(err, ErrDirFailed) {
 		t.Fatalf("append = %v", err)
 	}
@@ -223,7 +224,7 @@ func TestTornTails(t *testing.T) {
 	}
 }
 
-func writeFile(t interface{ Fatal(...any) }, m *vfs.Mem, name string, data []byte) {
+func writeFile(t interface{ Fatal(...any) }, m *memfs.FS, name string, data []byte) {
 	f, err := m.OpenFile(name, os.O_RDWR|os.O_CREATE|os.O_TRUNC)
 	must(t, err)
 	_, err = f.WriteAt(data, 0)
@@ -383,8 +384,8 @@ func TestCleanStartReadsFewHeaders(t *testing.T) {
 	}
 	must(t, w.d.Close())
 	read := int64(0)
-	w.m.OnOp(func(op vfs.Op) error {
-		if op.Kind == vfs.OpRead && strings.HasSuffix(op.Name, logSuffix) {
+	w.m.OnOp(func(op memfs.Op) error {
+		if op.Kind == memfs.OpRead && strings.HasSuffix(op.Name, logSuffix) {
 			read += op.Len
 		}
 		return nil
@@ -408,7 +409,7 @@ func TestKillInModeOSLeavesTheDiskAlone(t *testing.T) {
 		must(t, w.append(rng))
 	}
 	w.m = w.m.CrashKeepAll()
-	syncsFail := failOn(w.m, vfs.OpSync, logSuffix, syscall.EIO)
+	syncsFail := failOn(w.m, memfs.OpSync, logSuffix, syscall.EIO)
 	must(t, w.open())
 	syncsFail.Store(false)
 	must(t, w.checkRecovered(0))
@@ -441,7 +442,7 @@ func TestFailureReachesTheListener(t *testing.T) {
 		default:
 		}
 	})
-	failOn(w.m, vfs.OpSync, logSuffix, syscall.EIO)
+	failOn(w.m, memfs.OpSync, logSuffix, syscall.EIO)
 	must(t, w.append(rng))
 	waitFor(t, heard, func() bool { return w.l.Failed() != nil })
 	if w.l.DurableOffset() != 0 {

@@ -12,13 +12,14 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/chronik-stream/chronik/internal/base/vfs"
+	"github.com/chronik-stream/chronik/internal/testkit/memfs"
 )
 
 const testIndexBytes = 10 << 20
 
 // testDir makes an in-memory file system with one durable directory.
-func testDir(t interface{ Fatal(...any) }) (*vfs.Mem, string) {
-	m := vfs.NewMem()
+func testDir(t interface{ Fatal(...any) }) (*memfs.FS, string) {
+	m := memfs.New()
 	const dir = "/data/log/topic-0"
 	if err := m.MkdirAll(dir); err != nil {
 		t.Fatal(err)

@@ -10,13 +10,13 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/chronik-stream/chronik/internal/base/vfs"
+	"github.com/chronik-stream/chronik/internal/testkit/memfs"
 	"github.com/chronik-stream/chronik/internal/testkit/testutil"
 )
 
 // journalWorld is a data directory on a Mem whose logs share a journal. Each log has a model.
 type journalWorld struct {
-	m          *vfs.Mem
+	m          *memfs.FS
 	d          *Dir
 	logs       []*logWorld
 	committing bool // acknowledge whatever a log reports as durable
@@ -28,7 +28,7 @@ const testJournalBytes = 64 << 10
 // newJournalWorld opens logs in a directory with the given file cache size. If that is less than the number of logs, the
 // journal switches files immediately.
 func newJournalWorld(logs, files int) (*journalWorld, error) {
-	w := &journalWorld{m: vfs.NewMem()}
+	w := &journalWorld{m: memfs.New()}
 	for _, dir := range []string{"/data", "/data/log"} {
 		if err := errors.Join(w.m.MkdirAll(dir), w.m.SyncDir(filepath.Dir(dir))); err != nil {
 			return nil, err
@@ -129,7 +129,7 @@ func (w *journalWorld) crashNow(rng *rand.Rand) error {
 		}
 	}
 	killed := w.m.CrashKeepAll()
-	for _, after := range []*vfs.Mem{w.m.Crash(rng), killed, w.m.CrashLoseAll()} {
+	for _, after := range []*memfs.FS{w.m.Crash(rng), killed, w.m.CrashLoseAll()} {
 		c := w.fork(after)
 		if after != killed {
 			c.reboot()
@@ -160,7 +160,7 @@ func (w *journalWorld) crashNow(rng *rand.Rand) error {
 	return nil
 }
 
-func (w *journalWorld) fork(m *vfs.Mem) *journalWorld {
+func (w *journalWorld) fork(m *memfs.FS) *journalWorld {
 	c := &journalWorld{m: m}
 	for _, l := range w.logs {
 		c.logs = append(c.logs, &logWorld{cfg: l.cfg, now: l.now, id: l.id, options: l.options, history: l.clone()})
@@ -197,7 +197,7 @@ func TestCrashOfTheJournal(t *testing.T) {
 		one    sync.Mutex // crash at a time: several logs are synced at once
 		failed error
 	)
-	w.m.OnOp(func(op vfs.Op) error {
+	w.m.OnOp(func(op memfs.Op) error {
 		one.Lock()
 		defer one.Unlock()
 		if failed == nil && op.Kind.Mutates() {
@@ -243,7 +243,7 @@ func TestJournalLeavesCompactedSegmentsAlone(t *testing.T) {
 	must(t, err)
 	before := c.check(t)
 	values := c.values
-	for _, after := range []*vfs.Mem{m.CrashKeepAll(), m.CrashLoseAll()} {
+	for _, after := range []*memfs.FS{m.CrashKeepAll(), m.CrashLoseAll()} {
 		c := openCompacted(t, after)
 		c.values = values
 		if records := c.check(t); records != before {

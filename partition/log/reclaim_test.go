@@ -9,14 +9,14 @@ import (
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/base/budget"
-	"github.com/chronik-stream/chronik/internal/base/vfs"
+	"github.com/chronik-stream/chronik/internal/testkit/memfs"
 	"github.com/chronik-stream/chronik/wire/record"
 )
 
 // smallDisk has a log with the default segment size, in which record i is 100 kB of the byte i, and is 1000-i hours old.
 type smallDisk struct {
 	t   *testing.T
-	mem *vfs.Mem
+	mem *memfs.FS
 	dir *Dir
 	log *Log
 }
@@ -25,7 +25,7 @@ const smallDiskBytes = 64 << 20
 
 var keepAll = Config{Delete: true, Retention: -1, RetentionBytes: -1}
 
-func openSmallDisk(t *testing.T, m *vfs.Mem) *smallDisk {
+func openSmallDisk(t *testing.T, m *memfs.FS) *smallDisk {
 	m.SetCapacity(smallDiskBytes)
 	must(t, m.MkdirAll("/data"))
 	must(t, m.SyncDir("/"))
@@ -104,7 +104,7 @@ func TestFullDiskIsFreedWithDefaultSegments(t *testing.T) {
 	} {
 		for filler, c := range map[string]struct{ written, kept int64 }{"producer": {1000, 100}, "other program": {100, 5}, "other program, most stays": {300, 225}} {
 			t.Run(name+"/"+filler, func(t *testing.T) {
-				s := openSmallDisk(t, vfs.NewMem())
+				s := openSmallDisk(t, memfs.New())
 				s.write(c.written)
 				if filler != "producer" {
 					s.takeLastByte()
@@ -127,7 +127,7 @@ func TestFullDiskIsFreedWithDefaultSegments(t *testing.T) {
 }
 
 func TestRetentionSaysWhyItFreesNothing(t *testing.T) {
-	s := openSmallDisk(t, vfs.NewMem())
+	s := openSmallDisk(t, memfs.New())
 	s.write(100)
 	must(t, s.log.DeleteBefore(50))
 	s.useUpBallast()
@@ -144,7 +144,7 @@ func TestRetentionSaysWhyItFreesNothing(t *testing.T) {
 }
 
 func TestRetentionDeletesNothingInVain(t *testing.T) {
-	s := openSmallDisk(t, vfs.NewMem())
+	s := openSmallDisk(t, memfs.New())
 	s.write(1000)
 	s.useUpBallast()
 	end := s.log.EndOffset()
@@ -166,7 +166,7 @@ func TestRetentionDeletesNothingInVain(t *testing.T) {
 }
 
 func TestCompactionFreesAFullDisk(t *testing.T) {
-	s := openSmallDisk(t, vfs.NewMem())
+	s := openSmallDisk(t, memfs.New())
 	s.log.SetConfig(Config{Compact: true, RetentionBytes: -1})
 	s.write(1000)
 	must(t, s.log.advanceRecoveryPoint(false))
@@ -179,13 +179,13 @@ func TestCompactionFreesAFullDisk(t *testing.T) {
 }
 
 func TestCrashWhileASegmentIsTrimmed(t *testing.T) {
-	s := openSmallDisk(t, vfs.NewMem())
+	s := openSmallDisk(t, memfs.New())
 	s.write(6)
 	s.takeLastByte()
 	s.log.SetConfig(Config{Delete: true, Retention: -1, RetentionBytes: 200_000})
-	var crashes []*vfs.Mem
+	var crashes []*memfs.FS
 	rng := rand.New(rand.NewPCG(1, 2))
-	s.mem.OnOp(func(vfs.Op) error {
+	s.mem.OnOp(func(memfs.Op) error {
 		crashes = append(crashes, s.mem.Crash(rng))
 		return nil
 	})
@@ -199,7 +199,7 @@ func TestCrashWhileASegmentIsTrimmed(t *testing.T) {
 }
 
 func TestExpiredBytesOfAnOpenSegment(t *testing.T) {
-	s := openSmallDisk(t, vfs.NewMem())
+	s := openSmallDisk(t, memfs.New())
 	s.write(100)
 	s.takeLastByte()
 	for want, cfg := range map[int64]Config{
@@ -216,14 +216,14 @@ func TestExpiredBytesOfAnOpenSegment(t *testing.T) {
 }
 
 func TestCrashWhileASegmentIsSplit(t *testing.T) {
-	s := openSmallDisk(t, vfs.NewMem())
+	s := openSmallDisk(t, memfs.New())
 	s.write(16)
 	s.takeLastByte()
 	s.log.SetConfig(Config{Delete: true, Retention: -1, RetentionBytes: 1_200_000})
-	var crashes []*vfs.Mem
+	var crashes []*memfs.FS
 	rng := rand.New(rand.NewPCG(1, 2))
-	s.mem.OnOp(func(op vfs.Op) error {
-		if op.Kind != vfs.OpRead {
+	s.mem.OnOp(func(op memfs.Op) error {
+		if op.Kind != memfs.OpRead {
 			crashes = append(crashes, s.mem.Crash(rng))
 		}
 		return nil

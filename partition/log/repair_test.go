@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/chronik-stream/chronik/internal/base/vfs"
+	"github.com/chronik-stream/chronik/internal/testkit/memfs"
 	"github.com/chronik-stream/chronik/wire/record"
 )
 
@@ -27,7 +28,7 @@ func replicaWith(all []byte) func(int64, int) ([]byte, error) {
 	}
 }
 
-func fileOf(t *testing.T, m *vfs.Mem, name string) []byte {
+func fileOf(t *testing.T, m *memfs.FS, name string) []byte {
 	t.Helper()
 	data, err := vfs.ReadFile(m, name, 1<<20)
 	must(t, err)

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/base/vfs"
+	"github.com/chronik-stream/chronik/internal/testkit/memfs"
 	"github.com/chronik-stream/chronik/wire/record"
 )
 
@@ -33,7 +34,7 @@ func damagedWorld(t *testing.T) (w *logWorld, segment string) {
 	return w, w.l.list()[0].path(logSuffix)
 }
 
-func flip(t *testing.T, m *vfs.Mem, name string, at int64, bits byte) {
+func flip(t *testing.T, m *memfs.FS, name string, at int64, bits byte) {
 	t.Helper()
 	f, err := m.OpenFile(name, os.O_RDWR)
 	must(t, err)

@@ -13,6 +13,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/base/budget"
 	"github.com/chronik-stream/chronik/internal/base/uuid"
 	"github.com/chronik-stream/chronik/internal/base/vfs"
+	"github.com/chronik-stream/chronik/internal/testkit/memfs"
 	"github.com/chronik-stream/chronik/wire/record"
 )
 
@@ -57,7 +58,7 @@ func TestABurstOfSmallWritesLeavesTheReserveOfInodes(t *testing.T) {
 		}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			d, err := OpenDir(DirOptions{Path: "/log", FS: &laggingInodes{vfs.NewMem(), 200}})
+			d, err := OpenDir(DirOptions{Path: "/log", FS: &laggingInodes{memfs.New(), 200}})
 			must(t, err)
 			defer func() { must(t, d.Close()) }()
 			l, err := d.Open(Ident{Tenant: c.tenant, Topic: "t", TopicID: uuid.ID{1}}, Config{SegmentBytes: batchBytes})
@@ -92,8 +93,8 @@ var tinySegments = Config{SegmentBytes: 100}
 func TestRejectedRollsDoNotPostponeThoseOfOtherTenants(t *testing.T) {
 	plain := record.Producer{ID: record.NoProducer}
 	produce := func(l *Log) error { return appendFullSegment(t, l, plain) }
-	failCreation := func(m *vfs.Mem, _ *Log) {
-		m.OnOp(func(op vfs.Op) error {
+	failCreation := func(m *memfs.FS, _ *Log) {
+		m.OnOp(func(op memfs.Op) error {
 			if strings.Contains(op.Name, "greedy") && strings.HasSuffix(op.Name, "1"+logSuffix) {
 				return syscall.ENOSPC
 			}
@@ -101,15 +102,15 @@ func TestRejectedRollsDoNotPostponeThoseOfOtherTenants(t *testing.T) {
 		})
 	}
 	for name, c := range map[string]struct {
-		prepare func(*vfs.Mem, *Log)
+		prepare func(*memfs.FS, *Log)
 		roll    func(*Log) error
 		want    error
 	}{
-		"segment limit": {roll: produce, want: ErrDiskFull, prepare: func(_ *vfs.Mem, l *Log) {
+		"segment limit": {roll: produce, want: ErrDiskFull, prepare: func(_ *memfs.FS, l *Log) {
 			for produce(l) == nil {
 			}
 		}},
-		"pending snapshots": {roll: produce, want: errRollsTooFast, prepare: func(_ *vfs.Mem, l *Log) {
+		"pending snapshots": {roll: produce, want: errRollsTooFast, prepare: func(_ *memfs.FS, l *Log) {
 			l.SetConfig(Config{})
 			for id := range int64(1000) {
 				must(t, appendFullSegment(t, l, record.Producer{ID: id}))
@@ -125,7 +126,7 @@ func TestRejectedRollsDoNotPostponeThoseOfOtherTenants(t *testing.T) {
 		}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			m := vfs.NewMem()
+			m := memfs.New()
 			d, err := OpenDir(DirOptions{Path: "/log", FS: &laggingInodes{m, 900}, Segments: budget.NewPool("segments", 40)})
 			must(t, err)
 			defer func() { must(t, d.Close()) }()
@@ -151,7 +152,7 @@ func TestRejectedRollsDoNotPostponeThoseOfOtherTenants(t *testing.T) {
 func TestPostponedRollsAreCountedAndLoggedOnce(t *testing.T) {
 	var logged bytes.Buffer
 	d, err := OpenDir(DirOptions{
-		Path: "/log", FS: &laggingInodes{vfs.NewMem(), 66}, Logger: slog.New(slog.NewTextHandler(&logged, nil)),
+		Path: "/log", FS: &laggingInodes{memfs.New(), 66}, Logger: slog.New(slog.NewTextHandler(&logged, nil)),
 	})
 	must(t, err)
 	defer func() { must(t, d.Close()) }()
@@ -168,7 +169,7 @@ func TestPostponedRollsAreCountedAndLoggedOnce(t *testing.T) {
 
 func TestOneTenantLeavesInodesForTheRollsOfAnother(t *testing.T) {
 	for _, greedy := range []string{"greedy", ""} {
-		disk := &laggingInodes{vfs.NewMem(), 1000}
+		disk := &laggingInodes{memfs.New(), 1000}
 		d, err := OpenDir(DirOptions{Path: "/log", FS: disk})
 		must(t, err)
 		var logs []*Log

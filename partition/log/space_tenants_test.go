@@ -9,6 +9,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/base/budget"
 	"github.com/chronik-stream/chronik/internal/base/uuid"
 	"github.com/chronik-stream/chronik/internal/base/vfs"
+	"github.com/chronik-stream/chronik/internal/testkit/memfs"
 	"github.com/chronik-stream/chronik/wire/record"
 )
 
@@ -22,7 +23,7 @@ type sharedDisk struct {
 }
 
 func newSharedDisk(t *testing.T) *sharedDisk {
-	m, d := vfs.NewMem(), &sharedDisk{}
+	m, d := memfs.New(), &sharedDisk{}
 	m.SetCapacity(sharedDiskBytes)
 	var err error
 	d.Dir, err = OpenDir(DirOptions{Path: "/log", FS: m, IndexBytes: func(tenant string) int64 {
@@ -126,7 +127,7 @@ func TestTheScarceResourceDecidesWhichTenantIsHeavy(t *testing.T) {
 }
 
 func TestNewReplicasWaitUntilTheHeavyTenantsAreKnown(t *testing.T) {
-	m := vfs.NewMem()
+	m := memfs.New()
 	m.SetCapacity(4 * sharedDiskBytes)
 	must(t, vfs.WriteFileAtomic(m, "/filler", make([]byte, 4*sharedDiskBytes*93/100)))
 	dir, err := OpenDir(DirOptions{Path: "/data/log", Witness: "/data", FS: m})

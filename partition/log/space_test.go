@@ -10,13 +10,14 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/base/uuid"
 	"github.com/chronik-stream/chronik/internal/base/vfs"
+	"github.com/chronik-stream/chronik/internal/testkit/memfs"
 	"github.com/chronik-stream/chronik/wire/record"
 )
 
 const testReserve = 256 << 10
 
 // leaveFree sets the capacity of m so that free bytes are left, and makes d measure it.
-func leaveFree(t *testing.T, m *vfs.Mem, d *Dir, free int64) {
+func leaveFree(t *testing.T, m *memfs.FS, d *Dir, free int64) {
 	t.Helper()
 	usage, err := d.Usage()
 	must(t, err)
@@ -96,7 +97,7 @@ func TestCompactionStopsAtTheReserve(t *testing.T) {
 
 func TestViewsDoNotTakeAllDescriptors(t *testing.T) {
 	const kept, logs = 4, 40
-	d, err := OpenDir(DirOptions{Path: "/data/log", FS: vfs.NewMem(), MaxOpenFiles: kept, MaxUsedFiles: 1000})
+	d, err := OpenDir(DirOptions{Path: "/data/log", FS: memfs.New(), MaxOpenFiles: kept, MaxUsedFiles: 1000})
 	must(t, err)
 	defer d.Close()
 	var views []View

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/chronik-stream/chronik/internal/base/vfs"
+	"github.com/chronik-stream/chronik/internal/testkit/memfs"
 )
 
 // After a power loss at any operation, with or without an earlier failure, the witness lists each log that was
@@ -15,9 +16,9 @@ func TestNewLogsAreListedAfterAnyCrash(t *testing.T) {
 	for failAt, ops := 0, 0; failAt <= ops; failAt++ {
 		w, rng := newTestWorld(t, testConfig())
 		want := map[checkpointKey]bool{}
-		crashes := map[*vfs.Mem]map[checkpointKey]bool{}
+		crashes := map[*memfs.FS]map[checkpointKey]bool{}
 		ops = 0
-		w.m.OnOp(func(op vfs.Op) error {
+		w.m.OnOp(func(op memfs.Op) error {
 			if strings.HasPrefix(op.Name, "/data/log") {
 				return nil
 			}
@@ -57,7 +58,7 @@ func TestNewLogsAreListedAfterAnyCrash(t *testing.T) {
 
 func TestANewLogDoesNotRewriteTheCheckpoint(t *testing.T) {
 	w, _ := newTestWorld(t, testConfig())
-	w.m.OnOp(func(op vfs.Op) error {
+	w.m.OnOp(func(op memfs.Op) error {
 		if strings.Contains(op.Name, knownEndFile) {
 			t.Errorf("%+v", op)
 		}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/base/uuid"
 	"github.com/chronik-stream/chronik/internal/base/vfs"
+	"github.com/chronik-stream/chronik/internal/testkit/memfs"
 )
 
 // TestALostPartIsMissed deletes files from a closed directory. The log must report what is missing and serve the rest.
@@ -144,9 +145,9 @@ func TestAnUntoldLackIsNotForgotten(t *testing.T) {
 	}
 	must(t, w.sync())
 	must(t, w.d.Close())
-	for name, lose := range map[string]func(m *vfs.Mem) error{
-		"directory":     func(m *vfs.Mem) error { return m.RemoveAll(w.l.path) },
-		"first segment": func(m *vfs.Mem) error { return m.Remove(w.l.list()[0].path(logSuffix)) },
+	for name, lose := range map[string]func(m *memfs.FS) error{
+		"directory":     func(m *memfs.FS) error { return m.RemoveAll(w.l.path) },
+		"first segment": func(m *memfs.FS) error { return m.Remove(w.l.list()[0].path(logSuffix)) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			c := w.after(w.m.CrashKeepAll())

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/base/uuid"
-	"github.com/chronik-stream/chronik/internal/base/vfs"
+	"github.com/chronik-stream/chronik/internal/testkit/memfs"
 	"github.com/chronik-stream/chronik/wire/record"
 )
 
@@ -77,7 +77,7 @@ func (h *history) bytes(from, limit int64) []byte {
 
 // logWorld is a data directory on a Mem with one log, and its model.
 type logWorld struct {
-	m       *vfs.Mem
+	m       *memfs.FS
 	d       *Dir
 	id      Ident // default testIdent
 	l       *Log
@@ -89,7 +89,7 @@ type logWorld struct {
 }
 
 func newLogWorld(cfg Config) (*logWorld, error) {
-	w := &logWorld{m: vfs.NewMem(), cfg: cfg, now: testNow, options: DirOptions{BootID: "first"}}
+	w := &logWorld{m: memfs.New(), cfg: cfg, now: testNow, options: DirOptions{BootID: "first"}}
 	for _, dir := range []string{"/data", "/data/log"} {
 		if err := errors.Join(w.m.MkdirAll(dir), w.m.SyncDir(filepath.Dir(dir))); err != nil {
 			return nil, err

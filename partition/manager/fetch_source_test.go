@@ -9,7 +9,7 @@ import (
 
 	"github.com/chronik-stream/chronik/cluster/liveconfig"
 	"github.com/chronik-stream/chronik/internal/base/uuid"
-	"github.com/chronik-stream/chronik/internal/base/vfs"
+	"github.com/chronik-stream/chronik/internal/testkit/memfs"
 	"github.com/chronik-stream/chronik/partition"
 	"github.com/chronik-stream/chronik/partition/log"
 	"github.com/chronik-stream/chronik/raftmeta"
@@ -18,7 +18,7 @@ import (
 // TestAFailedPartitionIsForgottenAtTheLeader checks that a partition which is dropped after an error also leaves the
 // fetch session. Otherwise every fetch would return at once, and the follower would spin.
 func TestAFailedPartitionIsForgottenAtTheLeader(t *testing.T) {
-	dir, err := log.OpenDir(log.DirOptions{Path: "/log", FS: vfs.NewMem()})
+	dir, err := log.OpenDir(log.DirOptions{Path: "/log", FS: memfs.New()})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -7,11 +7,12 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/base/uuid"
 	"github.com/chronik-stream/chronik/internal/base/vfs"
+	"github.com/chronik-stream/chronik/internal/testkit/memfs"
 	"github.com/chronik-stream/chronik/internal/testkit/testutil"
 )
 
 func TestLossesNoticeEveryFlip(t *testing.T) {
-	m, quiet := vfs.NewMem(), slog.New(slog.DiscardHandler)
+	m, quiet := memfs.New(), slog.New(slog.DiscardHandler)
 	testutil.Must(t, m.MkdirAll("/data"))
 	want, err := OpenLosses(m, "/data", quiet)
 	testutil.Must(t, err)
@@ -33,7 +34,7 @@ func TestLossesNoticeEveryFlip(t *testing.T) {
 }
 
 func TestEmptyDirectoryOutlivesRewording(t *testing.T) {
-	m, key := vfs.NewMem(), Key{uuid.ID{1}, 3}
+	m, key := memfs.New(), Key{uuid.ID{1}, 3}
 	testutil.Must(t, m.MkdirAll("/data"))
 	for _, c := range []struct {
 		fields    string

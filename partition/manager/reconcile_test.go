@@ -17,7 +17,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/base/deadline"
 	"github.com/chronik-stream/chronik/internal/base/tasks"
 	"github.com/chronik-stream/chronik/internal/base/uuid"
-	"github.com/chronik-stream/chronik/internal/base/vfs"
+	"github.com/chronik-stream/chronik/internal/testkit/memfs"
 	"github.com/chronik-stream/chronik/internal/testkit/testutil"
 	"github.com/chronik-stream/chronik/partition/log"
 	"github.com/chronik-stream/chronik/raftmeta"
@@ -45,7 +45,7 @@ func newStartingRig(t *testing.T) *rig {
 	testutil.Must(t, err)
 	t.Cleanup(func() { testutil.Must(t, meta.Close()) })
 	testutil.Must(t, meta.Ready(t.Context()))
-	disk, logger := vfs.NewMem(), slog.New(slog.DiscardHandler)
+	disk, logger := memfs.New(), slog.New(slog.DiscardHandler)
 	testutil.Must(t, disk.MkdirAll("/data/log"))
 	logs, err := log.OpenDir(log.DirOptions{Path: "/data/log", FS: disk})
 	testutil.Must(t, err)

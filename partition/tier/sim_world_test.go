@@ -17,7 +17,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/base/config"
 	"github.com/chronik-stream/chronik/internal/base/objstore"
 	"github.com/chronik-stream/chronik/internal/base/uuid"
-	"github.com/chronik-stream/chronik/internal/base/vfs"
+	"github.com/chronik-stream/chronik/internal/testkit/memfs"
 	"github.com/chronik-stream/chronik/internal/testkit/simstore"
 	"github.com/chronik-stream/chronik/internal/testkit/testutil"
 	"github.com/chronik-stream/chronik/partition"
@@ -75,7 +75,7 @@ func newWorld(t *testing.T, seed uint64) *world {
 	for id := int32(1); id <= 2; id++ {
 		w.must(&raftmeta.RegisterBroker{ID: id, Incarnation: uuid.ID{8, byte(id)}, Levels: raftmeta.SupportedLevels})
 		w.activate(id)
-		dir, err := log.OpenDir(log.DirOptions{Path: "/log", FS: vfs.NewMem(), CleanerDedupeBytes: 4 << 10})
+		dir, err := log.OpenDir(log.DirOptions{Path: "/log", FS: memfs.New(), CleanerDedupeBytes: 4 << 10})
 		testutil.Must(t, err)
 		t.Cleanup(func() { testutil.Must(t, dir.Close()) })
 		l, err := dir.Open(ident, logConfig(id))

@@ -6,16 +6,17 @@ import (
 	"testing"
 
 	"github.com/chronik-stream/chronik/internal/base/vfs"
+	"github.com/chronik-stream/chronik/internal/testkit/memfs"
 )
 
 // late is a file system that, once it is full, does not show the space of deleted files.
 type late struct {
-	*vfs.Mem
+	*memfs.FS
 	full bool
 }
 
 func (l *late) Usage(name string) (vfs.Usage, error) {
-	u, err := l.Mem.Usage(name)
+	u, err := l.FS.Usage(name)
 	if l.full {
 		u.Free = 0
 	}
@@ -23,7 +24,7 @@ func (l *late) Usage(name string) (vfs.Usage, error) {
 }
 
 func TestBallastGoesOneFileAtATime(t *testing.T) {
-	disk := &late{Mem: vfs.NewMem()}
+	disk := &late{FS: memfs.New()}
 	disk.SetCapacity(64 << 20)
 	b := OpenBallast(disk, "/ballast")
 	if err := b.Refill(); err != nil {

@@ -1,26 +1,29 @@
-package vfs
+package vfs_test
 
 import (
 	"os"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/chronik-stream/chronik/internal/base/vfs"
+	"github.com/chronik-stream/chronik/internal/testkit/memfs"
 )
 
 // hidden is a file system whose statfs does not show its capacity.
-type hidden struct{ *Mem }
+type hidden struct{ *memfs.FS }
 
-func (hidden) Usage(string) (Usage, error) { return Usage{Total: 1 << 40, Free: 1 << 39}, nil }
+func (hidden) Usage(string) (vfs.Usage, error) { return vfs.Usage{Total: 1 << 40, Free: 1 << 39}, nil }
 
 func TestQuotaThatStatfsHides(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const mebibyte = 1 << 20
-		m := NewMem()
+		m := memfs.New()
 		m.SetCapacity(20 * mebibyte)
 		if err := m.MkdirAll("/data/log"); err != nil {
 			t.Fatal(err)
 		}
-		q := WatchQuota(hidden{m}, "/data")
+		q := vfs.WatchQuota(hidden{m}, "/data")
 		write := func(name string, bytes int) error {
 			f, err := q.OpenFile(name, os.O_CREATE|os.O_RDWR)
 			if err != nil {
@@ -41,22 +44,22 @@ func TestQuotaThatStatfsHides(t *testing.T) {
 		}
 		expect("within the quota", 1<<39)
 		segment, err := q.OpenFile("/data/log/a", os.O_RDWR)
-		if err != nil || !NoSpace(segment.Preallocate(100*mebibyte)) || segment.Close() != nil {
+		if err != nil || !vfs.NoSpace(segment.Preallocate(100*mebibyte)) || segment.Close() != nil {
 			t.Fatal("the preallocation has not failed: ", err)
 		}
 		expect("after a preallocation that was too large", 1<<39)
-		if err := write("/data/log/b", 13*mebibyte); !NoSpace(err) {
+		if err := write("/data/log/b", 13*mebibyte); !vfs.NoSpace(err) {
 			t.Fatal(err)
 		}
 		expect("after a failed write", 0)
-		q = WatchQuota(hidden{m}, "/data")
+		q = vfs.WatchQuota(hidden{m}, "/data")
 		expect("after a restart", 0)
-		time.Sleep(2 * probeEvery)
+		time.Sleep(2 * vfs.ProbeEvery)
 		expect("later", 0)
 		m.SetCapacity(40 * mebibyte)
-		time.Sleep(2 * probeEvery)
+		time.Sleep(2 * vfs.ProbeEvery)
 		expect("with a larger quota", 1<<39)
-		if err := write("/data/log/c", 21*mebibyte); !NoSpace(err) {
+		if err := write("/data/log/c", 21*mebibyte); !vfs.NoSpace(err) {
 			t.Fatal(err)
 		}
 		expect("when that is full", 0)

@@ -1,5 +1,5 @@
 // Package vfs abstracts all access to the disk. In production it is the operating system; in tests it is
-// a file system in memory that crashes, forgets what was not synced, fills up, or fails on request.
+// memfs, which crashes, forgets what was not synced, fills up, or fails on request.
 //
 // The contract is what POSIX promises and no more: bytes survive a power loss only after Sync of the
 // file, a name (created, renamed, removed) only after SyncDir of its directory. Nothing here retries:

@@ -17,7 +17,7 @@ import (
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/base/objstore"
-	"github.com/chronik-stream/chronik/internal/base/vfs"
+	"github.com/chronik-stream/chronik/internal/testkit/memfs"
 	"github.com/chronik-stream/chronik/internal/testkit/simstore"
 	"github.com/chronik-stream/chronik/internal/testkit/testutil"
 	"github.com/chronik-stream/chronik/partition/log"
@@ -215,7 +215,7 @@ func (w *world) checkRestore(store *simstore.Store, p Point) error {
 	testutil.Must(w.t, err)
 	c, err := p.readCatalog(ctx, store)
 	testutil.Must(w.t, err)
-	dir, err := log.OpenDir(log.DirOptions{Path: "/log", FS: vfs.NewMem()})
+	dir, err := log.OpenDir(log.DirOptions{Path: "/log", FS: memfs.New()})
 	testutil.Must(w.t, err)
 	defer dir.Close()
 	r := &Restore{Store: store, img: img, Logger: slog.New(slog.DiscardHandler)}

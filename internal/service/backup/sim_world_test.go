@@ -13,7 +13,7 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/base/budget"
 	"github.com/chronik-stream/chronik/internal/base/uuid"
-	"github.com/chronik-stream/chronik/internal/base/vfs"
+	"github.com/chronik-stream/chronik/internal/testkit/memfs"
 	"github.com/chronik-stream/chronik/internal/testkit/simstore"
 	"github.com/chronik-stream/chronik/internal/testkit/testutil"
 	"github.com/chronik-stream/chronik/partition"
@@ -81,7 +81,7 @@ func newWorld(t *testing.T, net *simstore.Network) *world {
 	w.must(&raftmeta.CreateTopic{ID: compacted.Topic, Name: "compacted", Assignments: [][]int32{{1}}})
 	w.must(&raftmeta.CreateTopic{ID: ledgers[0].Topic, Name: "ledger", Assignments: [][]int32{{1}, {1}}})
 	var err error
-	w.dir, err = log.OpenDir(log.DirOptions{Path: "/log", FS: vfs.NewMem(), CleanerDedupeBytes: 4 << 10})
+	w.dir, err = log.OpenDir(log.DirOptions{Path: "/log", FS: memfs.New(), CleanerDedupeBytes: 4 << 10})
 	testutil.Must(t, err)
 	t.Cleanup(func() { testutil.Must(t, w.dir.Close()) })
 	for topic := range w.img.AllTopics() {

@@ -24,7 +24,7 @@ import (
 
 	"github.com/chronik-stream/chronik/broker"
 	"github.com/chronik-stream/chronik/integration/fleet"
-	"github.com/chronik-stream/chronik/internal/base/vfs"
+	"github.com/chronik-stream/chronik/internal/testkit/memfs"
 	"github.com/chronik-stream/chronik/internal/testkit/testutil"
 )
 
@@ -40,7 +40,7 @@ func TestFailureNamesTheAdvertisedAddress(t *testing.T) {
 }
 
 func TestFullDiskIsNamed(t *testing.T) {
-	disk := vfs.NewMem()
+	disk := memfs.New()
 	flags, _ := nodeOn(t, t.TempDir(), func(o *broker.Options) { o.FS = disk })
 	with := func(args ...string) []string { return append(args, flags...) }
 	ok(t, "a\n", with("produce", "t")...)
@@ -58,7 +58,7 @@ func TestFullDiskIsNamed(t *testing.T) {
 }
 
 func TestTopicWithoutALimitIsNamedEarly(t *testing.T) {
-	disk := vfs.NewMem()
+	disk := memfs.New()
 	flags, _ := nodeOn(t, t.TempDir(), func(o *broker.Options) { o.FS = disk })
 	with := func(args ...string) []string { return append(args, flags...) }
 	disk.SetCapacity(32 << 20)

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/chronik-stream/chronik/internal/base/vfs"
+	"github.com/chronik-stream/chronik/internal/testkit/memfs"
 	"github.com/chronik-stream/chronik/partition"
 	"github.com/chronik-stream/chronik/partition/core"
 	"github.com/chronik-stream/chronik/partition/log"
@@ -19,7 +19,7 @@ type broker struct {
 	id       int32
 	applied  int // an index into world.tables
 	roles    int // the index that the replicas' roles reflect
-	disk     *vfs.Mem
+	disk     *memfs.FS
 	dir      *log.Dir
 	replicas [partitions]*partition.Replica
 
@@ -29,7 +29,7 @@ type broker struct {
 }
 
 func (w *world) newBroker(id int32) *broker {
-	b := &broker{world: w, id: id, disk: vfs.NewMem(), marking: map[string]bool{}}
+	b := &broker{world: w, id: id, disk: memfs.New(), marking: map[string]bool{}}
 	b.open()
 	w.every(4*time.Millisecond, func() {
 		w.travel()

@@ -1,4 +1,4 @@
-package vfs
+package memfs
 
 import (
 	"errors"
@@ -9,17 +9,17 @@ import (
 	"syscall"
 )
 
-// Rename implements FS. As with os.Rename, an existing directory is never replaced. A rename within a directory is
+// Rename implements vfs.FS. As with os.Rename, an existing directory is never replaced. A rename within a directory is
 // atomic in a crash. A rename between two directories is atomic only until one of them is synced. After that the other
 // half can still be lost, which leaves the file under both names or none.
-func (m *Mem) Rename(oldName, newName string) error {
+func (m *FS) Rename(oldName, newName string) error {
 	if err := m.rename(oldName, newName); err != nil {
 		return &os.LinkError{Op: "rename", Old: oldName, New: newName, Err: err}
 	}
 	return nil
 }
 
-func (m *Mem) rename(oldName, newName string) error {
+func (m *FS) rename(oldName, newName string) error {
 	if err := m.before(Op{Kind: OpRename, Name: oldName, To: newName}); err != nil {
 		return err
 	}
@@ -58,15 +58,15 @@ func within(dir, name string) bool {
 	return len(below) > len(above) && slices.Equal(above, below[:len(above)])
 }
 
-// Remove implements FS. A handle on the file stays usable.
-func (m *Mem) Remove(name string) error {
+// Remove implements vfs.FS. A handle on the file stays usable.
+func (m *FS) Remove(name string) error {
 	if err := m.remove(name); err != nil {
 		return &fs.PathError{Op: "remove", Path: name, Err: err}
 	}
 	return nil
 }
 
-func (m *Mem) remove(name string) error {
+func (m *FS) remove(name string) error {
 	if err := m.before(Op{Kind: OpRemove, Name: name}); err != nil {
 		return err
 	}
@@ -89,7 +89,7 @@ func (m *Mem) remove(name string) error {
 
 // RemoveAll implements FS: children first, each name an operation and a change of its own, as on a real
 // disk. A name that does not exist is no error.
-func (m *Mem) RemoveAll(name string) error {
+func (m *FS) RemoveAll(name string) error {
 	m.mu.Lock()
 	node, err := m.findLocked(name)
 	var children []string

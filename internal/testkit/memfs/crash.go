@@ -1,4 +1,4 @@
-package vfs
+package memfs
 
 import (
 	"maps"
@@ -12,18 +12,18 @@ import (
 // never without an earlier one of the same name. The result depends only on the state and on rng. It is a file system of
 // its own: all it holds is durable, and it has the capacity of m but no locks, no handles and no hook. m is unaffected
 // and stays usable.
-func (m *Mem) Crash(rng *rand.Rand) *Mem { return m.powerLoss(&chance{rng: rng, bias: rng.Float64()}) }
+func (m *FS) Crash(rng *rand.Rand) *FS { return m.powerLoss(&chance{rng: rng, bias: rng.Float64()}) }
 
 // CrashLoseAll is the worst case of Crash: all unsynced changes are lost.
-func (m *Mem) CrashLoseAll() *Mem { return m.powerLoss(nil) }
+func (m *FS) CrashLoseAll() *FS { return m.powerLoss(nil) }
 
 // CrashKeepAll returns the file system as a killed process leaves it: the page cache survives, so
 // everything written and every name is there, but what was not durable still is not, and a Crash of the
 // result can lose it. Locks, handles, the hook and removed files that were open are gone.
-func (m *Mem) CrashKeepAll() *Mem {
+func (m *FS) CrashKeepAll() *FS {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	out := NewMem()
+	out := New()
 	out.capacity = m.capacity
 	copies := copier{}
 	out.root = copies.inode(m.root)
@@ -70,10 +70,10 @@ func (c copier) names(names map[string]*inode) map[string]*inode {
 }
 
 // powerLoss builds the file system after a crash. With nil dice, everything that can be lost is lost.
-func (m *Mem) powerLoss(dice *chance) *Mem {
+func (m *FS) powerLoss(dice *chance) *FS {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	out := NewMem()
+	out := New()
 	out.capacity = m.capacity
 	loss := powerLoss{out: out, dice: dice, names: m.namesAfterLocked(dice), done: map[*inode]*inode{m.root: out.root}}
 	loss.fill(out.root, m.root)
@@ -84,7 +84,7 @@ func (m *Mem) powerLoss(dice *chance) *Mem {
 // durable names. Losing a change also loses every later change to the same names, or inside a directory that it created.
 // A disk can lose changes, but it never creates a new "log" without having renamed the old one, and never moves a file
 // into a lost directory.
-func (m *Mem) namesAfterLocked(dice *chance) map[*inode]map[string]*inode {
+func (m *FS) namesAfterLocked(dice *chance) map[*inode]map[string]*inode {
 	type place struct {
 		dir  *inode
 		name string // "" for the directory itself
@@ -112,7 +112,7 @@ func (m *Mem) namesAfterLocked(dice *chance) map[*inode]map[string]*inode {
 
 // powerLoss is a crash in progress. It walks the surviving names in order, so that a seed always gives the same result.
 type powerLoss struct {
-	out   *Mem
+	out   *FS
 	dice  *chance
 	names map[*inode]map[string]*inode
 	done  map[*inode]*inode // old inode to its copy in out

@@ -1,4 +1,5 @@
-package vfs
+// Package memfs is a vfs.FS in memory for tests, which can crash, fill up, or fail on request.
+package memfs
 
 import (
 	"errors"
@@ -12,13 +13,15 @@ import (
 	"sync/atomic"
 	"syscall"
 	"time"
+
+	"github.com/chronik-stream/chronik/internal/base/vfs"
 )
 
-// Mem is a file system in memory for tests. It gives only the durability that POSIX guarantees. Crash simulates a power
+// FS is a file system in memory for tests. It gives only the durability that POSIX guarantees. Crash simulates a power
 // loss, and CrashKeepAll a killed process. OnOp observes and fails operations, and SetCapacity simulates a small disk.
 //
 // Relative names start at the root, which always exists and is durable. Files end at 4 GiB.
-type Mem struct {
+type FS struct {
 	ops  atomic.Int64
 	hook atomic.Pointer[func(Op) error]
 
@@ -36,34 +39,34 @@ const maxMemFile = 4 << 30
 // unlimitedTotal is the size that Usage shows when there is no capacity.
 const unlimitedTotal = 1 << 50
 
-// NewMem returns an empty file system without a limit.
-func NewMem() *Mem { return &Mem{root: newDir(), locks: map[*inode]bool{}} }
+// New returns an empty file system without a limit.
+func New() *FS { return &FS{root: newDir(), locks: map[*inode]bool{}} }
 
 // SetCapacity limits the sum of all files to bytes; 0 removes the limit. A write that would exceed it writes what fits
 // and fails with syscall.ENOSPC; Preallocate and a lengthening Truncate fail whole. A limit below what is used already
 // only stops growth. Names take no space, holes do.
-func (m *Mem) SetCapacity(bytes int64) {
+func (m *FS) SetCapacity(bytes int64) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.capacity = max(bytes, 0)
 }
 
-// Usage implements FS. Reserved space counts as used.
-func (m *Mem) Usage(name string) (Usage, error) {
+// Usage implements vfs.FS. Reserved space counts as used.
+func (m *FS) Usage(name string) (vfs.Usage, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if _, err := m.findLocked(name); err != nil {
-		return Usage{}, &fs.PathError{Op: "statfs", Path: name, Err: err}
+		return vfs.Usage{}, &fs.PathError{Op: "statfs", Path: name, Err: err}
 	}
 	total := m.capacity
 	if total == 0 {
 		total = unlimitedTotal
 	}
-	return Usage{Total: total, Free: max(total-m.used, 0)}, nil
+	return vfs.Usage{Total: total, Free: max(total-m.used, 0)}, nil
 }
 
-// OpenFile implements FS.
-func (m *Mem) OpenFile(name string, flag int) (File, error) {
+// OpenFile implements vfs.FS.
+func (m *FS) OpenFile(name string, flag int) (vfs.File, error) {
 	f, err := m.open(name, flag)
 	if err != nil {
 		return nil, &fs.PathError{Op: "open", Path: name, Err: err}
@@ -71,7 +74,7 @@ func (m *Mem) OpenFile(name string, flag int) (File, error) {
 	return f, nil
 }
 
-func (m *Mem) open(name string, flag int) (*memFile, error) {
+func (m *FS) open(name string, flag int) (*memFile, error) {
 	if flag&os.O_APPEND != 0 {
 		return nil, syscall.EINVAL
 	}
@@ -105,7 +108,7 @@ func (m *Mem) open(name string, flag int) (*memFile, error) {
 	return f, nil
 }
 
-func (m *Mem) findOrCreateLocked(name string, flag int) (*inode, error) {
+func (m *FS) findOrCreateLocked(name string, flag int) (*inode, error) {
 	node, err := m.findLocked(name)
 	switch {
 	case err == nil && flag&os.O_CREATE != 0 && flag&os.O_EXCL != 0:
@@ -122,8 +125,8 @@ func (m *Mem) findOrCreateLocked(name string, flag int) (*inode, error) {
 	return node, nil
 }
 
-// MkdirAll implements FS. Each directory it makes is durable after SyncDir of its own parent.
-func (m *Mem) MkdirAll(name string) error {
+// MkdirAll implements vfs.FS. Each directory it makes is durable after SyncDir of its own parent.
+func (m *FS) MkdirAll(name string) error {
 	parts := splitName(name)
 	for i := range parts {
 		prefix := string(filepath.Separator) + filepath.Join(parts[:i+1]...)
@@ -135,7 +138,7 @@ func (m *Mem) MkdirAll(name string) error {
 }
 
 // mkdir makes one directory unless it exists.
-func (m *Mem) mkdir(name string) error {
+func (m *FS) mkdir(name string) error {
 	exists := func() (bool, error) {
 		node, err := m.findLocked(name)
 		switch {
@@ -168,8 +171,8 @@ func (m *Mem) mkdir(name string) error {
 	return nil
 }
 
-// ReadDir implements FS.
-func (m *Mem) ReadDir(name string) ([]fs.DirEntry, error) {
+// ReadDir implements vfs.FS.
+func (m *FS) ReadDir(name string) ([]fs.DirEntry, error) {
 	entries, err := m.readDir(name)
 	if err != nil {
 		return nil, &fs.PathError{Op: "readdir", Path: name, Err: err}
@@ -177,7 +180,7 @@ func (m *Mem) ReadDir(name string) ([]fs.DirEntry, error) {
 	return entries, nil
 }
 
-func (m *Mem) readDir(name string) ([]fs.DirEntry, error) {
+func (m *FS) readDir(name string) ([]fs.DirEntry, error) {
 	if err := m.before(Op{Kind: OpReadDir, Name: name}); err != nil {
 		return nil, err
 	}
@@ -194,8 +197,8 @@ func (m *Mem) readDir(name string) ([]fs.DirEntry, error) {
 	return entries, nil
 }
 
-// Stat implements FS.
-func (m *Mem) Stat(name string) (fs.FileInfo, error) {
+// Stat implements vfs.FS.
+func (m *FS) Stat(name string) (fs.FileInfo, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	node, err := m.findLocked(name)
@@ -205,16 +208,16 @@ func (m *Mem) Stat(name string) (fs.FileInfo, error) {
 	return node.info(filepath.Base(name)), nil
 }
 
-// SyncDir implements FS. A failed one leaves the names as they were, not durable; a later one can make
+// SyncDir implements vfs.FS. A failed one leaves the names as they were, not durable; a later one can make
 // them so.
-func (m *Mem) SyncDir(name string) error {
+func (m *FS) SyncDir(name string) error {
 	if err := m.syncDir(name); err != nil {
 		return &fs.PathError{Op: "sync", Path: name, Err: err}
 	}
 	return nil
 }
 
-func (m *Mem) syncDir(name string) error {
+func (m *FS) syncDir(name string) error {
 	if err := m.before(Op{Kind: OpSyncDir, Name: name}); err != nil {
 		return err
 	}
@@ -236,8 +239,8 @@ func (m *Mem) syncDir(name string) error {
 	return nil
 }
 
-// Lock implements FS. Handles of one Mem conflict as processes do; a crash frees all locks.
-func (m *Mem) Lock(name string) (io.Closer, error) {
+// Lock implements vfs.FS. Handles of one FS conflict as processes do; a crash frees all locks.
+func (m *FS) Lock(name string) (io.Closer, error) {
 	lock, err := m.lock(name)
 	if err != nil {
 		return nil, &fs.PathError{Op: "lock", Path: name, Err: err}
@@ -245,7 +248,7 @@ func (m *Mem) Lock(name string) (io.Closer, error) {
 	return lock, nil
 }
 
-func (m *Mem) lock(name string) (*memLock, error) {
+func (m *FS) lock(name string) (*memLock, error) {
 	if err := m.before(Op{Kind: OpLock, Name: name}); err != nil {
 		return nil, err
 	}
@@ -258,14 +261,14 @@ func (m *Mem) lock(name string) (*memLock, error) {
 	case node.isDir:
 		return nil, syscall.EISDIR
 	case m.locks[node]:
-		return nil, ErrLocked
+		return nil, vfs.ErrLocked
 	}
 	m.locks[node] = true
 	return &memLock{m: m, node: node}, nil
 }
 
 type memLock struct {
-	m    *Mem
+	m    *FS
 	node *inode // nil once closed
 }
 
@@ -281,7 +284,7 @@ func (l *memLock) Close() error {
 }
 
 // changeFileLocked applies one change to a file and accounts for its space.
-func (m *Mem) changeFileLocked(node *inode, op fileOp) {
+func (m *FS) changeFileLocked(node *inode, op fileOp) {
 	m.used -= node.now.space()
 	node.do(op)
 	m.used += node.now.space()
@@ -289,7 +292,7 @@ func (m *Mem) changeFileLocked(node *inode, op fileOp) {
 
 // changeNamesLocked applies edits as one change that a crash keeps or loses whole, as long as no SyncDir
 // has covered a part of it.
-func (m *Mem) changeNamesLocked(edits ...nameEdit) {
+func (m *FS) changeNamesLocked(edits ...nameEdit) {
 	for _, e := range edits {
 		if old := e.dir.names[e.name]; old != nil {
 			old.links--
@@ -317,7 +320,7 @@ func setName(names map[string]*inode, name string, to *inode) {
 	}
 }
 
-func (m *Mem) findLocked(name string) (*inode, error) {
+func (m *FS) findLocked(name string) (*inode, error) {
 	if name == "" {
 		return nil, fs.ErrNotExist
 	}
@@ -334,7 +337,7 @@ func (m *Mem) findLocked(name string) (*inode, error) {
 	return node, nil
 }
 
-func (m *Mem) findDirLocked(name string) (*inode, error) {
+func (m *FS) findDirLocked(name string) (*inode, error) {
 	node, err := m.findLocked(name)
 	if err == nil && !node.isDir {
 		err = syscall.ENOTDIR
@@ -343,7 +346,7 @@ func (m *Mem) findDirLocked(name string) (*inode, error) {
 }
 
 // parentLocked finds the directory that holds name, or would. The root has none.
-func (m *Mem) parentLocked(name string) (dir *inode, base string, err error) {
+func (m *FS) parentLocked(name string) (dir *inode, base string, err error) {
 	parts := splitName(name)
 	if len(parts) == 0 {
 		return nil, "", fs.ErrInvalid

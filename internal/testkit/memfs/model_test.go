@@ -1,4 +1,4 @@
-package vfs
+package memfs
 
 import (
 	"bytes"
@@ -9,11 +9,13 @@ import (
 	"slices"
 
 	"pgregory.net/rapid"
+
+	"github.com/chronik-stream/chronik/internal/base/vfs"
 )
 
-// crashModel is a simple model of Mem, with one directory and a few names.
+// crashModel is a simple model of FS, with one directory and a few names.
 type crashModel struct {
-	m     *Mem
+	m     *FS
 	names map[string]*nameModel
 	fill  byte // the last byte value written, so that each write is distinguishable
 }
@@ -89,7 +91,7 @@ func (f *fileModel) allows(got []byte) error {
 }
 
 func newCrashModel(t *rapid.T) *crashModel {
-	h := &crashModel{m: NewMem(), names: map[string]*nameModel{}}
+	h := &crashModel{m: New(), names: map[string]*nameModel{}}
 	for _, name := range modelNames {
 		h.names[name] = &nameModel{may: []*fileModel{nil}}
 	}
@@ -110,7 +112,7 @@ func (h *crashModel) existing(t *rapid.T) (string, *fileModel) {
 	return name, n.now()
 }
 
-func (h *crashModel) with(t *rapid.T, name string, do func(File) error) {
+func (h *crashModel) with(t *rapid.T, name string, do func(vfs.File) error) {
 	f := open(t, h.m, name, os.O_RDWR)
 	must(t, errors.Join(do(f), f.Close()))
 }
@@ -129,7 +131,7 @@ func (h *crashModel) write(t *rapid.T) {
 	off, size := rapid.IntRange(0, 1500).Draw(t, "off"), rapid.IntRange(1, 1500).Draw(t, "size")
 	h.fill = max(1, h.fill+1)
 	data := bytes.Repeat([]byte{h.fill}, size)
-	h.with(t, name, func(f File) error {
+	h.with(t, name, func(f vfs.File) error {
 		_, err := f.WriteAt(data, int64(off))
 		return err
 	})
@@ -139,13 +141,13 @@ func (h *crashModel) write(t *rapid.T) {
 func (h *crashModel) truncate(t *rapid.T) {
 	name, file := h.existing(t)
 	size := rapid.IntRange(0, 3000).Draw(t, "size")
-	h.with(t, name, func(f File) error { return f.Truncate(int64(size)) })
+	h.with(t, name, func(f vfs.File) error { return f.Truncate(int64(size)) })
 	file.truncate(size)
 }
 
 func (h *crashModel) sync(t *rapid.T) {
 	name, file := h.existing(t)
-	h.with(t, name, File.Sync)
+	h.with(t, name, vfs.File.Sync)
 	file.settle()
 }
 
@@ -179,7 +181,7 @@ func (h *crashModel) crash(t *rapid.T) {
 	h.checkLost(t, h.m.CrashLoseAll())
 	h.checkLost(t, h.m.CrashKeepAll().CrashLoseAll())
 	h.checkNow(t, h.m.CrashKeepAll())
-	for _, clone := range []*Mem{h.m.CrashKeepAll(), h.m.CrashLoseAll()} {
+	for _, clone := range []*FS{h.m.CrashKeepAll(), h.m.CrashLoseAll()} {
 		scribble(t, clone)
 	}
 	h.checkNow(t, h.m)
@@ -187,7 +189,7 @@ func (h *crashModel) crash(t *rapid.T) {
 }
 
 // scribble overwrites all files in place, to show that two file systems share nothing.
-func scribble(t *rapid.T, m *Mem) {
+func scribble(t *rapid.T, m *FS) {
 	for _, name := range listing(t, m, "/") {
 		f := open(t, m, "/"+name, os.O_RDWR)
 		_, err := f.WriteAt([]byte("scribble"), 0)
@@ -202,7 +204,7 @@ func (h *crashModel) reboot(t *rapid.T) {
 	h.m = after
 	for _, name := range modelNames {
 		h.names[name] = &nameModel{may: []*fileModel{nil}}
-		if data, err := ReadFile(after, name, 1<<20); err == nil {
+		if data, err := vfs.ReadFile(after, name, 1<<20); err == nil {
 			file := &fileModel{now: data}
 			file.settle()
 			h.names[name].may[0] = file
@@ -211,9 +213,9 @@ func (h *crashModel) reboot(t *rapid.T) {
 }
 
 // check compares the state after a power loss with the model.
-func (h *crashModel) check(t *rapid.T, after *Mem) {
+func (h *crashModel) check(t *rapid.T, after *FS) {
 	for name, n := range h.names {
-		got, err := ReadFile(after, name, 1<<20)
+		got, err := vfs.ReadFile(after, name, 1<<20)
 		if err != nil {
 			if !n.allowsAbsent() {
 				t.Fatalf("%s is durable, but after the crash: %v", name, err)
@@ -239,9 +241,9 @@ func (h *crashModel) check(t *rapid.T, after *Mem) {
 }
 
 // checkLost is check for a crash that lost all it could.
-func (h *crashModel) checkLost(t *rapid.T, after *Mem) {
+func (h *crashModel) checkLost(t *rapid.T, after *FS) {
 	for name, n := range h.names {
-		got, err := ReadFile(after, name, 1<<20)
+		got, err := vfs.ReadFile(after, name, 1<<20)
 		durable := n.may[0]
 		switch {
 		case durable == nil && err == nil:
@@ -252,9 +254,9 @@ func (h *crashModel) checkLost(t *rapid.T, after *Mem) {
 	}
 }
 
-func (h *crashModel) checkNow(t *rapid.T, m *Mem) {
+func (h *crashModel) checkNow(t *rapid.T, m *FS) {
 	for name, n := range h.names {
-		got, err := ReadFile(m, name, 1<<20)
+		got, err := vfs.ReadFile(m, name, 1<<20)
 		if n.now() == nil {
 			if err == nil {
 				t.Fatalf("%s exists", name)

@@ -1,8 +1,8 @@
-package vfs
+package memfs
 
 import "fmt"
 
-// OpKind is the type of an operation on a Mem.
+// OpKind is the type of an operation on an FS.
 type OpKind uint8
 
 // The operations a hook sees. A call that does several, such as MkdirAll, RemoveAll or an OpenFile that
@@ -37,7 +37,7 @@ func (k OpKind) String() string {
 }
 
 // Mutates reports whether the operation can change the current state or the state after a crash, which includes syncs.
-// Mem.Ops counts these operations.
+// FS.Ops counts these operations.
 func (k OpKind) Mutates() bool { return k >= OpCreate }
 
 // Op is an operation about to happen.
@@ -80,13 +80,13 @@ func (e *PartialWrite) Unwrap() error { return e.Err }
 // If it returns an error, the operation fails with that error (errors.Is finds it) and has no effect, with two
 // exceptions. An OpWrite that fails with *PartialWrite writes part of its data. A failed OpSync behaves as in the
 // kernel: the unsynced bytes stay readable and count as clean, and a later Sync succeeds without making them durable.
-func (m *Mem) OnOp(hook func(op Op) error) { m.hook.Store(&hook) }
+func (m *FS) OnOp(hook func(op Op) error) { m.hook.Store(&hook) }
 
 // Ops counts the mutating operations so far, failed ones included. Inside a hook it counts the operation
 // the hook was called for, so that a test can crash at the n-th.
-func (m *Mem) Ops() int { return int(m.ops.Load()) }
+func (m *FS) Ops() int { return int(m.ops.Load()) }
 
-func (m *Mem) before(op Op) error {
+func (m *FS) before(op Op) error {
 	if op.Kind.Mutates() {
 		m.ops.Add(1)
 	}

@@ -1,4 +1,4 @@
-package vfs
+package memfs
 
 import (
 	"errors"
@@ -10,10 +10,12 @@ import (
 	"sync"
 	"syscall"
 	"testing"
+
+	"github.com/chronik-stream/chronik/internal/base/vfs"
 )
 
 func TestMemShowsEveryOperation(t *testing.T) {
-	m := NewMem()
+	m := New()
 	must(t, m.MkdirAll("/d"))
 	var seen []string
 	m.OnOp(func(op Op) error {
@@ -22,7 +24,7 @@ func TestMemShowsEveryOperation(t *testing.T) {
 	})
 	before := m.Ops()
 	must(t, m.MkdirAll("/d/a/b"))
-	must(t, WriteFileAtomic(m, "/d/f", []byte("hello")))
+	must(t, vfs.WriteFileAtomic(m, "/d/f", []byte("hello")))
 	readAll(t, m, "/d/f")
 	f := open(t, m, "/d/f", os.O_RDWR|os.O_TRUNC)
 	must(t, errors.Join(f.Preallocate(10), f.Truncate(3), f.Close()))
@@ -50,7 +52,7 @@ func TestMemShowsEveryOperation(t *testing.T) {
 
 func TestMemHookFailsOperations(t *testing.T) {
 	boom := errors.New("boom")
-	m := NewMem()
+	m := New()
 	putDurable(t, m, "/f", "hello")
 	must(t, m.MkdirAll("/d"))
 	f := open(t, m, "/f", os.O_RDWR)
@@ -79,7 +81,7 @@ func TestMemHookFailsOperations(t *testing.T) {
 }
 
 func TestMemPartialWrite(t *testing.T) {
-	m := NewMem()
+	m := New()
 	f := open(t, m, "/f", os.O_RDWR|os.O_CREATE)
 	for _, c := range []struct{ n, want int }{{3, 3}, {-1, 0}, {99, 5}} {
 		must(t, f.Truncate(0))
@@ -102,7 +104,7 @@ func TestMemPartialWrite(t *testing.T) {
 // The kernel reports a failed write-back only once. The earlier writes stay readable and count as clean, but are not on
 // disk, even after the next sync succeeds.
 func TestMemFailedSyncLosesWhatItCovered(t *testing.T) {
-	m := NewMem()
+	m := New()
 	putDurable(t, m, "/f", "....")
 	f := open(t, m, "/f", os.O_RDWR)
 	write := func(s string, off int64) {
@@ -136,7 +138,7 @@ func TestMemFailedSyncLosesWhatItCovered(t *testing.T) {
 }
 
 func TestMemCapacity(t *testing.T) {
-	m := NewMem()
+	m := New()
 	m.SetCapacity(100)
 	free := func() int64 {
 		t.Helper()
@@ -182,7 +184,7 @@ func TestMemCapacity(t *testing.T) {
 	wantFree(55)
 	must(t, m.Remove("/b"))
 	wantFree(55)
-	for _, clone := range []*Mem{m.CrashKeepAll(), m.CrashLoseAll()} {
+	for _, clone := range []*FS{m.CrashKeepAll(), m.CrashLoseAll()} {
 		u, err := clone.Usage("/")
 		must(t, err)
 		if u.Total != 100 || u.Free < 95 {
@@ -197,53 +199,53 @@ func TestMemCapacity(t *testing.T) {
 }
 
 func TestMemRejectsHugeFiles(t *testing.T) {
-	f := open(t, NewMem(), "/f", os.O_RDWR|os.O_CREATE)
+	f := open(t, New(), "/f", os.O_RDWR|os.O_CREATE)
 	_, err := f.WriteAt([]byte("x"), 1<<62)
 	wantErr(t, err, syscall.EFBIG)
 	wantErr(t, f.Truncate(1<<62), syscall.EFBIG)
-	if _, err := NewMem().OpenFile("/f", os.O_RDWR|os.O_CREATE|os.O_APPEND); err == nil {
+	if _, err := New().OpenFile("/f", os.O_RDWR|os.O_CREATE|os.O_APPEND); err == nil {
 		t.Error("opened with O_APPEND")
 	}
 }
 
 func TestMemLocksEndWithACrash(t *testing.T) {
-	m := NewMem()
+	m := New()
 	_, err := m.Lock("/lock")
 	must(t, err)
 	must(t, m.SyncDir("/"))
-	for _, after := range []*Mem{m.CrashKeepAll(), m.CrashLoseAll(), m.Crash(rand.New(rand.NewPCG(1, 1)))} {
+	for _, after := range []*FS{m.CrashKeepAll(), m.CrashLoseAll(), m.Crash(rand.New(rand.NewPCG(1, 1)))} {
 		lock, err := after.Lock("/lock")
 		must(t, err)
 		_, err = m.Lock("/lock")
-		wantErr(t, err, ErrLocked)
+		wantErr(t, err, vfs.ErrLocked)
 		must(t, lock.Close())
 	}
 }
 
 // A hook may use the file system: crash tests take their clone from inside one.
 func TestMemHookMayCallBack(t *testing.T) {
-	m := NewMem()
-	var after *Mem
+	m := New()
+	var after *FS
 	m.OnOp(func(op Op) error {
 		if op.Kind == OpRename {
 			after = m.CrashKeepAll()
 		}
 		return nil
 	})
-	must(t, WriteFileAtomic(m, "/f", []byte("x")))
+	must(t, vfs.WriteFileAtomic(m, "/f", []byte("x")))
 	wantNames(t, after, "/", "f.tmp")
 	wantNames(t, m, "/", "f")
 }
 
 func TestMemConcurrentUse(t *testing.T) {
-	m := NewMem()
+	m := New()
 	shared := open(t, m, "/shared", os.O_RDWR|os.O_CREATE)
 	var wg sync.WaitGroup
 	for i := range 8 {
 		wg.Go(func() {
 			name := "/f" + string(rune('0'+i))
 			for range 50 {
-				if err := WriteFileAtomic(m, name, []byte("x")); err != nil {
+				if err := vfs.WriteFileAtomic(m, name, []byte("x")); err != nil {
 					t.Error(err)
 				}
 				if _, err := shared.WriteAt([]byte{byte('0' + i)}, int64(i)); err != nil {
@@ -260,7 +262,7 @@ func TestMemConcurrentUse(t *testing.T) {
 }
 
 func TestMemErrorsNameTheFile(t *testing.T) {
-	_, err := NewMem().OpenFile("/no/such", os.O_RDONLY)
+	_, err := New().OpenFile("/no/such", os.O_RDONLY)
 	var path *fs.PathError
 	if !errors.As(err, &path) || path.Path != "/no/such" {
 		t.Errorf("error = %v", err)

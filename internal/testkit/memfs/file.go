@@ -1,4 +1,4 @@
-package vfs
+package memfs
 
 import (
 	"errors"
@@ -9,9 +9,9 @@ import (
 	"syscall"
 )
 
-// memFile is an open file of a Mem. It keeps its inode even if the name is removed.
+// memFile is an open file of a FS. It keeps its inode even if the name is removed.
 type memFile struct {
-	m      *Mem
+	m      *FS
 	node   *inode
 	name   string
 	flag   int
@@ -44,7 +44,7 @@ func (f *memFile) begin(op Op) error {
 	return nil
 }
 
-// ReadAt implements File.
+// ReadAt implements vfs.File.
 func (f *memFile) ReadAt(p []byte, off int64) (int, error) {
 	switch {
 	case off < 0:
@@ -67,7 +67,7 @@ func (f *memFile) ReadAt(p []byte, off int64) (int, error) {
 	return n, nil
 }
 
-// WriteAt implements File.
+// WriteAt implements vfs.File.
 func (f *memFile) WriteAt(p []byte, off int64) (int, error) {
 	switch {
 	case off < 0:
@@ -102,7 +102,7 @@ func (f *memFile) WriteAt(p []byte, off int64) (int, error) {
 }
 
 // roomLocked returns how many of n bytes at off fit on the disk.
-func (m *Mem) roomLocked(node *inode, off int64, n int) int {
+func (m *FS) roomLocked(node *inode, off int64, n int) int {
 	if m.capacity == 0 {
 		return n
 	}
@@ -110,12 +110,12 @@ func (m *Mem) roomLocked(node *inode, off int64, n int) int {
 	return int(min(max(end-off, 0), int64(n)))
 }
 
-// Truncate implements File.
+// Truncate implements vfs.File.
 func (f *memFile) Truncate(size int64) error {
 	return f.resize(OpTruncate, fileOp{kind: fileTruncate, off: size})
 }
 
-// Preallocate implements File. The reservation is durable after Sync.
+// Preallocate implements vfs.File. The reservation is durable after Sync.
 func (f *memFile) Preallocate(size int64) error {
 	return f.resize(OpPreallocate, fileOp{kind: fileReserve, off: size})
 }
@@ -140,7 +140,7 @@ func (f *memFile) resize(kind OpKind, op fileOp) error {
 	return nil
 }
 
-// Sync implements File.
+// Sync implements vfs.File.
 func (f *memFile) Sync() error {
 	err := f.begin(Op{Kind: OpSync})
 	switch {
@@ -157,7 +157,7 @@ func (f *memFile) Sync() error {
 	return nil
 }
 
-// Size implements File.
+// Size implements vfs.File.
 func (f *memFile) Size() (int64, error) {
 	f.m.mu.Lock()
 	defer f.m.mu.Unlock()
@@ -167,7 +167,7 @@ func (f *memFile) Size() (int64, error) {
 	return int64(len(f.node.now.data)), nil
 }
 
-// Close implements File. It makes nothing durable.
+// Close implements vfs.File. It makes nothing durable.
 func (f *memFile) Close() error {
 	f.m.mu.Lock()
 	defer f.m.mu.Unlock()

@@ -1,4 +1,4 @@
-package vfs
+package memfs
 
 import (
 	"io/fs"
@@ -6,11 +6,11 @@ import (
 	"time"
 )
 
-// inode is a file or a directory, without its names. Mem.mu guards it.
+// inode is a file or a directory, without its names. FS.mu guards it.
 //
 // A file has three parts: disk is its durable content, now is what a process reads, and log lists the operations between
 // the two. A directory has two: names is what a process sees, and durable is what survives every crash. The changes
-// between those are in Mem.changes, because a rename can affect two directories.
+// between those are in FS.changes, because a rename can affect two directories.
 type inode struct {
 	isDir   bool
 	modTime time.Time

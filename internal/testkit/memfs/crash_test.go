@@ -1,4 +1,4 @@
-package vfs
+package memfs
 
 import (
 	"bytes"
@@ -10,11 +10,13 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"github.com/chronik-stream/chronik/internal/base/vfs"
 )
 
 // crashes returns n random crash states of m, with the seed of each.
-func crashes(m *Mem, n uint64) func(yield func(uint64, *Mem) bool) {
-	return func(yield func(uint64, *Mem) bool) {
+func crashes(m *FS, n uint64) func(yield func(uint64, *FS) bool) {
+	return func(yield func(uint64, *FS) bool) {
 		for seed := range n {
 			if !yield(seed, m.Crash(rand.New(rand.NewPCG(seed, 7)))) {
 				return
@@ -24,7 +26,7 @@ func crashes(m *Mem, n uint64) func(yield func(uint64, *Mem) bool) {
 }
 
 // outcomes returns the distinct states that crashes of m leave, as formatted by describe.
-func outcomes(m *Mem, describe func(*Mem) string) []string {
+func outcomes(m *FS, describe func(*FS) string) []string {
 	seen := map[string]bool{}
 	for _, after := range crashes(m, 500) {
 		seen[describe(after)] = true
@@ -38,8 +40,8 @@ func outcomes(m *Mem, describe func(*Mem) string) []string {
 }
 
 // describe lists the files of the root with their contents.
-func describe(t *testing.T) func(*Mem) string {
-	return func(m *Mem) string {
+func describe(t *testing.T) func(*FS) string {
+	return func(m *FS) string {
 		s := ""
 		for _, name := range listing(t, m, "/") {
 			s += fmt.Sprintf("%s=%s ", name, readAll(t, m, "/"+name))
@@ -51,32 +53,32 @@ func describe(t *testing.T) func(*Mem) string {
 func TestCrashOfNames(t *testing.T) {
 	for _, c := range []struct {
 		name string
-		do   func(t *testing.T, m *Mem) // a=A and b=B exist and are durable
+		do   func(t *testing.T, m *FS) // a=A and b=B exist and are durable
 		want []string
 	}{
-		{"nothing", func(*testing.T, *Mem) {}, []string{"a=A b=B "}},
-		{"remove", func(t *testing.T, m *Mem) { must(t, m.Remove("/a")) }, []string{"a=A b=B ", "b=B "}},
-		{"rename is atomic", func(t *testing.T, m *Mem) { must(t, m.Rename("/a", "/b")) }, []string{"a=A b=B ", "b=A "}},
-		{"rename and sync", func(t *testing.T, m *Mem) {
+		{"nothing", func(*testing.T, *FS) {}, []string{"a=A b=B "}},
+		{"remove", func(t *testing.T, m *FS) { must(t, m.Remove("/a")) }, []string{"a=A b=B ", "b=B "}},
+		{"rename is atomic", func(t *testing.T, m *FS) { must(t, m.Rename("/a", "/b")) }, []string{"a=A b=B ", "b=A "}},
+		{"rename and sync", func(t *testing.T, m *FS) {
 			must(t, m.Rename("/a", "/b"))
 			must(t, m.SyncDir("/"))
 		}, []string{"b=A "}},
-		{"rotation keeps order", func(t *testing.T, m *Mem) {
+		{"rotation keeps order", func(t *testing.T, m *FS) {
 			must(t, m.Rename("/a", "/c"))
 			put(t, m, "/a", "")
 		}, []string{"a= b=B c=A ", "a=A b=B ", "b=B c=A "}},
-		{"other names are free", func(t *testing.T, m *Mem) {
+		{"other names are free", func(t *testing.T, m *FS) {
 			must(t, m.Remove("/a"))
 			must(t, m.Remove("/b"))
 		}, []string{"", "a=A ", "a=A b=B ", "b=B "}},
-		{"create without data", func(t *testing.T, m *Mem) {
+		{"create without data", func(t *testing.T, m *FS) {
 			put(t, m, "/c", "")
 			f := open(t, m, "/c", os.O_RDWR)
 			must(t, errors.Join(f.Sync(), f.Close())) // of the file, not of its name
 		}, []string{"a=A b=B ", "a=A b=B c= "}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			m := NewMem()
+			m := New()
 			putDurable(t, m, "/a", "A")
 			putDurable(t, m, "/b", "B")
 			c.do(t, m)
@@ -99,7 +101,7 @@ func TestCrashOfNames(t *testing.T) {
 
 // A name is durable when every directory on its path is.
 func TestCrashTakesAnUnsyncedDirectory(t *testing.T) {
-	m := NewMem()
+	m := New()
 	must(t, m.MkdirAll("/d"))
 	putDurable(t, m, "/d/f", "x")
 	if _, err := m.CrashLoseAll().Stat("/d/f"); err == nil {
@@ -111,7 +113,7 @@ func TestCrashTakesAnUnsyncedDirectory(t *testing.T) {
 
 // A rename between two directories is atomic until one of them is synced.
 func TestCrashOfRenameBetweenDirectories(t *testing.T) {
-	where := func(m *Mem) string {
+	where := func(m *FS) string {
 		s := ""
 		for _, dir := range []string{"/src", "/dst"} {
 			if _, err := m.Stat(dir + "/f"); err == nil {
@@ -129,7 +131,7 @@ func TestCrashOfRenameBetweenDirectories(t *testing.T) {
 		{[]string{"/src"}, []string{"", "/dst"}}, // why the target must be synced first
 		{[]string{"/dst", "/src"}, []string{"/dst"}},
 	} {
-		m := NewMem()
+		m := New()
 		must(t, m.MkdirAll("/src"))
 		must(t, m.MkdirAll("/dst"))
 		must(t, m.SyncDir("/"))
@@ -145,7 +147,7 @@ func TestCrashOfRenameBetweenDirectories(t *testing.T) {
 }
 
 func TestCrashNeverLosesAFileMovedIntoALostDirectory(t *testing.T) {
-	m := NewMem()
+	m := New()
 	putDurable(t, m, "/f", "x")
 	must(t, m.MkdirAll("/aside"))
 	must(t, m.Rename("/f", "/aside/f"))
@@ -161,7 +163,7 @@ func TestCrashNeverLosesAFileMovedIntoALostDirectory(t *testing.T) {
 // Unsynced writes can be kept, lost or torn, at sector boundaries or elsewhere, in any combination. A new file length
 // can survive without its data.
 func TestCrashTearsWrites(t *testing.T) {
-	m := NewMem()
+	m := New()
 	putDurable(t, m, "/f", "")
 	f := open(t, m, "/f", os.O_RDWR)
 	for i, fill := range []byte("ab") {
@@ -190,7 +192,7 @@ func TestCrashTearsWrites(t *testing.T) {
 }
 
 func TestCrashIsReplayable(t *testing.T) {
-	m := NewMem()
+	m := New()
 	for i := range 20 {
 		put(t, m, fmt.Sprintf("/f%d", i), string(bytes.Repeat([]byte{'x'}, 100*i)))
 	}
@@ -205,18 +207,18 @@ func TestCrashIsReplayable(t *testing.T) {
 	}
 }
 
-// A crash at any operation of WriteFileAtomic leaves the old content or the new.
+// A crash at any operation of vfs.WriteFileAtomic leaves the old content or the new.
 func TestWriteFileAtomicSurvivesCrashes(t *testing.T) {
-	m := NewMem()
+	m := New()
 	putDurable(t, m, "/f", "old")
-	var states []*Mem
+	var states []*FS
 	m.OnOp(func(Op) error {
 		for _, after := range crashes(m, 50) {
 			states = append(states, after)
 		}
 		return nil
 	})
-	must(t, WriteFileAtomic(m, "/f", bytes.Repeat([]byte("new"), 1000)))
+	must(t, vfs.WriteFileAtomic(m, "/f", bytes.Repeat([]byte("new"), 1000)))
 	for _, after := range states {
 		if got := readAll(t, after, "/f"); got != "old" && got != string(bytes.Repeat([]byte("new"), 1000)) {
 			t.Fatalf("crash left %d bytes: %.20q", len(got), got)

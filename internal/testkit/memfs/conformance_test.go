@@ -1,4 +1,4 @@
-package vfs
+package memfs
 
 import (
 	"errors"
@@ -13,13 +13,14 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/chronik-stream/chronik/internal/base/vfs"
 	"github.com/chronik-stream/chronik/internal/testkit/testutil"
 )
 
-// conformance tests the behavior that every FS must have. dir exists and is empty. Other tests can rely on Mem because
+// conformance tests the behavior that every vfs.FS must have. dir exists and is empty. Other tests can rely on FS because
 // it passes the same cases as the operating system.
-var conformance = map[string]func(t *testing.T, fsys FS, dir string){
-	"OpenMissing": func(t *testing.T, fsys FS, dir string) {
+var conformance = map[string]func(t *testing.T, fsys vfs.FS, dir string){
+	"OpenMissing": func(t *testing.T, fsys vfs.FS, dir string) {
 		_, err := fsys.OpenFile(filepath.Join(dir, "f"), os.O_RDWR)
 		wantErr(t, err, fs.ErrNotExist)
 		_, err = fsys.OpenFile(filepath.Join(dir, "no", "f"), os.O_RDWR|os.O_CREATE)
@@ -31,7 +32,7 @@ var conformance = map[string]func(t *testing.T, fsys FS, dir string){
 		_, err = fsys.Usage(filepath.Join(dir, "f"))
 		wantErr(t, err, fs.ErrNotExist)
 	},
-	"OpenFlags": func(t *testing.T, fsys FS, dir string) {
+	"OpenFlags": func(t *testing.T, fsys vfs.FS, dir string) {
 		name := filepath.Join(dir, "f")
 		put(t, fsys, name, "hello")
 		_, err := fsys.OpenFile(name, os.O_RDWR|os.O_CREATE|os.O_EXCL)
@@ -41,7 +42,7 @@ var conformance = map[string]func(t *testing.T, fsys FS, dir string){
 		must(t, open(t, fsys, name, os.O_RDWR|os.O_TRUNC).Close())
 		wantContent(t, fsys, name, "")
 	},
-	"ReadOnlyHandle": func(t *testing.T, fsys FS, dir string) {
+	"ReadOnlyHandle": func(t *testing.T, fsys vfs.FS, dir string) {
 		name := filepath.Join(dir, "f")
 		put(t, fsys, name, "hello")
 		f := open(t, fsys, name, os.O_RDONLY)
@@ -54,7 +55,7 @@ var conformance = map[string]func(t *testing.T, fsys FS, dir string){
 		must(t, f.Close())
 		wantContent(t, fsys, name, "hello")
 	},
-	"ReadAt": func(t *testing.T, fsys FS, dir string) {
+	"ReadAt": func(t *testing.T, fsys vfs.FS, dir string) {
 		name := filepath.Join(dir, "f")
 		put(t, fsys, name, "hello")
 		f := open(t, fsys, name, os.O_RDWR)
@@ -81,7 +82,7 @@ var conformance = map[string]func(t *testing.T, fsys FS, dir string){
 		}
 		must(t, f.Close())
 	},
-	"HolesReadZero": func(t *testing.T, fsys FS, dir string) {
+	"HolesReadZero": func(t *testing.T, fsys vfs.FS, dir string) {
 		name := filepath.Join(dir, "f")
 		put(t, fsys, name, "abcdef")
 		f := open(t, fsys, name, os.O_RDWR)
@@ -98,7 +99,7 @@ var conformance = map[string]func(t *testing.T, fsys FS, dir string){
 		must(t, f.Close())
 		wantContent(t, fsys, name, "ab\x00\x00\x00z")
 	},
-	"TwoHandles": func(t *testing.T, fsys FS, dir string) {
+	"TwoHandles": func(t *testing.T, fsys vfs.FS, dir string) {
 		name := filepath.Join(dir, "f")
 		put(t, fsys, name, "old")
 		a, b := open(t, fsys, name, os.O_RDWR), open(t, fsys, name, os.O_RDONLY)
@@ -112,7 +113,7 @@ var conformance = map[string]func(t *testing.T, fsys FS, dir string){
 		}
 		must(t, errors.Join(a.Close(), b.Close()))
 	},
-	"ClosedHandle": func(t *testing.T, fsys FS, dir string) {
+	"ClosedHandle": func(t *testing.T, fsys vfs.FS, dir string) {
 		f := open(t, fsys, filepath.Join(dir, "f"), os.O_RDWR|os.O_CREATE)
 		must(t, f.Close())
 		_, readErr := f.ReadAt(make([]byte, 1), 0)
@@ -127,7 +128,7 @@ var conformance = map[string]func(t *testing.T, fsys FS, dir string){
 			}
 		}
 	},
-	"RemoveOpenFile": func(t *testing.T, fsys FS, dir string) {
+	"RemoveOpenFile": func(t *testing.T, fsys vfs.FS, dir string) {
 		name := filepath.Join(dir, "f")
 		put(t, fsys, name, "first")
 		f := open(t, fsys, name, os.O_RDWR)
@@ -144,7 +145,7 @@ var conformance = map[string]func(t *testing.T, fsys FS, dir string){
 		must(t, errors.Join(f.Sync(), f.Close()))
 		wantContent(t, fsys, name, "second")
 	},
-	"Directories": func(t *testing.T, fsys FS, dir string) {
+	"Directories": func(t *testing.T, fsys vfs.FS, dir string) {
 		deep := filepath.Join(dir, "a", "b", "c")
 		must(t, fsys.MkdirAll(deep))
 		must(t, fsys.MkdirAll(deep))
@@ -165,7 +166,7 @@ var conformance = map[string]func(t *testing.T, fsys FS, dir string){
 			t.Errorf("Stat = %v", st)
 		}
 	},
-	"FileInPathIsNoDirectory": func(t *testing.T, fsys FS, dir string) {
+	"FileInPathIsNoDirectory": func(t *testing.T, fsys vfs.FS, dir string) {
 		name := filepath.Join(dir, "f")
 		put(t, fsys, name, "")
 		wantErr(t, fsys.MkdirAll(name), syscall.ENOTDIR)
@@ -177,7 +178,7 @@ var conformance = map[string]func(t *testing.T, fsys FS, dir string){
 		_, err = fsys.OpenFile(dir, os.O_RDWR)
 		wantErr(t, err, syscall.EISDIR)
 	},
-	"Rename": func(t *testing.T, fsys FS, dir string) {
+	"Rename": func(t *testing.T, fsys vfs.FS, dir string) {
 		a, b, sub := filepath.Join(dir, "a"), filepath.Join(dir, "b"), filepath.Join(dir, "sub")
 		put(t, fsys, a, "A")
 		put(t, fsys, b, "B")
@@ -195,7 +196,7 @@ var conformance = map[string]func(t *testing.T, fsys FS, dir string){
 		wantNames(t, fsys, dir, "moved/")
 		wantContent(t, fsys, filepath.Join(dir, "moved", "c"), "A")
 	},
-	"RemoveAll": func(t *testing.T, fsys FS, dir string) {
+	"RemoveAll": func(t *testing.T, fsys vfs.FS, dir string) {
 		top := filepath.Join(dir, "top")
 		must(t, fsys.MkdirAll(filepath.Join(top, "x", "y")))
 		put(t, fsys, filepath.Join(top, "x", "y", "f"), "f")
@@ -205,12 +206,12 @@ var conformance = map[string]func(t *testing.T, fsys FS, dir string){
 		wantErr(t, fsys.Remove(top), fs.ErrNotExist)
 		wantNames(t, fsys, dir, "stays")
 	},
-	"Lock": func(t *testing.T, fsys FS, dir string) {
+	"Lock": func(t *testing.T, fsys vfs.FS, dir string) {
 		name := filepath.Join(dir, "lock")
 		first, err := fsys.Lock(name)
 		must(t, err)
 		_, err = fsys.Lock(name)
-		wantErr(t, err, ErrLocked)
+		wantErr(t, err, vfs.ErrLocked)
 		must(t, first.Close())
 		second, err := fsys.Lock(name)
 		must(t, err)
@@ -218,41 +219,41 @@ var conformance = map[string]func(t *testing.T, fsys FS, dir string){
 			t.Error("closed a lock twice")
 		}
 		_, err = fsys.Lock(name)
-		wantErr(t, err, ErrLocked)
+		wantErr(t, err, vfs.ErrLocked)
 		must(t, second.Close())
 	},
-	"Usage": func(t *testing.T, fsys FS, dir string) {
+	"Usage": func(t *testing.T, fsys vfs.FS, dir string) {
 		u, err := fsys.Usage(dir)
 		must(t, err)
 		if u.Total <= 0 || u.Free < 0 || u.Free > u.Total {
 			t.Errorf("Usage = %+v", u)
 		}
 	},
-	"WriteFileAtomic": func(t *testing.T, fsys FS, dir string) {
+	"vfs.WriteFileAtomic": func(t *testing.T, fsys vfs.FS, dir string) {
 		name := filepath.Join(dir, "state")
-		must(t, WriteFileAtomic(fsys, name, []byte("one")))
-		must(t, WriteFileAtomic(fsys, name, []byte("2")))
+		must(t, vfs.WriteFileAtomic(fsys, name, []byte("one")))
+		must(t, vfs.WriteFileAtomic(fsys, name, []byte("2")))
 		wantContent(t, fsys, name, "2")
 		wantNames(t, fsys, dir, "state")
-		must(t, WriteFileAtomic(fsys, name, nil))
+		must(t, vfs.WriteFileAtomic(fsys, name, nil))
 		wantContent(t, fsys, name, "")
-		must(t, WriteFileAtomic(fsys, name, []byte("too long")))
-		if _, err := ReadFile(fsys, name, 3); err == nil {
-			t.Error("ReadFile passed its limit")
+		must(t, vfs.WriteFileAtomic(fsys, name, []byte("too long")))
+		if _, err := vfs.ReadFile(fsys, name, 3); err == nil {
+			t.Error("vfs.ReadFile passed its limit")
 		}
 	},
 }
 
 func TestConformance(t *testing.T) {
 	for name, check := range conformance {
-		t.Run("OS/"+name, func(t *testing.T) { check(t, OS{}, t.TempDir()) })
+		t.Run("OS/"+name, func(t *testing.T) { check(t, vfs.OS{}, t.TempDir()) })
 		t.Run("Mem/"+name, func(t *testing.T) {
-			m := NewMem()
+			m := New()
 			must(t, m.MkdirAll("/tmp/dir"))
 			check(t, m, "/tmp/dir")
 		})
 		t.Run("MemRelative/"+name, func(t *testing.T) {
-			m := NewMem()
+			m := New()
 			must(t, m.MkdirAll("dir"))
 			check(t, m, "dir")
 		})
@@ -268,7 +269,7 @@ func wantErr(t rapid.TB, err, want error) {
 	}
 }
 
-func open(t rapid.TB, fsys FS, name string, flag int) File {
+func open(t rapid.TB, fsys vfs.FS, name string, flag int) vfs.File {
 	t.Helper()
 	f, err := fsys.OpenFile(name, flag)
 	must(t, err)
@@ -276,7 +277,7 @@ func open(t rapid.TB, fsys FS, name string, flag int) File {
 }
 
 // put creates or replaces a file without syncing anything.
-func put(t rapid.TB, fsys FS, name, content string) {
+func put(t rapid.TB, fsys vfs.FS, name, content string) {
 	t.Helper()
 	f := open(t, fsys, name, os.O_RDWR|os.O_CREATE|os.O_TRUNC)
 	_, err := f.WriteAt([]byte(content), 0)
@@ -284,21 +285,21 @@ func put(t rapid.TB, fsys FS, name, content string) {
 }
 
 // putDurable is put with everything synced.
-func putDurable(t rapid.TB, fsys FS, name, content string) {
+func putDurable(t rapid.TB, fsys vfs.FS, name, content string) {
 	t.Helper()
 	put(t, fsys, name, content)
 	f := open(t, fsys, name, os.O_RDWR)
 	must(t, errors.Join(f.Sync(), f.Close(), fsys.SyncDir(filepath.Dir(name))))
 }
 
-func readAll(t rapid.TB, fsys FS, name string) string {
+func readAll(t rapid.TB, fsys vfs.FS, name string) string {
 	t.Helper()
-	data, err := ReadFile(fsys, name, 1<<20)
+	data, err := vfs.ReadFile(fsys, name, 1<<20)
 	must(t, err)
 	return string(data)
 }
 
-func wantContent(t rapid.TB, fsys FS, name, want string) {
+func wantContent(t rapid.TB, fsys vfs.FS, name, want string) {
 	t.Helper()
 	if got := readAll(t, fsys, name); got != want {
 		t.Errorf("%s holds %q, want %q", name, got, want)
@@ -306,7 +307,7 @@ func wantContent(t rapid.TB, fsys FS, name, want string) {
 }
 
 // listing gives the names in a directory, those of directories with a slash.
-func listing(t rapid.TB, fsys FS, dir string) []string {
+func listing(t rapid.TB, fsys vfs.FS, dir string) []string {
 	t.Helper()
 	entries, err := fsys.ReadDir(dir)
 	must(t, err)
@@ -321,7 +322,7 @@ func listing(t rapid.TB, fsys FS, dir string) []string {
 	return names
 }
 
-func wantNames(t rapid.TB, fsys FS, dir string, want ...string) {
+func wantNames(t rapid.TB, fsys vfs.FS, dir string, want ...string) {
 	t.Helper()
 	if got := listing(t, fsys, dir); !slices.Equal(got, want) {
 		t.Errorf("%s lists %s, want %s", dir, strings.Join(got, " "), strings.Join(want, " "))
