@@ -2,10 +2,9 @@ package dsl
 
 import (
 	"bytes"
-	"encoding/json"
-	"errors"
-	"io"
 	"unicode/utf8"
+
+	"github.com/chronik-stream/chronik/internal/base/jsonlex"
 )
 
 const (
@@ -15,7 +14,7 @@ const (
 
 // node is a JSON value with its position.
 type node struct {
-	at, end int  // byte offsets in the body, end being set for { and [ only
+	at, end int  // byte offsets in the body
 	kind    byte // { [ " 0 (a number) t (true or false) n (null)
 	text    string
 	members []member // of {, in their order, each name once
@@ -28,11 +27,12 @@ type member struct {
 	node node
 }
 
-// jsonReader builds nodes out of tokens.
+// jsonReader builds nodes. After an error the lexer is at its end, so every loop ends.
 type jsonReader struct {
+	lex    jsonlex.Lexer
 	body   []byte
-	dec    *json.Decoder
 	values int
+	err    *Error // the first that is not one of syntax
 }
 
 // readJSON reads a body that is one JSON value.
@@ -40,116 +40,78 @@ func readJSON(body []byte) (node, *Error) {
 	if !utf8.Valid(body) {
 		return node{}, refusef(ParsingException, "the request body is not valid UTF-8")
 	}
-	r := &jsonReader{body: body, dec: json.NewDecoder(bytes.NewReader(body))}
-	r.dec.UseNumber()
-	n, err := r.value(0)
-	if err != nil {
-		return node{}, err
-	}
-	if at := r.next(); at < len(body) {
-		return node{}, r.fail(at, "the request body goes on after its end")
+	r := &jsonReader{lex: jsonlex.New(body), body: body}
+	n := r.value(0)
+	switch problem, at := r.lex.Finish(); {
+	case r.err != nil:
+		return node{}, r.err
+	case problem != "" && at == len(body):
+		return node{}, r.errorAt(at, "the request body ends too early")
+	case problem != "":
+		return node{}, r.errorAt(at, "the request body is not JSON: %s", problem)
 	}
 	return n, nil
 }
 
-// next is where the next token starts.
-func (r *jsonReader) next() int {
-	at := int(r.dec.InputOffset())
-	for at < len(r.body) && bytes.IndexByte([]byte(" \t\r\n,:"), r.body[at]) >= 0 {
-		at++
-	}
-	return at
-}
-
-func (r *jsonReader) fail(at int, format string, args ...any) *Error {
+func (r *jsonReader) errorAt(at int, format string, args ...any) *Error {
 	err := refusef(ParsingException, format, args...)
 	err.Line, err.Col = position(r.body, at)
 	return err
 }
 
-func (r *jsonReader) token() (json.Token, int, *Error) {
-	at := r.next()
-	token, err := r.dec.Token()
-	if err == nil {
-		return token, at, nil
+func (r *jsonReader) fail(at int, format string, args ...any) {
+	if !r.lex.Failed() {
+		r.err = r.errorAt(at, format, args...)
+		r.lex.Fail(format)
 	}
-	var syntax *json.SyntaxError
-	switch {
-	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF):
-		return nil, at, r.fail(len(r.body), "the request body ends too early")
-	case errors.As(err, &syntax):
-		return nil, at, r.fail(at, "the request body is not JSON: %s", syntax.Error())
-	}
-	return nil, at, r.fail(at, "the request body is not JSON: %s", err)
 }
 
-func (r *jsonReader) value(depth int) (node, *Error) {
-	token, at, err := r.token()
-	if err != nil {
-		return node{}, err
-	}
+func (r *jsonReader) value(depth int) node {
+	n := node{kind: r.lex.Peek(), at: r.lex.Pos()}
 	r.values++
-	if r.values > maxJSONValues {
-		return node{}, r.fail(at, "the request body has more than %d values", maxJSONValues)
+	switch {
+	case r.values > maxJSONValues:
+		r.fail(n.at, "the request body has more than %d values", maxJSONValues)
+	case n.kind != '{' && n.kind != '[':
+		n.kind = scalarKind(n.kind)
+		n.text = string(jsonlex.Scalar(r.lex.Value(depth)))
+	case depth == maxJSONDepth:
+		r.fail(n.at, "the request body is nested deeper than %d", maxJSONDepth)
+	case n.kind == '{':
+		n.members = r.members(depth + 1)
+	default:
+		for more := r.lex.Open('[', ']'); more; more = r.lex.Next(']') {
+			n.items = append(n.items, r.value(depth+1))
+		}
 	}
-	switch token := token.(type) {
-	case json.Delim:
-		if depth == maxJSONDepth {
-			return node{}, r.fail(at, "the request body is nested deeper than %d", maxJSONDepth)
-		}
-		if token == '{' {
-			return r.object(at, depth)
-		}
-		return r.array(at, depth)
-	case string:
-		return node{at: at, kind: '"', text: token}, nil
-	case json.Number:
-		return node{at: at, kind: '0', text: token.String()}, nil
-	case bool:
-		if token {
-			return node{at: at, kind: 't', text: "true"}, nil
-		}
-		return node{at: at, kind: 't', text: "false"}, nil
-	}
-	return node{at: at, kind: 'n', text: "null"}, nil
+	n.end = r.lex.Pos()
+	return n
 }
 
-func (r *jsonReader) object(at, depth int) (node, *Error) {
-	n := node{at: at, kind: '{'}
+// scalarKind returns the kind of a node from its first byte.
+func scalarKind(first byte) byte {
+	switch first {
+	case '"', 'n':
+		return first
+	case 't', 'f':
+		return 't'
+	}
+	return '0'
+}
+
+func (r *jsonReader) members(depth int) (members []member) {
 	seen := map[string]bool{}
-	for r.dec.More() {
-		token, nameAt, err := r.token()
-		if err != nil {
-			return node{}, err
-		}
-		name, _ := token.(string)
+	for more := r.lex.Open('{', '}'); more; more = r.lex.Next('}') {
+		r.lex.Peek()
+		at := r.lex.Pos()
+		name := string(jsonlex.Unescaped(r.lex.Key()))
 		if seen[name] {
-			return node{}, r.fail(nameAt, "duplicate field [%s]", name)
+			r.fail(at, "duplicate field [%s]", name)
 		}
 		seen[name] = true
-		value, err := r.value(depth + 1)
-		if err != nil {
-			return node{}, err
-		}
-		n.members = append(n.members, member{name: name, at: nameAt, node: value})
+		members = append(members, member{name: name, at: at, node: r.value(depth)})
 	}
-	_, closing, err := r.token()
-	n.end = closing + 1
-	return n, err
-}
-
-func (r *jsonReader) array(at, depth int) (node, *Error) {
-	n := node{at: at, kind: '['}
-	for r.dec.More() {
-		item, err := r.value(depth + 1)
-		if err != nil {
-			return node{}, err
-		}
-		n.items = append(n.items, item)
-	}
-	_, closing, err := r.token()
-	n.end = closing + 1
-	return n, err
+	return members
 }
 
 // position is the line and the column, in bytes, of an offset.

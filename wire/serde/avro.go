@@ -119,13 +119,13 @@ func parseAvro(src Source) (*avroType, error) {
 	t, err := p.document(src.Text)
 	if err == nil && p.ahead != nil { // the stored form has each definition at its first use, which nests deeper
 		stored, _ := t.forms(false)
-		_, err = parseJSON(stored, false)
+		_, err = parseJSON(stored)
 	}
 	return t, err
 }
 
 func (p *avroParser) document(text string) (*avroType, error) {
-	v, err := parseJSON(text, true)
+	v, err := parseJSON(withoutComments(text))
 	if err != nil {
 		return nil, err
 	}

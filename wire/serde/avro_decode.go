@@ -128,7 +128,7 @@ func (t *avroType) implies(branch int, text []byte) bool {
 		return true
 	}
 	var e avroEncoder
-	v, err := parseJSON(string(text), false)
+	v, err := parseJSON(string(text))
 	if err != nil || v.is(objectValue) && t.branchNamed(v) >= 0 || e.union(t, v, "") != nil {
 		return false
 	}

@@ -90,3 +90,14 @@ func TestAvroValues(t *testing.T) {
 		}
 	}
 }
+
+func TestAvroComments(t *testing.T) {
+	const plain = `{"type":"enum","name":"E","doc":"a \" // b /* c","symbols":["A"]}`
+	commented := "// \"one\n" + strings.Replace(plain, `,"symbols"`, " /* \"two\n*/,\"symbols\"", 1) + " // end"
+	if v, err := parseJSON(withoutComments(commented)); err != nil || string(v.append(nil, false)) != plain {
+		t.Errorf("%q is read as %q: %v", commented, withoutComments(commented), err)
+	}
+	if _, err := Parse(Source{Type: Avro, Text: "/* one\ntwo */ nul"}); err == nil || !strings.Contains(err.Error(), "line 2, column 8") {
+		t.Errorf("an error after a comment: %v", err)
+	}
+}

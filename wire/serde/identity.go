@@ -28,7 +28,7 @@ func (s *Schema) Identity(normalize bool) []byte {
 		return respelled(l.document, false).append(nil, normalize)
 	}
 	text := s.Resolved(normalize)
-	v, err := parseJSON(text, false)
+	v, err := parseJSON(text)
 	if err != nil { // inlined references nest too deeply
 		return []byte(text)
 	}

@@ -133,7 +133,7 @@ func (l *jsonLoader) reference(location string) (best Reference) {
 }
 
 func (l *jsonLoader) parse(location, text string) (*value, error) {
-	v, err := parseJSON(text, false)
+	v, err := parseJSON(text)
 	if err != nil {
 		return nil, err
 	}
@@ -247,7 +247,7 @@ func (s *jsonSchema) check(payload []byte, memory *budget.Meter) error {
 	if err := memory.Add(int64(valueBytes*values + 2*len(payload))); err != nil {
 		return err
 	}
-	v, err := parseJSON(string(payload), false)
+	v, err := parseJSON(string(payload))
 	if err == nil {
 		_, err = s.validate(s.root, v.native(), baseSteps+4*len(payload))
 	}

@@ -212,7 +212,7 @@ func TestCompatibleJSONSchemasAcceptTheData(t *testing.T) {
 	var documents []any
 	for _, leaf := range leaves {
 		for _, form := range strings.Fields(`# [#] [#,#] [1,#] {"a":#} {"b":#} {"c":#} {"a":1,"b":#} {"a":{"a":#}}`) {
-			v, _ := parseJSON(strings.ReplaceAll(form, "#", leaf), false)
+			v, _ := parseJSON(strings.ReplaceAll(form, "#", leaf))
 			documents = append(documents, v.native())
 		}
 	}

@@ -58,7 +58,7 @@ func (f *protoFile) decode(w *walker, frame *schemaid.Frame) error {
 	if err != nil || !w.exact || m == f.messages[0] && m.shape == asObject {
 		return err
 	}
-	v, err := parseJSON(string(w.out), false)
+	v, err := parseJSON(string(w.out))
 	if err != nil { // it nests too deeply to be encoded again
 		return nil
 	}

@@ -152,7 +152,7 @@ func (s *Schema) Encode(id int32, text []byte, message string) ([]byte, error) {
 	if err := CheckUnicode(text); err != nil {
 		return nil, err
 	}
-	v, err := parseJSON(string(text), false)
+	v, err := parseJSON(string(text))
 	if err != nil {
 		return nil, err
 	}

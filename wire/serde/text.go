@@ -77,7 +77,7 @@ func (s *Schema) EncodeCell(id int32, text []byte, message string) ([]byte, erro
 // EncodeRow encodes a JSON object whose members are the cells of a row as strings, or null for empty cells. Each cell
 // gets a type that its field accepts.
 func (s *Schema) EncodeRow(id int32, text []byte, message string) ([]byte, error) {
-	row, err := parseJSON(string(text), false)
+	row, err := parseJSON(string(text))
 	if err != nil {
 		return nil, err
 	}
@@ -103,7 +103,7 @@ var (
 // readingsOf returns the values that a cell can stand for, the most likely one first.
 func readingsOf(cell *value) (readings []*value) {
 	add := func(text string) {
-		if v, err := parseJSON(text, false); err == nil {
+		if v, err := parseJSON(text); err == nil {
 			v.key = cell.key
 			readings = append(readings, v)
 		}

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/chronik-stream/chronik/internal/base/jsonlex"
 )
 
 // value is JSON that keeps the order of its keys, the spelling of its numbers, and its position for errors.
@@ -110,41 +112,42 @@ func errorAt(text string, offset int, format string, args ...any) error {
 	return fmt.Errorf("line %d, column %d: %w", line, column, fmt.Errorf(format, args...))
 }
 
+// jsonParser builds values. After an error the lexer is at its end, so every loop ends.
 type jsonParser struct {
-	text     string
-	at       int
-	comments bool
+	lex  jsonlex.Lexer
+	text string
+	err  error // the first that is not one of syntax
 }
 
-// parseJSON reads one value. Avro's Java parser allows comments.
-func parseJSON(text string, comments bool) (*value, error) {
-	p := jsonParser{text: text, comments: comments}
-	v, err := p.value(0)
-	p.peek()
-	if err == nil && p.at < len(text) {
-		err = p.expected("the end")
+// parseJSON reads one value.
+func parseJSON(text string) (*value, error) {
+	p := jsonParser{lex: jsonlex.New([]byte(text)), text: text}
+	v := p.value(0)
+	if problem, at := p.lex.Finish(); problem != "" && p.err == nil {
+		return v, errorAt(text, at, "invalid JSON: %s", problem)
 	}
-	return v, err
+	return v, p.err
 }
 
-func (p *jsonParser) expected(what string) error {
-	return errorAt(p.text, p.at, "invalid JSON: expected %s", what)
-}
-
-// peek skips white space and returns the next byte, 0 at the end.
-func (p *jsonParser) peek() byte {
-	for p.at < len(p.text) {
-		rest := p.text[p.at:]
-		switch c := rest[0]; {
-		case c == ' ' || c == '\n' || c == '\t' || c == '\r':
-			p.at++
-		case p.comments && commentBytes(rest) > 0:
-			p.at += commentBytes(rest)
-		default:
-			return c
+// withoutComments replaces the comments that Avro's Java parser allows by spaces, so that positions stay.
+func withoutComments(text string) string {
+	out := []byte(text)
+	quoted := false
+	commentEnd := 0
+	for at := 0; at < len(text); at++ {
+		if !quoted && at >= commentEnd {
+			commentEnd = at + commentBytes(text[at:])
+		}
+		switch c := text[at]; {
+		case at < commentEnd && c != '\n':
+			out[at] = ' '
+		case c == '"':
+			quoted = !quoted
+		case c == '\\' && quoted:
+			at++
 		}
 	}
-	return 0
+	return string(out)
 }
 
 // commentBytes returns the length of the comment that text begins with, 0 if there is none.
@@ -159,107 +162,52 @@ func commentBytes(text string) int {
 	return len(text) - len(after)
 }
 
-func (p *jsonParser) take(c byte) bool {
-	if p.peek() != c {
-		return false
-	}
-	p.at++
-	return true
-}
-
-func (p *jsonParser) value(depth int) (_ *value, err error) {
-	c := p.peek()
-	v := &value{offset: p.at}
-	switch {
-	case (c == '{' || c == '[') && depth == maxDepth:
-		err = errorAt(p.text, p.at, "%w: nested deeper than %d levels", ErrTooLarge, maxDepth)
-	case c == '{':
-		v.kind, err = objectValue, p.members(v, '}', depth)
-	case c == '[':
-		v.kind, err = arrayValue, p.members(v, ']', depth)
-	case c == '"':
-		v.kind = stringValue
-		v.text, err = p.string()
-	default:
-		err = p.literal(v)
-	}
-	return v, err
-}
-
-func (p *jsonParser) members(v *value, end byte, depth int) (err error) {
-	p.at++
-	if p.take(end) {
-		return nil
-	}
-	for {
-		key := ""
-		if end == '}' {
-			key, err = p.string()
-			if err != nil {
-				return err
-			}
-			if !p.take(':') {
-				return p.expected("':'")
-			}
-		}
-		m, err := p.value(depth + 1)
-		if err != nil {
-			return err
-		}
-		m.key, v.members = key, append(v.members, m)
-		if p.take(end) {
-			return nil
-		}
-		if !p.take(',') {
-			return p.expected(fmt.Sprintf("',' or '%c'", end))
-		}
-	}
-}
-
-func (p *jsonParser) string() (text string, err error) {
-	if p.peek() != '"' {
-		return "", p.expected("a string")
-	}
-	plain := true
-	for end := p.at + 1; end < len(p.text); end++ {
-		switch c := p.text[end]; {
-		case c == '"':
-			text = p.text[p.at+1 : end]
-			if !plain && json.Unmarshal([]byte(p.text[p.at:end+1]), &text) != nil {
-				return "", p.expected("a string with valid escapes and no control characters")
-			}
-			p.at = end + 1
-			return text, nil
-		case c == '\\':
-			plain, end = false, end+1
-		case c < ' ':
-			plain = false
-		}
-	}
-	return "", p.expected("a string with a closing quote")
-}
-
 // maxNumberBytes and maxExponentBytes keep exact arithmetic on a number cheap.
 const maxNumberBytes, maxExponentBytes = 400, 3
 
-func (p *jsonParser) literal(v *value) error {
-	rest := p.text[p.at:]
-	if end := strings.IndexAny(rest, ",]} \n\t\r/"); end >= 0 {
-		rest = rest[:end]
-	}
-	_, exponent, _ := strings.Cut(strings.ToLower(rest), "e")
-	v.text = rest
+func (p *jsonParser) tooLarge(at int, why string) {
+	p.err = errorAt(p.text, at, "%w: %s", ErrTooLarge, why)
+	p.lex.Fail(why)
+}
+
+func (p *jsonParser) value(depth int) *value {
+	first := p.lex.Peek()
+	v := &value{offset: p.lex.Pos()}
 	switch {
-	case rest == "null":
-	case rest == "true" || rest == "false":
+	case first != '{' && first != '[':
+		p.scalar(v, first)
+	case depth == maxDepth:
+		p.tooLarge(v.offset, fmt.Sprintf("nested deeper than %d levels", maxDepth))
+	case first == '{':
+		v.kind = objectValue
+		for more := p.lex.Open('{', '}'); more; more = p.lex.Next('}') {
+			key := string(jsonlex.Unescaped(p.lex.Key()))
+			m := p.value(depth + 1)
+			m.key = key
+			v.members = append(v.members, m)
+		}
+	default:
+		v.kind = arrayValue
+		for more := p.lex.Open('[', ']'); more; more = p.lex.Next(']') {
+			v.members = append(v.members, p.value(depth+1))
+		}
+	}
+	return v
+}
+
+func (p *jsonParser) scalar(v *value, first byte) {
+	v.text = string(jsonlex.Scalar(p.lex.Value(0)))
+	switch first {
+	case 'n':
+	case 't', 'f':
 		v.kind = boolValue
-	case rest == "" || rest[0] != '-' && (rest[0] < '0' || rest[0] > '9') || !json.Valid([]byte(rest)):
-		return p.expected("a value")
-	case len(rest) > maxNumberBytes || len(strings.TrimLeft(exponent, "+-0")) > maxExponentBytes:
-		return errorAt(p.text, p.at, "%w: a number has too many digits", ErrTooLarge)
+	case '"':
+		v.kind = stringValue
 	default:
 		v.kind = numberValue
+		_, exponent, _ := strings.Cut(strings.ToLower(v.text), "e")
+		if len(v.text) > maxNumberBytes || len(strings.TrimLeft(exponent, "+-0")) > maxExponentBytes {
+			p.tooLarge(v.offset, "a number has too many digits")
+		}
 	}
-	p.at += len(rest)
-	return nil
 }

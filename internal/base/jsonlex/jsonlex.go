@@ -51,16 +51,21 @@ func (l *Lexer) Fail(problem string) {
 	l.pos = len(l.in)
 }
 
-// End checks that nothing follows, and describes the first error.
-func (l *Lexer) End() error {
+// Finish checks that nothing follows, and returns the first error and its offset. problem is empty if there is none.
+func (l *Lexer) Finish() (problem string, at int) {
 	l.Peek()
 	if l.pos < len(l.in) {
 		l.Fail("unexpected text after the end")
 	}
-	if l.problem == "" {
-		return nil
+	return l.problem, l.at
+}
+
+// End is Finish with an error.
+func (l *Lexer) End() error {
+	if problem, at := l.Finish(); problem != "" {
+		return fmt.Errorf("%s at byte %d", problem, at+1)
 	}
-	return fmt.Errorf("%s at byte %d", l.problem, l.at+1)
+	return nil
 }
 
 // Peek skips white space, and returns the next byte; 0 at the end.
