@@ -75,7 +75,7 @@ func plausible(n *testNode, key, version int16) kmsg.Request {
 	case *kmsg.FindCoordinatorRequest:
 		req.CoordinatorKey, req.CoordinatorKeys = "simple", []string{"simple", "other"}
 	case *kmsg.JoinGroupRequest:
-		req.Group, req.ProtocolType, req.SessionTimeoutMillis, req.RebalanceTimeoutMillis = "join-"+unique, "consumer", 300_000, 30_000
+		req.Group, req.ProtocolType, req.SessionTimeoutMillis, req.RebalanceTimeoutMillis = "join-"+unique, "consumer", 600_000, 600_000 // it never syncs, and must stay
 		req.Protocols = []kmsg.JoinGroupRequestProtocol{{Name: "range", Metadata: []byte{}}}
 		if version >= 5 {
 			req.InstanceID = &member // a static member joins at once
