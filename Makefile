@@ -52,7 +52,7 @@ $(FULL) bench-console bench-tier bench-stalls: export CHRONIK_FULL = 1
 test test-all test-race $(AREAS): export CHRONIK_SEED ?= 1
 test test-all test-race $(AREAS): export RAPID_SEED = $(CHRONIK_SEED)
 
-.PHONY: help build run cluster demo compose-test lint integration aside benchmarks hours clients sim mutants fuzz fuzz-seeded chaos drills exactly-once security-matrix virtual bench bench-quick bench-security failover-bench bench-search image tools clean
+.PHONY: help build run cluster demo compose-test lint integration benchmarks clients sim mutants fuzz fuzz-seeded chaos drills exactly-once security-matrix virtual bench bench-quick bench-security failover-bench bench-search image tools clean
 .PHONY: test test-short test-all test-race test-long test-background test-modules lint-scripts $(AREAS)
 
 help: # List the targets
@@ -134,7 +134,7 @@ test-bench: build benchmarks # Run the benchmarks briefly, so that they keep wor
 	$(SUITE) -p 2 ./bench/...
 
 test-race: ## The unit tests with the race detector (needs a C compiler)
-	CGO_ENABLED=1 $(TEST) -race -parallel 1 -timeout 30m -skip '^($(LONG))$$' $(RACED)
+	CGO_ENABLED=1 $(TEST) -race -parallel 2 -timeout 30m -skip '^($(LONG))$$' $(RACED)
 
 test-long: # the LONG tests, and those that the race detector runs with smaller inputs
 	$(TEST) -timeout 30m -run '^($(LONG)|TestCrashAtEveryOperation|TestCrashWhileForming|TestTurnsInAnyOrder)$$' \
@@ -151,10 +151,8 @@ test-portable: # Type-check the macOS build and vet its system calls, and test i
 	$(TEST) -short -tags portable ./internal/base/platform ./internal/base/vfs ./internal/testkit/memfs ./internal/base/localsocket ./wire
 
 test-background: # work that no delay disturbs, in the CPU time that the integration tests leave
-	$$(chrt --idle 0 echo chrt --idle 0 || echo nice -n 19) $(MAKE) lint test-modules test-portable fuzz-seeded test-long sim mutants SEEDS=2000
-
-hours: test-long
-aside: test-background
+	$$(chrt --idle 0 echo chrt --idle 0 || echo nice -n 19) $(MAKE) \
+		lint test-modules test-portable fuzz-seeded test-long sim mutants benchmarks SEEDS=2000
 
 lint: ## gofmt, style, vet, staticcheck, and apidiff against the last release
 	@test -z "$$(gofmt -l $$(git ls-files '*.go'))" || { gofmt -l $$(git ls-files '*.go'); echo 'run gofmt'; exit 1; }
@@ -173,8 +171,15 @@ lint-scripts: # the Python, JavaScript and TypeScript files, and whether the con
 	./internal/testkit/repocheck/scripts.sh
 	./internal/api/console/web/build.sh --check
 
-integration: build clients
-	$(SUITE) ./integration/...
+# With -j 2, the suites that mostly wait for nodes, those of bench too, run beside those that keep a JVM, a browser or the chaos
+# test busy.
+BUSY := ./integration $(addprefix ./integration/,chaos console mirror parity queues schemas)
+.PHONY: integration-busy integration-waiting
+integration: integration-busy integration-waiting
+integration-busy: build clients
+	$(SUITE) $(BUSY)
+integration-waiting: build clients
+	$(SUITE) $$($(GO) list ./integration/... ./bench/... | grep -vxF "$$($(GO) list $(BUSY))")
 
 benchmarks: # each once, so that they keep working
 	$(TEST) -count=1 -short -run '^$$' -bench . -benchtime 1x $$(grep -rl --include='*_test.go' '^func Benchmark' . | xargs -n1 dirname | sort -u) >/dev/null
