@@ -130,3 +130,20 @@ func TestClusterBeginsAtTheNewestLevelOfItsInitialVoters(t *testing.T) {
 		until(t, "the cluster is at an older level", func() bool { return n.finalized() == int16(nextRelease.Max) })
 	}
 }
+
+func TestKafkaFeaturesHaveFixedVersions(t *testing.T) {
+	n := startNode(t, nil)
+	req := &kmsg.ApiVersionsRequest{ClientSoftwareName: "test", ClientSoftwareVersion: "1"}
+	finalized := map[string]int16{}
+	for _, f := range n.raw().ask(req, 4).(*kmsg.ApiVersionsResponse).FinalizedFeatures {
+		finalized[f.Name] = f.MaxVersionLevel
+	}
+	for name, version := range map[string]int16{"group.version": 1, "transaction.version": 2, "share.version": 2} {
+		raise := func(to int16) int16 {
+			return n.updateFeature(2, false, kmsg.UpdateFeaturesRequestFeatureUpdate{Feature: name, MaxVersionLevel: to, UpgradeType: upgradeOnly})
+		}
+		if same, higher := raise(version), raise(version+1); finalized[name] != version || same != 0 || higher != kerr.InvalidUpdateVersion.Code {
+			t.Errorf("%s is at %d; setting %d gives code %d, and the next version %d", name, finalized[name], version, same, higher)
+		}
+	}
+}

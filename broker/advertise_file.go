@@ -51,7 +51,7 @@ func (b *Broker) watchAdvertiseFile(ctx context.Context) {
 		}
 		b.readAdvertiseFile()
 		err := b.setEndpoints(ctx)
-		if err != nil && !failed && ctx.Err() == nil && !errors.Is(err, errEndpointsLater) {
+		if err != nil && !failed && ctx.Err() == nil {
 			b.logger.Warn("failed to register the addresses of --advertise-file; will retry", "err", err)
 		}
 		failed = err != nil

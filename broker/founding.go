@@ -96,11 +96,8 @@ func (b *Broker) finishBootstrap(ctx context.Context) error {
 	if !allRegistered(img, founders) {
 		return nil // the last one to register continues
 	}
-	// A founder of an earlier release sets the level but leaves the list, and a later upgrade must not raise it again.
-	if len(b.founders) > 0 || img.FeatureLevel() == raftmeta.FirstLevel {
-		if err := b.setFirstLevel(ctx, img); err != nil {
-			return err
-		}
+	if err := b.setFirstLevel(ctx, img); err != nil {
+		return err
 	}
 	return b.changeConfig(ctx, pendingBootstrap, raftmeta.ConfigOp{Kind: raftmeta.ConfigDelete, Key: foundersKey})
 }

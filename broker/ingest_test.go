@@ -103,12 +103,6 @@ func TestIngestIsNoWayAroundARequiredLogin(t *testing.T) {
 	n.expectWeb(basic("alice"), "POST /t/_doc", "{}", 201, "")
 }
 
-func TestIngestWaitsForTheFeatureLevel(t *testing.T) {
-	n := &testNode{t: t, dir: t.TempDir(), options: Options{levels: raftmeta.Levels{Min: 1, Max: 3}}}
-	n.start()
-	n.expectOnIngestRoutes("", 503)
-}
-
 func TestIngestObeysTopicConfigsAndQuotas(t *testing.T) {
 	n := startNode(t, nil)
 	n.createTopic("small", 1, "max.message.bytes", "1000", "compression.type", "uncompressed")

@@ -139,19 +139,14 @@ func describeListeners(ports []*clientPort) map[string]string {
 	}
 }
 
-var errEndpointsLater = errors.New("the cluster cannot keep the addresses of several listeners yet: when all nodes run this release, run `chronik cluster upgrade`")
-
 // setEndpoints publishes the addresses of this incarnation's listeners, except the main listener, which is part of the
 // broker's registration.
 func (b *Broker) setEndpoints(ctx context.Context) error {
 	img := b.meta.Image()
 	cmd := &raftmeta.SetEndpoints{Broker: b.nodeID, BrokerEpoch: b.brokerEpoch.Load(), Endpoints: b.endpoints()}
 	self, registered := img.Broker(b.nodeID)
-	switch {
-	case len(cmd.Endpoints) == 0, registered && self.Epoch == cmd.BrokerEpoch && slices.Equal(self.Endpoints, cmd.Endpoints):
+	if len(cmd.Endpoints) == 0 || registered && self.Epoch == cmd.BrokerEpoch && slices.Equal(self.Endpoints, cmd.Endpoints) {
 		return nil
-	case img.FeatureLevel() < raftmeta.SecurityLevel:
-		return errEndpointsLater
 	}
 	return b.propose(ctx, "tell where the listeners are", cmd)
 }

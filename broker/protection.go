@@ -19,7 +19,7 @@ import (
 // config.Protection. It comes after the registration, because only the values of registered brokers count.
 func (b *Broker) publishProtections(ctx context.Context) error {
 	img := b.meta.Image()
-	values, inherited := b.publication(img)
+	values, inherited := b.publication()
 	b.warnOfOthers(img, values, inherited)
 	own := publishedBy(b.nodeID)
 	if !maps.Equal(values, img.Config(raftmeta.BrokerResource, own)) {
@@ -30,7 +30,7 @@ func (b *Broker) publishProtections(ctx context.Context) error {
 	return b.forgetRemoved(ctx, img)
 }
 
-func (b *Broker) publication(img *raftmeta.Image) (values map[string]string, inherited []string) {
+func (b *Broker) publication() (values map[string]string, inherited []string) {
 	inheritable := b.settings.Broker().Safest
 	if !b.restored {
 		inheritable = b.settings.Broker().Published.Inheritable(b.nodeID)
@@ -41,9 +41,6 @@ func (b *Broker) publication(img *raftmeta.Image) (values map[string]string, inh
 		s := &p.security
 		values[config.ListenerRules(p.name)] = fmt.Sprintf("tls=%s client-cert=%s tenant=%s mechanisms=%v",
 			s.tlsMode(), cmp.Or(s.ClientCert, "default"), p.terms.Tenant, slices.Sorted(slices.Values(p.terms.Mechanisms)))
-	}
-	if len(slices.Collect(img.Brokers())) > 1 {
-		values[config.EpochKey] = strconv.FormatInt(b.brokerEpoch.Load(), 10)
 	}
 	return values, inherited
 }
@@ -153,20 +150,12 @@ func (p *clientPort) authSetting() string {
 }
 
 // startupWarnings is for status.
-func (b *Broker) startupWarnings() (list []string) {
+func (b *Broker) startupWarnings() []string {
 	img := b.meta.Image()
 	current := config.Published{}
 	brokers := slices.Collect(img.Brokers())
 	for _, broker := range brokers {
-		values := img.Config(raftmeta.BrokerResource, publishedBy(broker.ID))
-		epoch := values[config.EpochKey]
-		rolledBack := epoch != "" && epoch != strconv.FormatInt(broker.Epoch, 10)
-		if broker.State != raftmeta.Active || (values != nil && !rolledBack) { // a node publishes before it becomes active
-			current[broker.ID] = values
-			continue
-		}
-		list = append(list, fmt.Sprintf("node %d runs an earlier release, which uses only its own settings for authentication and "+
-			"retention, and does not remember them. Check that all nodes have the same ones, and finish the upgrade", broker.ID))
+		current[broker.ID] = img.Config(raftmeta.BrokerResource, publishedBy(broker.ID))
 	}
-	return slices.Concat(list, current.Warnings(len(brokers), img.Config(raftmeta.BrokerResource, "")), b.peerWarnings())
+	return slices.Concat(current.Warnings(len(brokers), img.Config(raftmeta.BrokerResource, "")), b.peerWarnings())
 }

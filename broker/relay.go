@@ -22,7 +22,7 @@ func (b *Broker) dialBroker(ctx context.Context, address string) (net.Conn, erro
 		if err == nil {
 			return conn, nil
 		}
-		err = fmt.Errorf("broker %d is down or runs an earlier release; use a Kafka address instead: %w", other.ID, err)
+		err = fmt.Errorf("broker %d is down; use a Kafka address instead: %w", other.ID, err)
 	}
 	return nil, err
 }

@@ -92,7 +92,7 @@ func (w *team) goOn() {
 // TestSecurityStepByStep takes a cluster from no users to enforced ACLs, one node and client at a time, under load.
 func TestSecurityStepByStep(t *testing.T) {
 	t.Parallel()
-	nodes := startCluster(t, 3, nil, func(o *Options) { o.levels = raftmeta.Levels{Min: raftmeta.FirstLevel, Max: raftmeta.FirstLevel} })
+	nodes := startCluster(t, 3, nil, func(o *Options) { o.levels = upTo(raftmeta.MinLevel) })
 	nodes[0].createReplicated("orders", 3, 3, "min.insync.replicas", "2")
 	inSync := func() bool {
 		for i := range 3 {

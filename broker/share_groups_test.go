@@ -186,28 +186,3 @@ func TestShareLagComesFromTheLeaders(t *testing.T) {
 	until(t, "the lag without a leader is not unknown", shows("0 1 0", "0 2 0", "0 -1 0"))
 	until(t, "the metrics show a part of the lag", func() bool { return !exportsLag() })
 }
-
-func TestShareGroupsWaitForTheirLevel(t *testing.T) {
-	n := startCluster(t, 1, nil, func(o *Options) { o.levels = raftmeta.Levels{Min: raftmeta.FirstLevel, Max: raftmeta.ComparisonLevel} })[0]
-	n.stop()
-	n.options.levels = raftmeta.SupportedLevels
-	n.start()
-	n.createTopic("there", 1)
-	check := func(want *kerr.Error) {
-		t.Helper()
-		keys := n.raw().ask(kmsg.NewPtrApiVersionsRequest(), 0).(*kmsg.ApiVersionsResponse).ApiKeys
-		for _, key := range []int16{76, 77, 90, 91, 92} {
-			if offered := slices.ContainsFunc(keys, func(k kmsg.ApiVersionsResponseApiKey) bool { return k.ApiKey == key }); offered != (want == nil) {
-				t.Errorf("key %d is offered: %t", key, offered)
-			}
-		}
-		n.wantCode("join", plausible(n, int16(kmsg.ShareGroupHeartbeat), 1), 1, want)
-		n.wantCode("reset", startAt("q", "there", 0, 0), 0, want)
-	}
-	check(kerr.UnsupportedVersion)
-	raise := kmsg.UpdateFeaturesRequestFeatureUpdate{Feature: "share.version", MaxVersionLevel: 2, UpgradeType: upgradeOnly}
-	if code := n.updateFeature(2, false, raise); code != 0 {
-		t.Fatalf("raising the level: code %d", code)
-	}
-	check(nil)
-}

@@ -112,6 +112,7 @@ func (b *Broker) run(ctx context.Context, ready func(*Broker)) (err error) {
 	b.logger.Info("node is ready", "node", b.nodeID, "cluster", identity.clusterID, "partitions", len(b.host.All()), "start", b.now().Sub(b.started))
 	b.health.logs = b.logs
 	work.Go(b.health.settle(background, b.nodeID, b.meta.Image))
+	work.Go(func() error { return b.raiseLater(background) })
 	b.health.serving.Store(true)
 	b.local = b.listenLocally()
 	if ready != nil {
@@ -316,6 +317,9 @@ func (b *Broker) joinCluster(ctx context.Context, identity *identity, loaded fun
 	if err := b.finishBootstrap(ctx); err != nil {
 		return err
 	}
+	if err := b.reachMinLevel(ctx); err != nil {
+		return err
+	}
 	if err := b.noteCopy(ctx); err != nil {
 		return err
 	}
@@ -323,7 +327,7 @@ func (b *Broker) joinCluster(ctx context.Context, identity *identity, loaded fun
 		return err
 	}
 	b.readAdvertiseFile()
-	if err := b.setEndpoints(ctx); err != nil && !errors.Is(err, errEndpointsLater) {
+	if err := b.setEndpoints(ctx); err != nil {
 		return err
 	}
 	b.host.Registered()
@@ -421,7 +425,8 @@ func (b *Broker) register(ctx context.Context, identity *identity) error {
 			cmd.Previous = previous.Epoch
 		}
 		var registration raftmeta.Command = cmd
-		if !b.logs.PreviousStop().Clean && b.meta.Image().FeatureLevel() >= raftmeta.ComparisonLevel && cmd.Levels.Include(raftmeta.ComparisonLevel) {
+		// The level is raised only after the registration, so a node that cannot apply RegisterAfterCrash may still run.
+		if !b.logs.PreviousStop().Clean && b.meta.Image().FeatureLevel() >= raftmeta.ComparisonLevel {
 			registration = &raftmeta.RegisterAfterCrash{RegisterBroker: *cmd}
 		}
 		registered, err := b.proposeUntil(ctx, "register broker", registration)

@@ -304,25 +304,3 @@ func TestTransactionEndsOnceTheDiskHasRoom(t *testing.T) {
 		t.Errorf("%q is read", got)
 	}
 }
-
-func TestTransactionsComeWithTheirFeature(t *testing.T) {
-	n := &testNode{t: t, dir: t.TempDir(), options: Options{levels: raftmeta.Levels{Min: raftmeta.FirstLevel, Max: raftmeta.FirstLevel}}}
-	n.start()
-	n.stop()
-	n.options.levels = raftmeta.SupportedLevels
-	n.start()
-	p := &transactor{rawConn: n.raw(), name: "x", pid: -1, epoch: -1, timeout: 1000}
-	raise := func(to int16) int16 {
-		return p.code(&kmsg.UpdateFeaturesRequest{FeatureUpdates: []kmsg.UpdateFeaturesRequestFeatureUpdate{{Feature: "transaction.version", MaxVersionLevel: to, UpgradeType: upgradeOnly}}}, 2)
-	}
-	for _, want := range []*kerr.Error{kerr.UnsupportedVersion, nil} {
-		features := p.ask(&kmsg.ApiVersionsRequest{ClientSoftwareName: "test", ClientSoftwareVersion: "1"}, 4).(*kmsg.ApiVersionsResponse).FinalizedFeatures
-		if strings.Contains(fmt.Sprint(features), "transaction.version 2 2") != (want == nil) {
-			t.Errorf("features while producers hear %v: %v", want, features)
-		}
-		p.want(want, p.code(&kmsg.FindCoordinatorRequest{CoordinatorType: 1, CoordinatorKey: "x"}, 3))
-		p.want(want, p.init(5))
-		p.want(kerr.InvalidUpdateVersion, raise(3))
-		p.want(nil, raise(2))
-	}
-}

@@ -40,7 +40,7 @@ func (t *term) keepDraining(ctx context.Context) {
 	}
 }
 
-// askSpaces asks the active brokers. One that does not respond, or runs release 0.4, is assumed to have room.
+// askSpaces asks the active brokers. One that does not respond is assumed to have room.
 func (n *Node) askSpaces(ctx context.Context, im *raftmeta.Image) map[int32]Space {
 	ctx, cancel := context.WithTimeout(ctx, healthTimeout)
 	defer cancel()

@@ -307,3 +307,14 @@ func (n *Node) Close() error {
 	})
 	return err
 }
+
+// EarlierNodes returns the ids of the nodes that gossip shows to be alive with release 0.5 or older.
+func (n *Node) EarlierNodes() (ids []int32) {
+	members, _ := n.gossip.view()
+	for _, m := range members {
+		if !m.provesKey {
+			ids = append(ids, m.node)
+		}
+	}
+	return ids
+}

@@ -215,15 +215,10 @@ func chooseVoters(racks []string, limit int) (chosen []int) {
 	return chosen[:cmp.Or(safe, len(chosen))]
 }
 
-// votingRacks returns the racks of the brokers, or none while one runs a release before IntegrityLevel. Such a node
-// expects five voters among five brokers, and with three it would report that no node may stop, which would block the
-// rolling upgrade.
+// votingRacks returns the racks of the brokers.
 func votingRacks(im *raftmeta.Image) map[int32]string {
 	racks := map[int32]string{}
 	for b := range im.Brokers() {
-		if b.Levels.Max < raftmeta.IntegrityLevel {
-			return nil
-		}
 		racks[b.ID] = b.Rack
 	}
 	return racks

@@ -131,26 +131,20 @@ func TestVotersFollowRacks(t *testing.T) {
 func TestVotesNameCriticalRacks(t *testing.T) {
 	for _, c := range []struct {
 		group, racks string
-		level        uint16 // of the last broker
 		want         string // the voters wanted, and the critical racks
 	}{
-		{"1v+ 2v+ 3v+", "aaa", raftmeta.IntegrityLevel, "3 []"},
-		{"1v+ 2v+ 3v+", "aab", raftmeta.IntegrityLevel, "3 [a]"},
-		{"1v+ 2v+ 3v+", "abc", raftmeta.IntegrityLevel, "3 []"},
-		{"1v+ 2v+ 3v+ 4v+", "abca", raftmeta.IntegrityLevel, "3 [a]"},
-		{"1v+ 2v+ 3v+ 4v+ 5v+", "abcab", raftmeta.IntegrityLevel, "5 []"},
-		{"1v+ 2v+ 3v+ 4n+ 5n+", "abcaa", raftmeta.IntegrityLevel, "3 []"},
-		{"1v+ 2v+ 3v+ 4v+ 5v+", "abcaa", raftmeta.ComparisonLevel, "5 [a]"},
+		{"1v+ 2v+ 3v+", "aaa", "3 []"},
+		{"1v+ 2v+ 3v+", "aab", "3 [a]"},
+		{"1v+ 2v+ 3v+", "abc", "3 []"},
+		{"1v+ 2v+ 3v+ 4v+", "abca", "3 [a]"},
+		{"1v+ 2v+ 3v+ 4v+ 5v+", "abcab", "5 []"},
+		{"1v+ 2v+ 3v+ 4n+ 5n+", "abcaa", "3 []"},
 	} {
 		im := raftmeta.NewImage()
 		for i, rack := range c.racks {
-			levels := raftmeta.SupportedLevels
-			if i == len(c.racks)-1 {
-				levels.Max = c.level
-			}
 			var err error
 			im, _, err = raftmeta.Apply(im, im.Index()+1, 1, &raftmeta.RegisterBroker{
-				ID: int32(i + 1), Incarnation: uuid.ID{byte(i + 1)}, Rack: string(rack), Levels: levels,
+				ID: int32(i + 1), Incarnation: uuid.ID{byte(i + 1)}, Rack: string(rack), Levels: raftmeta.SupportedLevels,
 			})
 			testutil.Must(t, err)
 		}

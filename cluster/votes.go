@@ -89,8 +89,7 @@ func (v Votes) Safe() bool {
 	return len(v.Up)-majority >= v.Wanted/2
 }
 
-// voterWait limits how long a starting node waits to become a voter. Controllers of older releases promote it only after
-// PromoteAfter.
+// voterWait limits how long a starting node waits to become a voter.
 const voterWait = 20 * time.Second
 
 // AwaitSeat waits, for at most voterWait, until this server is a voter or the Raft group does not need it as one. A

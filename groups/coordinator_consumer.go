@@ -60,10 +60,6 @@ func (c *Coordinator) ConsumerHeartbeat(req ConsumerHeartbeatRequest, reply func
 
 // prepareBeat does the part of a heartbeat that needs no lock.
 func (c *Coordinator) prepareBeat(key groupKey, ev *beatEvent) error {
-	if level := c.opts.Store.Image().FeatureLevel(); level < raftmeta.TransactionLevel {
-		return refuse(errUnsupportedVersion, "group.protocol=consumer needs feature level %d, and the cluster is at %d: raise it once all brokers are upgraded, or use group.protocol=classic",
-			raftmeta.TransactionLevel, level)
-	}
 	if err := ev.check(ev.around.config.Assignors); err != nil {
 		return err
 	}

@@ -23,13 +23,9 @@ func (c *Coordinator) ShareHeartbeat(req ConsumerHeartbeatRequest, reply func(Co
 	key := groupKey{req.Tenant, req.Group}
 	ev := &beatEvent{ConsumerHeartbeatRequest: req, share: true, around: c.surroundings(key, true), reply: reply}
 	var err error
-	switch level := c.opts.Store.Image().FeatureLevel(); {
-	case level < raftmeta.IntegrityLevel:
-		err = refuse(errUnsupportedVersion, "share groups need feature level %d, and the cluster is at %d: raise it once all brokers are upgraded",
-			raftmeta.IntegrityLevel, level)
-	case req.Epoch == joinEpoch && len(req.Topics) == 0:
+	if req.Epoch == joinEpoch && len(req.Topics) == 0 {
 		err = refuse(errInvalidRequest, "a member joins with a subscription")
-	default:
+	} else {
 		err = c.prepareBeat(key, ev)
 	}
 	if err != nil {

@@ -50,7 +50,7 @@ func (s *sharer) leave(t *testing.T) {
 
 func inShareRig(t *testing.T, test func(*testing.T, *rig), change ...func(*Config)) {
 	inRig(t, func(t *testing.T, r *rig) {
-		r.store.must(&raftmeta.RaiseFeatureLevel{Level: raftmeta.IntegrityLevel})
+		r.store.must(&raftmeta.RaiseFeatureLevel{Level: raftmeta.MinLevel})
 		test(t, r)
 	}, change...)
 }

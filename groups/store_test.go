@@ -29,7 +29,7 @@ const testBrokers = 3
 func newTable() *table {
 	t := &table{image: raftmeta.NewImage(), saves: map[groupKey]int{}}
 	t.must(&raftmeta.InitCluster{ClusterID: uuid.ID{9}})
-	t.must(&raftmeta.RaiseFeatureLevel{Level: raftmeta.TransactionLevel})
+	t.must(&raftmeta.RaiseFeatureLevel{Level: raftmeta.MinLevel})
 	for id := range int32(testBrokers) {
 		registered := t.must(&raftmeta.RegisterBroker{ID: id + 1, Incarnation: uuid.ID{byte(id + 1)}, StorageIDs: []uuid.ID{{byte(id + 1)}}, Levels: raftmeta.SupportedLevels})
 		t.must(&raftmeta.ActivateBroker{ID: id + 1, Epoch: registered.BrokerEpoch})

@@ -61,8 +61,7 @@ type AlterACLs struct {
 	Add, Remove []ACL
 }
 
-func (*AlterACLs) kind() kind    { return kindAlterACLs }
-func (*AlterACLs) level() uint16 { return SecurityLevel }
+func (*AlterACLs) kind() kind { return kindAlterACLs }
 
 func (x *AlterACLs) fields(c *coder) {
 	list(c, &x.Add, 8, aclFields)

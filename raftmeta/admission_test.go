@@ -164,7 +164,7 @@ func openWithTenants(t *testing.T, o Options, memory int64) *Node {
 	mustPropose(t, n, &InitCluster{testID(200)})
 	b := mustPropose(t, n, &RegisterBroker{ID: 1, Incarnation: testID(100), Levels: SupportedLevels})
 	mustPropose(t, n, &ActivateBroker{1, b.BrokerEpoch})
-	mustPropose(t, n, &RaiseFeatureLevel{newestLevel})
+	mustPropose(t, n, &RaiseFeatureLevel{Level: newestLevel})
 	for _, tenant := range []string{"greedy", "other"} {
 		mustPropose(t, n, &PutTenant{Tenant{Name: tenant}})
 		mustPropose(t, n, &CreateTopic{ID: numberedID(tenant, -1), Tenant: tenant, Name: "t", Assignments: [][]int32{{1}}})

@@ -14,7 +14,6 @@ type BeginBackup struct {
 }
 
 func (*BeginBackup) kind() kind        { return kindBeginBackup }
-func (*BeginBackup) level() uint16     { return ComparisonLevel }
 func (x *BeginBackup) fields(c *coder) { c.id(&x.ID) }
 
 func (x *BeginBackup) apply(e *edit) (Result, error) {

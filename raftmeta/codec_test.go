@@ -70,7 +70,8 @@ func exampleCommands() []Command {
 		&RecoverLeader{testID(4), 1, 6, 2},
 		&SetDraining{1, true},
 		&RemoveBroker{2, 301},
-		&RaiseFeatureLevel{2},
+		&RaiseFeatureLevel{Level: 2},
+		&RaiseFeatureLevel{Level: 6, IgnoreFenced: true},
 		&ReportDamage{testID(4), 1, 2, 301, 5, false},
 		&ReportDamage{testID(4), 1, 2, 301, 5, true},
 		&AlterUser{"tenant", "alice", []Credential{exampleCredential(ScramSHA256, 3)}, []ScramMechanism{ScramSHA512}, DecoyKey{9}, 2000, true},
@@ -177,7 +178,7 @@ func TestShareLossBytes(t *testing.T) {
 	put := &PutShare{Share: Share{Group: "queue", Discarded: ShareLoss{1, 2}, Expired: ShareLoss{3, 4}}}
 	for _, cmd := range []Command{put, put.Patch(nil)} {
 		b, err := appendCommand(nil, cmd)
-		if err != nil || !strings.HasSuffix(string(b), "\x02\x04\x06\x08") || cmd.(leveled).level() != AvailabilityLevel {
+		if err != nil || !strings.HasSuffix(string(b), "\x02\x04\x06\x08") {
 			t.Fatalf("%T: %x %v", cmd, b, err)
 		}
 		got, err := decodeCommand(b)

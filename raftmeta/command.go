@@ -95,7 +95,8 @@ const (
 
 // newestVersion returns the newest encoding of a kind that this release can read.
 func (k kind) newestVersion() byte {
-	if k == kindRegisterBroker || k == kindSetConfig || k == kindAlterConsumerGroup || k == kindReportDamage {
+	switch k {
+	case kindRegisterBroker, kindSetConfig, kindAlterConsumerGroup, kindReportDamage, kindRaiseFeatureLevel:
 		return 2
 	}
 	return 1
@@ -119,6 +120,10 @@ func versionOf(cmd Command) byte {
 		}
 	case *ReportDamage:
 		if x.Intact {
+			return 2
+		}
+	case *RaiseFeatureLevel:
+		if x.IgnoreFenced {
 			return 2
 		}
 	}

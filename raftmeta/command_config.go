@@ -147,17 +147,6 @@ type SetConfig struct {
 
 func (*SetConfig) kind() kind { return kindSetConfig }
 
-func (x *SetConfig) level() uint16 {
-	expects := slices.ContainsFunc(x.Change.Ops, func(op ConfigOp) bool { return op.Kind == ConfigExpect })
-	if expects || x.Type == TemplateResource || x.Type == BackupResource {
-		return ComparisonLevel
-	}
-	if x.Tenant != "" {
-		return SecurityLevel
-	}
-	return 0 // it is allowed before InitCluster has set a level
-}
-
 func (x *SetConfig) fields(c *coder) {
 	resourceFields(c, &x.Type)
 	c.name(&x.Name)

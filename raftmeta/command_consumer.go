@@ -47,13 +47,6 @@ const (
 
 func (*AlterConsumerGroup) kind() kind { return kindAlterConsumerGroup }
 
-func (x *AlterConsumerGroup) level() uint16 {
-	if x.Share {
-		return IntegrityLevel
-	}
-	return TransactionLevel
-}
-
 func (x *AlterConsumerGroup) fields(c *coder) {
 	c.int32(&x.CoordEpoch)
 	c.string(&x.Tenant, maxTenant)

@@ -50,8 +50,7 @@ type RegisterSchema struct {
 	Schema  Schema
 }
 
-func (*RegisterSchema) kind() kind    { return kindRegisterSchema }
-func (*RegisterSchema) level() uint16 { return ComparisonLevel }
+func (*RegisterSchema) kind() kind { return kindRegisterSchema }
 
 func (x *RegisterSchema) fields(c *coder) {
 	x.Seen.fields(c)
@@ -147,8 +146,7 @@ type DeleteSchemas struct {
 	Permanent bool
 }
 
-func (*DeleteSchemas) kind() kind    { return kindDeleteSchemas }
-func (*DeleteSchemas) level() uint16 { return ComparisonLevel }
+func (*DeleteSchemas) kind() kind { return kindDeleteSchemas }
 
 func (x *DeleteSchemas) fields(c *coder) {
 	x.Seen.fields(c)
@@ -222,8 +220,7 @@ type SetSubjectSettings struct {
 	Settings SubjectSettings
 }
 
-func (*SetSubjectSettings) kind() kind    { return kindSetSubjectSettings }
-func (*SetSubjectSettings) level() uint16 { return ComparisonLevel }
+func (*SetSubjectSettings) kind() kind { return kindSetSubjectSettings }
 
 func (x *SetSubjectSettings) fields(c *coder) {
 	x.Seen.fields(c)

@@ -28,8 +28,6 @@ type TxnRequest struct {
 	Now    int64 // ms since the epoch
 }
 
-func (*TxnRequest) level() uint16 { return TransactionLevel }
-
 func (x *TxnRequest) fields(c *coder) {
 	c.int32(&x.CoordEpoch)
 	c.string(&x.Tenant, maxTenant)
@@ -281,8 +279,7 @@ const (
 // Chore returns a chore for the current state of t.
 func (t *Transaction) Chore(act Act) Chore { return Chore{act, t.Tenant, t.ID, t.Begun, t.ChangedAt} }
 
-func (*TendTxns) kind() kind    { return kindTendTxns }
-func (*TendTxns) level() uint16 { return TransactionLevel }
+func (*TendTxns) kind() kind { return kindTendTxns }
 
 func (x *TendTxns) fields(c *coder) {
 	c.int64(&x.Now)

@@ -16,8 +16,7 @@ import (
 // unverified.
 type RegisterAfterCrash struct{ RegisterBroker }
 
-func (*RegisterAfterCrash) kind() kind    { return kindRegisterAfterCrash }
-func (*RegisterAfterCrash) level() uint16 { return ComparisonLevel }
+func (*RegisterAfterCrash) kind() kind { return kindRegisterAfterCrash }
 
 func (x *RegisterAfterCrash) fields(c *coder) {
 	x.RegisterBroker.fields(c)
@@ -134,8 +133,7 @@ type LeaderChoice struct {
 	Unclean bool
 }
 
-func (*ElectCompared) kind() kind    { return kindElectCompared }
-func (*ElectCompared) level() uint16 { return ComparisonLevel }
+func (*ElectCompared) kind() kind { return kindElectCompared }
 
 func (x *ElectCompared) fields(c *coder) {
 	c.id(&x.TopicID)

@@ -34,7 +34,7 @@ func crashedCluster(t *testing.T, minISR string) (*Image, func(Command) *Image) 
 			apply(&ActivateBroker{b.ID, b.Epoch})
 		}
 		if run == 0 {
-			apply(&RaiseFeatureLevel{ComparisonLevel})
+			apply(&RaiseFeatureLevel{Level: ComparisonLevel})
 			apply(&CreateTopic{ID: testID(1), Name: "t", Config: map[string]string{minInSyncKey: minISR}, Assignments: [][]int32{{1, 2, 3}}})
 		}
 	}

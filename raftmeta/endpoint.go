@@ -42,8 +42,7 @@ type SetEndpoints struct {
 	Endpoints   []Endpoint
 }
 
-func (*SetEndpoints) kind() kind    { return kindSetEndpoints }
-func (*SetEndpoints) level() uint16 { return SecurityLevel }
+func (*SetEndpoints) kind() kind { return kindSetEndpoints }
 
 func (x *SetEndpoints) fields(c *coder) {
 	c.int32(&x.Broker)

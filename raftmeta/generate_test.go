@@ -170,7 +170,7 @@ var commandGenerators = map[kind]func(t *rapid.T, im *Image) Command{
 		return &RemoveBroker{id, epoch}
 	},
 	kindRaiseFeatureLevel: func(t *rapid.T, _ *Image) Command {
-		return &RaiseFeatureLevel{uint16(rapid.IntRange(0, 3).Draw(t, "level"))}
+		return &RaiseFeatureLevel{Level: uint16(rapid.IntRange(0, 3).Draw(t, "level"))}
 	},
 	kindPutGroup: func(t *rapid.T, im *Image) Command {
 		g := drawGroup(t)

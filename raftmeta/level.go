@@ -11,10 +11,11 @@ import (
 // know stops, so none may be proposed before all know it:
 //
 //   - A broker registers with the levels that it supports, and is rejected if they exclude the cluster's.
-//   - An operator raises the level once every registered broker knows the new one. It never falls, because newer
-//     commands could not be undone.
-//   - A newer command implements leveled, and is not proposed below its level. An old command whose meaning
-//     changes checks Image.FeatureLevel when it is applied.
+//   - A starting node raises the level to MinLevel. An operator raises it further, once every registered broker knows
+//     the new one. It never falls, because newer commands could not be undone.
+//   - A command that is newer than MinLevel implements leveled, and is not proposed below its level.
+//   - An old command whose meaning changes checks Image.FeatureLevel when it is applied. Those checks stay when MinLevel
+//     passes them, because stored entries must replay with the result that they had.
 const (
 	// FirstLevel is the initial level, and the only one of releases that predate feature levels.
 	FirstLevel = 1
@@ -26,7 +27,7 @@ const (
 	// ComparisonLevel brought the comparison of logs after a crash (RegisterAfterCrash, ElectCompared), and followers
 	// that rebuild a replica which has missed a tombstone. From here on, admission alone limits ACLs, quotas
 	// and tokens. API keys can have a scope, and SetConfig a ConfigExpect or a TemplateResource. It also brought
-	// backups, the schema registry and tiered storage.
+	// backups, the schema registry, tiered storage and ingest over HTTP.
 	ComparisonLevel = 4
 	// IntegrityLevel makes the deletion of offsets, a group or a topic also drop the offsets that open transactions have
 	// staged for it. It also brought RestoreTopic, share groups and Schema.Imported.
@@ -38,11 +39,14 @@ const (
 	// SafeDefaultsLevel is the level of the release after 0.5. Everything in that release which 0.5 cannot follow needs it.
 	// It brought ReportDamage.Intact.
 	SafeDefaultsLevel = 7
+
+	// MinLevel is the level of the previous release, and the lowest for which this one has a behavior.
+	MinLevel = AvailabilityLevel
 	// newestLevel is the last that this release knows.
 	newestLevel = SafeDefaultsLevel
 )
 
-// SupportedLevels are the feature levels of this release.
+// SupportedLevels are the feature levels at which this release can register. A broker must register before it can raise the level.
 var SupportedLevels = Levels{FirstLevel, newestLevel}
 
 // Levels is a range of feature levels, both ends included. The zero value is the first level alone.
@@ -53,7 +57,7 @@ func (l Levels) Include(level uint16) bool { return l.Min <= level && level <= m
 
 func (l Levels) firstOnly() bool { return l.Max <= FirstLevel }
 
-// leveled is a command that came after the first level.
+// leveled is a command that came after MinLevel.
 type leveled interface {
 	level() uint16 // the lowest level at which it may be proposed
 }
@@ -84,10 +88,19 @@ var commandBuffers = sync.Pool{New: func() any { return new([]byte) }}
 // one that is down, does not support the new level.
 type RaiseFeatureLevel struct {
 	Level uint16
+	// IgnoreFenced exempts the fenced brokers, which then cannot register again until they are upgraded. It has no level,
+	// because it is for clusters below MinLevel, so the proposer must make sure that no node of release 0.5 applies it.
+	IgnoreFenced bool
 }
 
-func (*RaiseFeatureLevel) kind() kind        { return kindRaiseFeatureLevel }
-func (x *RaiseFeatureLevel) fields(c *coder) { c.level(&x.Level) }
+func (*RaiseFeatureLevel) kind() kind { return kindRaiseFeatureLevel }
+
+func (x *RaiseFeatureLevel) fields(c *coder) {
+	c.level(&x.Level)
+	if c.version >= 2 {
+		x.IgnoreFenced = true
+	}
+}
 
 func (x *RaiseFeatureLevel) apply(e *edit) (Result, error) {
 	switch {
@@ -97,7 +110,8 @@ func (x *RaiseFeatureLevel) apply(e *edit) (Result, error) {
 		return Result{}, ErrLevelFalls
 	}
 	for b := range values(e.brokers.root(), nil) {
-		if !b.Levels.Include(x.Level) {
+		exempt := x.IgnoreFenced && b.State == Fenced
+		if !exempt && !b.Levels.Include(x.Level) {
 			return Result{}, ErrUnsupportedLevel
 		}
 	}

@@ -19,25 +19,49 @@ func TestFeatureLevelRules(t *testing.T) {
 			t.Errorf("%s: %v, want %v", name, err, want)
 		}
 	}
-	expect("before there is a cluster", &RaiseFeatureLevel{1}, nil)
-	if err := rejection(t, NewImage(), &RaiseFeatureLevel{1}); err != ErrInvalidRequest {
+	expect("before there is a cluster", &RaiseFeatureLevel{Level: 1}, nil)
+	if err := rejection(t, NewImage(), &RaiseFeatureLevel{Level: 1}); err != ErrInvalidRequest {
 		t.Errorf("without a cluster: %v", err)
 	}
 	expect("a release that has dropped the level", register(3, Levels{2, 3}), ErrUnsupportedLevel)
-	expect("with an old broker, up or down", &RaiseFeatureLevel{2}, ErrUnsupportedLevel)
+	expect("with an old broker, up or down", &RaiseFeatureLevel{Level: 2}, ErrUnsupportedLevel)
 	im = applyAll(t, im, register(2, Levels{1, 2}))
-	expect("beyond the oldest", &RaiseFeatureLevel{3}, ErrUnsupportedLevel)
-	im = applyAll(t, im, &RaiseFeatureLevel{2}, &InitCluster{testID(200)})
+	expect("beyond the oldest", &RaiseFeatureLevel{Level: 3}, ErrUnsupportedLevel)
+	im = applyAll(t, im, &RaiseFeatureLevel{Level: 2}, &InitCluster{testID(200)})
 	if im.FeatureLevel() != 2 {
 		t.Errorf("level %d", im.FeatureLevel())
 	}
-	expect("again", &RaiseFeatureLevel{2}, nil)
-	expect("back", &RaiseFeatureLevel{1}, ErrLevelFalls)
+	expect("again", &RaiseFeatureLevel{Level: 2}, nil)
+	expect("back", &RaiseFeatureLevel{Level: 1}, ErrLevelFalls)
 	expect("an old broker", register(3, Levels{}), ErrUnsupportedLevel)
 	expect("an old run of a known broker", register(1, Levels{1, 1}), ErrUnsupportedLevel)
 	expect("a new broker", register(3, Levels{2, 3}), nil)
 	if back := snapshotAndBack(t, im); back.FeatureLevel() != 2 {
 		t.Errorf("level %d after a snapshot", back.FeatureLevel())
+	}
+}
+
+// A raise that ignores fenced brokers is a new version of the command, so a stored raise that failed still fails.
+func TestRaiseIgnoresOnlyFencedBrokers(t *testing.T) {
+	old := func(run int, previous int64) Command {
+		return &RegisterBroker{ID: 1, Incarnation: testID(run), Levels: Levels{1, 5}, Previous: previous}
+	}
+	fenced := applyAll(t, NewImage(), &InitCluster{testID(200)}, old(1, 0))
+	active := applyAll(t, fenced, &ActivateBroker{1, epochIn(fenced, 1)})
+	stored, err := decodeCommand([]byte{24, 1, 12}) // as release 0.5 wrote the raise to level 6
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := rejection(t, fenced, stored); err != ErrUnsupportedLevel {
+		t.Errorf("a stored raise: %v", err)
+	}
+	raise := &RaiseFeatureLevel{Level: MinLevel, IgnoreFenced: true}
+	if err := rejection(t, active, raise); err != ErrUnsupportedLevel {
+		t.Errorf("with an active broker: %v", err)
+	}
+	raised := snapshotAndBack(t, applyAll(t, fenced, raise))
+	if err := rejection(t, raised, old(2, epochIn(raised, 1))); err != ErrUnsupportedLevel || raised.FeatureLevel() != MinLevel {
+		t.Errorf("the old release returns at level %d: %v", raised.FeatureLevel(), err)
 	}
 }
 
@@ -101,7 +125,7 @@ func TestRollingUpgrade(t *testing.T) {
 		if _, err := c.leader(t).ProposeAsLeader(testContext(t), news); !errors.Is(err, ErrLevelTooLow) {
 			t.Errorf("%d nodes are new, and the controller proposes: %v", id, err)
 		}
-		if _, err := c.nodes["1-test"].Propose(testContext(t), &RaiseFeatureLevel{2}); id < 3 && err != ErrUnsupportedLevel || id == 3 && err != nil {
+		if _, err := c.nodes["1-test"].Propose(testContext(t), &RaiseFeatureLevel{Level: 2}); id < 3 && err != ErrUnsupportedLevel || id == 3 && err != nil {
 			t.Errorf("%d nodes are new, and the level is raised: %v", id, err)
 		}
 	}

@@ -138,8 +138,7 @@ type AlterQuotas struct {
 	Changes []Quota
 }
 
-func (*AlterQuotas) kind() kind    { return kindAlterQuotas }
-func (*AlterQuotas) level() uint16 { return SecurityLevel }
+func (*AlterQuotas) kind() kind { return kindAlterQuotas }
 
 func (x *AlterQuotas) fields(c *coder) { list(c, &x.Changes, 8, quotaFields) }
 

@@ -17,8 +17,7 @@ type RestoreTopic struct {
 	State     map[string]string
 }
 
-func (*RestoreTopic) kind() kind    { return kindRestoreTopic }
-func (*RestoreTopic) level() uint16 { return IntegrityLevel }
+func (*RestoreTopic) kind() kind { return kindRestoreTopic }
 
 func (x *RestoreTopic) fields(c *coder) {
 	x.Topic.fields(c)

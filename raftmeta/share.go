@@ -135,8 +135,7 @@ type SharePosition struct {
 	Next int64
 }
 
-func (*ResetShares) kind() kind    { return kindResetShares }
-func (*ResetShares) level() uint16 { return IntegrityLevel }
+func (*ResetShares) kind() kind { return kindResetShares }
 
 func (x *ResetShares) fields(c *coder) {
 	c.string(&x.Tenant, maxTenant)
@@ -274,13 +273,6 @@ type PutShare struct {
 }
 
 func (*PutShare) kind() kind { return kindPutShare }
-
-func (x *PutShare) level() uint16 {
-	if x.Share.hasLosses() {
-		return AvailabilityLevel
-	}
-	return IntegrityLevel
-}
 
 func (x *PutShare) fields(c *coder) {
 	c.int32(&x.LeaderEpoch)

@@ -34,8 +34,7 @@ func withoutRanges(list, others []ShareRange) (left []ShareRange) {
 	return left
 }
 
-func (*PatchShare) kind() kind    { return kindPatchShare }
-func (*PatchShare) level() uint16 { return AvailabilityLevel }
+func (*PatchShare) kind() kind { return kindPatchShare }
 
 func (x *PatchShare) fields(c *coder) {
 	c.int32(&x.put.LeaderEpoch)

@@ -109,7 +109,6 @@ type PutTenant struct {
 }
 
 func (*PutTenant) kind() kind        { return kindPutTenant }
-func (*PutTenant) level() uint16     { return SecurityLevel }
 func (x *PutTenant) fields(c *coder) { tenantFields(c, &x.Tenant) }
 
 func (x *PutTenant) apply(e *edit) (Result, error) {
@@ -140,7 +139,6 @@ type RemoveTenant struct {
 }
 
 func (*RemoveTenant) kind() kind        { return kindRemoveTenant }
-func (*RemoveTenant) level() uint16     { return SecurityLevel }
 func (x *RemoveTenant) fields(c *coder) { c.string(&x.Name, maxTenant) }
 
 func (x *RemoveTenant) apply(e *edit) (Result, error) {

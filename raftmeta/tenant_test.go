@@ -89,12 +89,9 @@ func TestDeletedTenant(t *testing.T) {
 	}
 }
 
-func TestTemplatesNeedLevel4AndGoWithTheirTenant(t *testing.T) {
+func TestTemplatesGoWithTheirTenant(t *testing.T) {
 	template := func(tenant string) *SetConfig {
 		return &SetConfig{Type: TemplateResource, Tenant: tenant, Name: "a", Change: ConfigChange{Ops: []ConfigOp{{Key: "k"}}}}
-	}
-	if level := template("").level(); level != ComparisonLevel {
-		t.Errorf("level %d", level)
 	}
 	im := applyAll(t, NewImage(), &PutTenant{Tenant{Name: "acme"}}, template("acme"), template(""))
 	acme, _ := im.Tenant("acme")

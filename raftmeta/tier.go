@@ -77,8 +77,7 @@ type AlterTier struct {
 	List        TierList
 }
 
-func (*AlterTier) kind() kind    { return kindAlterTier }
-func (*AlterTier) level() uint16 { return ComparisonLevel }
+func (*AlterTier) kind() kind { return kindAlterTier }
 
 func (x *AlterTier) fields(c *coder) {
 	c.id(&x.TopicID)

@@ -103,14 +103,6 @@ type PutToken struct {
 
 func (*PutToken) kind() kind { return kindPutToken }
 
-// level keeps a key with a scope out of the log while older releases run, because they would ignore the scope.
-func (x *PutToken) level() uint16 {
-	if len(x.Token.Scope()) > 0 {
-		return ComparisonLevel
-	}
-	return SecurityLevel
-}
-
 func (x *PutToken) fields(c *coder) {
 	tokenFields(c, &x.Token)
 	c.bool(&x.Renews)
@@ -148,8 +140,7 @@ type RemoveTokens struct {
 	ExpiredAt int64
 }
 
-func (*RemoveTokens) kind() kind    { return kindRemoveTokens }
-func (*RemoveTokens) level() uint16 { return SecurityLevel }
+func (*RemoveTokens) kind() kind { return kindRemoveTokens }
 
 func (x *RemoveTokens) fields(c *coder) {
 	c.string(&x.Tenant, maxTenant)

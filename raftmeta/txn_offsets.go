@@ -44,8 +44,7 @@ type StageOffsets struct {
 	Enrol    bool // also add the group to the transaction
 }
 
-func (*StageOffsets) kind() kind    { return kindStageOffsets }
-func (*StageOffsets) level() uint16 { return TransactionLevel }
+func (*StageOffsets) kind() kind { return kindStageOffsets }
 
 func (x *StageOffsets) fields(c *coder) {
 	x.CommitOffsets.fields(c)

@@ -127,8 +127,7 @@ type AlterUser struct {
 	EndLogins bool
 }
 
-func (*AlterUser) kind() kind    { return kindAlterUser }
-func (*AlterUser) level() uint16 { return SecurityLevel }
+func (*AlterUser) kind() kind { return kindAlterUser }
 
 func (x *AlterUser) fields(c *coder) {
 	c.string(&x.Tenant, maxTenant)

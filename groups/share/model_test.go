@@ -128,7 +128,7 @@ func play(t *testing.T, seed uint64, seen map[string]int) (err error) {
 		testutil.Must(t, w.apply(&raftmeta.RegisterBroker{ID: id, Incarnation: uuid.ID{8, byte(id)}, Levels: raftmeta.SupportedLevels}))
 		w.activate(id)
 	}
-	testutil.Must(t, w.apply(&raftmeta.RaiseFeatureLevel{Level: raftmeta.AvailabilityLevel}))
+	testutil.Must(t, w.apply(&raftmeta.RaiseFeatureLevel{Level: raftmeta.MinLevel}))
 	testutil.Must(t, w.apply(&raftmeta.CreateTopic{ID: modelPartition.TopicID, Name: "t", Assignments: [][]int32{{1, 2}}}))
 	w.reset(0)
 	for range 600 {

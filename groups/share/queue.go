@@ -379,7 +379,7 @@ func (q *queue) save() {
 // write sends only the changes if it knows what the metadata has, which is after a write that has succeeded.
 func (q *queue) write(ctx context.Context, put *raftmeta.PutShare) error {
 	var cmd raftmeta.Command = put
-	if q.saved != nil && q.node.o.Meta.Image().FeatureLevel() >= raftmeta.AvailabilityLevel {
+	if q.saved != nil {
 		cmd = put.Patch(q.saved.Unfinished)
 	}
 	q.saved = nil
@@ -445,9 +445,7 @@ func (q *queue) nextWrite() (*Commit, *raftmeta.PutShare) {
 	put := &raftmeta.PutShare{LeaderEpoch: q.leaderEpoch, Share: raftmeta.Share{
 		Tenant: q.group.Tenant, Group: q.group.ID, TopicPartition: q.id, Epoch: q.stateEpoch,
 		Next: q.next, LeaderEpochs: q.epochs, Unfinished: q.stored(),
+		Discarded: q.lost.discarded, Expired: q.lost.expired,
 	}}
-	if q.node.o.Meta.Image().FeatureLevel() >= raftmeta.AvailabilityLevel {
-		put.Share.Discarded, put.Share.Expired = q.lost.discarded, q.lost.expired
-	}
 	return commit, put
 }

@@ -12,7 +12,7 @@ import (
 func TestALargeTenantOverflowsIntoAnotherStream(t *testing.T) {
 	const each = mainReplicas + 10
 	r := newRig(t)
-	r.commit(&raftmeta.RaiseFeatureLevel{Level: raftmeta.ComparisonLevel})
+	r.commit(&raftmeta.RaiseFeatureLevel{Level: raftmeta.MinLevel})
 	r.commit(&raftmeta.PutTenant{Tenant: raftmeta.Tenant{Name: "acme"}})
 	expect := func(want map[streamKey]int) {
 		t.Helper()

@@ -45,8 +45,8 @@ func (r *reconciler) followSpace(ctx context.Context, full bool) error {
 	if !full && !announced {
 		return nil
 	}
-	if self, ok := img.Broker(r.id); !ok || self.Epoch != r.epoch() || img.FeatureLevel() < raftmeta.AvailabilityLevel {
-		return nil // a leader of an older release would take this node back at once
+	if self, ok := img.Broker(r.id); !ok || self.Epoch != r.epoch() {
+		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, proposalWait)
 	defer cancel()

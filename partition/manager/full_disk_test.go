@@ -29,7 +29,7 @@ func TestFullNodeLeavesWhereOthersCanGoOn(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			r, key := newRig(t), Key{Topic: uuid.ID{7}}
 			r.commit(&raftmeta.CreateTopic{ID: key.Topic, Name: "t", Assignments: [][]int32{c.replicas}, Config: map[string]string{"min.insync.replicas": c.minISR}})
-			r.commit(&raftmeta.RaiseFeatureLevel{Level: raftmeta.AvailabilityLevel})
+			r.commit(&raftmeta.RaiseFeatureLevel{Level: raftmeta.MinLevel})
 			r.commit(placement.AnnounceDisk(2, c.otherFull))
 			for range 3 {
 				testutil.Must(t, r.reconciler.followSpace(t.Context(), true))

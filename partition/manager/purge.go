@@ -11,7 +11,7 @@ import (
 )
 
 // purgeTag is the tagged field in which a partition of a Fetch response on the peer port carries a core.Purge: two
-// big-endian int64. Earlier releases ignore it.
+// big-endian int64.
 const (
 	purgeTag   = 10_000
 	purgeBytes = 16
@@ -34,7 +34,7 @@ func readPurgeTag(tags *kmsg.Tags) (p core.Purge) {
 
 // mayPurge reports whether compaction may remove the expired tombstones of a partition. It waits for a replica that
 // is catching up, which would otherwise be rebuilt after each purge and might never finish. It does not wait for a
-// broker that is down, unless that may run a release which cannot rebuild.
+// broker that is down.
 func mayPurge(img *raftmeta.Image, key Key) bool {
 	t, ok := img.TopicByID(key.Topic)
 	if !ok || !t.Has(key.Number) {
@@ -44,7 +44,7 @@ func mayPurge(img *raftmeta.Image, key Key) bool {
 	return !slices.ContainsFunc(p.Replicas, func(id int32) bool {
 		b, registered := img.Broker(id)
 		down := !registered || b.State == raftmeta.Fenced
-		return !slices.Contains(p.ISR, id) && (!down || img.FeatureLevel() < raftmeta.ComparisonLevel)
+		return !slices.Contains(p.ISR, id) && !down
 	})
 }
 

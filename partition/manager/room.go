@@ -25,7 +25,7 @@ import (
 var errNoRoom = fmt.Errorf("%w: the new replica does not fit; free space, or cancel the reassignment", log.ErrDiskFull)
 
 // sizeTag is the tagged field in which a partition of a Fetch response on the peer port carries the bytes of the leader's
-// log, as a big-endian int64. Release 0.4 neither sends nor reads it.
+// log, as a big-endian int64.
 const sizeTag = producersTag + 1
 
 // AppendSizeTag appends that field, with its number and length.

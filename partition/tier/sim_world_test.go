@@ -82,7 +82,7 @@ func newWorld(t *testing.T, seed uint64) *world {
 		testutil.Must(t, err)
 		w.brokers = append(w.brokers, &broker{w: w, id: id, replica: partition.New(l)})
 	}
-	w.must(&raftmeta.RaiseFeatureLevel{Level: raftmeta.ComparisonLevel})
+	w.must(&raftmeta.RaiseFeatureLevel{Level: raftmeta.MinLevel})
 	w.must(&raftmeta.CreateTopic{ID: ident.TopicID, Name: ident.Topic, Config: topicConfig, Assignments: [][]int32{{1, 2}}})
 	for _, b := range w.brokers {
 		b.hear()

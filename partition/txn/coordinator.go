@@ -35,8 +35,8 @@ type Options struct {
 	Registerer prometheus.Registerer
 }
 
-// Coordinator is this node's part in transactions. Its methods may be called from any goroutine. Their errors are a raftmeta.Rejection,
-// raftmeta.ErrLevelTooLow, or ErrUnavailable.
+// Coordinator is this node's part in transactions. Its methods may be called from any goroutine. Their errors are a raftmeta.Rejection
+// or ErrUnavailable.
 type Coordinator struct {
 	o       Options
 	life    context.Context
@@ -124,7 +124,7 @@ func (c *Coordinator) propose(ctx context.Context, key Key, p raftmeta.Producer,
 // unlessRefused converts an error that is not a verdict on the request to ErrUnavailable.
 func unlessRefused(err error) error {
 	var rejection raftmeta.Rejection
-	if err == nil || errors.Is(err, raftmeta.ErrLevelTooLow) || errors.Is(err, raftmeta.ErrTooLarge) || errors.As(err, &rejection) && rejection != raftmeta.ErrSuperseded {
+	if err == nil || errors.Is(err, raftmeta.ErrTooLarge) || errors.As(err, &rejection) && rejection != raftmeta.ErrSuperseded {
 		return err
 	}
 	return fmt.Errorf("%w: %v", ErrUnavailable, err)

@@ -128,9 +128,6 @@ func (a *account) CreateScopedKey(
 func explained(err error) error {
 	var refused raftmeta.Rejection
 	switch {
-	case errors.Is(err, raftmeta.ErrLevelTooLow):
-		return &dsl.Error{Type: dsl.IllegalArgument, Reason: "the cluster's feature level is too low for this API key: " +
-			"when all nodes run this release, run `chronik cluster upgrade`"}
 	case errors.As(err, &refused):
 		return &dsl.Error{Type: dsl.IllegalArgument, Reason: err.Error()}
 	case errors.Is(err, raftmeta.ErrOutcomeUnknown):

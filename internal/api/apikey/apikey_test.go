@@ -22,7 +22,7 @@ type world struct {
 	now  time.Time
 }
 
-func newWorld(t *testing.T, level uint16) *world {
+func newWorld(t *testing.T) *world {
 	t.Helper()
 	meta, err := raftmeta.Open(raftmeta.Options{
 		Dir: t.TempDir(), ServerID: "1-test", Bootstrap: []raftmeta.Server{{ID: "1-test"}},
@@ -34,7 +34,7 @@ func newWorld(t *testing.T, level uint16) *world {
 	if err := meta.Ready(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	commands := []raftmeta.Command{&raftmeta.InitCluster{ClusterID: uuid.ID{1}}, &raftmeta.RaiseFeatureLevel{Level: level}}
+	commands := []raftmeta.Command{&raftmeta.InitCluster{ClusterID: uuid.ID{1}}, &raftmeta.RaiseFeatureLevel{Level: raftmeta.MinLevel}}
 	for _, name := range []string{"alice", "bob", "root"} {
 		key := make([]byte, 32)
 		commands = append(commands, &raftmeta.AlterUser{Name: name, DecoyKey: raftmeta.DecoyKey{1}, Put: []raftmeta.Credential{
@@ -68,19 +68,17 @@ func (w *world) as(user string, login Login) *account {
 }
 
 func TestCreateKey(t *testing.T) {
-	old, current := newWorld(t, raftmeta.TransactionLevel), newWorld(t, raftmeta.ComparisonLevel)
+	w := newWorld(t)
 	for name, c := range map[string]struct {
 		by    *account
 		scope keyscope.Scope
 		err   string
 	}{
-		"without a scope":                {current.as("alice", Login{}), "", ""},
-		"with a scope":                   {current.as("alice", Login{}), "monitor read:logs-*", ""},
-		"without a scope, at level 3":    {old.as("alice", Login{}), "", ""},
-		"with a scope, at level 3":       {old.as("alice", Login{}), "monitor", "cluster upgrade"},
-		"by a key":                       {current.as("alice", Login{Key: &raftmeta.Token{}}), "monitor", "password"},
-		"by a token":                     {current.as("alice", Login{Bearer: true}), "monitor", "password"},
-		"by a user who has been deleted": {current.as("gone", Login{}), "", "user"},
+		"without a scope":                {w.as("alice", Login{}), "", ""},
+		"with a scope":                   {w.as("alice", Login{}), "monitor read:logs-*", ""},
+		"by a key":                       {w.as("alice", Login{Key: &raftmeta.Token{}}), "monitor", "password"},
+		"by a token":                     {w.as("alice", Login{Bearer: true}), "monitor", "password"},
+		"by a user who has been deleted": {w.as("gone", Login{}), "", "user"},
 	} {
 		key, secret, err := c.by.CreateScopedKey(t.Context(), name, nil, 0, c.scope)
 		stored := c.by.Keys(elastic.KeyQuery{Name: name})
@@ -95,7 +93,7 @@ func TestCreateKey(t *testing.T) {
 }
 
 func TestWhoSeesAndDeletesKeys(t *testing.T) {
-	w := newWorld(t, raftmeta.ComparisonLevel)
+	w := newWorld(t)
 	create := func(user string, life time.Duration) *raftmeta.Token {
 		key, _, err := w.as(user, Login{}).CreateKey(t.Context(), "job", nil, life)
 		if err != nil {

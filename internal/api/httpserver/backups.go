@@ -10,7 +10,6 @@ import (
 	"github.com/chronik-stream/chronik/internal/base/uuid"
 	"github.com/chronik-stream/chronik/internal/service/apitypes"
 	"github.com/chronik-stream/chronik/internal/service/backup"
-	"github.com/chronik-stream/chronik/raftmeta"
 )
 
 const maxBodyBytes = 1 << 20
@@ -75,7 +74,7 @@ func (a *APIs) restoreTopic(r *http.Request) (any, error) {
 }
 
 func withStatus(result any, err error) (any, error) {
-	if _, rejected := errors.AsType[backup.Rejection](err); rejected || errors.Is(err, raftmeta.ErrLevelTooLow) {
+	if _, rejected := errors.AsType[backup.Rejection](err); rejected {
 		return nil, &apitypes.Refusal{Status: http.StatusConflict, Text: err.Error()}
 	}
 	return result, err

@@ -257,9 +257,6 @@ func (h *handler) admit(r *http.Request, e *endpoint, q *request) (err error) {
 		return forbidden("this request needs authentication")
 	case q.who.Scope.Limited():
 		return forbidden("this API key is read-only")
-	case h.Meta.Image().FeatureLevel() < raftmeta.ComparisonLevel:
-		return unavailable("ingest over HTTP needs feature level %d: upgrade all nodes, and run chronik cluster upgrade",
-			raftmeta.ComparisonLevel)
 	case h.Isolated():
 		return unavailable("this node has no contact with the cluster: use another node")
 	}

@@ -12,7 +12,6 @@ import (
 
 	"github.com/chronik-stream/chronik/index/schema"
 	"github.com/chronik-stream/chronik/internal/base/config"
-	"github.com/chronik-stream/chronik/raftmeta"
 )
 
 // A mapping is applied or rejected. It is read into entries in the syntax of search.fields, which a template stores.
@@ -24,12 +23,12 @@ type entry struct{ name, kind string }
 const (
 	keywordKind = "keyword"
 	textKind    = "text"
-	// noDatesKind is for a pattern whose strings are keywords even if they are dates. It needs feature level 6.
+	// noDatesKind is for a pattern whose strings are keywords even if they are dates.
 	noDatesKind = "keyword(dates=false)"
 	// bothKind is a text with the subfield keyword, or the subfield text of a keyword. search.fields has no such type, so it
-	// goes into search.mapping. Below feature level 6 it stays unmapped, which is nearly the same.
+	// goes into search.mapping.
 	bothKind = "both"
-	// leafPrefix starts a pattern for the last name of a path. It needs feature level 6.
+	// leafPrefix starts a pattern for the last name of a path.
 	leafPrefix = "**."
 	// mappingByteCost is the memory of one byte of a mapping while it is read.
 	mappingByteCost = 40
@@ -158,7 +157,7 @@ func (r *reading) readMapping(q *request, text []byte) error {
 	if len(root.Source.Includes)+len(root.Source.Excludes) > 0 || fmt.Sprint(root.Source.Enabled) == "false" {
 		return badMapping("[_source] cannot be filtered or disabled: Chronik stores and returns whole records")
 	}
-	m := mapper{reading: r, detectsDates: fmt.Sprint(root.DateDetection) != "false", exact: q.level >= raftmeta.AvailabilityLevel}
+	m := mapper{reading: r, detectsDates: fmt.Sprint(root.DateDetection) != "false"}
 	err := m.object("", root)
 	for _, named := range root.DynamicTemplates {
 		for name, t := range named {
@@ -180,16 +179,7 @@ type mapper struct {
 	entries []entry
 
 	detectsDates bool
-	exact        bool // the cluster supports noDatesKind, leafPrefix and search.mapping
 	excludes     bool // an earlier dynamic template has excluded some names, which were assumed to stay texts
-}
-
-// noDates is the type for a pattern whose strings are never dates.
-func (m *mapper) noDates() string {
-	if m.exact {
-		return noDatesKind
-	}
-	return keywordKind
 }
 
 // inexact says what Chronik ignores of a type.
@@ -259,7 +249,7 @@ func (m *mapper) field(path string, p *property) error {
 			}
 			if name != subKind { // PATH.keyword and PATH.text exist anyway
 				err = m.add(path+"."+name, "alias("+path+"."+subKind+")")
-			} else if name == textKind && m.exact { // so that field patterns match it
+			} else if name == textKind { // so that field patterns match it
 				err = m.add(path+"."+name, bothKind)
 			}
 		case subKind == textKind && kind == bothKind:
@@ -273,7 +263,7 @@ func (m *mapper) field(path string, p *property) error {
 	}
 	switch {
 	case p.Type == "flattened" || p.Type == "flat_object":
-		err = m.add(path+".*", m.noDates())
+		err = m.add(path+".*", noDatesKind)
 	case kind != "" && (path != "@timestamp" || kind != "date"): // that is always a date
 		err = m.add(path, kind)
 	}
@@ -349,7 +339,7 @@ func (m *mapper) dynamicTemplate(name string, t dynamicTemplate) error {
 	add := func(kind string, paths, leaves []string) {
 		for _, leaf := range leaves {
 			switch {
-			case m.exact && strings.LastIndex(leaf, "*") > 0: // that * must not match a dot
+			case strings.LastIndex(leaf, "*") > 0: // that * must not match a dot
 				paths = append(paths, leafPrefix+leaf)
 			case strings.HasPrefix(leaf, "*"):
 				paths = append(paths, leaf)
@@ -363,7 +353,7 @@ func (m *mapper) dynamicTemplate(name string, t dynamicTemplate) error {
 			case kind == textKind && !strings.Contains(path, "*"):
 				err = cmp.Or(err, m.add(path, bothKind))
 			case kind == keywordKind && takesDates && strings.Contains(path, "*"):
-				err = cmp.Or(err, m.add(path, m.noDates()))
+				err = cmp.Or(err, m.add(path, noDatesKind))
 			default:
 				err = cmp.Or(err, m.add(path, kind))
 			}

@@ -40,7 +40,7 @@ func merged(lists ...string) (all []entry) {
 }
 
 // searchConfigs returns the topic configs that apply some entries.
-func (q *request) searchConfigs(entries []entry) (map[string]string, error) {
+func searchConfigs(entries []entry) (map[string]string, error) {
 	var named, patterns, other []entry
 	for _, e := range entries {
 		switch {
@@ -55,14 +55,8 @@ func (q *request) searchConfigs(entries []entry) (map[string]string, error) {
 	for len(patterns) > 0 && patterns[len(patterns)-1].kind == textKind { // that is the default
 		patterns = patterns[:len(patterns)-1]
 	}
-	fields := formatEntries(slices.Concat(other, needed(named, patterns, false), patterns))
+	fields := formatEntries(slices.Concat(other, needed(named, patterns), patterns))
 	isLarge := len(named) > maxNamed || len(fields) > maxFieldsBytes
-	switch exact := q.level >= raftmeta.AvailabilityLevel; {
-	case !exact && isLarge:
-		return q.approximate(other, named, patterns)
-	case !exact:
-		return map[string]string{schema.KeyFields: fields}, nil
-	}
 	var declared []entry
 	for _, e := range named {
 		isDeclared := e.name != "@timestamp" && (isLarge || e.kind == bothKind)
@@ -90,16 +84,14 @@ func (q *request) searchConfigs(entries []entry) (map[string]string, error) {
 
 var errLargeMapping = badMapping("the mapping has too many aliases, analyzers or dynamic templates: remove unused fields")
 
-// needed returns the fields that search.fields must name. If few is set, they are only the texts that a pattern would
-// turn into keywords, and the first addresses, which sort differently from strings.
-func needed(named, patterns []entry, few bool) (kept []entry) {
+// needed returns the fields that search.fields would have to name.
+func needed(named, patterns []entry) (kept []entry) {
 	for _, e := range named {
 		isText := e.kind == textKind || e.kind == bothKind
 		switch {
 		case isText && isKeyword(patterns, e.name):
 			kept = append(kept, entry{e.name, textKind})
-		case e.kind == bothKind:
-		case !few || e.kind == "ip" && len(kept) < maxNamed/4:
+		case e.kind != bothKind:
 			kept = append(kept, e)
 		}
 	}
@@ -180,7 +172,7 @@ func (q *request) changedConfigs(t *raftmeta.Topic, fields string) (map[string]s
 				e.name, was, kind)
 		}
 	}
-	configs, err := q.searchConfigs(merged(current, fields, current))
+	configs, err := searchConfigs(merged(current, fields, current))
 	if mappingIn(configs) == stored {
 		return nil, nil
 	}

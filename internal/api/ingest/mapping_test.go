@@ -11,7 +11,6 @@ import (
 
 	"github.com/chronik-stream/chronik/index/schema"
 	"github.com/chronik-stream/chronik/internal/base/config"
-	"github.com/chronik-stream/chronik/raftmeta"
 )
 
 func (w *world) fieldsOf(topic string) string {
@@ -30,11 +29,11 @@ func TestMappingsBecomeSearchFields(t *testing.T) {
 	for m, want := range map[string]string{
 		`{"properties":{"a":{"properties":{"ip":{"type":"ip"}}},"n":{"type":"short"},"x":{"type":"float"}}}`:        "a.ip:ip,n:long,x:double",
 		`{"_doc":{"properties":{"@timestamp":{"type":"date"},"at":{"type":"date","format":"date_optional_time"}}}}`: "at:date",
-		`{"properties":{"m":{"type":"text","analyzer":"german"},"l":{"type":"flattened"}}}`:                         "m:text(analyzer=de),l.*:keyword",
+		`{"properties":{"m":{"type":"text","analyzer":"german"},"l":{"type":"flattened"}}}`:                         "m:text(analyzer=de),l.*:" + noDatesKind,
 		`{"properties":{"m":{"type":"text","fields":{"keyword":{"type":"keyword"},"raw":{"type":"keyword"}}}}}`:     "m.raw:alias(m.keyword)",
 		`{"properties":{"k":{"type":"keyword","fields":{"text":{"type":"text"}}},"o":{"type":"alias","path":"k"}}}`: "o:alias(k),k:keyword",
 		`{"dynamic_templates":[{"m":{"match":"message","mapping":{"type":"text"}}},` +
-			`{"s":{"match_mapping_type":"string","mapping":{"type":"keyword"}}}]}`: "message:text,*.message:text,*:keyword",
+			`{"s":{"match_mapping_type":"string","mapping":{"type":"keyword"}}}]}`: "*.message:text,*:keyword",
 	} {
 		w := newWorld(t)
 		w.expect("PUT /own", `{"mappings":`+m+`}`, 200, "")
@@ -109,9 +108,6 @@ func TestAcceptedDateFormatsAreRead(t *testing.T) {
 // A dynamic template decides for the fields that it would decide for in Elasticsearch, or it is rejected.
 func TestDynamicTemplatesCoverTheirFields(t *testing.T) {
 	w := newWorld(t)
-	if _, err := w.Propose(t.Context(), &raftmeta.RaiseFeatureLevel{Level: raftmeta.AvailabilityLevel}); err != nil {
-		t.Fatal(err)
-	}
 	const allKeywords = `{"all":{"match_mapping_type":"string","mapping":{"type":"keyword"}}}`
 	w.expect("PUT /leaf", `{"mappings":{"properties":{"kept":{"type":"text","fields":{"keyword":{"type":"keyword"}}}},`+
 		`"dynamic_templates":[{"k":{"match":["k*","*id*"],"mapping":{"type":"keyword"}}}]}}`, 200, "")
@@ -158,9 +154,6 @@ func largeMapping() (body string, kindOf, nameOf func(int) string) {
 func TestLargeMappingsKeepEveryType(t *testing.T) {
 	body, kindOf, nameOf := largeMapping()
 	w := newWorld(t)
-	if _, err := w.Propose(t.Context(), &raftmeta.RaiseFeatureLevel{Level: raftmeta.AvailabilityLevel}); err != nil {
-		t.Fatal(err)
-	}
 	w.expect("PUT /t", body, 200, "")
 	w.expect("PUT /t/_mapping", `{"properties":{"`+nameOf(2)+`":{"type":"keyword"}}}`, 400, "cannot be changed")
 	for range 2 {
@@ -190,9 +183,6 @@ func TestLargeMappingsKeepEveryType(t *testing.T) {
 
 func TestSubfieldsOfASmallMappingAreDeclared(t *testing.T) {
 	w := newWorld(t)
-	if _, err := w.Propose(t.Context(), &raftmeta.RaiseFeatureLevel{Level: raftmeta.AvailabilityLevel}); err != nil {
-		t.Fatal(err)
-	}
 	const properties = `{"properties":{"title":{"type":"text","fields":{"keyword":{"type":"keyword"}}},` +
 		`"name":{"type":"keyword","fields":{"text":{"type":"text"}}}}}`
 	w.expect("PUT /t", `{"mappings":`+properties+`}`, 200, "")
@@ -221,33 +211,12 @@ func TestDynamicTemplatesForOtherTypesGetAWarning(t *testing.T) {
 
 func TestAddedFieldsCountTowardsTheLimit(t *testing.T) {
 	w := newWorld(t)
-	if _, err := w.Propose(t.Context(), &raftmeta.RaiseFeatureLevel{Level: raftmeta.AvailabilityLevel}); err != nil {
-		t.Fatal(err)
-	}
 	fields := make([]string, 20_000)
 	for i := range fields {
 		fields[i] = fmt.Sprintf(`"f%d":{"type":"long"}`, i)
 	}
 	w.expect("PUT /t", `{"mappings":{"properties":{`+strings.Join(fields, ",")+`}}}`, 200, "")
 	w.expect("PUT /t/_mapping", `{"properties":{"added":{"type":"ip"}}}`, 400, "may have 20000 fields")
-}
-
-func TestLargeMappingsAreApproximatedDuringAnUpgrade(t *testing.T) {
-	body, kindOf, nameOf := largeMapping()
-	w := newWorld(t)
-	w.expect("PUT /t", body, 200, "")
-	fields := w.fieldsOf("t")
-	config, _ := schema.ParseConfig(map[string]string{schema.KeyFields: fields})
-	m := schema.NewMapping(config)
-	if summary, _ := m.Resolve(nameOf(0) + "_summary"); len(fields) > maxFieldsBytes || len(config.Fields) > 5 ||
-		m.IsKeyword("message") || m.IsKeyword("other") || summary.Kind != schema.Text {
-		t.Errorf("%d bytes and %d named fields: %.300s", len(fields), len(config.Fields), fields)
-	}
-	for i := range 7000 {
-		if kindOf(i) == "keyword" && !m.IsKeyword(nameOf(i)) {
-			t.Fatalf("%s is not a keyword", nameOf(i))
-		}
-	}
 }
 
 func TestOTLPRejectsOnlyTheLineThatItCannotKeep(t *testing.T) {

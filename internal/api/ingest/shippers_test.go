@@ -12,7 +12,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/chronik-stream/chronik/internal/base/config"
-	"github.com/chronik-stream/chronik/raftmeta"
 )
 
 func TestFluentBitNeverRepeatsStoredLines(t *testing.T) {
@@ -122,11 +121,6 @@ func TestStoredLinesCanBeRead(t *testing.T) {
 func TestIndexBehindAWriteAlias(t *testing.T) {
 	w := newWorld(t)
 	w.Now = func() time.Time { return time.Date(2026, 1, 15, 12, 0, 0, 0, time.UTC) }
-	for _, level := range []uint16{raftmeta.IntegrityLevel, raftmeta.AvailabilityLevel} {
-		if _, err := w.Propose(t.Context(), &raftmeta.RaiseFeatureLevel{Level: level}); err != nil {
-			t.Fatal(err)
-		}
-	}
 	const index = "app-2026.01.15-000001"
 	w.expect("PUT /%3Capp-%7Bnow%2Fd%7D-000001%3E", `{"aliases":{"app":{"is_write_index":true}}}`, 200, "")
 	w.expect("POST /"+index+"/_doc", "{}", 201, `"_id":"0-0"`)

@@ -123,7 +123,7 @@ func (q *request) mappingOf(templates []*template) (map[string]string, error) {
 	if err := q.memory.Add(entryByteCost * int64(size)); err != nil {
 		return nil, err
 	}
-	return q.searchConfigs(merged(lists...))
+	return searchConfigs(merged(lists...))
 }
 
 func matchesAny(patterns []string, name string) bool {

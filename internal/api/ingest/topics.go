@@ -87,7 +87,7 @@ func (h *handler) create(
 		Name: name, Partitions: admin.Default, ReplicationFactor: admin.Default,
 		Config: map[string]*string{"search.enable": new("true")},
 	}
-	if indexName != name && q.level >= raftmeta.AvailabilityLevel {
+	if indexName != name {
 		t.Config[config.SearchIndexName] = &indexName
 	}
 	templates := append(applicable(h.Meta.Image(), q.who.Tenant, q.templates, indexName), own)

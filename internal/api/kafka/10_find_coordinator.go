@@ -48,7 +48,7 @@ func (a *API) coordinatorOf(r *wire.Request, who caller, key string, kind int8) 
 	c := kmsg.NewFindCoordinatorResponseCoordinator()
 	c.Key, c.NodeID, c.Port = key, -1, -1
 	img := a.meta.Image()
-	if err := mayFind(img, who, key, kind); err != nil {
+	if err := mayFind(who, key, kind); err != nil {
 		c.ErrorCode, c.ErrorMessage = a.codeOf(err), messageOf(err)
 		return c
 	}
@@ -64,14 +64,12 @@ func (a *API) coordinatorOf(r *wire.Request, who caller, key string, kind int8) 
 	return c
 }
 
-func mayFind(img *raftmeta.Image, who caller, key string, kind int8) error {
+func mayFind(who caller, key string, kind int8) error {
 	switch {
 	case kind == groupCoordinator:
 		return who.onGroup(acl.Describe, key)
 	case kind != transactionCoordinator:
 		return refuse(kerr.InvalidRequest, fmt.Sprintf("coordinator type %d is not known", kind))
-	case img.FeatureLevel() < raftmeta.TransactionLevel:
-		return errNoTransactions
 	}
 	return who.onTxn(acl.Describe, key)
 }

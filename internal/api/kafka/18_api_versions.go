@@ -34,9 +34,6 @@ func answerVersions(r *wire.Request, served []wire.Range, levels raftmeta.Levels
 	if resp.ErrorCode == 0 {
 		addFeatures(&resp, req.Version, levels, a)
 		for _, one := range served {
-			if a != nil && a.withholds(kmsg.Key(one.Key)) {
-				continue
-			}
 			key := kmsg.NewApiVersionsResponseApiKey()
 			key.ApiKey, key.MinVersion, key.MaxVersion = one.Key, one.Min, one.Max
 			resp.ApiKeys = append(resp.ApiKeys, key)

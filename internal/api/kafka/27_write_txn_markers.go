@@ -52,8 +52,6 @@ func (a *API) forceMarker(ctx context.Context, tenant, name string, number int32
 		return err
 	case ctx.Err() != nil:
 		return ctx.Err()
-	case img.FeatureLevel() < raftmeta.TransactionLevel:
-		return errNoTransactions
 	case m.ProducerID < 0 || m.ProducerEpoch < 0:
 		return refuse(kerr.InvalidRequest, "a marker names a producer id and an epoch")
 	}

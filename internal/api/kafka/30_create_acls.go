@@ -1,8 +1,6 @@
 package kafka
 
 import (
-	"errors"
-
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-stream/chronik/raftmeta"
@@ -20,7 +18,7 @@ func (a *API) createACLs(r *wire.Request) {
 			Tenant: r.Session.Tenant, Principal: c.Principal, Host: c.Host, Resource: byte(c.ResourceType), Pattern: byte(c.ResourcePatternType),
 			Name: c.ResourceName, Operation: byte(c.Operation), Permission: byte(c.PermissionType),
 		}
-		errs[i] = checkACL(&acl, a.meta.Image().FeatureLevel())
+		errs[i] = checkACL(&acl)
 		if errs[i] == nil {
 			add = append(add, acl)
 		}
@@ -43,9 +41,6 @@ func (a *API) alterACLs(r *wire.Request, change *raftmeta.AlterACLs) error {
 	ctx, cancel := a.bounded(r, 0)
 	defer cancel()
 	_, err := a.meta.Propose(ctx, change)
-	if errors.Is(err, raftmeta.ErrLevelTooLow) {
-		return needsUpgrade("ACLs")
-	}
 	if err == nil {
 		a.loggerOf(r.Session.Tenant).Info("ACLs have changed", "added", len(change.Add), "removed", len(change.Remove), "by", r.Session.Principal, "remote", r.Session.RemoteAddr)
 	}

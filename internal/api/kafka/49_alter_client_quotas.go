@@ -2,7 +2,6 @@ package kafka
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"math"
 	"net/netip"
@@ -51,9 +50,6 @@ func (a *API) alterQuotas(r *wire.Request, command *raftmeta.AlterQuotas) error 
 	ctx, cancel := a.bounded(r, 0)
 	defer cancel()
 	_, err := a.meta.Propose(ctx, command)
-	if errors.Is(err, raftmeta.ErrLevelTooLow) {
-		return needsUpgrade("quotas")
-	}
 	if err == nil {
 		a.loggerOf(r.Session.Tenant).Info("quotas have changed", "entities", len(command.Changes), "by", r.Session.Principal, "remote", r.Session.RemoteAddr)
 	}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"crypto/rand"
 	"encoding/binary"
-	"errors"
 	"fmt"
 	"math"
 	"slices"
@@ -52,9 +51,6 @@ func (a *API) alterUserScramCredentials(r *wire.Request) {
 				change.command.KeepOldUntil = a.now().Add(change.keepOld).UnixMilli()
 			}
 			_, change.err = a.meta.Propose(ctx, &change.command)
-			if errors.Is(change.err, raftmeta.ErrLevelTooLow) {
-				change.err = needsUpgrade("users")
-			}
 			if change.err == nil && exists && len(change.command.Put) > 0 {
 				if m := change.leftUnchanged(before); m != "" {
 					a.loggerOf(who.tenant).Warn("a password was changed for one mechanism only, so the old one may still be valid; "+

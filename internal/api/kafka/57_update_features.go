@@ -72,7 +72,7 @@ func levelFor(img *raftmeta.Image, feature string, version int16) (level int16, 
 		switch {
 		case f.name != feature:
 		case f.version == version:
-			return int16(max(f.level, img.FeatureLevel())), ""
+			return int16(img.FeatureLevel()), ""
 		default:
 			return 0, fmt.Sprintf("it can only be raised to %d", f.version)
 		}
@@ -81,7 +81,7 @@ func levelFor(img *raftmeta.Image, feature string, version int16) (level int16, 
 }
 
 // refusedUpdate returns why the feature level cannot be set, or "" if it can. The metadata state machine checks this
-// again, but nodes that predate feature levels would stop on the command.
+// again, but does not name the brokers.
 func refusedUpdate(img *raftmeta.Image, level int16, upgrade bool) string {
 	current := int16(img.FeatureLevel())
 	switch {

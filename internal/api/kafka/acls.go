@@ -16,7 +16,7 @@ import (
 )
 
 // checkACL rejects an ACL that could never match or have any effect.
-func checkACL(a *raftmeta.ACL, level uint16) error {
+func checkACL(a *raftmeta.ACL) error {
 	kind, name, typed := acl.Kind(a.Resource), "", false
 	_, name, typed = strings.Cut(a.Principal, ":")
 	if !typed || name == "" {
@@ -36,8 +36,6 @@ func checkACL(a *raftmeta.ACL, level uint16) error {
 	case a.Host != acl.AnyHost && !isHost:
 		return refuse(kerr.InvalidRequest,
 			fmt.Sprintf("%q is not an IP address or CIDR network; host names are not resolved", a.Host))
-	case strings.Contains(a.Host, "/") && level < raftmeta.ComparisonLevel: // an older node would ignore a DENY
-		return needsUpgrade("ACLs for networks")
 	}
 	if err := cmp.Or(principal.CheckNew(a.Principal), principal.CheckVisible(a.Name)); err != nil {
 		return refuse(kerr.InvalidRequest, err.Error())
@@ -102,9 +100,4 @@ func (f *aclFilter) find(img *raftmeta.Image, tenant string) iter.Seq[*raftmeta.
 			}
 		}
 	}
-}
-
-// needsUpgrade returns an error that explains what to do when the cluster cannot yet store data from a newer release.
-func needsUpgrade(what string) error {
-	return refuse(kerr.UnsupportedVersion, "the cluster cannot keep "+what+" yet: when all nodes run this release, run `chronik cluster upgrade`")
 }

@@ -79,10 +79,7 @@ func (a *API) newShareOp(r *wire.Request, group, member *string) (*shareOp, erro
 		api: a, r: r, group: raftmeta.GroupKey{Tenant: r.Session.Tenant, ID: deref(group)}, member: deref(member),
 		results: map[raftmeta.TopicPartition]*shareResult{}, interrupt: make(chan struct{}),
 	}
-	switch {
-	case a.meta.Image().FeatureLevel() < raftmeta.IntegrityLevel:
-		return op, refuse(kerr.UnsupportedVersion, "share groups need feature level 5: run `chronik cluster upgrade`")
-	case op.group.ID == "" || op.member == "":
+	if op.group.ID == "" || op.member == "" {
 		return op, refuse(kerr.InvalidRequest, "the group id and the member id must not be empty")
 	}
 	return op, nil

@@ -6,7 +6,6 @@ import (
 	"crypto/sha256"
 	"crypto/subtle"
 	"encoding/base64"
-	"errors"
 	"slices"
 	"time"
 
@@ -95,10 +94,6 @@ func (a *API) checkAlive(token *raftmeta.Token) error {
 
 func (a *API) putToken(ctx context.Context, put *raftmeta.PutToken) error {
 	_, err := a.meta.Propose(ctx, put)
-	if errors.Is(err, raftmeta.ErrLevelTooLow) {
-		a.logger.Warn("the cluster cannot keep tokens yet: when all nodes run this release, run `chronik cluster upgrade`")
-		return refuse(kerr.DelegationTokenAuthDisabled, "the cluster cannot keep tokens yet")
-	}
 	return err
 }
 

@@ -13,9 +13,8 @@ import (
 )
 
 var (
-	errTxnForbidden   = refuse(kerr.TransactionalIDAuthorizationFailed, "not authorized for this operation on the transactional id")
-	errNamelessTxn    = refuse(kerr.InvalidRequest, "the transactional id is empty")
-	errNoTransactions = refuse(kerr.UnsupportedVersion, "transactions need a higher feature level: upgrade all nodes, then run chronik cluster upgrade")
+	errTxnForbidden = refuse(kerr.TransactionalIDAuthorizationFailed, "not authorized for this operation on the transactional id")
+	errNamelessTxn  = refuse(kerr.InvalidRequest, "the transactional id is empty")
 )
 
 func (c caller) onTxn(o acl.Operation, id string) error {

@@ -81,13 +81,6 @@ type Key struct {
 
 	accept      func(value) bool // nil accepts every value that parses
 	unsupported string           // why only Default is accepted; "" if other values are
-	wasFixed    bool             // Level does not apply to Default
-}
-
-// IsTooNew reports whether a cluster at a feature level may have nodes that reject this key with a value.
-func (k *Key) IsTooNew(raw string, level uint16) bool {
-	v, _ := parse(k.Type, raw)
-	return level < k.Level && (!k.wasFixed || v.text != k.Default)
 }
 
 // Validate checks that raw is a valid value of this key. The error is an *InvalidError.

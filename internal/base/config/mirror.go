@@ -36,7 +36,7 @@ var Mirror = newSchema("mirror", []*Key{
 	nullable(MirrorStarts, TypeList, "Log start offsets at the source when the topic was added, as PARTITION:OFFSET.", readOnly),
 	nullable(MirrorSkipped, TypeList, "What the source deleted before it was copied, as PARTITION:COUNT:END_OFFSET:TIME_MS.", readOnly),
 	nullable(MirrorKeep, TypeBoolean, "Whether the topic keeps records that the source has deleted.", readOnly),
-	nullable(MirrorCaughtUp, TypeLong, "When the topic was added, or a later time at which all partitions had caught up, in ms since the epoch.", readOnly),
+	nullable(MirrorCaughtUp, TypeLong, "Not used. Topics that release 0.5 or older has added have it.", readOnly),
 	nullable(MirrorStale, TypeString, "Why the source may have removed tombstones before they were copied.", readOnly),
 	nullable(MirrorDiverged, TypeList, "Partitions that have stopped because their log differs from the source's.", readOnly),
 	nullable(MirrorDamaged, TypeList, "Partitions that have lost copied records, which no replica could repair.", readOnly),
@@ -90,10 +90,10 @@ func MirrorValues(overrides map[string]string) []Value {
 func mirrorBrokerKeys() []*Key {
 	return []*Key{
 		key("mirror.max.bytes.per.second", TypeLong, maxLong,
-			"Most bytes per second that a node exchanges with the sources of mirror topics.", atLeast(1), since(5)),
+			"Most bytes per second that a node exchanges with the sources of mirror topics.", atLeast(1)),
 		key("mirror.sync.interval.ms", TypeLong, "10000",
-			"How often mirror topics take the partition count and the configs of their source, in ms.", between(100, 3_600_000), since(5)),
+			"How often mirror topics take the partition count and the configs of their source, in ms.", between(100, 3_600_000)),
 		key("mirror.promote.quiet.ms", TypeLong, "10000",
-			"How long the source must have had no writes before a mirror topic is promoted, in ms.", between(0, 20_000), since(5)),
+			"How long the source must have had no writes before a mirror topic is promoted, in ms.", between(0, 20_000)),
 	}
 }

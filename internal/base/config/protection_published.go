@@ -10,7 +10,7 @@ import (
 )
 
 // PublishedPrefix, followed by a node's id, names the broker resource in which the node publishes its protections. Clients
-// cannot alter it, because the name is not a broker id. Earlier releases store and ignore it.
+// cannot alter it, because the name is not a broker id.
 const PublishedPrefix = "startup."
 
 // Besides protections, a node publishes these keys for status.
@@ -18,13 +18,11 @@ const (
 	keptKey        = "kept"          // the settings that it was started without, and keeps
 	noJoinKey      = "no-join"       // it has no address of another node
 	mayLackAuthKey = "may-lack-auth" // see Start.MayLackAuth
-	// EpochKey is the broker epoch of the run that published the values. It is missing in a cluster of one.
-	EpochKey = "epoch"
 	// GossipKeyID identifies the node's gossip key. Release 0.5 does not publish it.
 	GossipKeyID = "gossip-key-id"
 )
 
-// Published holds, by node, the values of the protections whose scope is the cluster. A node of an earlier release is missing,
+// Published holds, by node, the values of the protections whose scope is the cluster. A node that has not published yet is missing,
 // and so is the value for a listener that a node does not have.
 type Published map[int32]map[string]string
 

@@ -58,7 +58,7 @@ func shareKeys() []*Key {
 	for _, n := range shareNumbers {
 		keys = append(keys, key("share."+n.name, TypeInt, n.def, n.doc, atLeast(n.least), from("group.share."+n.name)))
 	}
-	return allSince(5, keys)
+	return keys
 }
 
 // shareGroupKeys are the broker's configs for share groups.
@@ -78,7 +78,7 @@ func shareGroupKeys() []*Key {
 			key("group.share.min."+n.name, TypeInt, n.low, "Lowest value"+of, valid, readOnly),
 			key("group.share.max."+n.name, TypeInt, n.high, "Highest value"+of, valid, readOnly))
 	}
-	return allSince(5, keys)
+	return keys
 }
 
 func shareTimesFit(get func(string) value) error {

@@ -66,7 +66,7 @@ func messageKeys() []*Key {
 			"Largest record batch as stored, header included and after compression, in bytes.",
 			atLeast(0), from("message.max.bytes")),
 		key("max.decompressed.message.bytes", TypeInt, "2147483639", "Largest record batch after decompression, in bytes.", only(ownBounds)),
-		key(DeadLetterTarget, TypeBoolean, "false", "Whether share groups may use this topic as a dead letter queue.", fixedBefore(5)),
+		key(DeadLetterTarget, TypeBoolean, "false", "Whether share groups may use this topic as a dead letter queue."),
 		key("min.insync.replicas", TypeInt, "1",
 			"How many replicas must be in sync for a produce request with acks=all to be accepted.",
 			atLeast(1), from("min.insync.replicas")),

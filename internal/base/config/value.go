@@ -179,19 +179,8 @@ func only(why string) option {
 
 func readOnly(k *Key) { k.ReadOnly = true }
 
-// since sets Key.Level. Every key that release 0.3 does not know needs it, unless it is read-only.
+// since sets Key.Level. Every key that release 0.5 does not know needs it, unless it is read-only.
 func since(level uint16) option { return func(k *Key) { k.Level = level } }
-
-// fixedBefore is like since, for a key of which earlier releases accept only the default.
-func fixedBefore(level uint16) option { return func(k *Key) { k.Level, k.wasFixed = level, true } }
-
-// allSince is like since, for all keys of a feature.
-func allSince(level uint16, keys []*Key) []*Key {
-	for _, k := range keys {
-		k.Level = level
-	}
-	return keys
-}
 
 func perBroker(k *Key) { k.PerBroker = true }
 

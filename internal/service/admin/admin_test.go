@@ -21,13 +21,13 @@ type world struct {
 	limits    []string // that were reached
 }
 
-func newWorld(t *testing.T, level uint16) *world {
+func newWorld(t *testing.T) *world {
 	w := &world{t: t, committed: raftmeta.NewImage()}
 	w.elsewhere(&raftmeta.InitCluster{ClusterID: uuid.ID{1}})
 	for id := int32(1); id <= 3; id++ {
 		w.join(id)
 	}
-	w.elsewhere(&raftmeta.RaiseFeatureLevel{Level: level})
+	w.elsewhere(&raftmeta.RaiseFeatureLevel{Level: raftmeta.MinLevel})
 	w.elsewhere(&raftmeta.CreateTopic{ID: uuid.ID{2}, Name: "a.b", Assignments: [][]int32{{1, 2}, {2, 3}}})
 	limits := map[string]int64{raftmeta.LimitPartitions: 3}
 	w.elsewhere(&raftmeta.PutTenant{Tenant: raftmeta.Tenant{Name: "acme", Limits: limits}})

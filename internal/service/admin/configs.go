@@ -2,7 +2,6 @@ package admin
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strconv"
@@ -43,9 +42,6 @@ func (s *Service) AlterTopicConfig(ctx context.Context, e ConfigEdit) error {
 		}
 		next := change.Applied(old)
 		if err := checkSearchConfig(next); err != nil {
-			return nil, err
-		}
-		if err := checkSchemaValidation(img, next); err != nil {
 			return nil, err
 		}
 		if err := s.checkTier(img, old, next); err != nil {
@@ -158,7 +154,7 @@ func checkChange(img *raftmeta.Image, keys *config.Schema, old map[string]string
 			return reject(ErrInvalidConfig, "unknown config name: %s", op.Key)
 		case editsList(op) && key.Type != config.TypeList:
 			return reject(ErrInvalidConfig, "config %s is no list: it cannot be appended to or subtracted from", op.Key)
-		case op.Kind != raftmeta.ConfigExpect && key.IsTooNew(op.Value, img.FeatureLevel()):
+		case op.Kind != raftmeta.ConfigExpect && key.Level > img.FeatureLevel():
 			return rejectNewConfig(key)
 		}
 	}
@@ -192,11 +188,7 @@ func checkBrokerChange(img *raftmeta.Image, old map[string]string, change raftme
 // checkTier validates a change of a topic's overrides against the rules of tiered storage.
 func (s *Service) checkTier(img *raftmeta.Image, old, next map[string]string) error {
 	err := config.CheckTier(old, next, s.o.Settings.Layers())
-	switch {
-	case err != nil || config.Tiered(old) || !config.Tiered(next):
-	case img.FeatureLevel() < raftmeta.ComparisonLevel:
-		err = errors.New("tiered storage needs a higher feature level: upgrade all nodes, then run `chronik cluster upgrade`")
-	case s.o.CheckStore != nil:
+	if err == nil && !config.Tiered(old) && config.Tiered(next) && s.o.CheckStore != nil {
 		err = s.o.CheckStore(img)
 	}
 	if err != nil {

@@ -54,7 +54,7 @@ func TestAlterConfig(t *testing.T) {
 		"enforce, locked out":    {super, "", "", set(config.Security, "enforcing"), ErrInvalidConfig},
 	} {
 		for _, dryRun := range []bool{false, true} {
-			w := newWorld(t, raftmeta.ComparisonLevel)
+			w := newWorld(t)
 			err := c.alter(w, ConfigEdit{c.tenant, c.resource, c.change, dryRun})
 			if !errors.Is(err, c.want) || (w.proposals > 0) != (err == nil && !dryRun) {
 				t.Errorf("%s, dry run %t: %v after %d proposals, want %v", name, dryRun, err, w.proposals, c.want)
@@ -63,29 +63,24 @@ func TestAlterConfig(t *testing.T) {
 	}
 }
 
-// A node of release 0.3 rejects every change to a resource that has a config or a value which it does not know.
+// A node of release 0.5 rejects every change to a resource that has a config which it does not know.
 func TestNewConfigsNeedTheFeatureLevel(t *testing.T) {
-	text, err := os.ReadFile("testdata/configs-0.3.txt")
+	text, err := os.ReadFile("testdata/configs-0.5.txt")
 	if err != nil {
 		t.Fatal(err)
 	}
 	released := strings.Split(string(text), "\n")
 	for kind, schema := range map[string]*config.Schema{"topic": config.Topic, "group": config.Group, "broker": config.Broker} {
 		for _, key := range schema.Keys() {
-			value, wasFixed := key.Default, slices.Contains(released, kind+" "+key.Name+" fixed")
-			isNew := !wasFixed && !slices.Contains(released, kind+" "+key.Name)
-			if !isNew && key.IsTooNew(value, raftmeta.ComparisonLevel) {
-				t.Errorf("%s config %s is in release 0.3, but needs level %d", kind, key.Name, key.Level)
-			}
-			for _, other := range []string{"true", "false", "1", "1000000"} {
-				if wasFixed && other != key.Default && key.Validate(other) == nil {
-					value, isNew = other, true
-				}
+			value := key.Default
+			isNew := !slices.Contains(released, kind+" "+key.Name)
+			if !isNew && key.Level != 0 {
+				t.Errorf("%s config %s is in release 0.5, but needs level %d", kind, key.Name, key.Level)
 			}
 			if !isNew || key.ReadOnly {
 				continue
 			}
-			w := newWorld(t, raftmeta.ComparisonLevel)
+			w := newWorld(t)
 			edit := ConfigEdit{Name: "a.b", Change: set(key.Name, value)}
 			attempts := func() []error {
 				switch kind {
@@ -100,7 +95,7 @@ func TestNewConfigsNeedTheFeatureLevel(t *testing.T) {
 			}
 			for _, err := range attempts() {
 				if !errors.Is(err, ErrInvalidConfig) || !strings.Contains(err.Error(), "chronik cluster upgrade") {
-					t.Errorf("%s config %s is new, so it needs the option since or fixedBefore: %v", kind, key.Name, err)
+					t.Errorf("%s config %s is new, so it needs the option since: %v", kind, key.Name, err)
 				}
 			}
 			w.elsewhere(&raftmeta.RaiseFeatureLevel{Level: key.Level})

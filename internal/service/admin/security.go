@@ -37,11 +37,10 @@ func resolveSuperUsers(old map[string]string, change raftmeta.ConfigChange) raft
 
 // setBrokerConfig returns the command for a change that was planned against img. If the change can touch the
 // securityKeys, the command fails unless they still have the values that it was computed from and validated against.
-// Older releases lack that condition, so below its feature level the last change wins.
 func setBrokerConfig(img *raftmeta.Image, broker string, change raftmeta.ConfigChange) raftmeta.Command {
 	touches := change.Replace ||
 		slices.ContainsFunc(change.Ops, func(op raftmeta.ConfigOp) bool { return slices.Contains(securityKeys, op.Key) })
-	if touches && img.FeatureLevel() >= raftmeta.ComparisonLevel {
+	if touches {
 		old := img.Config(raftmeta.BrokerResource, broker)
 		change.Ops = slices.Clip(change.Ops)
 		for _, key := range securityKeys {
@@ -95,11 +94,6 @@ func (s *Service) checkSecurity(
 	case broker != "":
 		return reject(ErrInvalidRequest,
 			"config %s is one for the whole cluster: alter it for all brokers, not for one", securityKeys[changed])
-	case mode == "" || mode == config.SecurityOpen:
-		return nil
-	case img.FeatureLevel() < raftmeta.SecurityLevel:
-		return reject(ErrInvalidConfig,
-			"brokers of an older release would not enforce ACLs: when all run this one, run `chronik cluster upgrade`")
 	case mode == config.SecurityEnforcing && !s.hasSuperUser(img, after):
 		return reject(ErrInvalidConfig, "this could not be undone, because no super user can authenticate: "+
 			"create one with `chronik user create NAME --super`")

@@ -33,7 +33,7 @@ func TestConcurrentChangesOfSuperUsers(t *testing.T) {
 		"the last two are demoted": {a + ";" + b, a, demote(a), a, ErrInvalidConfig},
 		"two deletions":            {a + ";" + b + ";" + c, a + ";" + c, deleteA, c, nil},
 	} {
-		w := newWorld(t, raftmeta.ComparisonLevel)
+		w := newWorld(t)
 		w.elsewhere(&raftmeta.SetConfig{Type: raftmeta.BrokerResource, Change: set(config.Security, "enforcing")})
 		w.elsewhere(&raftmeta.SetConfig{Type: raftmeta.BrokerResource, Change: set(config.SuperUsers, tc.before)})
 		w.seen = w.committed
@@ -42,14 +42,5 @@ func TestConcurrentChangesOfSuperUsers(t *testing.T) {
 		if got := w.committed.Config(raftmeta.BrokerResource, "")[config.SuperUsers]; got != tc.want || !errors.Is(err, tc.err) {
 			t.Errorf("%s: %q, %v; want %q, %v", name, got, err, tc.want, tc.err)
 		}
-	}
-}
-
-func TestOlderReleasesGetNoCondition(t *testing.T) {
-	w := newWorld(t, raftmeta.TransactionLevel)
-	change := resolveSuperUsers(nil, op(raftmeta.ConfigAppend, config.SuperUsers, "User:a"))
-	ops := setBrokerConfig(w.seen, "", change).(*raftmeta.SetConfig).Change.Ops
-	if len(ops) != 1 || ops[0] != set(config.SuperUsers, "User:a").Ops[0] {
-		t.Errorf("%+v", ops)
 	}
 }

@@ -197,7 +197,7 @@ func (b *Batch) planTopic(t NewTopic) (*raftmeta.CreateTopic, error) {
 		if value == nil {
 			return nil, reject(ErrInvalidConfig, "config %s is null", key)
 		}
-		if k, known := config.Topic.Lookup(key); known && k.IsTooNew(*value, img.FeatureLevel()) {
+		if k, known := config.Topic.Lookup(key); known && k.Level > img.FeatureLevel() {
 			return nil, rejectNewConfig(k)
 		}
 		overrides[key] = *value
@@ -209,9 +209,6 @@ func (b *Batch) planTopic(t NewTopic) (*raftmeta.CreateTopic, error) {
 		return nil, reject(ErrInvalidConfig, "%v", err)
 	}
 	if err := checkSearchConfig(overrides); err != nil {
-		return nil, err
-	}
-	if err := checkSchemaValidation(b.s.o.Meta.Image(), overrides); err != nil {
 		return nil, err
 	}
 	if err := b.s.checkTier(img, nil, overrides); err != nil {

@@ -56,7 +56,7 @@ func TestCreateTopic(t *testing.T) {
 		"broker twice":       {topic: assigned(Assignment{0, []int32{1, 1}}), want: raftmeta.ErrInvalidAssignment},
 	} {
 		for _, dryRun := range []bool{false, true} {
-			w := newWorld(t, raftmeta.ComparisonLevel)
+			w := newWorld(t)
 			topic, err := create(t, w.NewBatch("", dryRun, free), c.topic)
 			switch {
 			case !errors.Is(err, c.want):
@@ -72,7 +72,7 @@ func TestCreateTopic(t *testing.T) {
 
 func TestNamesCollideWhereCaseIsIgnored(t *testing.T) {
 	for ignore, want := range map[bool]error{false: nil, true: raftmeta.ErrTopicCollides} {
-		w := newWorld(t, raftmeta.ComparisonLevel)
+		w := newWorld(t)
 		w.o.IgnoreCase = ignore
 		b := w.NewBatch("", false, free)
 		if _, err := b.PlanTopic(t.Context(), sized("planned", 1, 1)); err != nil {
@@ -101,7 +101,7 @@ func TestAddPartitions(t *testing.T) {
 		"empty assignment": {"a.b", 3, [][]int32{}, raftmeta.ErrInvalidAssignment},
 		"another factor":   {"a.b", 3, [][]int32{{1}}, raftmeta.ErrInvalidAssignment},
 	} {
-		w, want := newWorld(t, raftmeta.ComparisonLevel), 2
+		w, want := newWorld(t), 2
 		if c.want == nil {
 			want = c.total
 		}
@@ -114,7 +114,7 @@ func TestAddPartitions(t *testing.T) {
 
 func TestTenantLimitHoldsInDryRuns(t *testing.T) {
 	for dryRun, logged := range map[bool][]string{false: {"acme partitions"}, true: nil} {
-		w := newWorld(t, raftmeta.ComparisonLevel)
+		w := newWorld(t)
 		b := w.NewBatch("acme", dryRun, free)
 		_, first := create(t, b, sized("a.b", 2, 1)) // the default tenant has this name, too
 		_, second := create(t, b, sized("t", 2, 1))
@@ -125,7 +125,7 @@ func TestTenantLimitHoldsInDryRuns(t *testing.T) {
 }
 
 func TestAnOldImageRejectsNothing(t *testing.T) {
-	w := newWorld(t, raftmeta.ComparisonLevel)
+	w := newWorld(t)
 	w.join(4)
 	if _, err := create(t, w.NewBatch("", false, free), sized("wide", 1, 4)); err != nil {
 		t.Errorf("a topic that needs a new broker: %v", err)
@@ -139,7 +139,7 @@ func TestAnOldImageRejectsNothing(t *testing.T) {
 }
 
 func TestEnsureTopic(t *testing.T) {
-	w := newWorld(t, raftmeta.ComparisonLevel)
+	w := newWorld(t)
 	w.elsewhere(&raftmeta.CreateTopic{ID: uuid.ID{3}, Name: "raced", Assignments: [][]int32{{1}}})
 	overrides := map[string]string{"search.enable": "true"}
 	for _, c := range []struct {
@@ -159,7 +159,7 @@ func TestEnsureTopic(t *testing.T) {
 
 // The default that a cluster of three chose for itself must not keep a smaller cluster from creating topics.
 func TestDefaultFactorFollowsAClusterThatHasShrunk(t *testing.T) {
-	w := newWorld(t, raftmeta.AvailabilityLevel)
+	w := newWorld(t)
 	set := func(resource, key, value string, want int) {
 		t.Helper()
 		op := raftmeta.ConfigOp{Kind: raftmeta.ConfigSet, Key: key, Value: value}
@@ -172,6 +172,6 @@ func TestDefaultFactorFollowsAClusterThatHasShrunk(t *testing.T) {
 	}
 	set("bootstrap", "default.replication.factor", "4", 3)
 	set("bootstrap.pending", "founders", "4", 4)
-	w = newWorld(t, raftmeta.AvailabilityLevel)
+	w = newWorld(t)
 	set("", "default.replication.factor", "5", 5)
 }

@@ -39,7 +39,7 @@ type Cluster struct {
 	// Settings that nodes were started without, or in which they differ.
 	StartupWarnings []string `json:"startup_warnings,omitempty"`
 
-	// Problems is the verdict on all of the above, and on the state of each node. It is nil from release 0.4 and earlier.
+	// Problems is the verdict on all of the above, and on the state of each node.
 	Problems []Problem `json:"problems"`
 }
 
@@ -99,7 +99,7 @@ type Broker struct {
 	// Immovable counts the replicas that a drain leaves on the broker, because every broker that is not draining has one.
 	Immovable int `json:"immovable"`
 
-	Listeners Addresses `json:"listeners,omitempty"` // absent in the responses of older releases
+	Listeners Addresses `json:"listeners,omitempty"`
 }
 
 // Addresses is a JSON object with the advertised HOST:PORT of each additional listener, by its name. It is kept as text

@@ -284,10 +284,6 @@ func (n *Node) askLeader(ctx context.Context, leader *raftmeta.Broker, req uploa
 
 func askController[R any](ctx context.Context, n *Node, m message, wait time.Duration) (response R, _ error) {
 	img := n.o.Meta.Image()
-	if img.FeatureLevel() < raftmeta.ComparisonLevel {
-		return response, fmt.Errorf("%w: backups need level %d; upgrade all nodes, then run `chronik cluster upgrade`",
-			raftmeta.ErrLevelTooLow, raftmeta.ComparisonLevel)
-	}
 	controller, ok := img.Broker(n.o.Controller())
 	if !ok {
 		return response, errors.New("the cluster has no controller at the moment")
@@ -303,9 +299,7 @@ const orderWait = 10 * time.Minute
 // order is like askController, for a message that gets a reply.
 func (n *Node) order(ctx context.Context, m message, wait time.Duration) (reply, error) {
 	r, err := askController[reply](ctx, n, m, wait)
-	if _, old := errors.AsType[*json.UnmarshalTypeError](err); old {
-		return r, reject("the controller runs an earlier release: upgrade all nodes first")
-	} else if r.Rejection != "" {
+	if r.Rejection != "" {
 		return r, r.Rejection
 	}
 	return r, err
@@ -363,7 +357,7 @@ func (n *Node) Status(ctx context.Context) (s Status, err error) {
 	if err != nil {
 		return s, err
 	}
-	s.Verification, _ = n.Verification(ctx, false) // the controller may run an earlier release
+	s.Verification, _ = n.Verification(ctx, false) // the rest is still useful without a controller
 	found := n.Health()
 	s.Problems, s.Warnings = found.Problems, found.Warnings
 	s.Warnings = append(s.Warnings, n.findLeftovers(ctx, true)...) // the controller may not have looked yet

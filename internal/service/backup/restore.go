@@ -75,12 +75,15 @@ func originOf(img *raftmeta.Image) Origin {
 	return o
 }
 
-// AskOrigin requests the Origin from a member's Node.Serve. A member of release 0.3 counts as not restored.
+// AskOrigin requests the Origin from a member's Node.Serve.
 func AskOrigin(call func(body []byte) ([]byte, error)) (Origin, error) {
 	body, _ := json.Marshal(message{Origin: true}) // it has only a flag
 	body, err := call(body)
+	if err != nil {
+		return Origin{}, err
+	}
 	var r reply
-	_ = json.Unmarshal(body, &r)
+	err = json.Unmarshal(body, &r)
 	return r.Origin, err
 }
 

@@ -157,11 +157,7 @@ func (n *Node) RestoreTopic(ctx context.Context, req TopicRestore) (Restoring, e
 		return Restoring{}, reject("topic %s exists, and a restore never overwrites a topic: give another name with --as, "+
 			"or delete it first", req.As)
 	}
-	switch {
-	case img.FeatureLevel() < raftmeta.IntegrityLevel:
-		return Restoring{}, fmt.Errorf("%w: restoring a topic needs level %d; upgrade all nodes, then run `chronik cluster upgrade`",
-			raftmeta.ErrLevelTooLow, raftmeta.IntegrityLevel)
-	case len(restoreJobs(img)) >= maxRestores:
+	if len(restoreJobs(img)) >= maxRestores {
 		return Restoring{}, reject("%d topics are being restored already: wait until one is done", maxRestores)
 	}
 	point, earlier, err := n.choosePoint(ctx, req)

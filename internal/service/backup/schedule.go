@@ -3,7 +3,6 @@ package backup
 import (
 	"context"
 	"crypto/rand"
-	"errors"
 	"fmt"
 	"slices"
 	"sync"
@@ -11,7 +10,6 @@ import (
 
 	"github.com/chronik-stream/chronik/cluster/state"
 	"github.com/chronik-stream/chronik/internal/base/deadline"
-	"github.com/chronik-stream/chronik/raftmeta"
 )
 
 const (
@@ -126,8 +124,6 @@ func (n *Node) backUp(ctx context.Context, run Run) {
 	err := n.createPoints(ctx, &run)
 	n.tried = n.o.Now()
 	switch {
-	case errors.Is(err, raftmeta.ErrLevelTooLow):
-		run.State, run.Problems = Failed, []string{"backups need a higher feature level: run `chronik cluster upgrade`"}
 	case err != nil:
 		run.State, run.Problems = Failed, []string{err.Error()}
 	case run.Point.Partial:

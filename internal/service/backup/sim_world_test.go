@@ -75,7 +75,7 @@ func newWorld(t *testing.T, net *simstore.Network) *world {
 	}
 	w.must(&raftmeta.InitCluster{ClusterID: uuid.ID{9}})
 	epoch := w.must(&raftmeta.RegisterBroker{ID: 1, Incarnation: uuid.ID{8}, Levels: raftmeta.SupportedLevels}).BrokerEpoch
-	w.must(&raftmeta.RaiseFeatureLevel{Level: raftmeta.ComparisonLevel})
+	w.must(&raftmeta.RaiseFeatureLevel{Level: raftmeta.MinLevel})
 	w.must(&raftmeta.ActivateBroker{ID: 1, Epoch: epoch})
 	w.must(&raftmeta.CreateTopic{ID: plain.Topic, Name: "plain", Assignments: [][]int32{{1}}})
 	w.must(&raftmeta.CreateTopic{ID: compacted.Topic, Name: "compacted", Assignments: [][]int32{{1}}})

@@ -171,7 +171,7 @@ func (n *Node) create(
 		return err
 	}
 	state := stored{source: req.Source, clusterID: clusterID, topicID: id, keep: req.Keep, starts: starts}
-	change := raftmeta.ConfigChange{Ops: state.create(n.o.Now())}
+	change := raftmeta.ConfigChange{Ops: state.create()}
 	cmd := &raftmeta.CreateTopic{ID: t.ID, Tenant: req.Tenant, Name: t.Name, Config: change.Applied(t.Config)}
 	for _, p := range t.Partitions {
 		cmd.Assignments = append(cmd.Assignments, p.Replicas)

@@ -233,11 +233,7 @@ func (n *Node) begin(ctx context.Context, s Selection) (mirrors, promoted []*raf
 	if err := n.o.Meta.CatchUp(ctx); err != nil {
 		return nil, nil, err
 	}
-	img := n.o.Meta.Image()
-	if img.FeatureLevel() < raftmeta.IntegrityLevel {
-		return nil, nil, reject("mirror topics need feature level %d: upgrade all nodes, then run `chronik cluster upgrade`", raftmeta.IntegrityLevel)
-	}
-	return s.find(img)
+	return s.find(n.o.Meta.Image())
 }
 
 // Rejection is the error of a command that cannot be carried out as things are.

@@ -19,7 +19,7 @@ type PromoteRequest struct {
 	Force bool `json:"force"` // skip the checks, and accept the loss of what has not been copied
 	// VisibleGroupsOnly accepts that the source may have groups which its user cannot see.
 	VisibleGroupsOnly bool `json:"visible_groups_only"`
-	// DryRun changes nothing, and makes only the checks that do not need stopped clients. Release 0.4 rejects it and Accept.
+	// DryRun changes nothing, and makes only the checks that do not need stopped clients.
 	DryRun bool     `json:"dry_run,omitempty"`
 	Accept []string `json:"accept,omitempty"` // doubts to ignore
 }

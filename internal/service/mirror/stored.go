@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/chronik-stream/chronik/internal/base/config"
 	"github.com/chronik-stream/chronik/internal/base/uuid"
@@ -120,13 +119,12 @@ func offsetList(offsets map[int32]int64) string {
 type transition []raftmeta.ConfigOp
 
 // create makes a new topic a mirror with the source, ids, keep and starts of s.
-func (s stored) create(now time.Time) transition {
+func (s stored) create() transition {
 	all := transition{
 		{Key: config.MirrorSource, Value: s.source},
 		{Key: config.MirrorClusterID, Value: s.clusterID},
 		{Key: config.MirrorTopicID, Value: s.topicID.String()},
 		{Key: config.MirrorStarts, Value: offsetList(s.starts)},
-		{Key: config.MirrorCaughtUp, Value: fmt.Sprint(now.UnixMilli())}, // for release 0.4
 	}
 	if s.keep {
 		all = append(all, raftmeta.ConfigOp{Key: config.MirrorKeep, Value: "true"})

@@ -5,7 +5,6 @@ import (
 	"reflect"
 	"slices"
 	"testing"
-	"time"
 
 	"pgregory.net/rapid"
 
@@ -33,7 +32,7 @@ func applied(configs map[string]string, seen stored, ops transition) map[string]
 // TestStoredText has the text of release 0.4.
 func TestStoredText(t *testing.T) {
 	s := stored{source: "old", clusterID: "c", topicID: uuid.ID{1}, keep: true, starts: map[int32]int64{0: 0, 1: 5, 2: 1 << 40}}
-	configs := applied(nil, stored{}, s.create(time.UnixMilli(77)))
+	configs := applied(nil, stored{}, s.create())
 	for _, ops := range []transition{
 		markDiverged(2), markDamaged(1), markUnchecked(0), markUnchecked(2), markStale("why"), markMoved("a", "b"), s.markSkipped(1, skip{3, 9, 88}),
 	} {
@@ -41,7 +40,7 @@ func TestStoredText(t *testing.T) {
 	}
 	want := map[string]string{
 		"mirror.source": "old", "mirror.source.cluster.id": "c", "mirror.source.topic.id": "AQAAAAAAAAAAAAAAAAAAAA", "mirror.keep": "true",
-		"mirror.source.start.offsets": "1:5,2:1099511627776", "mirror.caught.up.ms": "77", "mirror.diverged": "2", "mirror.damaged": "1",
+		"mirror.source.start.offsets": "1:5,2:1099511627776", "mirror.diverged": "2", "mirror.damaged": "1",
 		"mirror.unchecked": "0,2", "mirror.stale": "why", "mirror.moved.groups": "a,b", "mirror.skipped": "1:3:9:88",
 	}
 	if !maps.Equal(configs, want) {
@@ -79,7 +78,7 @@ func TestStoredAgainstAModel(t *testing.T) {
 		model := storedIn(topicWith(nil))
 		model.source, model.clusterID, model.topicID = "old", "c", uuid.ID{1}
 		model.keep = rapid.Bool().Draw(t, "keep")
-		configs := applied(nil, none, model.create(time.Time{}))
+		configs := applied(nil, none, model.create())
 		if rapid.Bool().Draw(t, "marked by 0.4") {
 			configs = applied(configs, model, markStale(presumedStale))
 			model.presumed = true

@@ -106,7 +106,7 @@ func New(o Options) *Service {
 }
 
 // Saved searches share the resource type of index templates, so backups, tenant deletion and the limits of the metadata
-// cover them, and release 0.3 can read them.
+// cover them.
 const (
 	namePrefix = "search/"
 	valueKey   = "definition"
@@ -231,8 +231,6 @@ func (s *Service) change(ctx context.Context, who index.Principal, name, text st
 		}
 	}
 	switch {
-	case img.FeatureLevel() < raftmeta.IntegrityLevel:
-		return UnavailableError{errors.New("saved searches need feature level 5: upgrade all nodes, and run chronik cluster upgrade")}
 	case oldText == "" && text == "":
 		return reject(index.IndexNotFound, "no such saved search: %.100s", name)
 	case oldText != "" && !s.mayChange(who, &old):

@@ -19,12 +19,6 @@ func (r *Registry) Of(tenant string) serde.Registry {
 	return builtIn{r, tenant}
 }
 
-// decodes reports whether all nodes can decode records. Until then, a search result would depend on the node that serves
-// it.
-func decodes(img *raftmeta.Image) bool { return img.FeatureLevel() >= raftmeta.ComparisonLevel }
-
-func checksSubjects(img *raftmeta.Image) bool { return img.FeatureLevel() >= raftmeta.IntegrityLevel }
-
 // builtIn implements serde.Registry with this node's metadata.
 type builtIn struct {
 	r      *Registry
@@ -32,9 +26,8 @@ type builtIn struct {
 }
 
 func (b builtIn) State() schemaid.State {
-	img := b.r.o.Meta.Image()
-	counters := img.SchemaRegistry(b.tenant)
-	return schemaid.State{Active: decodes(img), Subjects: checksSubjects(img), Generation: counters.Generation, LastID: counters.LastID}
+	counters := b.r.o.Meta.Image().SchemaRegistry(b.tenant)
+	return schemaid.State{Active: true, Subjects: true, Generation: counters.Generation, LastID: counters.LastID}
 }
 
 func (b builtIn) Peek(ref schemaid.Ref) (schemaid.Sum, bool) {
@@ -77,9 +70,6 @@ func (b builtIn) entry(ctx context.Context, v View, s *raftmeta.Schema) (serde.E
 }
 
 func (b builtIn) Refresh(ctx context.Context) error {
-	if !decodes(b.r.o.Meta.Image()) {
-		return nil
-	}
 	_, err := b.r.Fresh(ctx, b.tenant)
 	return err
 }

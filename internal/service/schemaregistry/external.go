@@ -77,12 +77,8 @@ func newExternal(life context.Context, o *Options, cacheBytes int64, failures pr
 }
 
 func (x *external) State() schemaid.State {
-	img := x.o.Meta.Image()
-	if !decodes(img) {
-		return schemaid.State{}
-	}
 	generation := uint64(confluent.SumOf(digest(x.o.Config.URL)))
-	return schemaid.State{Active: true, Subjects: checksSubjects(img), External: true, Generation: generation}
+	return schemaid.State{Active: true, Subjects: true, External: true, Generation: generation}
 }
 
 // Refresh has nothing to do: Find asks the registry itself.
@@ -90,9 +86,6 @@ func (x *external) Refresh(context.Context) error { return nil }
 
 // cached returns an entry. If the entry is an old miss, it triggers a new lookup.
 func (x *external) cached(ref schemaid.Ref) (_ serde.Entry, ok bool) {
-	if !decodes(x.o.Meta.Image()) {
-		return serde.Entry{}, true
-	}
 	hit := x.known.get(ref)
 	if hit == nil {
 		return serde.Entry{}, false

@@ -23,7 +23,7 @@ import (
 func decodingOptions(t *testing.T) func() *Options {
 	_, meta, _ := registryWithOrder(t)
 	for _, cmd := range []raftmeta.Command{
-		&raftmeta.InitCluster{ClusterID: uuid.ID{1}}, &raftmeta.RaiseFeatureLevel{Level: raftmeta.ComparisonLevel},
+		&raftmeta.InitCluster{ClusterID: uuid.ID{1}}, &raftmeta.RaiseFeatureLevel{Level: raftmeta.MinLevel},
 	} {
 		if _, err := meta.Propose(t.Context(), cmd); err != nil {
 			t.Fatal(err)

@@ -3,7 +3,6 @@ package schemaregistry
 import (
 	"testing"
 
-	"github.com/chronik-stream/chronik/internal/base/uuid"
 	"github.com/chronik-stream/chronik/internal/service/schemaregistry/confluent"
 	"github.com/chronik-stream/chronik/raftmeta"
 )
@@ -24,17 +23,19 @@ func TestSchemasOfThePreviousReleaseKeepTheirIDs(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	propose(&raftmeta.InitCluster{ClusterID: uuid.ID{1}})
-	propose(&raftmeta.RaiseFeatureLevel{Level: raftmeta.IntegrityLevel - 1})
 	request := func(subject, text string, normalize bool) Request {
 		q := requestOf(t, subject, text, `"schemaType":"PROTOBUF"`)
 		q.Normalize = normalize
 		return q
 	}
-	if _, err := r.Register(t.Context(), request("old", mapFirst, false)); err != nil {
+	// Release 0.3 stored other fingerprints for Protobuf.
+	cmd, err := r.planNew(t.Context(), r.view(""), new(request("old", mapFirst, false)), registering)
+	if err != nil {
 		t.Fatal(err)
 	}
-	propose(&raftmeta.RaiseFeatureLevel{Level: raftmeta.IntegrityLevel})
+	old := cmd.(*raftmeta.RegisterSchema)
+	old.Schema.Exact, old.Schema.Normal = digest("exact"), digest("normal")
+	propose(old)
 	for i, step := range []struct {
 		subject, text string
 		normalize     bool

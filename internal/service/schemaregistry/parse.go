@@ -169,7 +169,7 @@ func (r *Registry) candidate(
 		return nil, invalid(e.Err)
 	}
 	c.parsed = e.Schema
-	return c, r.inTurn(ctx, v.Tenant, func() error { return c.identify(v.FeatureLevel() >= raftmeta.IntegrityLevel) })
+	return c, r.inTurn(ctx, v.Tenant, c.identify)
 }
 
 // withoutEntries applies serde.Schema.WithoutEntries to the parsed form e of s. A subject's config normalize must not
@@ -204,9 +204,8 @@ func invalid(err error) error {
 	return confluent.Errorf(confluent.InvalidSchema, "Invalid schema: %.1000s", err)
 }
 
-// identify sets the text to store, the fingerprints and the GUID. Until the cluster is upgraded, the fingerprints are
-// those that the previous release computes.
-func (c *candidate) identify(upgraded bool) error {
+// identify sets the text to store, the fingerprints and the GUID.
+func (c *candidate) identify() error {
 	var canonical []byte
 	c.Text, canonical = c.parsed.Forms(c.normalize && c.Type != serde.Protobuf) // whose text stays as it is
 	_, normalized := c.parsed.Forms(true)
@@ -214,7 +213,7 @@ func (c *candidate) identify(upgraded bool) error {
 	c.identities = map[bool]schemaid.Sum{
 		false: confluent.SumOf(sha256.Sum256(ordered)), true: confluent.SumOf(sha256.Sum256(unordered)),
 	}
-	if c.Type == serde.Protobuf && upgraded {
+	if c.Type == serde.Protobuf {
 		canonical, normalized = ordered, unordered
 	}
 	fingerprint := func(canonical []byte, references []raftmeta.SchemaReference) [sha256.Size]byte {

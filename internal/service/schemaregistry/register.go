@@ -71,7 +71,7 @@ func (r *Registry) Register(ctx context.Context, q Request) (done Registered, _ 
 
 // markImported returns the command that records an import of a version which exists already, or nil if none is needed.
 func (v View) markImported(q *Request, found Registered) raftmeta.Command {
-	if q.Schema.ID <= 0 || found.Imported || !checksSubjects(v.Image) || v.Effective(q.Subject).Mode != confluent.Import {
+	if q.Schema.ID <= 0 || found.Imported || v.Effective(q.Subject).Mode != confluent.Import {
 		return nil
 	}
 	return &raftmeta.RegisterSchema{Seen: v.SubjectRevision(v.Tenant, q.Subject), Version: found.Version, Schema: *found.Schema}

@@ -177,9 +177,6 @@ func proposalError(err error) error {
 	switch {
 	case err == nil:
 		return nil
-	case errors.Is(err, raftmeta.ErrLevelTooLow):
-		return confluent.Errorf(confluent.NotPermitted,
-			"The schema registry needs feature level 4: upgrade all nodes, then run `chronik cluster upgrade`")
 	case errors.Is(err, raftmeta.ErrLimitExceeded), errors.Is(err, raftmeta.ErrTooLarge):
 		return confluent.Errorf(confluent.TooLarge, "The registry is full: %s", err)
 	case errors.Is(err, raftmeta.ErrDiskFull):

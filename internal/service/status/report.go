@@ -141,9 +141,7 @@ func (s *Node) allReports() health.Nodes {
 	nodes := health.Nodes{Reports: map[int32]finding.Report{}}
 	failed := fanout.Ask(context.Background(), all, ask, func(broker int32, r finding.Report) { nodes.Reports[broker] = r })
 	for _, broker := range active {
-		if errors.Is(failed[broker], cluster.ErrUnknownMethod) {
-			nodes.Older = append(nodes.Older, broker)
-		} else if failed[broker] != nil {
+		if failed[broker] != nil {
 			nodes.Silent = append(nodes.Silent, broker)
 		}
 	}

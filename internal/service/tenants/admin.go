@@ -122,8 +122,6 @@ func (k *Keeper) put(ctx context.Context, t raftmeta.Tenant, change apitypes.Ten
 			delete(t.Limits, name)
 		case *limit < 0:
 			return refuse(http.StatusBadRequest, "limit %s is %d: want 0 or more", name, *limit)
-		case name == raftmeta.LimitRequestMS && k.image().FeatureLevel() < raftmeta.ComparisonLevel:
-			return refuse(http.StatusConflict, "older nodes ignore %s: upgrade all, then run `chronik cluster upgrade`", name)
 		default:
 			t.Limits[name] = *limit
 		}
@@ -139,8 +137,6 @@ func (k *Keeper) put(ctx context.Context, t raftmeta.Tenant, change apitypes.Ten
 		return refuse(http.StatusConflict, "%v", err)
 	case errors.Is(err, raftmeta.ErrDiskFull):
 		return refuse(http.StatusServiceUnavailable, "%v", err)
-	case errors.Is(err, raftmeta.ErrLevelTooLow):
-		return refuse(http.StatusConflict, "the cluster cannot keep tenants yet: when all nodes run this release, run `chronik cluster upgrade`")
 	}
 	return refuse(http.StatusServiceUnavailable, "the change may or may not be made: %v", err)
 }

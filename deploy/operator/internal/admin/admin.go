@@ -1,5 +1,5 @@
 // Package admin is the operator's client of a cluster. A Conn talks to one node at an IP address that the caller gives,
-// and never follows an address from a response. It uses only requests that release 0.2 serves too.
+// and never follows an address from a response.
 package admin
 
 import (

@@ -22,7 +22,7 @@ type State struct {
 		Draining          bool
 		Leaders, Replicas int
 		Needed            string
-		Listeners         map[string]string // release 0.2 does not report them
+		Listeners         map[string]string
 	}
 	Counts          struct{ Offline, Incomplete int }
 	UnderReplicated []PartitionState `json:"under_replicated"`

@@ -196,7 +196,6 @@ func containerPorts(c *api.ChronikCluster) []corev1.ContainerPort {
 // literal keeps Kubernetes from expanding $(NAME) in a user's text.
 func literal(text string) string { return strings.ReplaceAll(text, "$", "$$") }
 
-// arguments has a flag that release 0.2 lacks only if the spec asks for its feature.
 func arguments(c *api.ChronikCluster, replicated bool) []string {
 	host := "$(POD_NAME)." + serviceHost(c)
 	args := []string{
@@ -282,7 +281,7 @@ func environment(c *api.ChronikCluster) (env []corev1.EnvVar) {
 	values := map[string]string{
 		"CHRONIK_BOOTSTRAP_SERVER": "/data/admin.sock", // kubectl exec needs neither TLS nor a password
 		"CHRONIK_WATCHDOG":         "1s",
-		"CHRONIK_HTTP_TLS":         "required", // release 0.2 ignores the variable, and would reject the flag
+		"CHRONIK_HTTP_TLS":         "required",
 	}
 	if store := c.Spec.ObjectStore; store != nil {
 		if store.CredentialsSecret != "" {

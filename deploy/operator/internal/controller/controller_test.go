@@ -223,13 +223,6 @@ func TestArguments(t *testing.T) {
 			t.Errorf("%s is not in %q", want, args)
 		}
 	}
-	for _, flag := range []string{
-		"--advertise-file", "--http-tls", "--peer-tls=", "--object-store", "--restore", "--console", "--mirror-sources",
-	} {
-		if strings.Contains(strings.Join(args, " "), flag) {
-			t.Errorf("release 0.2 would not start with %s", flag)
-		}
-	}
 }
 
 func TestOrdinal(t *testing.T) {

@@ -34,7 +34,7 @@ type Nodes struct {
 	StoreKinds map[string]finding.Kind // of the cluster's StoreProblems and StoreWarnings
 }
 
-// Setup is what the metadata says, and a apitypes.Cluster does not. A node of release 0.4 reports none of it.
+// Setup is what the metadata says, and an apitypes.Cluster does not.
 type Setup struct {
 	SingleReplica []string // the topics that Cluster.SingleReplicaTopics counts
 	OneInSync     []string // topics with three or more replicas and no min.insync.replicas, of their own or of the cluster
