@@ -39,6 +39,6 @@
 // All locks are leaves, and none is held across a call to another node or a proposal: brokerState.mu (the next
 // heartbeat), controller.mu (sessions), term.mu (proposals in flight), gossip.mu (members), Link.mu and those of the
 // connection pools. Two are held across I/O: gossip.telling, because memberlist takes one change at a time, and
-// bootstrapVotes.busy, because a vote must be on disk before the next step. Node.checkingKeys is no leaf: it is held while
-// the accepted keys are chosen and stored.
+// bootstrapVotes.busy, because a vote must be on disk before the next step. Other locks are taken under Node.checkingKeys,
+// which is held while the accepted keys are chosen and stored.
 package cluster
