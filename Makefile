@@ -26,9 +26,9 @@ UNITS = $$($(GO) list ./... | grep -v -e /integration -e /bench)
 
 # The race detector makes tests several times as long. It skips the SEQUENTIAL packages, which have no goroutines (lint
 # checks that), and the LONG tests, whose shorter siblings it runs. test-long runs those without it. The one shared
-# table in those packages, index/schema/intern.go, is covered by the tests of the packages that index.
+# table in those packages, index/mapping/intern.go, is covered by the tests of the packages that index.
 # repocheck tests no product code, so the race detector skips it too.
-SEQUENTIAL := index/dsl index/exec index/schema partition/core partition/txn/sim
+SEQUENTIAL := index/dsl index/exec index/mapping partition/core partition/txn/sim
 RACED = $$($(GO) list ./... | grep -v -e /integration -e /bench -e /repocheck $(SEQUENTIAL:%=-e %$$))
 LONG := TestVirtual(Random|Retention|Restarts|Stall|Blackout|Return|Ready|RecoveryByHand|PowerModeOS|IdleCluster|Uptime)
 LONG := $(LONG)|TestCleaner(Crash|AgainstModel)|TestCrashOfTheJournal|TestBombsStayInTheirCap|TestWorstRequestsStayWithinTheBudget
@@ -138,7 +138,7 @@ test-race: ## The unit tests with the race detector (needs a C compiler)
 
 test-long: # the LONG tests, and those that the race detector runs with smaller inputs
 	$(TEST) -timeout 30m -run '^($(LONG)|TestCrashAtEveryOperation|TestCrashWhileForming|TestTurnsInAnyOrder)$$' \
-		./partition/log ./wire/record ./cluster ./broker ./index/inverted ./raftmeta ./wire/serde
+		./partition/log ./wire/record ./cluster ./broker ./index/segment ./raftmeta ./wire/serde
 
 test-modules: # the operator's decisions have no goroutines for the race detector to watch
 	cd deploy/release && $(TEST) .
@@ -156,7 +156,7 @@ test-background: # work that no delay disturbs, in the CPU time that the integra
 
 lint: ## gofmt, style, vet, staticcheck, and apidiff against the last release
 	@test -z "$$(gofmt -l $$(git ls-files '*.go'))" || { gofmt -l $$(git ls-files '*.go'); echo 'run gofmt'; exit 1; }
-	@! git grep -nE '^\s*go \w|\.Go\b|"sync' -- $(SEQUENTIAL:%='%/*.go') ':!index/schema/intern.go' || { echo 'these packages are tested without the race detector: see SEQUENTIAL'; exit 1; }
+	@! git grep -nE '^\s*go \w|\.Go\b|"sync' -- $(SEQUENTIAL:%='%/*.go') ':!index/mapping/intern.go' || { echo 'these packages are tested without the race detector: see SEQUENTIAL'; exit 1; }
 	@! git grep -n 'f\.Fuzz(' -- '*_test.go' || { echo 'call testutil.Fuzz, or fuzz-seeded runs only the corpus'; exit 1; }
 	$(TEST) -count=1 -run '^TestHeadersHaveNoSideEffects$$' ./internal/testkit/repocheck
 	$(GO) vet ./...

@@ -6,7 +6,7 @@ import (
 
 	"github.com/chronik-stream/chronik/index/dsl"
 	"github.com/chronik-stream/chronik/index/exec"
-	"github.com/chronik-stream/chronik/index/schema"
+	"github.com/chronik-stream/chronik/index/mapping"
 )
 
 // Answer is the result of a search.
@@ -50,9 +50,9 @@ type Hit struct {
 	Offset    int64
 	Score     float64 // NaN: none
 	Sort      []any   // nil where the search does not sort
-	Timestamp int64   // ms since 1970, or schema.NoTimestamp
+	Timestamp int64   // ms since 1970, or mapping.NoTimestamp
 	Key       []byte
-	Headers   []schema.Header
+	Headers   []mapping.Header
 	Source    []byte           // a JSON object, filtered as asked; nil if it was not asked for
 	Fields    map[string][]any // of fields and docvalue_fields
 	Highlight map[string][]string

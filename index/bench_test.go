@@ -11,7 +11,7 @@ import (
 
 	"github.com/pierrec/lz4/v4"
 
-	"github.com/chronik-stream/chronik/index/schema"
+	"github.com/chronik-stream/chronik/index/mapping"
 	"github.com/chronik-stream/chronik/integration/corpus"
 	"github.com/chronik-stream/chronik/wire/record"
 )
@@ -31,9 +31,9 @@ func BenchmarkSearch(b *testing.B) {
 	}
 	topic := w.topic("packages", corpus.PackageFields, here...)
 	for i := 0; i < len(set.Packages); i += perBatch {
-		var batch []schema.Record
+		var batch []mapping.Record
 		for j := i; j < min(i+perBatch, len(set.Packages)); j++ {
-			batch = append(batch, schema.Record{Timestamp: corpus.LineTime(j).UnixMilli(), Value: set.Packages[j].JSON()})
+			batch = append(batch, mapping.Record{Timestamp: corpus.LineTime(j).UnixMilli(), Value: set.Packages[j].JSON()})
 		}
 		w.append(topic, int32(i/perBatch%partitions), batch...)
 	}

@@ -13,7 +13,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/chronik-stream/chronik/index/indexer"
-	"github.com/chronik-stream/chronik/index/schema"
+	"github.com/chronik-stream/chronik/index/mapping"
 )
 
 // readBytes bounds the records in one message, and so the size of one record.
@@ -37,7 +37,7 @@ func (s *Searcher) readHere(ctx context.Context, q *reading) (*reads, error) {
 			return nil, err
 		}
 		stable, _ := slices.BinarySearch(p.Offsets, shard.Status().HighWatermark)
-		err := s.readInTurn(ctx, shard, p.Offsets[:stable], func(r *schema.Record) error {
+		err := s.readInTurn(ctx, shard, p.Offsets[:stable], func(r *mapping.Record) error {
 			if !q.Values {
 				r.Value = nil
 			}
@@ -63,7 +63,7 @@ func (s *Searcher) readHere(ctx context.Context, q *reading) (*reads, error) {
 }
 
 // readInTurn reads records of one partition. A panic while opening a batch fails only this read.
-func (s *Searcher) readInTurn(ctx context.Context, shard *indexer.Shard, offsets []int64, take func(*schema.Record) error) error {
+func (s *Searcher) readInTurn(ctx context.Context, shard *indexer.Shard, offsets []int64, take func(*mapping.Record) error) error {
 	p := shard.Partition()
 	if err := s.gate.reads.Take(ctx, p.Tenant, 1); err != nil {
 		return err
@@ -90,7 +90,7 @@ func (s *Searcher) readInTurn(ctx context.Context, shard *indexer.Shard, offsets
 // fewHits are read in about a millisecond.
 const fewHits = 20
 
-func recordSize(r *schema.Record) int {
+func recordSize(r *mapping.Record) int {
 	const each = 32 // offset, timestamp and lengths
 	size := each + len(r.Key) + len(r.Value) + len(r.Undecoded)
 	for _, h := range r.Headers {
@@ -99,11 +99,11 @@ func recordSize(r *schema.Record) int {
 	return size
 }
 
-func cloneRecord(r *schema.Record) schema.Record {
+func cloneRecord(r *mapping.Record) mapping.Record {
 	c := *r
 	c.Key, c.Value, c.Headers = bytes.Clone(r.Key), bytes.Clone(r.Value), slices.Clone(r.Headers)
 	for i, h := range c.Headers {
-		c.Headers[i] = schema.Header{Name: bytes.Clone(h.Name), Value: bytes.Clone(h.Value)}
+		c.Headers[i] = mapping.Header{Name: bytes.Clone(h.Name), Value: bytes.Clone(h.Value)}
 	}
 	return c
 }
@@ -117,7 +117,7 @@ type place struct {
 // fetch reads the records at places from the nodes that found them, or else from other replicas. It calls take for each
 // record that still exists, one at a time and possibly twice. take may keep the record, and its error ends the fetch. A
 // target whose records cannot be read is marked as failed.
-func (s *Searcher) fetch(ctx context.Context, targets []*target, places []place, values bool, take func(place, *schema.Record) error) error {
+func (s *Searcher) fetch(ctx context.Context, targets []*target, places []place, values bool, take func(place, *mapping.Record) error) error {
 	wanted := map[indexer.ID][]int64{}
 	for _, p := range places {
 		wanted[p.ID] = append(wanted[p.ID], p.Offset)
@@ -138,7 +138,7 @@ func (s *Searcher) fetch(ctx context.Context, targets []*target, places []place,
 			q.Parts = append(q.Parts, offsets{t.id, wanted[t.id]})
 		}
 		began := time.Now()
-		err := s.readParts(ctx, e.node, q, func(p place, r *schema.Record) error {
+		err := s.readParts(ctx, e.node, q, func(p place, r *mapping.Record) error {
 			mu.Lock()
 			defer mu.Unlock()
 			return breaker(take(p, r))
@@ -156,7 +156,7 @@ func (s *Searcher) fetch(ctx context.Context, targets []*target, places []place,
 }
 
 // readParts is like readFrom, but reads local logs in parallel, because decompressing batches is most of the work.
-func (s *Searcher) readParts(ctx context.Context, node int32, q *reading, take func(place, *schema.Record) error) error {
+func (s *Searcher) readParts(ctx context.Context, node int32, q *reading, take func(place, *mapping.Record) error) error {
 	if q.here {
 		s.prefetch(ctx, q)
 	}
@@ -174,7 +174,7 @@ func (s *Searcher) readParts(ctx context.Context, node int32, q *reading, take f
 }
 
 // readFrom reads records from one node, message by message.
-func (s *Searcher) readFrom(ctx context.Context, node int32, q *reading, take func(place, *schema.Record) error) error {
+func (s *Searcher) readFrom(ctx context.Context, node int32, q *reading, take func(place, *mapping.Record) error) error {
 	for len(q.Parts) > 0 {
 		a, err := ask[reads](ctx, s, node, q)
 		if err != nil {

@@ -12,7 +12,7 @@ import (
 	"github.com/chronik-stream/chronik/index/dsl"
 	"github.com/chronik-stream/chronik/index/exec"
 	"github.com/chronik-stream/chronik/index/indexer"
-	"github.com/chronik-stream/chronik/index/schema"
+	"github.com/chronik-stream/chronik/index/mapping"
 )
 
 const (
@@ -36,8 +36,8 @@ type gathering struct {
 	raw      dsl.Raw
 	search   *dsl.Search
 	topics   []*Topic
-	learned  map[*Topic][]schema.Field
-	mappings map[string]*schema.Mapping // by topic, as plans
+	learned  map[*Topic][]mapping.Field
+	mappings map[string]*mapping.Mapping // by topic, as plans
 	plans    map[string]*exec.Plan
 	targets  []*target            // by topic and partition
 	needs    map[indexer.ID]int64 // the offsets that wait waits for; aim computes the missing ones
@@ -141,14 +141,14 @@ func (s *Searcher) others(topics []*Topic) (nodes []int32) {
 // plan validates the search against every topic. If a field has different kinds in different topics, the search need fit
 // only one, and the others have no matching values.
 func (g *gathering) plan() error {
-	g.learned, g.mappings, g.plans = map[*Topic][]schema.Field{}, map[string]*schema.Mapping{}, map[string]*exec.Plan{}
+	g.learned, g.mappings, g.plans = map[*Topic][]mapping.Field{}, map[string]*mapping.Mapping{}, map[string]*exec.Plan{}
 	var refusal error
 	for _, t := range g.topics {
 		g.learned[t] = g.s.learned(t)
 		if err := g.settings.Chunk.Memory.Add(fieldCost * int64(len(t.Config.Fields)+len(g.learned[t]))); err != nil {
 			return err
 		}
-		g.mappings[t.Name] = schema.NewMapping(t.Config).With(g.learned[t])
+		g.mappings[t.Name] = mapping.NewMapping(t.Config).With(g.learned[t])
 		plan, err := exec.NewPlan(g.search, t.Name, g.mappings[t.Name], g.settings.Chunk)
 		if full := g.settings.Chunk.Memory.Err(); full != nil {
 			return full
@@ -216,7 +216,7 @@ func (g *gathering) stillUnknown(ctx context.Context) []string {
 	}
 	g.s.peers.need(ctx, g.s.others(g.topics), 0)
 	for _, t := range g.topics {
-		m := schema.NewMapping(t.Config).With(g.s.learned(t))
+		m := mapping.NewMapping(t.Config).With(g.s.learned(t))
 		names = slices.DeleteFunc(names, func(name string) bool {
 			_, known := m.Field(name)
 			return known || (strings.Contains(name, "*") && len(m.Expand(name)) > 0)
@@ -243,7 +243,7 @@ func (g *gathering) aim() (all bool) {
 			one.need, one.unconfirmed = need, !known
 			c := choice{
 				self: g.s.o.Cluster.NodeID(), id: one.id, need: one.need, preference: g.search.Options.Preference,
-				latest: t.Config.Start == schema.StartLatest,
+				latest: t.Config.Start == mapping.StartLatest,
 			}
 			one.replicas = c.order(g.s.replicas(t, partition))
 			if !one.next() {
@@ -290,7 +290,7 @@ func (s *Searcher) status(id indexer.ID, node int32) (st indexer.Status, known b
 }
 
 // learned returns the fields that any node has learned for a topic.
-func (s *Searcher) learned(t *Topic) (fields []schema.Field) {
+func (s *Searcher) learned(t *Topic) (fields []mapping.Field) {
 	for i := range t.Partitions {
 		if shard := s.o.Keeper.Shard(indexer.ID{Topic: t.ID, Partition: int32(i)}); shard != nil {
 			fields = union(fields, taught(shard))

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/chronik-stream/chronik/index/indexer"
-	"github.com/chronik-stream/chronik/index/schema"
+	"github.com/chronik-stream/chronik/index/mapping"
 	"github.com/chronik-stream/chronik/internal/base/deadline"
 	"github.com/chronik-stream/chronik/internal/testkit/indextest"
 )
@@ -19,7 +19,7 @@ func TestSearchNeedsOnlySomeDiscardedChunks(t *testing.T) {
 	n, logs := w.nodes[1], w.topic("logs", "n:long", []int32{1})
 	const first = 1_700_000_000_000
 	for i := range int64(10) {
-		w.append(logs, 0, schema.Record{Timestamp: first + i, Value: fmt.Appendf(nil, `{"@timestamp":%d}`, first-100+i)})
+		w.append(logs, 0, mapping.Record{Timestamp: first + i, Value: fmt.Appendf(nil, `{"@timestamp":%d}`, first-100+i)})
 	}
 	w.indexed()
 	n.stop()

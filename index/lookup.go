@@ -12,7 +12,7 @@ import (
 	"strings"
 
 	"github.com/chronik-stream/chronik/index/dsl"
-	"github.com/chronik-stream/chronik/index/schema"
+	"github.com/chronik-stream/chronik/index/mapping"
 	"github.com/chronik-stream/chronik/internal/base/budget"
 )
 
@@ -45,7 +45,7 @@ func (s *Searcher) Lookup(ctx context.Context, l Lookup) (_ []Latest, warnings [
 	if err != nil {
 		return nil, nil, err
 	}
-	k := keySearch{Lookup: l, mapping: schema.NewMapping(t.Config), skipped: []string{}}
+	k := keySearch{Lookup: l, mapping: mapping.NewMapping(t.Config), skipped: []string{}}
 	for p := range int32(len(t.Partitions)) {
 		if l.Partition == nil || *l.Partition == p {
 			k.pending = append(k.pending, p)
@@ -67,7 +67,7 @@ func (s *Searcher) Lookup(ctx context.Context, l Lookup) (_ []Latest, warnings [
 		warnings = slices.Compact(warnings)
 		k.take(found)
 	}
-	if len(k.latest) == 0 && t.Config.Start == schema.StartLatest {
+	if len(k.latest) == 0 && t.Config.Start == mapping.StartLatest {
 		return nil, nil, incomplete(t, "the key is not in the index, which leaves out older records [search.start=latest]")
 	}
 	slices.SortFunc(k.latest, func(a, b Latest) int {
@@ -98,7 +98,7 @@ func incomplete(t *Topic, reason string) error {
 // keySearch is the state of a lookup between its searches.
 type keySearch struct {
 	Lookup
-	mapping *schema.Mapping
+	mapping *mapping.Mapping
 	pending []int32  // the partitions that are not decided yet
 	skipped []string // the ids of hits whose record is gone, or has another key with the same term
 	latest  []Latest
@@ -117,7 +117,7 @@ func (k *keySearch) request(limits dsl.Limits) Request {
 	if k.Before != "" {
 		values.Set("before", k.Before)
 	}
-	term, _ := json.Marshal(schema.KeyTerm(k.Key)) // strings cannot fail
+	term, _ := json.Marshal(mapping.KeyTerm(k.Key)) // strings cannot fail
 	skipped, _ := json.Marshal(k.skipped)
 	body := fmt.Appendf(nil, `{"query":{"bool":{"filter":{"term":{"_key":%s}},"must_not":{"ids":{"values":%s}}}},`+
 		`"collapse":{"field":"_partition"}}`, term, skipped)
@@ -136,7 +136,7 @@ func (k *keySearch) take(found *Answer) {
 		}
 		decided[h.Partition] = true
 		delete(h.Fields, "_partition") // collapse has added it
-		h.Source, h.Wrapped = sourceOf(k.mapping, &schema.Record{Value: h.value}, k.Source)
+		h.Source, h.Wrapped = sourceOf(k.mapping, &mapping.Record{Value: h.value}, k.Source)
 		k.latest = append(k.latest, Latest{h, h.value})
 	}
 	for _, id := range misses {

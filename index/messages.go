@@ -8,7 +8,7 @@ import (
 	"github.com/chronik-stream/chronik/index/chunk"
 	"github.com/chronik-stream/chronik/index/dsl"
 	"github.com/chronik-stream/chronik/index/indexer"
-	"github.com/chronik-stream/chronik/index/schema"
+	"github.com/chronik-stream/chronik/index/mapping"
 	"github.com/chronik-stream/chronik/internal/base/uuid"
 )
 
@@ -30,7 +30,7 @@ type question struct {
 type topicPart struct {
 	ID         uuid.ID
 	Name       string
-	Learned    []schema.Field // by any partition, so that all nodes plan the search in the same way
+	Learned    []mapping.Field // by any partition, so that all nodes plan the search in the same way
 	Partitions []int32
 }
 
@@ -59,8 +59,8 @@ func (q *question) code(c *coder) {
 	c.bool(&q.Spare)
 }
 
-func codeFields(c *coder, fields *[]schema.Field) {
-	list(c, fields, func(f *schema.Field) {
+func codeFields(c *coder, fields *[]mapping.Field) {
+	list(c, fields, func(f *mapping.Field) {
 		c.string(&f.Path)
 		c.byte((*byte)(&f.Kind))
 		c.string(&f.Analyzer)
@@ -132,7 +132,7 @@ type shardReport struct {
 
 type learnedFields struct {
 	Topic  uuid.ID
-	Fields []schema.Field
+	Fields []mapping.Field
 }
 
 func (r *report) code(c *coder) {
@@ -229,7 +229,7 @@ type reads struct {
 // readRecord is a record of Parts[Part].
 type readRecord struct {
 	Part int64
-	schema.Record
+	mapping.Record
 }
 
 func (r *reads) code(c *coder) {
@@ -247,12 +247,12 @@ func (r *reads) code(c *coder) {
 	}
 }
 
-func codeRecord(c *coder, r *schema.Record) {
+func codeRecord(c *coder, r *mapping.Record) {
 	c.int64(&r.Offset)
 	c.int64(&r.Timestamp)
 	c.bytes(&r.Key)
 	c.bytes(&r.Value)
-	list(c, &r.Headers, func(h *schema.Header) {
+	list(c, &r.Headers, func(h *mapping.Header) {
 		c.bytes(&h.Name)
 		c.bytes(&h.Value)
 	})

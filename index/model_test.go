@@ -11,7 +11,7 @@ import (
 	"github.com/chronik-stream/chronik/index/dsl"
 	"github.com/chronik-stream/chronik/index/exec"
 	"github.com/chronik-stream/chronik/index/exec/brute"
-	"github.com/chronik-stream/chronik/index/schema"
+	"github.com/chronik-stream/chronik/index/mapping"
 )
 
 // modelled is a topic with a model of its expected search results.
@@ -36,7 +36,7 @@ func (w *world) fill(m *modelled, n int) {
 		}
 		return all
 	}).Example(n + int(m.next[0]))
-	byPartition := map[int32][]schema.Record{}
+	byPartition := map[int32][]mapping.Record{}
 	for _, r := range random {
 		byPartition[r.Partition] = append(byPartition[r.Partition], r.Schema())
 	}

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/chronik-stream/chronik/index/schema"
+	"github.com/chronik-stream/chronik/index/mapping"
 )
 
 // TestPagesShowEveryRecordOnce covers every sort order, with equal values, equal scores and missing values across
@@ -22,9 +22,9 @@ func TestPagesShowEveryRecordOnce(t *testing.T) {
 			value = []byte(`{"level":"x"}`)
 		}
 		for p := range int32(3) {
-			w.append(a, p, schema.Record{Timestamp: int64(i / 6), Value: value})
+			w.append(a, p, mapping.Record{Timestamp: int64(i / 6), Value: value})
 		}
-		w.append(b, 0, schema.Record{Timestamp: 1, Value: value})
+		w.append(b, 0, mapping.Record{Timestamp: 1, Value: value})
 	}
 	w.indexed()
 	for _, sort := range []string{
@@ -64,8 +64,8 @@ func TestPagesShowEveryRecordOnce(t *testing.T) {
 func TestKindsOfAField(t *testing.T) {
 	w := newWorld(t, 1)
 	numbers, words := w.topic("numbers", "f:long", []int32{1}), w.topic("words", "f:keyword", []int32{1})
-	w.append(numbers, 0, schema.Record{Value: []byte(`{"f":5}`)}, schema.Record{Value: []byte(`{"f":7}`)})
-	w.append(words, 0, schema.Record{Value: []byte(`{"f":"5"}`)}, schema.Record{Value: []byte(`{"f":"five"}`)})
+	w.append(numbers, 0, mapping.Record{Value: []byte(`{"f":5}`)}, mapping.Record{Value: []byte(`{"f":7}`)})
+	w.append(words, 0, mapping.Record{Value: []byte(`{"f":"5"}`)}, mapping.Record{Value: []byte(`{"f":"five"}`)})
 	w.indexed()
 	for body, want := range map[string]string{
 		`{"query":{"term":{"f":"5"}},"sort":["_index"]}`:       "[numbers/0-0 words/0-0]",
@@ -93,8 +93,8 @@ func TestFieldsOfJSONAreFound(t *testing.T) {
 	w := newWorld(t, 2)
 	logs := w.topic("logs", "_value:text,*", []int32{1}, []int32{2})
 	long := "the payment gateway did not answer in time, so that request 4711 of customer 12 was given up after 3 attempts"
-	w.append(logs, 1, schema.Record{Value: []byte(`{"level":"error","msg":"payment timeout","ms":5003,"user":{"id":"u-7"},"ok":false}`)},
-		schema.Record{Value: []byte(`{"level":"Warn","msg":"` + long + `","ms":12,"why":"error"}`)}, schema.Record{Value: []byte("level error")})
+	w.append(logs, 1, mapping.Record{Value: []byte(`{"level":"error","msg":"payment timeout","ms":5003,"user":{"id":"u-7"},"ok":false}`)},
+		mapping.Record{Value: []byte(`{"level":"Warn","msg":"` + long + `","ms":12,"why":"error"}`)}, mapping.Record{Value: []byte("level error")})
 	w.indexed()
 	for query, want := range map[string]string{
 		"level:error": "[logs/1-0]", "level:warn": "[logs/1-1]", "msg:timeout": "[logs/1-0]", "msg:(gateway AND customer)": "[logs/1-1]", `msg:"given up"`: "[logs/1-1]",
@@ -124,8 +124,8 @@ func TestFieldsOfJSONAreFound(t *testing.T) {
 func TestTopHitsHaveTheirRecords(t *testing.T) {
 	w := newWorld(t, 2)
 	logs := w.topic("logs", "_value:text,*", []int32{1}, []int32{2})
-	w.append(logs, 0, schema.Record{Value: []byte(`{"tag":"a","ms":1}`)}, schema.Record{Value: []byte(`{"tag":["a","b"],"ms":5}`)})
-	w.append(logs, 1, schema.Record{Value: []byte(`{"tag":"a","ms":9}`)})
+	w.append(logs, 0, mapping.Record{Value: []byte(`{"tag":"a","ms":1}`)}, mapping.Record{Value: []byte(`{"tag":["a","b"],"ms":5}`)})
+	w.append(logs, 1, mapping.Record{Value: []byte(`{"tag":"a","ms":9}`)})
 	w.indexed()
 	a := w.nodes[1].search(`{"size":0,"aggs":{"t":{"terms":{"field":"tag"},"aggs":{"h":{"top_hits":{"size":2,"sort":{"ms":"desc"},"_source":"ms"}}}}}}`)
 	got := ""

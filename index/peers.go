@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/chronik-stream/chronik/index/indexer"
-	"github.com/chronik-stream/chronik/index/schema"
+	"github.com/chronik-stream/chronik/index/mapping"
 	"github.com/chronik-stream/chronik/internal/base/uuid"
 )
 
@@ -34,7 +34,7 @@ type peers struct {
 type knowledge struct {
 	asked   time.Time
 	shards  map[indexer.ID]indexer.Status // nil: it did not respond
-	learned map[uuid.ID][]schema.Field
+	learned map[uuid.ID][]mapping.Field
 	commits map[indexer.ID]indexer.Commit
 }
 
@@ -146,7 +146,7 @@ func (k *knowledge) take(r *commitReport) {
 	for _, s := range r.Shards {
 		k.shards[s.ID] = s.Status
 	}
-	k.learned = make(map[uuid.ID][]schema.Field, len(r.Learned))
+	k.learned = make(map[uuid.ID][]mapping.Field, len(r.Learned))
 	for _, l := range r.Learned {
 		k.learned[l.Topic] = l.Fields
 	}
@@ -155,7 +155,7 @@ func (k *knowledge) take(r *commitReport) {
 // report returns the status of this node's indexes.
 func (s *Searcher) report() *report {
 	r := &report{}
-	learned := map[uuid.ID][]schema.Field{}
+	learned := map[uuid.ID][]mapping.Field{}
 	for _, shard := range s.o.Keeper.Shards() {
 		id := shard.Partition().ID
 		r.Shards = append(r.Shards, shardReport{id, shard.Status()})
@@ -170,7 +170,7 @@ func (s *Searcher) report() *report {
 }
 
 // taught returns the fields that a shard has learned from records.
-func taught(shard *indexer.Shard) []schema.Field {
+func taught(shard *indexer.Shard) []mapping.Field {
 	if c := shard.Partition().Config; !c.Dynamic && !c.Headers {
 		return nil // avoids visiting all chunks
 	}
@@ -181,9 +181,9 @@ func taught(shard *indexer.Shard) []schema.Field {
 const maxLearned = 4000
 
 // union merges two lists of fields that are sorted by path.
-func union(fields, more []schema.Field) []schema.Field {
+func union(fields, more []mapping.Field) []mapping.Field {
 	if len(fields) >= maxLearned {
 		return fields
 	}
-	return schema.Union(fields, more)
+	return mapping.Union(fields, more)
 }

@@ -8,7 +8,7 @@ import (
 
 	"github.com/chronik-stream/chronik/index/dsl"
 	"github.com/chronik-stream/chronik/index/exec"
-	"github.com/chronik-stream/chronik/index/schema"
+	"github.com/chronik-stream/chronik/index/mapping"
 	"github.com/chronik-stream/chronik/internal/base/budget"
 )
 
@@ -16,23 +16,23 @@ import (
 type presenter struct {
 	search      *dsl.Search
 	memory      *budget.Meter
-	mapping     *schema.Mapping
-	extractor   *schema.Extractor // nil: no fields are asked for
-	fields      []dsl.FieldFormat // without patterns
-	inOrder     int               // how many of them keep the record's order; those of docvalue_fields follow
-	unmapped    []string          // patterns of the paths to extract from the value if they are not fields
-	unlisted    []dsl.FieldFormat // patterns that can match fields that the mapping does not list
-	highlighter *exec.Highlighter // nil without highlighting
-	whole       *schema.Extractor // finds what the index omitted; nil if it cannot omit anything
+	mapping     *mapping.Mapping
+	extractor   *mapping.Extractor // nil: no fields are asked for
+	fields      []dsl.FieldFormat  // without patterns
+	inOrder     int                // how many of them keep the record's order; those of docvalue_fields follow
+	unmapped    []string           // patterns of the paths to extract from the value if they are not fields
+	unlisted    []dsl.FieldFormat  // patterns that can match fields that the mapping does not list
+	highlighter *exec.Highlighter  // nil without highlighting
+	whole       *mapping.Extractor // finds what the index omitted; nil if it cannot omit anything
 }
 
-func newPresenter(search *dsl.Search, plan *exec.Plan, m *schema.Mapping, memory *budget.Meter) *presenter {
+func newPresenter(search *dsl.Search, plan *exec.Plan, m *mapping.Mapping, memory *budget.Meter) *presenter {
 	p := &presenter{search: search, memory: memory, mapping: m}
 	if len(search.Highlight) > 0 {
 		p.highlighter = plan.NewHighlighter()
 	}
 	if paths := ignorable(m); len(paths) > 0 {
-		p.whole = m.NewExtractor(append(paths, schema.IgnoredField)...).Within(memory)
+		p.whole = m.NewExtractor(append(paths, mapping.IgnoredField)...).Within(memory)
 	}
 	var paths []string
 	for i, f := range slices.Concat(search.Fields, search.DocvalueFields) {
@@ -58,12 +58,12 @@ func newPresenter(search *dsl.Search, plan *exec.Plan, m *schema.Mapping, memory
 }
 
 // named returns the fields that a pattern of fields or docvalue_fields matches.
-func named(m *schema.Mapping, pattern string) (paths []string) {
+func named(m *mapping.Mapping, pattern string) (paths []string) {
 	if !strings.Contains(pattern, "*") {
 		return []string{pattern}
 	}
 	for _, f := range m.Fields() {
-		if schema.Matches(pattern, f.Path) {
+		if mapping.Matches(pattern, f.Path) {
 			paths = append(paths, f.Path)
 		}
 	}
@@ -80,10 +80,10 @@ const (
 )
 
 // sourceCost returns the memory that sourceOf needs.
-func sourceCost(r *schema.Record) int64 { return sourceByteCost * int64(len(r.Value)) }
+func sourceCost(r *mapping.Record) int64 { return sourceByteCost * int64(len(r.Value)) }
 
 // hit converts a record to a Hit, and accounts for its memory.
-func (p *presenter) hit(found *exec.Hit, r *schema.Record) (*Hit, error) {
+func (p *presenter) hit(found *exec.Hit, r *mapping.Record) (*Hit, error) {
 	scratch := sourceCost(r)
 	if len(p.unmapped)+len(p.unlisted) > 0 {
 		scratch += unmappedKeyCost*int64(bytes.Count(r.Value, []byte(":"))) +
@@ -97,8 +97,8 @@ func (p *presenter) hit(found *exec.Hit, r *schema.Record) (*Hit, error) {
 	return h, p.memory.Add(int64(shownCost + h.size() + len(found.Key) + sortValueCost*len(p.search.Sort)))
 }
 
-func (p *presenter) present(found *exec.Hit, r *schema.Record) *Hit {
-	kept := cloneRecord(&schema.Record{Key: r.Key, Headers: r.Headers}) // or the Hit would hold a peer's whole message
+func (p *presenter) present(found *exec.Hit, r *mapping.Record) *Hit {
+	kept := cloneRecord(&mapping.Record{Key: r.Key, Headers: r.Headers}) // or the Hit would hold a peer's whole message
 	h := &Hit{
 		Topic: found.Topic, Partition: found.Partition, Offset: found.Offset, Score: found.Score,
 		Timestamp: r.Timestamp, Key: kept.Key, Headers: kept.Headers, Undecoded: r.Undecoded,
@@ -106,7 +106,7 @@ func (p *presenter) present(found *exec.Hit, r *schema.Record) *Hit {
 	h.Source, h.Wrapped = sourceOf(p.mapping, r, p.search.Source)
 	if p.whole != nil {
 		p.whole.Read(r)
-		h.Ignored = p.whole.Texts(schema.IgnoredField)
+		h.Ignored = p.whole.Texts(mapping.IgnoredField)
 	}
 	if len(p.unmapped) > 0 {
 		h.Fields = p.mapping.Unmapped(p.mapping.Source(r.Value), p.unmapped)
@@ -121,7 +121,7 @@ func (p *presenter) present(found *exec.Hit, r *schema.Record) *Hit {
 		switch f.Field { // built-in fields that a response does not list under fields anyway
 		case "_index":
 			h.addField(f.Field, found.Topic)
-		case schema.IDField:
+		case mapping.IDField:
 			h.addField(f.Field, dsl.ID{Partition: found.Partition, Offset: found.Offset}.String())
 		}
 	}
@@ -132,19 +132,19 @@ func (p *presenter) present(found *exec.Hit, r *schema.Record) *Hit {
 }
 
 // addUnlisted adds the fields that a pattern matches and that only the record knows.
-func (p *presenter) addUnlisted(h *Hit, r *schema.Record) {
+func (p *presenter) addUnlisted(h *Hit, r *mapping.Record) {
 	var patterns []string
 	for _, f := range p.unlisted {
 		patterns = append(patterns, f.Field)
 	}
 	for path, values := range p.mapping.Unmapped(r.Value, patterns) {
-		if f, ok := p.mapping.Resolve(path); !ok || f.Kind != schema.Dynamic || h.Fields[path] != nil {
+		if f, ok := p.mapping.Resolve(path); !ok || f.Kind != mapping.Dynamic || h.Fields[path] != nil {
 			continue
 		}
-		at := slices.IndexFunc(patterns, func(pattern string) bool { return schema.Matches(pattern, path) })
+		at := slices.IndexFunc(patterns, func(pattern string) bool { return mapping.Matches(pattern, path) })
 		for i, v := range values {
 			text, _ := v.(string)
-			if ms, is := schema.ParseTime(text); is {
+			if ms, is := mapping.ParseTime(text); is {
 				values[i] = dsl.FormatDate(ms, p.unlisted[at].Format, time.UTC)
 			}
 		}
@@ -160,9 +160,9 @@ func (h *Hit) addField(name string, values ...any) {
 }
 
 // ignorable returns the fields whose values the index can leave out.
-func ignorable(m *schema.Mapping) (paths []string) {
+func ignorable(m *mapping.Mapping) (paths []string) {
 	for _, f := range m.Config().Fields {
-		if f.Kind != schema.Text {
+		if f.Kind != mapping.Text {
 			paths = append(paths, f.Path)
 		}
 	}
@@ -175,19 +175,19 @@ func ignorable(m *schema.Mapping) (paths []string) {
 }
 
 // sourceOf returns the requested parts of a record's value as a JSON object. It keeps no reference to the rest.
-func sourceOf(m *schema.Mapping, r *schema.Record, wanted dsl.Source) (source []byte, wrapped string) {
+func sourceOf(m *mapping.Mapping, r *mapping.Record, wanted dsl.Source) (source []byte, wrapped string) {
 	if wanted.Disabled {
 		return nil, ""
 	}
 	source, wrapped = m.WrappedSource(r.Value)
 	if len(wanted.Includes)+len(wanted.Excludes) > 0 {
-		source = schema.FilterSource(source, wanted.Includes, wanted.Excludes)
+		source = mapping.FilterSource(source, wanted.Includes, wanted.Excludes)
 	}
 	return bytes.Clone(source), wrapped
 }
 
 // values adds the values of fields to all, which may be nil.
-func (p *presenter) values(r *schema.Record, all map[string][]any) map[string][]any {
+func (p *presenter) values(r *mapping.Record, all map[string][]any) map[string][]any {
 	p.extractor.Read(r)
 	if all == nil {
 		all = map[string][]any{}
@@ -198,8 +198,8 @@ func (p *presenter) values(r *schema.Record, all map[string][]any) map[string][]
 			continue
 		}
 		var values []any
-		if field.Kind == schema.Timestamp {
-			if r.Timestamp != schema.NoTimestamp {
+		if field.Kind == mapping.Timestamp {
+			if r.Timestamp != mapping.NoTimestamp {
 				values = []any{r.Timestamp}
 			}
 		} else if at < p.inOrder {
@@ -209,10 +209,10 @@ func (p *presenter) values(r *schema.Record, all map[string][]any) map[string][]
 		}
 		for i, v := range values {
 			switch ms := v.(type) {
-			case schema.DateValue:
+			case mapping.DateValue:
 				values[i] = dsl.FormatDate(int64(ms), f.Format, time.UTC)
 			case int64:
-				if field.Kind == schema.Date || field.Kind == schema.Timestamp {
+				if field.Kind == mapping.Date || field.Kind == mapping.Timestamp {
 					values[i] = dsl.FormatDate(ms, f.Format, time.UTC)
 				}
 			}

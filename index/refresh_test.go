@@ -7,13 +7,13 @@ import (
 	"time"
 
 	"github.com/chronik-stream/chronik/index/dsl"
-	"github.com/chronik-stream/chronik/index/schema"
+	"github.com/chronik-stream/chronik/index/mapping"
 )
 
 func TestAwaitCoversEveryReplica(t *testing.T) {
 	w := newWorld(t, 2)
 	logs := w.topic("logs", "_value:text", []int32{1, 2})
-	w.append(logs, 0, schema.Record{Value: []byte("a")}, schema.Record{Value: []byte("b")})
+	w.append(logs, 0, mapping.Record{Value: []byte("a")}, mapping.Record{Value: []byte("b")})
 	ends := []dsl.PartitionOffset{{Topic: "logs", Offset: 2}, {Topic: "unindexed", Offset: 9}}
 	if err := w.nodes[1].searcher.Await(t.Context(), "", ends); err != nil {
 		t.Fatal(err)

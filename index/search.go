@@ -13,7 +13,7 @@ import (
 	"github.com/chronik-stream/chronik/index/dsl"
 	"github.com/chronik-stream/chronik/index/exec"
 	"github.com/chronik-stream/chronik/index/indexer"
-	"github.com/chronik-stream/chronik/index/schema"
+	"github.com/chronik-stream/chronik/index/mapping"
 	"github.com/chronik-stream/chronik/internal/base/budget"
 	"github.com/chronik-stream/chronik/internal/base/keyscope"
 	"github.com/chronik-stream/chronik/internal/base/uuid"
@@ -30,7 +30,7 @@ type Principal struct {
 type Topic struct {
 	Tenant, Name string
 	ID           uuid.ID
-	Config       schema.Config
+	Config       mapping.Config
 	Partitions   []Replicas
 
 	ReplicationFactor int

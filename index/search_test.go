@@ -11,16 +11,16 @@ import (
 	"github.com/prometheus/client_golang/prometheus/testutil"
 
 	"github.com/chronik-stream/chronik/index/dsl"
-	"github.com/chronik-stream/chronik/index/schema"
+	"github.com/chronik-stream/chronik/index/mapping"
 )
 
-func lines(from, n int) (records []schema.Record) {
+func lines(from, n int) (records []mapping.Record) {
 	for i := from; i < from+n; i++ {
 		level := "info"
 		if i%3 == 0 {
 			level = "error"
 		}
-		records = append(records, schema.Record{
+		records = append(records, mapping.Record{
 			Timestamp: now.UnixMilli() + int64(i)*1000, Key: fmt.Append(nil, "k", i%5), Value: fmt.Appendf(nil, `{"level":%q,"msg":"request %d took long","n":%d}`, level, i, i),
 		})
 	}
@@ -47,7 +47,7 @@ func TestOneNodeAnswers(t *testing.T) {
 func TestUnmappedFields(t *testing.T) {
 	w := newWorld(t, 1)
 	logs := w.topic("logs", "user.id:long,ts:date", []int32{1})
-	w.append(logs, 0, schema.Record{Value: []byte(`{"user":{"id":"7","name":"n","tags":["a",{"b":1.50}],"gone":null},"users":true,"ts":0}`)}, schema.Record{Value: []byte("text")})
+	w.append(logs, 0, mapping.Record{Value: []byte(`{"user":{"id":"7","name":"n","tags":["a",{"b":1.50}],"gone":null},"users":true,"ts":0}`)}, mapping.Record{Value: []byte("text")})
 	w.indexed()
 	for fields, want := range map[string]string{
 		`"user*"`: "[map[user.id:[7] user.name:[n] user.tags:[a] user.tags.b:[1.50] users:[true]] map[]]",
@@ -137,7 +137,7 @@ func TestRecordsInManyMessages(t *testing.T) {
 	logs := w.topic("logs", "n:long", []int32{2})
 	value := fmt.Appendf(nil, `{"n":1,"x":%q}`, strings.Repeat("x", 700_000))
 	for range 12 {
-		w.append(logs, 0, schema.Record{Timestamp: 1, Value: value})
+		w.append(logs, 0, mapping.Record{Timestamp: 1, Value: value})
 	}
 	w.indexed()
 	a := w.nodes[1].search(`{"size":12,"sort":["_offset"]}`)
@@ -154,7 +154,7 @@ func TestRecordsInManyMessages(t *testing.T) {
 func TestAFieldIsNotRejectedWhileAnIndexIsMissing(t *testing.T) {
 	w := newWorld(t, 1)
 	n, topic := w.nodes[1], w.topic("logs", "_value:text,*", []int32{1})
-	w.append(topic, 0, schema.Record{Value: []byte(`{"a":1}`)})
+	w.append(topic, 0, mapping.Record{Value: []byte(`{"a":1}`)})
 	w.indexed()
 	const sorted = `{"sort":["b"]}`
 	if _, err := n.searcher.Search(t.Context(), request(sorted, "logs")); err == nil {

@@ -10,7 +10,7 @@ import (
 	"github.com/chronik-stream/chronik/index/dsl"
 	"github.com/chronik-stream/chronik/index/exec"
 	"github.com/chronik-stream/chronik/index/indexer"
-	"github.com/chronik-stream/chronik/index/schema"
+	"github.com/chronik-stream/chronik/index/mapping"
 )
 
 // show builds the Answer from the merged result, with the records of the page.
@@ -130,7 +130,7 @@ func (g *gathering) page(ctx context.Context, s *dsl.Search, hits []exec.Hit) (s
 	memory := g.settings.Chunk.Memory
 	tied := s == g.search && g.tied()
 	values := !s.Source.Disabled || len(s.Fields)+len(s.DocvalueFields)+len(s.Highlight) > 0
-	err = g.s.fetch(ctx, g.targets, places, values, func(p place, r *schema.Record) error {
+	err = g.s.fetch(ctx, g.targets, places, values, func(p place, r *mapping.Record) error {
 		i, asked := at[p]
 		if !asked {
 			return errMessage

@@ -11,7 +11,7 @@ import (
 
 	"github.com/chronik-stream/chronik/index/dsl"
 	"github.com/chronik-stream/chronik/index/indexer"
-	"github.com/chronik-stream/chronik/index/schema"
+	"github.com/chronik-stream/chronik/index/mapping"
 )
 
 // resolve returns the topics that patterns name, sorted by name. Each name or pattern adds its topics, in order, and one
@@ -44,7 +44,7 @@ func (s *Searcher) resolve(who Principal, patterns []string, options dsl.Options
 }
 
 func (t *Topic) matches(pattern string) bool {
-	return schema.Matches(pattern, t.Name) || t.Index != "" && schema.Matches(pattern, t.Index)
+	return mapping.Matches(pattern, t.Name) || t.Index != "" && mapping.Matches(pattern, t.Index)
 }
 
 // laggingCluster is a Cluster whose topics may be older than those of another node.
@@ -149,10 +149,10 @@ func (s *Searcher) topicOf(who Principal, all []*Topic, name string) (*Topic, er
 // TopicStatus is the state of a topic's index, over all nodes.
 type TopicStatus struct {
 	Topic   *Topic
-	Mapping *schema.Mapping // with learned fields
-	Docs    int64           // counted once for each partition
-	Bytes   int64           // of one replica's indexes
-	Shards  []ShardStatus   // every replica that is in sync and has an index, by partition
+	Mapping *mapping.Mapping // with learned fields
+	Docs    int64            // counted once for each partition
+	Bytes   int64            // of one replica's indexes
+	Shards  []ShardStatus    // every replica that is in sync and has an index, by partition
 }
 
 // ShardStatus is the index of one partition on one node.
@@ -183,7 +183,7 @@ func (s *Searcher) Topics(ctx context.Context, who Principal, patterns []string,
 }
 
 func (s *Searcher) statusOf(t *Topic) TopicStatus {
-	st := TopicStatus{Topic: t, Mapping: schema.NewMapping(t.Config).With(s.learned(t))}
+	st := TopicStatus{Topic: t, Mapping: mapping.NewMapping(t.Config).With(s.learned(t))}
 	for partition := range int32(len(t.Partitions)) {
 		var docs, bytes int64
 		for _, r := range s.replicas(t, partition) {
@@ -217,7 +217,7 @@ func (s *Searcher) Document(ctx context.Context, who Principal, topic string, pa
 	memory := s.memory.Meter(who.Tenant)
 	defer memory.Release()
 	var found *Hit
-	err = s.fetch(ctx, []*target{from}, []place{{from.id, offset}}, !source.Disabled, func(_ place, r *schema.Record) error {
+	err = s.fetch(ctx, []*target{from}, []place{{from.id, offset}}, !source.Disabled, func(_ place, r *mapping.Record) error {
 		if err := memory.Add(sourceCost(r)); err != nil {
 			return err
 		}
@@ -225,7 +225,7 @@ func (s *Searcher) Document(ctx context.Context, who Principal, topic string, pa
 			Topic: t.Name, Partition: partition, Offset: r.Offset, Score: math.NaN(),
 			Timestamp: r.Timestamp, Key: r.Key, Headers: r.Headers, Undecoded: r.Undecoded,
 		}
-		found.Source, found.Wrapped = sourceOf(schema.NewMapping(t.Config), r, source)
+		found.Source, found.Wrapped = sourceOf(mapping.NewMapping(t.Config), r, source)
 		return nil
 	})
 	if err == nil && from.unread {

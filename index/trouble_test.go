@@ -13,7 +13,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/chronik-stream/chronik/index/dsl"
-	"github.com/chronik-stream/chronik/index/schema"
+	"github.com/chronik-stream/chronik/index/mapping"
 )
 
 var errCut = errors.New("the link is cut")
@@ -199,7 +199,7 @@ func TestChangedFields(t *testing.T) {
 	w.indexed()
 	changed := *logs
 	var err error
-	changed.Config, err = schema.ParseConfig(map[string]string{schema.KeyFields: "level:keyword,n:double,msg:text"})
+	changed.Config, err = mapping.ParseConfig(map[string]string{mapping.KeyFields: "level:keyword,n:double,msg:text"})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -17,7 +17,7 @@ import (
 	"github.com/chronik-stream/chronik/index/dsl"
 	"github.com/chronik-stream/chronik/index/exec"
 	"github.com/chronik-stream/chronik/index/indexer"
-	"github.com/chronik-stream/chronik/index/schema"
+	"github.com/chronik-stream/chronik/index/mapping"
 	"github.com/chronik-stream/chronik/internal/base/budget"
 )
 
@@ -56,7 +56,7 @@ type piece struct {
 
 	fixed   bool                 // info.End must not grow with the part, because another chunk may serve the offsets after it
 	stored  *indexer.StoredChunk // in tiered storage; part is nil until it is opened
-	mapping *schema.Mapping      // of the topic, for a stored chunk
+	mapping *mapping.Mapping     // of the topic, for a stored chunk
 }
 
 // newVisit finds the chunks that a request covers. The caller releases them.
@@ -78,7 +78,7 @@ func (v *visit) release() {
 
 func (v *visit) addTopic(t *topicPart) {
 	var plan *exec.Plan
-	var m *schema.Mapping
+	var m *mapping.Mapping
 	for _, partition := range t.Partitions {
 		shard := v.s.o.Keeper.Shard(indexer.ID{Topic: t.ID, Partition: partition})
 		if shard == nil {
@@ -86,7 +86,7 @@ func (v *visit) addTopic(t *topicPart) {
 			continue
 		}
 		if plan == nil { // all shards of a topic have the same config, except while it changes
-			m = schema.NewMapping(shard.Partition().Config).With(schema.Union(t.Learned, taught(shard)))
+			m = mapping.NewMapping(shard.Partition().Config).With(mapping.Union(t.Learned, taught(shard)))
 			// The coordinating node has validated the search, so a value that does not fit here fits another topic.
 			limits := v.s.settings().Chunk
 			limits.Memory = v.memory
@@ -104,7 +104,7 @@ func (v *visit) addTopic(t *topicPart) {
 }
 
 // addShard adds the chunks of a partition, and returns what is known to be missing from it.
-func (v *visit) addShard(shard *indexer.Shard, plan *exec.Plan, m *schema.Mapping, info exec.Info) finished {
+func (v *visit) addShard(shard *indexer.Shard, plan *exec.Plan, m *mapping.Mapping, info exec.Info) finished {
 	status := shard.Status() // before the view, which then has all that the status promises
 	view, err := shard.Acquire(0, math.MaxInt64)
 	if err != nil {
@@ -116,7 +116,7 @@ func (v *visit) addShard(shard *indexer.Shard, plan *exec.Plan, m *schema.Mappin
 	current := m.String()
 	type omission struct {
 		chunk.Range
-		lacks schema.Omission
+		lacks mapping.Omission
 	}
 	var omitted []omission
 	var stale, remapped chunk.Range // cover the chunks that cannot answer until they are rebuilt
@@ -145,7 +145,7 @@ func (v *visit) addShard(shard *indexer.Shard, plan *exec.Plan, m *schema.Mappin
 		info.MinTimestamp, info.MaxTimestamp, info.Untimed = part.MinTimestamp, part.MaxTimestamp, part.Untimed
 		info.EventTimes = part.EventTimes
 		if part.StaleSchemas {
-			info.EventTimes = schema.TimeSpan{} // decoding may reveal others
+			info.EventTimes = mapping.TimeSpan{} // decoding may reveal others
 		}
 		if plan.Prune(info) {
 			v.s.metrics.pruned.Inc()
@@ -167,13 +167,13 @@ func (v *visit) addShard(shard *indexer.Shard, plan *exec.Plan, m *schema.Mappin
 		f.fail(earlierConfig, remapped.From, remapped.End-1)
 	}
 	info.LogStart = start
-	matters := func(from, end int64, lacks schema.Omission) bool {
+	matters := func(from, end int64, lacks mapping.Omission) bool {
 		info.Base, info.End = from, end
 		return from < end && plan.Needs(info, lacks)
 	}
 	for _, gap := range missing {
 		f.End = max(f.End, gap.End)
-		if matters(gap.From, gap.End, schema.Omission{Timestamps: gap.Timestamps, EventTimes: gap.EventTimes}) {
+		if matters(gap.From, gap.End, mapping.Omission{Timestamps: gap.Timestamps, EventTimes: gap.EventTimes}) {
 			if cover != nil && cover.Err != nil {
 				f.fail("the index of offsets %d to %d is in tiered storage: %v", gap.From, gap.End-1, cover.Err)
 			}
@@ -193,10 +193,10 @@ func (v *visit) addShard(shard *indexer.Shard, plan *exec.Plan, m *schema.Mappin
 	}
 	first := len(status.Missing) > 0 && status.Missing[0].End > max(f.End, status.IndexedTo) // the initial indexing is still running
 	first = first || cover != nil && f.End < shard.Partition().Replica.Log().StartOffset()   // their age is unknown
-	if (first || status.Lag > tolerableLag) && matters(f.End, status.HighWatermark, schema.Omission{}) {
+	if (first || status.Lag > tolerableLag) && matters(f.End, status.HighWatermark, mapping.Omission{}) {
 		f.fail("offsets from %d to %d are not indexed yet", f.End, status.HighWatermark-1)
 	}
-	if end := shard.Recovered(); matters(f.End, end, schema.Omission{}) {
+	if end := shard.Recovered(); matters(f.End, end, mapping.Omission{}) {
 		f.fail("offsets from %d to %d may have been acknowledged before a restart, and are not indexed yet",
 			f.End, end-1)
 	}

@@ -9,7 +9,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/chronik-stream/chronik/index/indexer"
-	"github.com/chronik-stream/chronik/index/schema"
+	"github.com/chronik-stream/chronik/index/mapping"
 	"github.com/chronik-stream/chronik/internal/base/lowprio"
 )
 
@@ -51,7 +51,7 @@ func (s *Searcher) awaitCatalogs(ctx context.Context, q *question) {
 }
 
 // addStored adds the chunks in tiered storage that may have hits.
-func (v *visit) addStored(f *finished, c *indexer.Cover, of piece, m *schema.Mapping) {
+func (v *visit) addStored(f *finished, c *indexer.Cover, of piece, m *mapping.Mapping) {
 	for _, stored := range c.Stored {
 		f.End = max(f.End, stored.End)
 		_ = v.memory.Add(partitionCost) // searchHere checks the Meter

@@ -12,7 +12,7 @@ import (
 	"github.com/chronik-stream/chronik/index/chunk"
 	"github.com/chronik-stream/chronik/index/dsl"
 	"github.com/chronik-stream/chronik/index/indexer"
-	"github.com/chronik-stream/chronik/index/schema"
+	"github.com/chronik-stream/chronik/index/mapping"
 	"github.com/chronik-stream/chronik/internal/base/uuid"
 	"github.com/chronik-stream/chronik/internal/testkit/testutil"
 )
@@ -20,7 +20,7 @@ import (
 // messages has one message of each type, with every field set.
 func messages() []message {
 	id := indexer.ID{Topic: uuid.ID{1, 2}, Partition: 3}
-	fields := []schema.Field{{Path: "a.b", Kind: schema.Text, Analyzer: "en", Mixed: true}}
+	fields := []mapping.Field{{Path: "a.b", Kind: mapping.Text, Analyzer: "en", Mixed: true}}
 	return []message{
 		&offering{id, 4}, &offered{[]byte("{}")}, &copied{[]byte{1}},
 		&copying{id, chunk.Piece{Base: 1, File: "a.zap", Bytes: 2, CRC32: 1 << 31, At: 3}},
@@ -39,7 +39,7 @@ func messages() []message {
 			}}}, Learned: []learnedFields{{id.Topic, fields}},
 		},
 		&reading{Parts: []offsets{{id, []int64{1, 1 << 60}}}, Values: true},
-		&reads{Records: []readRecord{{1, schema.Record{Offset: 1, Timestamp: -1, Value: []byte("v"), Headers: []schema.Header{{Name: []byte("n")}}}}}, Next: 1, Offset: 2},
+		&reads{Records: []readRecord{{1, mapping.Record{Offset: 1, Timestamp: -1, Value: []byte("v"), Headers: []mapping.Header{{Name: []byte("n")}}}}}, Next: 1, Offset: 2},
 	}
 }
 

@@ -18,7 +18,7 @@ import (
 
 	"github.com/chronik-stream/chronik/index/dsl"
 	"github.com/chronik-stream/chronik/index/indexer"
-	"github.com/chronik-stream/chronik/index/schema"
+	"github.com/chronik-stream/chronik/index/mapping"
 	"github.com/chronik-stream/chronik/partition"
 	"github.com/chronik-stream/chronik/partition/core"
 	"github.com/chronik-stream/chronik/partition/log"
@@ -170,7 +170,7 @@ func (w *world) breakNetwork(how func(ctx context.Context, from, to int32, body 
 // topic adds a topic whose partition i is on nodes[i].
 func (w *world) topic(name, fields string, nodes ...[]int32) *Topic {
 	w.t.Helper()
-	config, err := schema.ParseConfig(map[string]string{schema.KeyFields: fields, schema.KeyLinger: "5"})
+	config, err := mapping.ParseConfig(map[string]string{mapping.KeyFields: fields, mapping.KeyLinger: "5"})
 	if err != nil {
 		w.t.Fatal(err)
 	}
@@ -203,7 +203,7 @@ func (n *node) open(topic *Topic, p int32) {
 }
 
 // append adds records to a partition on all its nodes. Their offsets are given by the log.
-func (w *world) append(topic *Topic, p int32, records ...schema.Record) {
+func (w *world) append(topic *Topic, p int32, records ...mapping.Record) {
 	w.t.Helper()
 	for _, id := range topic.Partitions[p].ISR {
 		batch := record.NewBuilder(record.Spec{})

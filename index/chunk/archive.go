@@ -10,8 +10,8 @@ import (
 
 	index "github.com/blevesearch/bleve_index_api"
 
-	"github.com/chronik-stream/chronik/index/inverted"
-	"github.com/chronik-stream/chronik/index/schema"
+	"github.com/chronik-stream/chronik/index/mapping"
+	"github.com/chronik-stream/chronik/index/segment"
 	"github.com/chronik-stream/chronik/wire/serde/schemaid"
 )
 
@@ -19,19 +19,19 @@ import (
 
 // Summary holds what a search needs in order to skip a chunk in tiered storage.
 type Summary struct {
-	Base         int64           `json:"base"`
-	End          int64           `json:"end"`
-	HeadBytes    int64           `json:"head_bytes"`        // of the object; set by Export.Prepare
-	Fingerprint  uint32          `json:"layout"`            // see Set.Fingerprint
-	Layout       Layout          `json:"versions,omitzero"` // see Readable
-	Docs         int64           `json:"docs"`
-	Omitted      Range           `json:"omitted,omitzero"`
-	Omission     schema.Omission `json:"omission,omitzero"`
-	MinTimestamp int64           `json:"min_timestamp"`
-	MaxTimestamp int64           `json:"max_timestamp"`
-	Untimed      bool            `json:"untimed,omitempty"`
-	EventTimes   schema.TimeSpan `json:"event_times,omitzero"`
-	Schemas      *schemaid.Uses  `json:"schemas,omitempty"` // nil unless its records were decoded
+	Base         int64            `json:"base"`
+	End          int64            `json:"end"`
+	HeadBytes    int64            `json:"head_bytes"`        // of the object; set by Export.Prepare
+	Fingerprint  uint32           `json:"layout"`            // see Set.Fingerprint
+	Layout       Layout           `json:"versions,omitzero"` // see Readable
+	Docs         int64            `json:"docs"`
+	Omitted      Range            `json:"omitted,omitzero"`
+	Omission     mapping.Omission `json:"omission,omitzero"`
+	MinTimestamp int64            `json:"min_timestamp"`
+	MaxTimestamp int64            `json:"max_timestamp"`
+	Untimed      bool             `json:"untimed,omitempty"`
+	EventTimes   mapping.TimeSpan `json:"event_times,omitzero"`
+	Schemas      *schemaid.Uses   `json:"schemas,omitempty"` // nil unless its records were decoded
 }
 
 // unnamedLayout is that of a Summary without one. Releases 0.3 to 0.5 uploaded no other.
@@ -73,7 +73,7 @@ func (s *Set) SetMaxBytes(n int64) {
 type Export struct {
 	Summary
 	Epoch   int32 // leader epoch of the record before End
-	Learned []schema.Field
+	Learned []mapping.Field
 
 	set      *Set
 	manifest *manifest
@@ -161,7 +161,7 @@ func (e *Export) describe(r index.IndexReader, h *head) error {
 		return Gone
 	}
 	e.segment = Piece{Base: e.manifest.Base, File: content.segments[0], Bytes: file.Bytes, CRC32: file.CRC32}
-	snapshot, err := inverted.Of(r)
+	snapshot, err := segment.Of(r)
 	if err != nil {
 		return err
 	}

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/chronik-stream/chronik/index/schema"
+	"github.com/chronik-stream/chronik/index/mapping"
 )
 
 // This measures the cost of making a record searchable, without sealing.
@@ -14,7 +14,7 @@ func BenchmarkIndex(b *testing.B) {
 			o := testOptions(b, b.TempDir())
 			o.RollDocs, o.MaxDocs = 0, 0
 			s := open(b, o)
-			records := make([]schema.Record, size)
+			records := make([]mapping.Record, size)
 			b.ReportAllocs()
 			for b.Loop() {
 				next := s.Next()

@@ -3,8 +3,8 @@ package chunk
 import (
 	index "github.com/blevesearch/bleve_index_api"
 
-	"github.com/chronik-stream/chronik/index/invert"
-	"github.com/chronik-stream/chronik/index/schema"
+	"github.com/chronik-stream/chronik/index/mapping"
+	"github.com/chronik-stream/chronik/index/segment/writer"
 	"github.com/chronik-stream/chronik/internal/base/budget"
 )
 
@@ -30,16 +30,16 @@ func (c *chunk) dropBuilder() {
 // fill builds the documents of one piece, and returns how many records it consumed: at least one, if b has any. A record
 // that does not fit into the remaining memory starts the next piece.
 func (c *chunk) fill(b *Batch, st *state, done *Indexed) (_ *index.Batch, n int, err error) {
-	piece := invert.NewBatch()
+	piece := writer.NewBatch()
 	defer piece.Release()
 	n, err = c.addRecords(piece, b, st, done)
 	if err != nil {
 		return nil, n, err
 	}
 	if st.Fields == nil {
-		st.Fields = map[string]schema.FieldCount{}
+		st.Fields = map[string]mapping.FieldCount{}
 	}
-	schema.CountBatch(piece, st.Fields)
+	mapping.CountBatch(piece, st.Fields)
 	batch := index.NewBatch()
 	all, err := piece.Document()
 	if all != nil {
@@ -52,7 +52,7 @@ func (c *chunk) fill(b *Batch, st *state, done *Indexed) (_ *index.Batch, n int,
 // estimate assumes that every term is new, so for log lines it is ten times too high.
 const settleEvery = 64
 
-func (c *chunk) addRecords(piece *invert.Batch, b *Batch, st *state, done *Indexed) (n int, err error) {
+func (c *chunk) addRecords(piece *writer.Batch, b *Batch, st *state, done *Indexed) (n int, err error) {
 	base := b.Memory.Used()
 	maxInput, maxMemory := st.InputBytes+pieceBytes, base+min(pieceMemory, b.Memory.Most()/2)
 	for ; n < min(len(b.Records), pieceRecords) && st.InputBytes < maxInput && b.Memory.Used() < maxMemory; n++ {
@@ -71,7 +71,7 @@ func (c *chunk) addRecords(piece *invert.Batch, b *Batch, st *state, done *Index
 			n-- // try it again
 		case budget.IsPermanent(err):
 			b.Memory.Rewind(used)
-			st.omit(Range{r.Offset, r.Offset + 1}, schema.Omission{})
+			st.omit(Range{r.Offset, r.Offset + 1}, mapping.Omission{})
 			done.TooLarge++
 		default:
 			return n, err
@@ -83,8 +83,8 @@ func (c *chunk) addRecords(piece *invert.Batch, b *Batch, st *state, done *Index
 // add adds the document of r to piece, or returns a memory error. The record is analyzed here and not by Bleve's worker,
 // where a panic would crash the process at every start. Here a panic loses only the record. Its terms are then also
 // known before the batch is committed.
-func (c *chunk) add(piece *invert.Batch, r *schema.Record, memory *budget.Meter, st *state, done *Indexed) error {
-	var skipped schema.Skipped
+func (c *chunk) add(piece *writer.Batch, r *mapping.Record, memory *budget.Meter, st *state, done *Indexed) error {
+	var skipped mapping.Skipped
 	err := guarded(func() (err error) {
 		skipped, err = c.builder.AddTo(piece, r, memory)
 		return err
@@ -95,18 +95,18 @@ func (c *chunk) add(piece *invert.Batch, r *schema.Record, memory *budget.Meter,
 	if err != nil {
 		c.set.opt.Logger.Error("record left out of the index", "dir", c.set.opt.Dir, "offset", r.Offset, "err", err)
 		c.builder = c.mapping.With(c.builder.Learned()).NewBuilder() // the old one stopped midway
-		st.omit(Range{r.Offset, r.Offset + 1}, schema.Omission{})
+		st.omit(Range{r.Offset, r.Offset + 1}, mapping.Omission{})
 		done.Poisoned++
 		return nil
 	}
 	st.addTimestamp(r.Timestamp)
-	lacks := schema.Omission{Paths: r.LeftOut}
+	lacks := mapping.Omission{Paths: r.LeftOut}
 	if ms, ok := c.builder.EventTime(); ok {
 		st.EventTimes.Add(ms)
 		lacks.EventTimes.Add(ms)
 	}
 	if r.LeftOut != nil {
-		if r.Timestamp != schema.NoTimestamp {
+		if r.Timestamp != mapping.NoTimestamp {
 			lacks.Timestamps.Add(r.Timestamp)
 		}
 		st.omit(Range{r.Offset, r.Offset + 1}, lacks)

@@ -12,8 +12,8 @@ import (
 
 	index "github.com/blevesearch/bleve_index_api"
 
-	"github.com/chronik-stream/chronik/index/inverted"
-	"github.com/chronik-stream/chronik/index/schema"
+	"github.com/chronik-stream/chronik/index/mapping"
+	"github.com/chronik-stream/chronik/index/segment"
 	"github.com/chronik-stream/chronik/internal/base/vfs"
 )
 
@@ -26,18 +26,18 @@ type chunk struct {
 	set     *Set
 	base    int64
 	n       int
-	mapping *schema.Mapping // without learned fields
-	config  schema.Config
+	mapping *mapping.Mapping // without learned fields
+	config  mapping.Config
 
 	otherLayout bool // only while Open runs, which discards such a chunk
 
 	// gate is held while opening, closing, writing or moving the index, or changing the chunk's position in the list.
 	// It is acquired after Set.writer and before Set.mu.
 	gate    gate
-	builder *schema.Builder // guarded by gate; nil until there is something to build
-	panics  int             // guarded by gate: how often Bleve's goroutines panicked on this chunk
-	parked  bool            // guarded by gate: closed with everything on disk, so state matches its contents
-	careful bool            // guarded by gate: Bleve failed to persist, so the next batch waits until it succeeds
+	builder *mapping.Builder // guarded by gate; nil until there is something to build
+	panics  int              // guarded by gate: how often Bleve's goroutines panicked on this chunk
+	parked  bool             // guarded by gate: closed with everything on disk, so state matches its contents
+	careful bool             // guarded by gate: Bleve failed to persist, so the next batch waits until it succeeds
 
 	verified atomic.Bool // set under gate: its segments have been verified since it was sealed or the node started
 
@@ -58,8 +58,8 @@ type chunk struct {
 	retained int64              // bytes that builder keeps
 	seen     *decoded           // of the last view, if the chunk is being built
 
-	viewed weak.Pointer[schema.Mapping] // see mappingLocked
-	sameAs *schema.Mapping              // see servedByLocked
+	viewed weak.Pointer[mapping.Mapping] // see mappingLocked
+	sameAs *mapping.Mapping              // see servedByLocked
 
 	pages     weak.Pointer[pages] // searches share it until the next garbage collection
 	suspected bool                // a search has found a corrupt page, and a scrub is running
@@ -72,7 +72,7 @@ func (c *chunk) outdatedLocked() bool {
 
 // servedByLocked returns the topic's mapping if that would have built the same documents as c has in a state, and else
 // the mapping of c. So mapping a new field leaves the chunks alone that have no value in it.
-func (c *chunk) servedByLocked(st *state) *schema.Mapping {
+func (c *chunk) servedByLocked(st *state) *mapping.Mapping {
 	now := c.set.mapping
 	if c.sameAs != now && (c.mapping.String() == now.String() || !now.SameDocuments(c.mapping, st.Learned, st.Fields)) {
 		return c.mapping
@@ -346,7 +346,7 @@ func (c *chunk) deleteIDs(ctx context.Context, h *handle, ids []int64, also func
 		c.set.mu.Unlock()
 		batch := index.NewBatch()
 		for _, id := range part {
-			batch.Delete(inverted.ID(id))
+			batch.Delete(segment.ID(id))
 		}
 		st.Docs -= int64(len(part))
 		if len(part) > 0 && st.DeletedSince == 0 {
@@ -374,7 +374,7 @@ func (h *handle) idsBetween(from, end int64) (ids []int64, err error) {
 
 func idsOf(r index.IndexReader, from, end int64) (ids []int64, err error) {
 	err = guarded(func() error {
-		snapshot, err := inverted.Of(r)
+		snapshot, err := segment.Of(r)
 		if err == nil {
 			ids = snapshot.IDs(from, end)
 		}

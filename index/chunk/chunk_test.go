@@ -14,8 +14,8 @@ import (
 
 	"go.uber.org/goleak"
 
-	"github.com/chronik-stream/chronik/index/inverted"
-	"github.com/chronik-stream/chronik/index/schema"
+	"github.com/chronik-stream/chronik/index/mapping"
+	"github.com/chronik-stream/chronik/index/segment"
 )
 
 func TestMain(m *testing.M) {
@@ -43,9 +43,9 @@ func (l *modelLog) has(offset int64) bool {
 	return offset >= l.start && offset < l.end && (l.dense || offset%7 != 3) && !l.gone[offset]
 }
 
-func (l *modelLog) record(offset int64) schema.Record {
+func (l *modelLog) record(offset int64) mapping.Record {
 	value := fmt.Sprintf(`{"level":"warn","msg":"generation %d of record %d","n":%d}`, l.generation, offset, offset)
-	return schema.Record{Offset: offset, Timestamp: 1_700_000_000_000 + offset, Key: fmt.Append(nil, offset), Value: []byte(value)}
+	return mapping.Record{Offset: offset, Timestamp: 1_700_000_000_000 + offset, Key: fmt.Append(nil, offset), Value: []byte(value)}
 }
 
 func (l *modelLog) batch(from, end int64) Batch {
@@ -81,9 +81,9 @@ func mustIndex(t testing.TB, s *Set, b Batch) {
 	}
 }
 
-func testConfig(t testing.TB) schema.Config {
+func testConfig(t testing.TB) mapping.Config {
 	t.Helper()
-	config, err := schema.ParseConfig(map[string]string{schema.KeyFields: "level:keyword,msg:text,n:long"})
+	config, err := mapping.ParseConfig(map[string]string{mapping.KeyFields: "level:keyword,msg:text,n:long"})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -160,7 +160,7 @@ func offsetsOf(t testing.TB, v *View) (offsets []int64) {
 }
 
 // checkDocuments reads the documents of a term, and the times of all.
-func checkDocuments(t testing.TB, snapshot *inverted.Snapshot) {
+func checkDocuments(t testing.TB, snapshot *segment.Snapshot) {
 	t.Helper()
 	postings, err := snapshot.Postings("level", []byte("warn"))
 	if err != nil {
@@ -180,7 +180,7 @@ func checkDocuments(t testing.TB, snapshot *inverted.Snapshot) {
 			t.Fatal(err)
 		}
 		for _, term := range terms {
-			if ms, ok := schema.ParseTimestamp(term); !ok || ms < 1_700_000_000_000 {
+			if ms, ok := mapping.ParseTimestamp(term); !ok || ms < 1_700_000_000_000 {
 				t.Fatalf("document %d has the time %d, %v", doc, ms, ok)
 			}
 		}
@@ -343,7 +343,7 @@ func TestInfoSaysWhatPruningNeeds(t *testing.T) {
 	if sealed.Base != 100 || sealed.End != 200 || !sealed.Sealed || sealed.MinTimestamp != 1_700_000_000_100 || sealed.MaxTimestamp != 1_700_000_000_198 {
 		t.Errorf("sealed: %+v", sealed)
 	}
-	if want := (schema.FieldCount{Docs: sealed.Docs, Terms: sealed.Docs * 5}); sealed.Fields["msg"] != want { // generation 4 of record N
+	if want := (mapping.FieldCount{Docs: sealed.Docs, Terms: sealed.Docs * 5}); sealed.Fields["msg"] != want { // generation 4 of record N
 		t.Errorf("%+v, want %+v", sealed.Fields["msg"], want)
 	}
 	if _, ok := sealed.Mapping.Field("msg"); !ok {
@@ -356,7 +356,7 @@ func TestPoisonedRecordIsLeftOut(t *testing.T) {
 	s := open(t, testOptions(t, t.TempDir()))
 	l := &modelLog{end: 50}
 	mustIndex(t, s, l.batch(0, l.end))
-	s.chunks(false)[0].builder = new(schema.Builder) // panics over anything
+	s.chunks(false)[0].builder = new(mapping.Builder) // panics over anything
 	b := l.batch(25, l.end)
 	done, err := s.Index(t.Context(), b)
 	if err != nil || done.Poisoned != 1 || done.Docs != len(b.Records)-1 {
@@ -376,7 +376,7 @@ func TestManifestGolden(t *testing.T) {
 	st := newState(0)
 	st.Checkpoint, st.Docs, st.InputBytes = Checkpoint{9, 3, 12}, 2, 77
 	st.addTimestamp(1000)
-	st.Fields = map[string]schema.FieldCount{"msg": {Docs: 2, Terms: 5}}
+	st.Fields = map[string]mapping.FieldCount{"msg": {Docs: 2, Terms: 5}}
 	m.Sealed = &seal{State: st, Files: map[string]fileSum{"root.bolt": {65536, 4022250974}}}
 	dir := t.TempDir()
 	if err := m.write(dir); err != nil {
@@ -397,7 +397,7 @@ func TestManifestGolden(t *testing.T) {
 
 func TestStateGolden(t *testing.T) {
 	st := newState(7)
-	st.addTimestamp(schema.NoTimestamp)
+	st.addTimestamp(mapping.NoTimestamp)
 	const want = "\x05X\x9a>" + `{"next":7,"epoch":-1,"last_stable":7,"low":7,"min_timestamp":0,"max_timestamp":-1,"untimed":true,"docs":0,"deleted":0,"input_bytes":0}`
 	if got := string(st.encode()); got != want {
 		t.Errorf("state is %q", got)

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/chronik-stream/chronik/index/schema"
+	"github.com/chronik-stream/chronik/index/mapping"
 )
 
 // sealedRow is the index of another replica. [0, 100), [100, 200) and [200, 300) are sealed, and [300, 350) is being
@@ -135,7 +135,7 @@ func TestCopyIsRejected(t *testing.T) {
 	errLink := errors.New("the link is cut")
 	holes := denseLog()
 	holes.gone = map[int64]bool{7: true}
-	other, err := schema.ParseConfig(map[string]string{schema.KeyFields: "msg:text"})
+	other, err := mapping.ParseConfig(map[string]string{mapping.KeyFields: "msg:text"})
 	if err != nil {
 		t.Fatal(err)
 	}

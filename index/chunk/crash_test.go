@@ -10,14 +10,14 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/chronik-stream/chronik/index/schema"
+	"github.com/chronik-stream/chronik/index/mapping"
 )
 
 // childDir names the directory in which the test binary is to index until it is killed.
 const childDir = "CHUNK_TEST_CHILD_DIR"
 
 func childOptions(dir string, pool *Pool) Options {
-	config, err := schema.ParseConfig(map[string]string{schema.KeyFields: "level:keyword,msg:text,n:long"})
+	config, err := mapping.ParseConfig(map[string]string{mapping.KeyFields: "level:keyword,msg:text,n:long"})
 	if err != nil {
 		panic(err)
 	}

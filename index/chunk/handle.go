@@ -16,7 +16,7 @@ import (
 	index "github.com/blevesearch/bleve_index_api"
 	segmentapi "github.com/blevesearch/scorch_segment_api/v2"
 
-	"github.com/chronik-stream/chronik/index/invert"
+	"github.com/chronik-stream/chronik/index/segment/writer"
 	"github.com/chronik-stream/chronik/internal/base/lowprio"
 )
 
@@ -136,8 +136,8 @@ func openHandle(o *Options, dir string, readOnly bool, onFailure func(*handle, e
 	}()
 	config := map[string]any{
 		"path": dir, "unsafe_batch": true, "bolt_timeout": "2s", "asyncErrorCallbackName": callbackName, "eventCallbackName": callbackName,
-		"forceSegmentType": invert.Plugin{}.Type(), "forceSegmentVersion": int(invert.Plugin{}.Version()),
-		"segmentConfig":          map[string]any{invert.AdmitKey: invert.Admit(o.Pool.admitMerge)},
+		"forceSegmentType": writer.Plugin{}.Type(), "forceSegmentVersion": int(writer.Plugin{}.Version()),
+		"segmentConfig":          map[string]any{writer.AdmitKey: writer.Admit(o.Pool.admitMerge)},
 		"scorchMergePlanOptions": map[string]any{"MaxSegmentSize": maxMergedDocs},
 		"scorchPersisterOptions": map[string]any{"PersisterNapTimeMSec": 0, "PersisterNapUnderNumFiles": 1000},
 	}

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/chronik-stream/chronik/index/schema"
+	"github.com/chronik-stream/chronik/index/mapping"
 	"github.com/chronik-stream/chronik/internal/base/budget"
 	"github.com/chronik-stream/chronik/internal/base/vfs"
 )
@@ -58,18 +58,18 @@ func TestUnsealedChunksShareTheirLimit(t *testing.T) {
 // TestLearnedFieldsSurviveClosing: a chunk whose records use ids as keys must not learn more each time it opens.
 func TestLearnedFieldsSurviveClosing(t *testing.T) {
 	o := testOptions(t, t.TempDir())
-	o.Config, o.MaxDocs = schema.DefaultConfig(), 10_000
+	o.Config, o.MaxDocs = mapping.DefaultConfig(), 10_000
 	s := open(t, o)
 	defer closeSet(t, s)
 	for from := int64(0); from < 1000; from += 200 {
 		b := Batch{From: from, To: from + 200}
 		for offset := from; offset < b.To; offset++ {
-			b.Records = append(b.Records, schema.Record{Offset: offset, Value: fmt.Appendf(nil, `{"id%d":1}`, offset)})
+			b.Records = append(b.Records, mapping.Record{Offset: offset, Value: fmt.Appendf(nil, `{"id%d":1}`, offset)})
 		}
 		mustIndex(t, s, b)
 		s.CloseIdle(time.Now().Add(time.Hour))
 	}
-	if learned := s.Learned(schema.NewMapping(o.Config)); len(learned) != o.Config.MaxFields {
+	if learned := s.Learned(mapping.NewMapping(o.Config)); len(learned) != o.Config.MaxFields {
 		t.Errorf("the chunk has learned %d fields, want %d", len(learned), o.Config.MaxFields)
 	}
 }

@@ -6,8 +6,8 @@ import (
 	"errors"
 	"path/filepath"
 
-	"github.com/chronik-stream/chronik/index/inverted"
-	"github.com/chronik-stream/chronik/index/schema"
+	"github.com/chronik-stream/chronik/index/mapping"
+	"github.com/chronik-stream/chronik/index/segment"
 )
 
 // A release reads and writes chunks of one Layout. Of a chunk with another one, older or newer, Open keeps only the
@@ -16,18 +16,18 @@ import (
 
 // Layout identifies how a release turns records into the bytes of a chunk, whatever the topic's configs are.
 type Layout struct {
-	Documents int    `json:"documents"` // schema.Layout
-	Segments  uint32 `json:"segments"`  // inverted.Version
+	Documents int    `json:"documents"` // mapping.Layout
+	Segments  uint32 `json:"segments"`  // segment.Version
 }
 
 // ownLayout is the Layout of this release.
-var ownLayout = Layout{Documents: schema.Layout, Segments: inverted.Version}
+var ownLayout = Layout{Documents: mapping.Layout, Segments: segment.Version}
 
 // Gap is a range that no readable chunk covers, with what is known about the times of its records.
 type Gap struct {
 	Range
-	Timestamps schema.TimeSpan // if it is known, every record has a timestamp
-	EventTimes schema.TimeSpan // of @timestamp
+	Timestamps mapping.TimeSpan // if it is known, every record has a timestamp
+	EventTimes mapping.TimeSpan // of @timestamp
 }
 
 // Gap returns what is known about the records of a chunk in tiered storage that cannot be read.
@@ -54,7 +54,7 @@ func (e *extent) gap(r Range, staleSchemas bool) Gap {
 		return g
 	}
 	if !e.Untimed {
-		g.Timestamps = schema.TimeSpan{Known: true, Min: e.MinTimestamp, Max: e.MaxTimestamp}
+		g.Timestamps = mapping.TimeSpan{Known: true, Min: e.MinTimestamp, Max: e.MaxTimestamp}
 	}
 	if !staleSchemas {
 		g.EventTimes = e.EventTimes

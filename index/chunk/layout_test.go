@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/chronik-stream/chronik/index/schema"
+	"github.com/chronik-stream/chronik/index/mapping"
 	"github.com/chronik-stream/chronik/internal/testkit/testutil"
 )
 
@@ -69,7 +69,7 @@ func (l *modelLog) checkGaps(t *testing.T, s *Set) {
 			continue
 		}
 		ms := l.record(offset).Timestamp
-		for _, span := range []schema.TimeSpan{v.Missing[at].Timestamps, v.Missing[at].EventTimes} {
+		for _, span := range []mapping.TimeSpan{v.Missing[at].Timestamps, v.Missing[at].EventTimes} {
 			if !span.Known || ms < span.Min || ms > span.Max || span.Max-span.Min >= l.border {
 				t.Fatalf("offset %d with the time %d is in the gap %+v", offset, ms, v.Missing[at])
 			}
@@ -136,8 +136,8 @@ func TestCorruptChunkLeavesItsTimes(t *testing.T) {
 
 // A gap claims no bounds that may lack one of its records.
 func TestGapHasOnlyReliableTimes(t *testing.T) {
-	span, r := schema.TimeSpan{Known: true, Min: 1, Max: 2}, Range{0, 9}
-	abridged := extent{MinTimestamp: 1, MaxTimestamp: 2, EventTimes: span, Omitted: r, Omission: schema.Omission{Paths: []string{"a"}}}
+	span, r := mapping.TimeSpan{Known: true, Min: 1, Max: 2}, Range{0, 9}
+	abridged := extent{MinTimestamp: 1, MaxTimestamp: 2, EventTimes: span, Omitted: r, Omission: mapping.Omission{Paths: []string{"a"}}}
 	for name, c := range map[string]struct {
 		change       func(*extent)
 		staleSchemas bool

@@ -9,7 +9,7 @@ import (
 	"runtime/debug"
 	"sync"
 
-	"github.com/chronik-stream/chronik/index/schema"
+	"github.com/chronik-stream/chronik/index/mapping"
 	"github.com/chronik-stream/chronik/internal/base/vfs"
 )
 
@@ -27,9 +27,9 @@ const (
 // progress (state) is stored in its index, with the documents.
 type manifest struct {
 	identity
-	Config schema.Config `json:"config"`
-	Bleve  string        `json:"bleve"`
-	Sealed *seal         `json:"sealed,omitempty"`
+	Config mapping.Config `json:"config"`
+	Bleve  string         `json:"bleve"`
+	Sealed *seal          `json:"sealed,omitempty"`
 
 	otherLayout bool // it has only the identity, and the extent of Sealed
 }
@@ -117,7 +117,7 @@ func decodeManifest(raw []byte) (*manifest, error) {
 		return nil, err
 	}
 	m := &manifest{identity: common.identity}
-	if (Layout{schema.LayoutOf(m.Mapping), m.Segments}) == ownLayout {
+	if (Layout{mapping.LayoutOf(m.Mapping), m.Segments}) == ownLayout {
 		return m, json.Unmarshal(raw, m)
 	}
 	m.otherLayout = true

@@ -12,7 +12,7 @@ import (
 
 	mmap "github.com/blevesearch/mmap-go"
 
-	"github.com/chronik-stream/chronik/index/inverted"
+	"github.com/chronik-stream/chronik/index/segment"
 	"github.com/chronik-stream/chronik/internal/base/vfs"
 )
 
@@ -29,7 +29,7 @@ const (
 	// minPagedBytes is the size below which checking a whole segment costs little more than reading its page checksums.
 	minPagedBytes   = 1 << 20
 	localPageBytes  = 16 << 10
-	localSampleStep = 64 << 10 // bytes of a dictionary; see inverted.Sample
+	localSampleStep = 64 << 10 // bytes of a dictionary; see segment.Sample
 )
 
 // pages is the content of that file.
@@ -92,7 +92,7 @@ func (c *chunk) writePages(dir, name string, m *manifest, old *pages) error {
 	}
 	defer r.Close()
 	c.touch(opened)
-	snapshot, err := inverted.Of(r)
+	snapshot, err := segment.Of(r)
 	if err != nil {
 		return err
 	}
@@ -124,7 +124,7 @@ func (c *chunk) writePages(dir, name string, m *manifest, old *pages) error {
 
 // readPaged returns a snapshot that checks each page when it first needs it. It returns nil if the chunk needs none, or if
 // anything is amiss, which the usual way of opening it will report.
-func (c *chunk) readPaged() *inverted.Snapshot {
+func (c *chunk) readPaged() *segment.Snapshot {
 	if c.verified.Load() {
 		return nil
 	}
@@ -181,7 +181,7 @@ type pagedFile struct {
 	corrupt func() // is called if a page does not match its checksum
 }
 
-func openPaged(path string, h *head, corrupt func()) (r *inverted.Snapshot, err error) {
+func openPaged(path string, h *head, corrupt func()) (r *segment.Snapshot, err error) {
 	f := &pagedFile{head: h, checked: make([]bool, len(h.Sums)), buffer: make([]byte, h.PageBytes), corrupt: corrupt}
 	f.file, err = os.Open(path)
 	if err != nil {
@@ -195,7 +195,7 @@ func openPaged(path string, h *head, corrupt func()) (r *inverted.Snapshot, err 
 		if err := f.check(h.Bytes-len(h.Outline.Tail), h.Bytes); err != nil { // a search reads the tail without asking for it
 			return err
 		}
-		sparse, err := inverted.OpenSparse(f.mapped, &h.Outline)
+		sparse, err := segment.OpenSparse(f.mapped, &h.Outline)
 		if err == nil {
 			r, err = sparse.Snapshot(f.check, f.close)
 		}
@@ -207,7 +207,7 @@ func openPaged(path string, h *head, corrupt func()) (r *inverted.Snapshot, err 
 	return r, nil
 }
 
-// check is an inverted.Load. It reads the file and not its mapping: for a fault in that, the kernel would fetch hundreds
+// check is an segment.Load. It reads the file and not its mapping: for a fault in that, the kernel would fetch hundreds
 // of KiB around each page from the disk.
 func (f *pagedFile) check(from, end int) error {
 	for i := from / f.PageBytes; i*f.PageBytes < end; i++ {

@@ -8,8 +8,8 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/chronik-stream/chronik/index/inverted"
-	"github.com/chronik-stream/chronik/index/schema"
+	"github.com/chronik-stream/chronik/index/mapping"
+	"github.com/chronik-stream/chronik/index/segment"
 )
 
 // pagedChunk seals a chunk that is large enough for checksums by page, and returns its directory.
@@ -21,7 +21,7 @@ func pagedChunk(t *testing.T, o Options) string {
 		for range 12 {
 			value = fmt.Appendf(value, "%x ", chance.Uint64())
 		}
-		b.Records = append(b.Records, schema.Record{Offset: i, Value: append(value, `"}`...)})
+		b.Records = append(b.Records, mapping.Record{Offset: i, Value: append(value, `"}`...)})
 	}
 	s := open(t, o)
 	mustIndex(t, s, b)
@@ -51,7 +51,7 @@ func countLevel(t *testing.T, s *Set, field string) (docs uint64, verified bool,
 	defer r.Close()
 	defer func() {
 		if failed := recover(); failed != nil {
-			err = failed.(inverted.LoadError).Err
+			err = failed.(segment.LoadError).Err
 		}
 	}()
 	err = r.EachTerm(field, nil, nil, func([]byte, uint64) error { return nil })

@@ -21,7 +21,7 @@ const (
 	mergeRetry = time.Second
 )
 
-// admitMerge implements invert.Admit. A merge of files waits for memory, and for as much disk space as they have.
+// admitMerge implements writer.Admit. A merge of files waits for memory, and for as much disk space as they have.
 // Failing it instead would make Bleve retry without a pause. A merge of segments in memory is how Bleve persists
 // batches, which were admitted when they were indexed.
 func (p *Pool) admitMerge(segments []segmentapi.Segment, closed <-chan struct{}) (done func(), err error) {

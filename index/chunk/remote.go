@@ -15,8 +15,8 @@ import (
 
 	mmap "github.com/blevesearch/mmap-go"
 
-	"github.com/chronik-stream/chronik/index/inverted"
-	"github.com/chronik-stream/chronik/index/schema"
+	"github.com/chronik-stream/chronik/index/mapping"
+	"github.com/chronik-stream/chronik/index/segment"
 )
 
 const (
@@ -32,11 +32,11 @@ var errCorruptObject = errors.New("the object is corrupt; rebuild the topic's in
 
 // head is the start of a chunk's object, as gzipped JSON. It has what a search needs to locate data in the segment.
 type head struct {
-	Manifest  json.RawMessage  `json:"manifest"`
-	Bytes     int              `json:"bytes"`      // of the segment; 0 without documents
-	PageBytes int              `json:"page_bytes"` // the unit of downloads and checksums
-	Sums      []uint32         `json:"sums"`       // IEEE CRC-32 of each page
-	Outline   inverted.Outline `json:"outline"`
+	Manifest  json.RawMessage `json:"manifest"`
+	Bytes     int             `json:"bytes"`      // of the segment; 0 without documents
+	PageBytes int             `json:"page_bytes"` // the unit of downloads and checksums
+	Sums      []uint32        `json:"sums"`       // IEEE CRC-32 of each page
+	Outline   segment.Outline `json:"outline"`
 }
 
 // pageBytes cuts a segment into about 512 pages of 4 to 64 KiB.
@@ -94,14 +94,14 @@ type Remote struct {
 	start    int64 // of the segment in the object
 	page     int
 	sums     []uint32
-	tail     int // where inverted.Outline.Tail begins in the segment
+	tail     int // where segment.Outline.Tail begins in the segment
 	tailSum  uint32
 
 	path    string
 	mapped  mmap.MMap
-	sparse  *inverted.Sparse // nil without documents
-	present []atomic.Bool    // by page
-	turn    chan struct{}    // is held by a download
+	sparse  *segment.Sparse // nil without documents
+	present []atomic.Bool   // by page
+	turn    chan struct{}   // is held by a download
 }
 
 // OpenRemote downloads the head of an object of Export.Open, and creates a file at path.
@@ -123,7 +123,7 @@ func (p *Pool) OpenRemote(ctx context.Context, path string, s *Summary, download
 		return nil, fmt.Errorf("its layout is not the one in the catalog: %w", errCorruptObject)
 	}
 	part := Part{chunk: &chunk{set: new(Set), base: m.Base}}
-	part.describe(m.Sealed.State, schema.NewMapping(m.Config).With(m.Sealed.State.Learned), m.End, true)
+	part.describe(m.Sealed.State, mapping.NewMapping(m.Config).With(m.Sealed.State.Learned), m.End, true)
 	if part.Base != s.Base || part.End != s.End || part.Docs != s.Docs {
 		return nil, fmt.Errorf("it has offsets %d to %d: %w", part.Base, part.End-1, errCorruptObject)
 	}
@@ -155,7 +155,7 @@ func (r *Remote) create(h *head) (err error) {
 		return err
 	}
 	return guarded(func() (err error) {
-		r.sparse, err = inverted.OpenSparse(r.mapped, &h.Outline)
+		r.sparse, err = segment.OpenSparse(r.mapped, &h.Outline)
 		return err
 	})
 }
@@ -170,7 +170,7 @@ func (r *Remote) Close() error {
 
 // Part returns the chunk as a part that belongs to no View. Its readers call aside to run each wait for a download.
 func (r *Remote) Part(aside func(wait func())) *Part {
-	return &Part{Info: r.info, remote: func(ctx context.Context) (*inverted.Snapshot, error) {
+	return &Part{Info: r.info, remote: func(ctx context.Context) (*segment.Snapshot, error) {
 		loads, verified := 0, make([]bool, len(r.present))
 		need := func(from, end int) (err error) {
 			first, last := from/r.page, (end+r.page-1)/r.page

@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/chronik-stream/chronik/index/inverted"
+	"github.com/chronik-stream/chronik/index/segment"
 	"github.com/chronik-stream/chronik/internal/testkit/testutil"
 )
 
@@ -46,7 +46,7 @@ func TestRemote(t *testing.T) {
 		defer remote.Close()
 		defer func() {
 			if failed := recover(); failed != nil {
-				err = failed.(inverted.LoadError).Err
+				err = failed.(segment.LoadError).Err
 			}
 		}()
 		snapshot, err := remote.Part(func(wait func()) { wait() }).Open(t.Context())

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/chronik-stream/chronik/index/schema"
+	"github.com/chronik-stream/chronik/index/mapping"
 )
 
 func eventually(t *testing.T, what string, ok func() bool) {
@@ -143,7 +143,7 @@ func TestChangedMappingWithoutNewRecords(t *testing.T) {
 	l := &modelLog{end: 20, border: 100}
 	s := open(t, testOptions(t, t.TempDir()))
 	l.catchUp(t, s)
-	config, err := schema.ParseConfig(map[string]string{schema.KeyFields: "level:keyword"})
+	config, err := mapping.ParseConfig(map[string]string{mapping.KeyFields: "level:keyword"})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -162,7 +162,7 @@ func TestChangedMappingRollsAndRebuilds(t *testing.T) {
 	dir, l := builtRow(t)
 	o := testOptions(t, dir)
 	s := open(t, o)
-	config, err := schema.ParseConfig(map[string]string{schema.KeyFields: "level:keyword,msg:text"})
+	config, err := mapping.ParseConfig(map[string]string{mapping.KeyFields: "level:keyword,msg:text"})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -229,8 +229,8 @@ func TestRebuildHidesNothing(t *testing.T) {
 }
 
 func TestChangedMappingRebuildsOnlyChunksWithTheField(t *testing.T) {
-	configOf := func(fields string) schema.Config {
-		config, err := schema.ParseConfig(map[string]string{schema.KeyFields: fields, schema.KeyMaxFields: "3"})
+	configOf := func(fields string) mapping.Config {
+		config, err := mapping.ParseConfig(map[string]string{mapping.KeyFields: fields, mapping.KeyMaxFields: "3"})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -243,7 +243,7 @@ func TestChangedMappingRebuildsOnlyChunksWithTheField(t *testing.T) {
 	values := []string{`{"a":1}`, `{"a":1,"added":2}`, `{"a":1,"b":1,"c":1,"added":2}`, `{"named":1}`, `{"named":"one"}`, `{"a":1}`}
 	for i, value := range values {
 		at := int64(i)
-		mustIndex(t, s, Batch{From: at, To: at + 1, Records: []schema.Record{{Offset: at, Value: []byte(value)}}, Border: i < len(values)-1})
+		mustIndex(t, s, Batch{From: at, To: at + 1, Records: []mapping.Record{{Offset: at, Value: []byte(value)}}, Border: i < len(values)-1})
 	}
 	sealAll(t, s)
 	check := func(fields string, want ...int64) {
@@ -258,7 +258,7 @@ func TestChangedMappingRebuildsOnlyChunksWithTheField(t *testing.T) {
 		}
 		defer v.Release()
 		for _, p := range v.Parts {
-			if p.Mapping.String() != schema.NewMapping(configOf(fields)).String() {
+			if p.Mapping.String() != mapping.NewMapping(configOf(fields)).String() {
 				outdated = append(outdated, p.Base)
 			}
 		}
@@ -279,7 +279,7 @@ func TestChangedMappingRebuildsOnlyChunksWithTheField(t *testing.T) {
 	}
 	const after = before + ",added:long"
 	s.SetConfig(configOf(after))
-	mustIndex(t, s, Batch{From: 6, To: 7, Records: []schema.Record{{Offset: 6, Value: []byte(`{"added":3}`)}}})
+	mustIndex(t, s, Batch{From: 6, To: 7, Records: []mapping.Record{{Offset: 6, Value: []byte(`{"added":3}`)}}})
 	sealAll(t, s)
 	check(after, 2, 1)
 	closeSet(t, s)

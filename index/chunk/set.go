@@ -12,7 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/chronik-stream/chronik/index/schema"
+	"github.com/chronik-stream/chronik/index/mapping"
 	"github.com/chronik-stream/chronik/wire/serde/schemaid"
 )
 
@@ -42,7 +42,7 @@ func (r Range) Cover(other Range) Range {
 type Options struct {
 	Dir     string // of this partition alone
 	TopicID string // chunks of another topic of the same name are removed
-	Config  schema.Config
+	Config  mapping.Config
 	Pool    *Pool
 	Start   int64 // where an empty set begins
 	Logger  *slog.Logger
@@ -122,7 +122,7 @@ type Set struct {
 	mu      sync.Mutex // guards the fields below and those that chunk names; never held across I/O
 	row     []*chunk   // ascending; each begins where the previous one ends
 	lastN   int        // the highest number of a chunk's directory
-	mapping *schema.Mapping
+	mapping *mapping.Mapping
 	closed  bool
 	stats   Stats
 }
@@ -241,8 +241,8 @@ func (s *Set) ranges(which func(c *chunk) bool) (list []Range) {
 }
 
 // SetConfig changes the mapping for future chunks. The chunk that is being written ends with the next batch or Seal.
-func (s *Set) SetConfig(config schema.Config) {
-	m := schema.NewMapping(config)
+func (s *Set) SetConfig(config mapping.Config) {
+	m := mapping.NewMapping(config)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.opt.Config, s.mapping = config, m
@@ -253,7 +253,7 @@ func (s *Set) SetConfig(config schema.Config) {
 const maxListed = 2000
 
 // Learned lists the fields that the newest chunks learned and that mapping would also learn, sorted by path.
-func (s *Set) Learned(m *schema.Mapping) (learned []schema.Field) {
+func (s *Set) Learned(m *mapping.Mapping) (learned []mapping.Field) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for i := len(s.row) - 1; i >= 0 && len(learned) < maxListed; i-- {
@@ -261,9 +261,9 @@ func (s *Set) Learned(m *schema.Mapping) (learned []schema.Field) {
 			switch {
 			case len(c.state.Learned) == 0:
 			case c.mapping.String() == m.String(), c.servedByLocked(&c.state).String() == m.String():
-				learned = schema.Union(learned, c.state.Learned)
+				learned = mapping.Union(learned, c.state.Learned)
 			case m.Dynamic():
-				learned = schema.Union(learned, schema.Uncertain(c.state.Learned))
+				learned = mapping.Union(learned, mapping.Uncertain(c.state.Learned))
 			}
 		}
 	}

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/chronik-stream/chronik/index/schema"
+	"github.com/chronik-stream/chronik/index/mapping"
 	"github.com/chronik-stream/chronik/internal/base/budget"
 	"github.com/chronik-stream/chronik/wire/serde/schemaid"
 )
@@ -14,7 +14,7 @@ import (
 type Batch struct {
 	From    int64 // Set.Next, or where a range of Pending begins
 	To      int64
-	Records []schema.Record // offsets may have gaps
+	Records []mapping.Record // offsets may have gaps
 
 	Epoch      int32 // leader epoch of all the records, or -1
 	LastStable int64
@@ -34,7 +34,7 @@ type Batch struct {
 // Indexed is the result of indexing a batch.
 type Indexed struct {
 	Docs     int
-	Skipped  schema.Skipped
+	Skipped  mapping.Skipped
 	Poisoned int // records for which no document could be built
 	TooLarge int // records that were abridged or omitted because they can never fit into Batch.Memory
 }
@@ -171,7 +171,7 @@ func (c *chunk) commit(ctx context.Context, h *handle, b Batch, done *Indexed) (
 	return rest, nil
 }
 
-func size(r *schema.Record) int64 {
+func size(r *mapping.Record) int64 {
 	n := len(r.Key) + len(r.Value)
 	for _, h := range r.Headers {
 		n += len(h.Name) + len(h.Value)

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/chronik-stream/chronik/index/schema"
+	"github.com/chronik-stream/chronik/index/mapping"
 )
 
 // Open opens the chunks in Dir and repairs the set: corrupt, missing and duplicate ranges, and those of another
@@ -22,7 +22,7 @@ func Open(ctx context.Context, o Options) (*Set, error) {
 	if _, twice := openDirs.LoadOrStore(o.Dir, true); twice {
 		return nil, fmt.Errorf("index %s is open already", o.Dir)
 	}
-	s := &Set{opt: o, writer: newGate(), mapping: schema.NewMapping(o.Config)}
+	s := &Set{opt: o, writer: newGate(), mapping: mapping.NewMapping(o.Config)}
 	s.stats.Quarantined = make(map[string]int64)
 	s.life, s.end = context.WithCancel(context.Background())
 	if err := s.recover(ctx); err != nil {
@@ -125,7 +125,7 @@ func (s *Set) load(dir string, base int64, n int) (c *chunk, ours bool, err erro
 	}
 	c = &chunk{
 		set: s, base: base, n: n, dir: dir, end: m.End, gate: newGate(), state: newState(base),
-		mapping: schema.NewMapping(m.Config), config: m.Config, kept: m.Kept, otherLayout: m.otherLayout,
+		mapping: mapping.NewMapping(m.Config), config: m.Config, kept: m.Kept, otherLayout: m.otherLayout,
 	}
 	if m.Config.Declared != "" && m.Mapping == s.mapping.String() { // a manifest has only the hash of search.mapping
 		c.mapping = s.mapping

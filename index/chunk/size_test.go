@@ -5,7 +5,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/chronik-stream/chronik/index/schema"
+	"github.com/chronik-stream/chronik/index/mapping"
 )
 
 // A value that only one record has needs a dictionary entry but no posting list. Most ids, measurements and times are
@@ -20,7 +20,7 @@ func TestValuesOfOneRecordAreCheap(t *testing.T) {
 			b := Batch{From: from, To: from + batch}
 			for offset := b.From; offset < b.To; offset++ {
 				value := fmt.Appendf(nil, `{"level":"%08d"}`, offset%values)
-				b.Records = append(b.Records, schema.Record{Offset: offset, Timestamp: schema.NoTimestamp, Value: value})
+				b.Records = append(b.Records, mapping.Record{Offset: offset, Timestamp: mapping.NoTimestamp, Value: value})
 			}
 			mustIndex(t, s, b)
 		}
@@ -42,11 +42,11 @@ func TestValuesOfOneRecordAreCheap(t *testing.T) {
 func TestHexIDsArePacked(t *testing.T) {
 	const records = 2000
 	o := testOptions(t, t.TempDir())
-	o.MaxDocs, o.Config = records, schema.DefaultConfig()
+	o.MaxDocs, o.Config = records, mapping.DefaultConfig()
 	s, b := open(t, o), Batch{To: records}
 	for offset := range b.To {
 		value := fmt.Appendf(nil, `{"span":"%016x"}`, uint64(offset)*0x9e3779b97f4a7c15)
-		b.Records = append(b.Records, schema.Record{Offset: offset, Timestamp: schema.NoTimestamp, Value: value})
+		b.Records = append(b.Records, mapping.Record{Offset: offset, Timestamp: mapping.NoTimestamp, Value: value})
 	}
 	mustIndex(t, s, b)
 	sealAll(t, s)

@@ -8,7 +8,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/chronik-stream/chronik/index/schema"
+	"github.com/chronik-stream/chronik/index/mapping"
 	"github.com/chronik-stream/chronik/wire/serde/schemaid"
 )
 
@@ -29,29 +29,29 @@ type EpochStart struct {
 // each other's chunks, whatever their Layout, so its JSON may only gain fields.
 type extent struct {
 	Checkpoint
-	Low          int64           `json:"low"`           // documents below it were deleted by retention
-	MinTimestamp int64           `json:"min_timestamp"` // ms since 1970; above MaxTimestamp if no document has one
-	MaxTimestamp int64           `json:"max_timestamp"`
-	Untimed      bool            `json:"untimed,omitempty"`    // a document has no timestamp
-	EventTimes   schema.TimeSpan `json:"event_times,omitzero"` // of @timestamp
-	Epochs       []EpochStart    `json:"epochs,omitempty"`     // below Next, ascending
-	Omitted      Range           `json:"omitted,omitzero"`     // covers the records that have no document, or an abridged one
-	Omission     schema.Omission `json:"omission,omitzero"`    // of the records in Omitted
-	Schemas      schemaid.Uses   `json:"schemas,omitzero"`     // the schemas that its records were decoded with
+	Low          int64            `json:"low"`           // documents below it were deleted by retention
+	MinTimestamp int64            `json:"min_timestamp"` // ms since 1970; above MaxTimestamp if no document has one
+	MaxTimestamp int64            `json:"max_timestamp"`
+	Untimed      bool             `json:"untimed,omitempty"`    // a document has no timestamp
+	EventTimes   mapping.TimeSpan `json:"event_times,omitzero"` // of @timestamp
+	Epochs       []EpochStart     `json:"epochs,omitempty"`     // below Next, ascending
+	Omitted      Range            `json:"omitted,omitzero"`     // covers the records that have no document, or an abridged one
+	Omission     mapping.Omission `json:"omission,omitzero"`    // of the records in Omitted
+	Schemas      schemaid.Uses    `json:"schemas,omitzero"`     // the schemas that its records were decoded with
 }
 
 // state is a chunk's metadata about its documents. It is written in the same batch as the documents, so the two are
 // consistent after any crash.
 type state struct {
 	extent
-	Docs         int64          `json:"docs"`                    // exactly what the index counts
-	Deleted      int64          `json:"deleted"`                 // documents deleted by compaction, as a measure of wasted space
-	DeletedSince int64          `json:"deleted_since,omitempty"` // when the first document was deleted, in ms
-	InputBytes   int64          `json:"input_bytes"`             // of keys, values and headers
-	Learned      []schema.Field `json:"learned,omitempty"`
+	Docs         int64           `json:"docs"`                    // exactly what the index counts
+	Deleted      int64           `json:"deleted"`                 // documents deleted by compaction, as a measure of wasted space
+	DeletedSince int64           `json:"deleted_since,omitempty"` // when the first document was deleted, in ms
+	InputBytes   int64           `json:"input_bytes"`             // of keys, values and headers
+	Learned      []mapping.Field `json:"learned,omitempty"`
 
 	// Fields counts all documents that were ever added, so that deletes do not change scores.
-	Fields map[string]schema.FieldCount `json:"fields,omitempty"`
+	Fields map[string]mapping.FieldCount `json:"fields,omitempty"`
 }
 
 // checkpointKey is the internal value of the index that holds the state.
@@ -71,13 +71,13 @@ func (s *state) advance(b *Batch) {
 	if n := len(s.Epochs); b.To > b.From && b.Epoch >= 0 && (n == 0 || s.Epochs[n-1].Epoch != b.Epoch) {
 		s.Epochs = append(s.Epochs, EpochStart{b.Epoch, b.From})
 	}
-	s.omit(Range{max(b.Omitted.From, b.From), min(b.Omitted.End, b.To)}, schema.Omission{})
+	s.omit(Range{max(b.Omitted.From, b.From), min(b.Omitted.End, b.To)}, mapping.Omission{})
 	s.Schemas = s.Schemas.Union(b.Schemas)
 	s.Checkpoint = Checkpoint{Next: b.To, Epoch: b.Epoch, LastStable: b.LastStable}
 }
 
 // omit records that the index lacks something of the records in r, which may be empty.
-func (s *state) omit(r Range, lacks schema.Omission) {
+func (s *state) omit(r Range, lacks mapping.Omission) {
 	if r.From >= r.End {
 		return
 	}
@@ -100,7 +100,7 @@ func (s *state) cut(end int64) {
 
 func (s *state) addTimestamp(ms int64) {
 	switch {
-	case ms == schema.NoTimestamp:
+	case ms == mapping.NoTimestamp:
 		s.Untimed = true
 	case s.MinTimestamp > s.MaxTimestamp:
 		s.MinTimestamp, s.MaxTimestamp = ms, ms

@@ -12,8 +12,8 @@ import (
 	"github.com/blevesearch/bleve/v2/index/scorch"
 	index "github.com/blevesearch/bleve_index_api"
 
-	"github.com/chronik-stream/chronik/index/inverted"
-	"github.com/chronik-stream/chronik/index/schema"
+	"github.com/chronik-stream/chronik/index/mapping"
+	"github.com/chronik-stream/chronik/index/segment"
 	"github.com/chronik-stream/chronik/wire/serde/schemaid"
 )
 
@@ -24,8 +24,8 @@ type Info struct {
 	Checkpoint Checkpoint
 	Docs       int64
 	InputBytes int64
-	Omitted    Range           // covers the records that were left out of the index; see Batch.Omitted
-	Omission   schema.Omission // of the records in Omitted
+	Omitted    Range            // covers the records that were left out of the index; see Batch.Omitted
+	Omission   mapping.Omission // of the records in Omitted
 	// StaleSchemas means that schemas that its records refer to were added or removed. The chunk is then rebuilt.
 	StaleSchemas bool
 	// Decoding has the parts of its records that were not decoded, or perhaps wrongly.
@@ -35,10 +35,10 @@ type Info struct {
 	// Max if there are none. Untimed means that at least one document has no timestamp.
 	MinTimestamp, MaxTimestamp int64
 	Untimed                    bool
-	EventTimes                 schema.TimeSpan // the same range for @timestamp
+	EventTimes                 mapping.TimeSpan // the same range for @timestamp
 
-	Fields  map[string]schema.FieldCount // counts all documents that were ever added; must not be modified
-	Mapping *schema.Mapping              // the layout of its documents, with learned fields
+	Fields  map[string]mapping.FieldCount // counts all documents that were ever added; must not be modified
+	Mapping *mapping.Mapping              // the layout of its documents, with learned fields
 }
 
 // View is a stable set of chunks, which stay readable until Release even if the set changes. A part that is opened later
@@ -58,7 +58,7 @@ type Part struct {
 	chunk  *chunk
 	reader index.IndexReader // for an unsealed chunk: its snapshot from when the view was made
 
-	remote func(context.Context) (*inverted.Snapshot, error) // instead of chunk, for one from tiered storage
+	remote func(context.Context) (*segment.Snapshot, error) // instead of chunk, for one from tiered storage
 }
 
 // Acquire returns a view of the chunks that overlap [from, end). Parts may hold offsets outside that range.
@@ -114,7 +114,7 @@ func (c *chunk) partLocked() *Part {
 
 // mappingLocked returns the mapping of c with learned fields. Views share it until the next garbage collection: it is
 // slow to build, and too large to keep for each chunk.
-func (c *chunk) mappingLocked(st *state) *schema.Mapping {
+func (c *chunk) mappingLocked(st *state) *mapping.Mapping {
 	m, served := c.viewed.Value(), c.servedByLocked(st)
 	if m == nil || m.String() != served.String() || !slices.Equal(m.Learned(), st.Learned) {
 		m = served.With(st.Learned)
@@ -123,7 +123,7 @@ func (c *chunk) mappingLocked(st *state) *schema.Mapping {
 	return m
 }
 
-func (p *Part) describe(st state, m *schema.Mapping, end int64, sealed bool) {
+func (p *Part) describe(st state, m *mapping.Mapping, end int64, sealed bool) {
 	c := p.chunk
 	p.Info = Info{
 		Base: max(c.base, st.Low), End: min(st.Next, end), Sealed: sealed, Omitted: st.Omitted, Omission: st.Omission,
@@ -155,8 +155,8 @@ type decoded struct {
 // Open returns a snapshot, which the caller must close. Do not call Open after Release. It may have to open the chunk
 // first. An error affects only this chunk, and a corrupt chunk is scheduled for a rebuild. Undetected corruption in a
 // segment may make a read panic or fault in mapped memory, so use it under recover, with debug.SetPanicOnFault.
-// A page that is found corrupt makes it panic with an inverted.LoadError.
-func (p *Part) Open(ctx context.Context) (*inverted.Snapshot, error) {
+// A page that is found corrupt makes it panic with an segment.LoadError.
+func (p *Part) Open(ctx context.Context) (*segment.Snapshot, error) {
 	if p.remote != nil {
 		return p.remote(ctx)
 	}
@@ -169,7 +169,7 @@ func (p *Part) Open(ctx context.Context) (*inverted.Snapshot, error) {
 	if err != nil {
 		return nil, err
 	}
-	s, err := inverted.Of(r)
+	s, err := segment.Of(r)
 	if err != nil {
 		return nil, errors.Join(err, r.Close())
 	}

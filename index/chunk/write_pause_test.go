@@ -6,7 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/chronik-stream/chronik/index/schema"
+	"github.com/chronik-stream/chronik/index/mapping"
 	"github.com/chronik-stream/chronik/internal/testkit/testutil"
 )
 
@@ -14,7 +14,7 @@ import (
 func addDocs(t *testing.T, s *Set, docs int64) {
 	b := Batch{From: s.Next(), To: s.Next() + docs}
 	for offset := b.From; offset < b.To; offset++ {
-		b.Records = append(b.Records, schema.Record{Offset: offset, Value: []byte(`{"msg":"paid"}`)})
+		b.Records = append(b.Records, mapping.Record{Offset: offset, Value: []byte(`{"msg":"paid"}`)})
 	}
 	mustIndex(t, s, b)
 	synctest.Wait()

@@ -6,7 +6,7 @@ import (
 	"math"
 
 	"github.com/chronik-stream/chronik/index/dsl"
-	"github.com/chronik-stream/chronik/index/schema"
+	"github.com/chronik-stream/chronik/index/mapping"
 	"github.com/chronik-stream/chronik/internal/base/budget"
 )
 
@@ -69,7 +69,7 @@ func (r *run) fieldValues(p *aggPlan) (values fieldValues, err error) {
 		return values, err
 	}
 	if _, some := r.chunk.Fields[p.field.RepeatName()]; some {
-		values.repeats, err = r.column(schema.Field{Path: p.field.RepeatName()})
+		values.repeats, err = r.column(mapping.Field{Path: p.field.RepeatName()})
 	}
 	return values, err
 }
@@ -128,7 +128,7 @@ func (r *run) collector(p *aggPlan) (collector, error) {
 // fieldValues reads a document's values, or the missing value if it has none.
 type fieldValues struct {
 	column  *column // nil: no document has the field
-	repeats *column // of schema.Field.RepeatName; nil: no document has a value more than once
+	repeats *column // of mapping.Field.RepeatName; nil: no document has a value more than once
 	missing [][]byte
 }
 
@@ -151,7 +151,7 @@ func (v fieldValues) each(doc uint64, take func(term []byte, times int64)) error
 			repeats = nil
 		}
 		for _, repeat := range repeats {
-			value, n, ok := schema.ParseRepeat(repeat)
+			value, n, ok := mapping.ParseRepeat(repeat)
 			if ok && bytes.Equal(value, term) && v.column.field.Repeats(term) {
 				times = n
 			}
@@ -176,7 +176,7 @@ func (v fieldValues) terms(doc uint64) (terms [][]byte, err error) {
 
 type sketchCollector struct {
 	fieldValues
-	field  schema.Field
+	field  mapping.Field
 	memory *budget.Meter
 	key    []byte
 }
@@ -232,7 +232,7 @@ func (l *keyList) fits() bool {
 	return true
 }
 
-func (l *keyList) add(f schema.Field, term []byte) {
+func (l *keyList) add(f mapping.Field, term []byte) {
 	if !l.fits() {
 		return
 	}
@@ -270,7 +270,7 @@ func (l *keyList) addNumber(n int) {
 // numberKeys computes the bucket keys for a numeric field.
 type numberKeys struct {
 	fieldValues
-	field schema.Field
+	field mapping.Field
 	key   func(v float64, whole int64, to *keyList)
 }
 
@@ -285,16 +285,16 @@ func (k numberKeys) keys(doc uint64, to *keyList) error {
 }
 
 // wholeOf returns the value of a term as an integer. It is exact for integer kinds.
-func wholeOf(kind schema.Kind, term []byte, v float64) int64 {
+func wholeOf(kind mapping.Kind, term []byte, v float64) int64 {
 	switch kind {
-	case schema.Long, schema.Date:
-		whole, _ := schema.ParseLong(term)
+	case mapping.Long, mapping.Date:
+		whole, _ := mapping.ParseLong(term)
 		return whole
-	case schema.Timestamp:
-		whole, _ := schema.ParseTimestamp(term)
+	case mapping.Timestamp:
+		whole, _ := mapping.ParseTimestamp(term)
 		return whole
-	case schema.Dynamic:
-		if whole, ok := schema.WholeOf(term); ok {
+	case mapping.Dynamic:
+		if whole, ok := mapping.WholeOf(term); ok {
 			return whole
 		}
 	}

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/chronik-stream/chronik/index/dsl"
-	"github.com/chronik-stream/chronik/index/schema"
+	"github.com/chronik-stream/chronik/index/mapping"
 )
 
 // The key of a composite bucket is a sort key with one part for each source, so buckets are in the order of their bytes.
@@ -30,9 +30,9 @@ func (c *compiler) composite(p *aggPlan, name string, a dsl.CompositeAgg) error 
 		k := sortKey{field: inner.field, known: true, desc: s.Desc, missingFirst: !s.Desc, literal: true}
 		switch s.Agg.(type) {
 		case dsl.HistogramAgg:
-			k.field = schema.Field{Path: k.field.Path, Kind: schema.Double}
+			k.field = mapping.Field{Path: k.field.Path, Kind: mapping.Double}
 		case dsl.DateHistogramAgg:
-			k.field = schema.Field{Path: k.field.Path, Kind: schema.Long}
+			k.field = mapping.Field{Path: k.field.Path, Kind: mapping.Long}
 		}
 		p.sources = append(p.sources, sourcePlan{inner, k, s.MissingBucket})
 		if a.After != nil {

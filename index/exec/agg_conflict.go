@@ -2,7 +2,7 @@ package exec
 
 import (
 	"github.com/chronik-stream/chronik/index/dsl"
-	"github.com/chronik-stream/chronik/index/schema"
+	"github.com/chronik-stream/chronik/index/mapping"
 )
 
 // CheckTypes rejects a search over several topics that groups or counts distinct values of a field which is an address or a
@@ -52,8 +52,8 @@ func groupings(aggs []aggPlan) (all []*aggPlan) {
 }
 
 func keysConflict(a, b *aggPlan) bool {
-	if a.field.Kind == schema.Dynamic && b.field.Kind == schema.Dynamic { // each value has its own type
+	if a.field.Kind == mapping.Dynamic && b.field.Kind == mapping.Dynamic { // each value has its own type
 		return false
 	}
-	return (a.shown == schema.IP) != (b.shown == schema.IP) || isDate(a.shown) != isDate(b.shown)
+	return (a.shown == mapping.IP) != (b.shown == mapping.IP) || isDate(a.shown) != isDate(b.shown)
 }

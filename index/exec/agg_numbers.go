@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/chronik-stream/chronik/index/dsl"
-	"github.com/chronik-stream/chronik/index/schema"
+	"github.com/chronik-stream/chronik/index/mapping"
 	"github.com/chronik-stream/chronik/internal/base/budget"
 )
 
@@ -14,7 +14,7 @@ import (
 // digest depends.
 type numberCollector struct {
 	fieldValues
-	field  schema.Field
+	field  mapping.Field
 	op     dsl.MetricOp // empty for percentiles
 	memory *budget.Meter
 

@@ -8,18 +8,18 @@ import (
 	"time"
 
 	"github.com/chronik-stream/chronik/index/dsl"
-	"github.com/chronik-stream/chronik/index/schema"
+	"github.com/chronik-stream/chronik/index/mapping"
 )
 
 // aggPlan is an aggregation for one mapping.
 type aggPlan struct {
 	named   dsl.NamedAgg
 	agg     dsl.Agg // of named
-	field   schema.Field
-	known   bool        // records can have the field
-	shown   schema.Kind // the kind of its values if known, or 0
-	missing []byte      // the term for records without the field; nil if they have no value
-	filters []node      // of filter and filters
+	field   mapping.Field
+	known   bool         // records can have the field
+	shown   mapping.Kind // the kind of its values if known, or 0
+	missing []byte       // the term for records without the field; nil if they have no value
+	filters []node       // of filter and filters
 	subs    []aggPlan
 
 	filter  termFilter   // of terms
@@ -118,20 +118,20 @@ func (c *compiler) aggFilters(filters []dsl.NamedFilter) ([]node, error) {
 }
 
 // The kinds of fields that each aggregation accepts.
-func anyKind(schema.Kind) bool { return true }
+func anyKind(mapping.Kind) bool { return true }
 
-func dateKind(k schema.Kind) bool {
-	return k == schema.Date || k == schema.Timestamp || k == schema.Long
+func dateKind(k mapping.Kind) bool {
+	return k == mapping.Date || k == mapping.Timestamp || k == mapping.Long
 }
 
-func numberKind(k schema.Kind) bool {
-	return dateKind(k) || k == schema.Double || k == schema.Boolean
+func numberKind(k mapping.Kind) bool {
+	return dateKind(k) || k == mapping.Double || k == mapping.Boolean
 }
 
 // aggField finds the field of an aggregation. A field that the topic lacks has no values.
-func (c *compiler) aggField(p *aggPlan, name, path string, missing dsl.Value, takes func(schema.Kind) bool) error {
+func (c *compiler) aggField(p *aggPlan, name, path string, missing dsl.Value, takes func(mapping.Kind) bool) error {
 	p.field, p.known = c.mapping.Field(path)
-	if p.known && p.field.Kind == schema.Dynamic {
+	if p.known && p.field.Kind == mapping.Dynamic {
 		return c.dynamicAggField(p, name, missing, takes)
 	}
 	if p.known && c.part && !(takes(p.field.Kind) && p.field.DocValues()) {
@@ -140,9 +140,9 @@ func (c *compiler) aggField(p *aggPlan, name, path string, missing dsl.Value, ta
 	}
 	switch {
 	case !p.known:
-		p.field = schema.Field{Path: path, Kind: schema.Keyword}
-		if missing.Kind == dsl.Number || !takes(schema.Keyword) {
-			p.field.Kind = schema.Double
+		p.field = mapping.Field{Path: path, Kind: mapping.Keyword}
+		if missing.Kind == dsl.Number || !takes(mapping.Keyword) {
+			p.field.Kind = mapping.Double
 		}
 	case !p.field.DocValues():
 		return refusef(dsl.IllegalArgument, "field [%s] of kind [%s] cannot be aggregated by [%s]: map it as a keyword, number or date", path, p.field.Kind, name)
@@ -165,12 +165,12 @@ func (c *compiler) aggField(p *aggPlan, name, path string, missing dsl.Value, ta
 
 // dynamicAggField is aggField for a Dynamic field. The aggregation uses the values that have a suitable type. It is
 // rejected only if none of the field's known types is suitable.
-func (c *compiler) dynamicAggField(p *aggPlan, name string, missing dsl.Value, takes func(schema.Kind) bool) error {
+func (c *compiler) dynamicAggField(p *aggPlan, name string, missing dsl.Value, takes func(mapping.Kind) bool) error {
 	summary, learned := c.mapping.mapping.Summary(p.field)
 	if learned {
 		p.shown = summary.Kind
 	}
-	if learned && !summary.Mixed && !c.part && !takes(summary.Kind) && !(summary.Kind == schema.Double && takes(schema.Long)) {
+	if learned && !summary.Mixed && !c.part && !takes(summary.Kind) && !(summary.Kind == mapping.Double && takes(mapping.Long)) {
 		return refusef(dsl.IllegalArgument, "field [%s] of kind [%s] is not supported for aggregation [%s] of type [%s]",
 			p.field.Path, summary.Kind, name, p.agg.Type())
 	}
@@ -178,14 +178,14 @@ func (c *compiler) dynamicAggField(p *aggPlan, name string, missing dsl.Value, t
 		return nil
 	}
 	p.missing = dynamicTerm(p.field, missing)
-	if schema.IsDate(p.missing) { // whether or not a chunk has learned the field
-		p.shown = schema.Date
+	if mapping.IsDate(p.missing) { // whether or not a chunk has learned the field
+		p.shown = mapping.Date
 	}
 	_, isNumber := p.field.Number(p.missing)
-	if !isNumber && !takes(schema.Keyword) {
+	if !isNumber && !takes(mapping.Keyword) {
 		return refusef(dsl.IllegalArgument, "[missing] of aggregation [%s]: [%s] is no value of field [%s]", name, missing.Text, p.field.Path)
 	}
-	if term, ok := schema.ScalarTerm(missing.Text); ok && learned && summary.Kind != schema.Keyword {
+	if term, ok := mapping.ScalarTerm(missing.Text); ok && learned && summary.Kind != mapping.Keyword {
 		p.missing = []byte(term) // Grafana quotes every value
 	}
 	return nil

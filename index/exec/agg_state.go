@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/chronik-stream/chronik/index/dsl"
-	"github.com/chronik-stream/chronik/index/schema"
+	"github.com/chronik-stream/chronik/index/mapping"
 )
 
 // state is the accumulated state of one aggregation. Which fields are used depends on the aggregation.
@@ -54,7 +54,7 @@ func newStates(plans []aggPlan) []*state {
 // shown holds the kind of an aggregation's field and of its sub-aggregations' fields, so that dates are formatted as
 // dates even in an empty result. The kind is 0 if no chunk knows the field.
 type shown struct {
-	kind   schema.Kind
+	kind   mapping.Kind
 	zeros  []string // of terms with min_doc_count 0: see zeroSet
 	inside []shown
 }
@@ -72,7 +72,7 @@ func shownKinds(plans []aggPlan) []shown {
 func (r *run) noteDates(plans []aggPlan, kinds []shown) {
 	for i := range plans {
 		if c := r.columns[plans[i].field]; c != nil && c.dates && kinds[i].kind == 0 {
-			kinds[i].kind = schema.Date
+			kinds[i].kind = mapping.Date
 		}
 		r.noteDates(plans[i].subs, kinds[i].inside)
 	}

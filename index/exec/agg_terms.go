@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"github.com/chronik-stream/chronik/index/dsl"
-	"github.com/chronik-stream/chronik/index/schema"
+	"github.com/chronik-stream/chronik/index/mapping"
 )
 
 // termFilter is the include and exclude options of a terms aggregation. The zero value takes every key.
@@ -23,7 +23,7 @@ func (f termFilter) takes(key []byte) bool {
 }
 
 // keyMatcher returns a function that reports whether given matches a bucket key of f. It is nil if given is nil.
-func (c *compiler) keyMatcher(f schema.Field, given *dsl.TermFilter) (func(key []byte) bool, error) {
+func (c *compiler) keyMatcher(f mapping.Field, given *dsl.TermFilter) (func(key []byte) bool, error) {
 	if given == nil {
 		return nil, nil
 	}
@@ -39,7 +39,7 @@ func (c *compiler) keyMatcher(f schema.Field, given *dsl.TermFilter) (func(key [
 		if term, some, err := f.Term(v.Text); err == nil && some {
 			keys[string(f.AppendTyped(nil, []byte(term)))] = true
 		}
-		if term, ok := schema.ScalarTerm(v.Text); ok && f.Kind == schema.Dynamic {
+		if term, ok := mapping.ScalarTerm(v.Text); ok && f.Kind == mapping.Dynamic {
 			keys[string(f.AppendTyped(nil, []byte(term)))] = true
 		}
 	}
@@ -58,13 +58,13 @@ func termText(key string) string {
 // compareTermKeys orders the keys of terms buckets. Integers and fractions are of different kinds, and sort together.
 // Strings come last, as they do among hits.
 func compareTermKeys(a, b string) int {
-	x, y := schema.Kind(a[0]), schema.Kind(b[0])
-	if (x == schema.Keyword) != (y == schema.Keyword) {
-		return cmp.Compare(oneIf(x == schema.Keyword), oneIf(y == schema.Keyword))
+	x, y := mapping.Kind(a[0]), mapping.Kind(b[0])
+	if (x == mapping.Keyword) != (y == mapping.Keyword) {
+		return cmp.Compare(oneIf(x == mapping.Keyword), oneIf(y == mapping.Keyword))
 	}
 	if x != y && isNumeric(x) && isNumeric(y) {
-		v, _ := schema.Field{Kind: x}.Number([]byte(a[1:]))
-		w, _ := schema.Field{Kind: y}.Number([]byte(b[1:]))
+		v, _ := mapping.Field{Kind: x}.Number([]byte(a[1:]))
+		w, _ := mapping.Field{Kind: y}.Number([]byte(b[1:]))
 		if v != w {
 			return cmp.Compare(v, w)
 		}
@@ -72,11 +72,11 @@ func compareTermKeys(a, b string) int {
 	return strings.Compare(a, b)
 }
 
-func isNumeric(k schema.Kind) bool { return k == schema.Long || k == schema.Double }
+func isNumeric(k mapping.Kind) bool { return k == mapping.Long || k == mapping.Double }
 
 // quotesMissing reports whether the missing value of a is a number or boolean in quotes, as Grafana sends it.
 func quotesMissing(a dsl.TermsAgg) bool {
-	_, scalar := schema.ScalarTerm(a.Missing.Text)
+	_, scalar := mapping.ScalarTerm(a.Missing.Text)
 	return scalar && a.Missing.Kind == dsl.String
 }
 
@@ -85,22 +85,22 @@ func quotesMissing(a dsl.TermsAgg) bool {
 func (s *state) joinEqualTerms(named dsl.NamedAgg, typed bool) {
 	onlyText := !typed
 	for key := range s.buckets {
-		onlyText = onlyText && schema.Kind(key[0]) == schema.Keyword
+		onlyText = onlyText && mapping.Kind(key[0]) == mapping.Keyword
 	}
 	if onlyText {
 		return
 	}
 	for _, key := range sortedKeys(s.buckets) {
-		kind, text := schema.Kind(key[0]), key[1:]
-		if kind == schema.Double {
-			v, _ := schema.ParseDouble([]byte(text))
-			text = schema.NumberWord(v)
+		kind, text := mapping.Kind(key[0]), key[1:]
+		if kind == mapping.Double {
+			v, _ := mapping.ParseDouble([]byte(text))
+			text = mapping.NumberWord(v)
 		}
-		if kind != schema.Keyword && (kind != schema.Double || math.Abs(keyNumberOf(key)) > 1<<53) {
+		if kind != mapping.Keyword && (kind != mapping.Double || math.Abs(keyNumberOf(key)) > 1<<53) {
 			continue
 		}
-		usual := string(schema.Field{Kind: schema.Keyword}.AppendIdentity(nil, []byte(text)))
-		if usual == key || schema.Kind(usual[0]) == schema.Keyword {
+		usual := string(mapping.Field{Kind: mapping.Keyword}.AppendIdentity(nil, []byte(text)))
+		if usual == key || mapping.Kind(usual[0]) == mapping.Keyword {
 			continue
 		}
 		if b := s.buckets[key]; b.docs > 0 || s.buckets[usual] == nil {
@@ -111,21 +111,21 @@ func (s *state) joinEqualTerms(named dsl.NamedAgg, typed bool) {
 }
 
 func keyNumberOf(key string) float64 {
-	v, _ := schema.Field{Kind: schema.Kind(key[0])}.Number([]byte(key[1:]))
+	v, _ := mapping.Field{Kind: mapping.Kind(key[0])}.Number([]byte(key[1:]))
 	return v
 }
 
 // termsType is the type of a terms aggregation in typed keys. kind is that of its field.
-func termsType(kind schema.Kind, buckets []Bucket) string {
+func termsType(kind mapping.Kind, buckets []Bucket) string {
 	has := func(test func(key any) bool) bool {
 		return slices.ContainsFunc(buckets, func(b Bucket) bool { return test(b.Key) })
 	}
 	switch {
 	case has(func(key any) bool { _, is := key.(string); return is }), kind == 0:
 		return "sterms"
-	case kind == schema.Double || has(func(key any) bool { _, is := key.(float64); return is }):
+	case kind == mapping.Double || has(func(key any) bool { _, is := key.(float64); return is }):
 		return "dterms"
-	case len(buckets) == 0 && (kind == schema.Keyword || kind == schema.IP):
+	case len(buckets) == 0 && (kind == mapping.Keyword || kind == mapping.IP):
 		return "sterms"
 	}
 	return "lterms"
@@ -168,14 +168,14 @@ func (r *run) surveyTerms(plans []aggPlan, kinds []shown) error {
 }
 
 // scalarKind returns the kind of the first value of an aggregation's field that is not a string, or 0 if there is none.
-func (r *run) scalarKind(p *aggPlan) (kind schema.Kind, err error) {
+func (r *run) scalarKind(p *aggPlan) (kind mapping.Kind, err error) {
 	var key []byte
 	err = r.eachTerm(p, func(term []byte) error {
 		key = p.field.AppendTyped(key[:0], term)
-		if schema.Kind(key[0]) == schema.Keyword {
+		if mapping.Kind(key[0]) == mapping.Keyword {
 			return nil
 		}
-		kind = schema.Kind(key[0]) // the record's other values may still be visited
+		kind = mapping.Kind(key[0]) // the record's other values may still be visited
 		return errFound
 	})
 	if err == errFound {
@@ -236,8 +236,8 @@ func (r *run) eachTerm(p *aggPlan, visit func(term []byte) error) error {
 }
 
 // dictionaryHasAll reports whether the dictionary of f has every value of the chunk, so that no record has to be read.
-func (o *opener) dictionaryHasAll(f schema.Field) (bool, error) {
-	if _, own := ownFields[f.Path]; own || o.made.Coverage(f) != schema.Indexed {
+func (o *opener) dictionaryHasAll(f mapping.Field) (bool, error) {
+	if _, own := ownFields[f.Path]; own || o.made.Coverage(f) != mapping.Indexed {
 		return false, nil
 	}
 	for _, i := range f.InRecords() {
@@ -249,11 +249,11 @@ func (o *opener) dictionaryHasAll(f schema.Field) (bool, error) {
 }
 
 // mayHaveTwins reports whether a document may have a value of f both with and without quotes.
-func (o *opener) mayHaveTwins(f schema.Field) (bool, error) {
-	if f.Kind != schema.Dynamic {
+func (o *opener) mayHaveTwins(f mapping.Field) (bool, error) {
+	if f.Kind != mapping.Dynamic {
 		return false, nil
 	}
-	for _, pair := range schema.Twins() {
+	for _, pair := range mapping.Twins() {
 		plain, plainErr := o.snapshot.Range(f.IndexName(), []byte(pair[0].Lo), []byte(pair[0].End))
 		quoted, quotedErr := o.snapshot.Range(f.IndexName(), []byte(pair[1].Lo), []byte(pair[1].End))
 		if err := cmp.Or(plainErr, quotedErr); err != nil || plain.Terms > 0 && quoted.Terms > 0 {
@@ -326,7 +326,7 @@ func mergeZeros(a dsl.TermsAgg, ours, theirs []string) []string {
 // termKeys are the keys of a terms aggregation.
 type termKeys struct {
 	fieldValues
-	field  schema.Field
+	field  mapping.Field
 	filter termFilter
 }
 
@@ -346,7 +346,7 @@ func (k termKeys) keys(doc uint64, to *keyList) error {
 // isQuotedTwin reports whether term is "7", and the terms of its document also have 7. Their buckets will be joined.
 func (k termKeys) isQuotedTwin(term []byte, terms [][]byte) bool {
 	scalar, ok := k.field.Unquoted(term)
-	if !ok || k.field.Kind != schema.Dynamic {
+	if !ok || k.field.Kind != mapping.Dynamic {
 		return false
 	}
 	_, found := slices.BinarySearchFunc(terms, scalar, bytes.Compare)

@@ -8,7 +8,7 @@ import (
 	"slices"
 
 	"github.com/chronik-stream/chronik/index/dsl"
-	"github.com/chronik-stream/chronik/index/schema"
+	"github.com/chronik-stream/chronik/index/mapping"
 )
 
 // top plans top_hits or top_metrics.
@@ -20,7 +20,7 @@ func (c *compiler) top(p *aggPlan, a dsl.TopHitsAgg) (err error) {
 	k := p.sorts[0]
 	if summary, learned := c.mapping.mapping.Summary(k.field); learned {
 		p.shown = summary.Kind
-	} else if k.known && k.field.Kind != schema.Dynamic {
+	} else if k.known && k.field.Kind != mapping.Dynamic {
 		p.shown = k.field.Kind
 	}
 	for _, f := range a.Search.DocvalueFields {
@@ -156,7 +156,7 @@ type TopHits struct {
 	SortedByDate bool // top_metrics shows such a sort value as text
 }
 
-func topHitsOf(s *state, a dsl.TopHitsAgg, sortedBy schema.Kind) *TopHits {
+func topHitsOf(s *state, a dsl.TopHitsAgg, sortedBy mapping.Kind) *TopHits {
 	top := &TopHits{Search: a.Search, Total: s.figures.count, MaxScore: s.figures.value(dsl.Max)}
 	top.SortedByDate = isDate(sortedBy)
 	top.Hits = s.hits[min(a.Search.From, len(s.hits)):]

@@ -5,10 +5,10 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/chronik-stream/chronik/index/schema"
+	"github.com/chronik-stream/chronik/index/mapping"
 )
 
-// A phrase or a pattern without a field asks whether any value of a record passes a test. schema.ValueField has only the
+// A phrase or a pattern without a field asks whether any value of a record passes a test. mapping.ValueField has only the
 // words of those values, but the learned paths have most strings whole, so the index can usually decide without the
 // record. It takes a witness, which is a word that every passing value has:
 //
@@ -53,8 +53,8 @@ type witnessWord struct {
 
 // newAnyPath returns nil if the index cannot help with a test on the values of f. Every value that passes matches all
 // implied nodes.
-func (o *opener) newAnyPath(f schema.Field, implied []node, plain *plainPhrase, test func([]byte) bool) (*anyPath, error) {
-	if f.Path != schema.ValueField || f.Analyzer != schema.DefaultAnalyzer || !o.made.SharesIDs(f) {
+func (o *opener) newAnyPath(f mapping.Field, implied []node, plain *plainPhrase, test func([]byte) bool) (*anyPath, error) {
+	if f.Path != mapping.ValueField || f.Analyzer != mapping.DefaultAnalyzer || !o.made.SharesIDs(f) {
 		return nil, nil
 	}
 	witness, err := o.witnessAmong(implied)
@@ -76,7 +76,7 @@ func (o *opener) witnessAmong(nodes []node) (best node, err error) {
 			cost = 3 * digitCost
 		case termNode:
 			cost, err = o.countTerm(fieldTerm{n.field.IndexName(), n.term})
-			if schema.IsID([]byte(n.term)) { // the count is of one of its fields only
+			if mapping.IsID([]byte(n.term)) { // the count is of one of its fields only
 				cost = 2 * digitCost
 			} else if strings.ContainsAny(n.term, "0123456789") {
 				cost += digitCost
@@ -136,7 +136,7 @@ func (a *anyPath) decideByKeywords(doc uint64) (verdict, error) {
 			if declared, is := f.Declared(); is {
 				f = declared
 			}
-			if f.Kind != schema.Keyword || f.IsLearnedString() || !inValue(f) || a.o.chunk.Fields[f.Path].Docs == 0 {
+			if f.Kind != mapping.Keyword || f.IsLearnedString() || !inValue(f) || a.o.chunk.Fields[f.Path].Docs == 0 {
 				continue
 			}
 			a.keywords = append(a.keywords, newValueJudge(a.o.indexColumn(f), &plainPhrase{}, a.test))
@@ -152,8 +152,8 @@ func (a *anyPath) decideByKeywords(doc uint64) (verdict, error) {
 }
 
 // inValue reports whether ValueField has the words of a field.
-func inValue(f schema.Field) bool {
-	return !f.IsHeader() && !strings.HasPrefix(f.Path, schema.KeyField)
+func inValue(f mapping.Field) bool {
+	return !f.IsHeader() && !strings.HasPrefix(f.Path, mapping.KeyField)
 }
 
 // holds is like decide, but reads the record if it must. n is the node of the test.
@@ -201,7 +201,7 @@ func (a *anyPath) openWords() error {
 		words = []string{n.term}
 	case patternNode:
 		var err error
-		words, err = a.o.expand([]termSpan{{field: schema.ValueField, Interval: beginningWith(n.pattern), accept: matcherOf(n.pattern)}})
+		words, err = a.o.expand([]termSpan{{field: mapping.ValueField, Interval: beginningWith(n.pattern), accept: matcherOf(n.pattern)}})
 		if err != nil && err != errTooMany {
 			return err
 		}
@@ -210,7 +210,7 @@ func (a *anyPath) openWords() error {
 		}
 	}
 	for _, word := range words {
-		all, err := a.o.storedTerm(fieldTerm{schema.ValueField, word}, nil)
+		all, err := a.o.storedTerm(fieldTerm{mapping.ValueField, word}, nil)
 		if err != nil {
 			return err
 		}
@@ -220,7 +220,7 @@ func (a *anyPath) openWords() error {
 }
 
 // openPath adds a path if it has the witness. words is its WordField.
-func (a *anyPath) openPath(words schema.Field) error {
+func (a *anyPath) openPath(words mapping.Field) error {
 	docs, err := a.witnessIn(words)
 	if err != nil || isEmpty(docs) {
 		return err
@@ -236,7 +236,7 @@ func (a *anyPath) openPath(words schema.Field) error {
 		t := fieldTerm{words.IndexName(), w.term}
 		count, countErr := a.o.countTerm(t)
 		err = cmp.Or(err, countErr)
-		if err == nil && count > 0 && !schema.IsID([]byte(w.term)) { // ValueField does not repeat the ids of a path
+		if err == nil && count > 0 && !mapping.IsID([]byte(w.term)) { // ValueField does not repeat the ids of a path
 			var c *termCursor
 			c, err = a.o.storedTerm(t, nil)
 			w.paths = append(w.paths, c)
@@ -246,7 +246,7 @@ func (a *anyPath) openPath(words schema.Field) error {
 }
 
 // witnessIn opens the documents with the witness among the words of a path.
-func (a *anyPath) witnessIn(words schema.Field) (cursor, error) {
+func (a *anyPath) witnessIn(words mapping.Field) (cursor, error) {
 	if n, is := a.witness.(patternNode); is {
 		return a.o.termsIn(words, beginningWith(n.pattern), matcherOf(n.pattern), exactLiteral(n.pattern))
 	}

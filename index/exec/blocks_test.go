@@ -9,12 +9,12 @@ import (
 	"testing"
 	"time"
 
-	"github.com/chronik-stream/chronik/index/schema"
+	"github.com/chronik-stream/chronik/index/mapping"
 )
 
 // blockRecords returns enough log lines for several blocks. Some are late, lack a field, or have several values or a
 // value of another type in it.
-func blockRecords(count int64) (records []schema.Record) {
+func blockRecords(count int64) (records []mapping.Record) {
 	chance := rand.New(rand.NewPCG(5, 6))
 	pick := func(from ...string) string { return from[chance.IntN(len(from))] }
 	for i := range count {
@@ -28,7 +28,7 @@ func blockRecords(count int64) (records []schema.Record) {
 		value := fmt.Appendf(nil, `{"@timestamp":%s,"at":%s,"level":%s,"n":%d,"ms":%d,"tags":[%q,%q],"mixed":%s,"msg":"user u%d %s"}`,
 			at, pick(at, at, at, "null"), pick(`"info"`, `"info"`, `"warn"`, `"error"`, "null"), chance.IntN(5000), chance.IntN(40),
 			pick("a", "b", "c"), pick("a", "d"), mixed, i%700, pick("has paid", "paid has", "was lost"))
-		records = append(records, schema.Record{Offset: i, Timestamp: 1_700_000_000_000 + 1000*(i/10), Value: value})
+		records = append(records, mapping.Record{Offset: i, Timestamp: 1_700_000_000_000 + 1000*(i/10), Value: value})
 	}
 	return records
 }
@@ -69,12 +69,12 @@ func TestBlocksAgreeWithSingleDocuments(t *testing.T) {
 		`"sort":[{"ms":"asc"},{"_doc":"desc"}]`, `"sort":[{"mixed":"desc"}]`, `"sort":[{"mixed":"asc"}]`, `"sort":[{"mixed.keyword":"asc"}]`,
 	}
 	records, info, deleted := blockRecords(count), Info{Topic: "t", End: count}, []int64{0, 1023, 1024, 2999}
-	m := schema.NewMapping(schema.DefaultConfig())
-	config, err := schema.ParseConfig(map[string]string{schema.KeyFields: "_value:text"})
+	m := mapping.NewMapping(mapping.DefaultConfig())
+	config, err := mapping.ParseConfig(map[string]string{mapping.KeyFields: "_value:text"})
 	if err != nil {
 		t.Fatal(err)
 	}
-	unindexed := schema.NewMapping(config)
+	unindexed := mapping.NewMapping(config)
 	for how, deleted := range map[storage][]int64{sealed: nil, inBatches: deleted} {
 		blocks, single := openRecords(t, m, info, records, deleted, how), openRecords(t, unindexed, info, records, deleted, how)
 		single.Mapping = unindexed
@@ -98,7 +98,7 @@ func TestBlocksAgreeWithSingleDocuments(t *testing.T) {
 // A digest depends on the order of its numbers, which is that of the documents however they are grouped. With scores,
 // documents are read one at a time.
 func TestBucketsGetDocumentsInOrder(t *testing.T) {
-	m := schema.NewMapping(schema.DefaultConfig())
+	m := mapping.NewMapping(mapping.DefaultConfig())
 	c := openRecords(t, m, Info{Topic: "t", End: 3000}, blockRecords(3000), nil, inBatches)
 	s := parse(t, `{"size":0,"aggs":{"a":{"histogram":{"field":"ms","interval":20},"aggs":{"a":{"percentiles":{"field":"n"}}}}}}`)
 	_, blocks := search(t, s, m, c)
@@ -111,15 +111,15 @@ func TestBucketsGetDocumentsInOrder(t *testing.T) {
 
 // Ids are looked for among whole values, of which those of one log statement are skipped.
 func TestIDsAmongMessages(t *testing.T) {
-	var records []schema.Record
+	var records []mapping.Record
 	for i := range int64(1500) {
 		msg := []string{"request %d done", "request/%d", "request%04d", "requests %d", "request-%d"}[i%5]
 		if i%5 == 2 && i%100 != 2 {
 			msg = "request %d failed"
 		}
-		records = append(records, schema.Record{Offset: i, Value: fmt.Appendf(nil, `{"msg":"`+msg+`"}`, i)})
+		records = append(records, mapping.Record{Offset: i, Value: fmt.Appendf(nil, `{"msg":"`+msg+`"}`, i)})
 	}
-	m := schema.NewMapping(schema.DefaultConfig())
+	m := mapping.NewMapping(mapping.DefaultConfig())
 	c := openRecords(t, m, Info{Topic: "t", End: 1500}, records, nil, sparse)
 	for text, want := range map[string]int64{"request*": 1500, "*st0*": 10, "req*02": 15} {
 		s := parse(t, `{"size":0,"query":{"query_string":{"query":"`+text+`"}}}`)
@@ -148,14 +148,14 @@ func TestValuesDecideWithoutRecords(t *testing.T) {
 		{`{"msg":"` + long + `reset connection"}`, false, true},
 		{`a connection reset in plain text`, true, true},
 	}
-	var records []schema.Record
+	var records []mapping.Record
 	for i, doc := range docs {
-		records = append(records, schema.Record{Offset: int64(i), Key: []byte(`{"k":"a connection reset it"}`), Value: []byte(doc.value)})
+		records = append(records, mapping.Record{Offset: int64(i), Key: []byte(`{"k":"a connection reset it"}`), Value: []byte(doc.value)})
 	}
 	m := testMapping(t, "*,_value:text,named:keyword")
 	c := openRecords(t, m, Info{Topic: "t", End: int64(len(docs))}, records, nil, sealed)
 	read := map[int64]bool{}
-	c.Record = func(_ context.Context, offset int64) (*schema.Record, error) {
+	c.Record = func(_ context.Context, offset int64) (*mapping.Record, error) {
 		read[offset] = true
 		return new(records[offset]), nil
 	}

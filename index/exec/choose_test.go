@@ -7,13 +7,13 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/chronik-stream/chronik/index/schema"
+	"github.com/chronik-stream/chronik/index/mapping"
 )
 
 // A search for a few hits skips blocks of postings and counts in bulk. A search for all hits can do neither.
 func TestSkippingChangesNoResult(t *testing.T) {
 	rng, words := rand.New(rand.NewPCG(1, 2)), strings.Fields("a a a b b c d e f g")
-	records := make([]schema.Record, 6000)
+	records := make([]mapping.Record, 6000)
 	for i := range records {
 		text := []string{"x", "y"}
 		if rng.IntN(20) == 0 {
@@ -23,9 +23,9 @@ func TestSkippingChangesNoResult(t *testing.T) {
 			text = append(text, words[rng.IntN(len(words))])
 		}
 		value := fmt.Appendf(nil, `{"msg":%q}`, strings.Join(text, " "))
-		records[i] = schema.Record{Offset: int64(i), Timestamp: recordTime, Value: value}
+		records[i] = mapping.Record{Offset: int64(i), Timestamp: recordTime, Value: value}
 	}
-	made := schema.NewMapping(schema.DefaultConfig())
+	made := mapping.NewMapping(mapping.DefaultConfig())
 	for _, how := range []storage{sealed, interleaved} {
 		c := openRecords(t, made, Info{Topic: "t", End: int64(len(records))}, records, []int64{3, 2500}, how)
 		m := made.With(c.Learned)

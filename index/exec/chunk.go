@@ -3,8 +3,8 @@ package exec
 import (
 	"context"
 
-	"github.com/chronik-stream/chronik/index/inverted"
-	"github.com/chronik-stream/chronik/index/schema"
+	"github.com/chronik-stream/chronik/index/mapping"
+	"github.com/chronik-stream/chronik/index/segment"
 	"github.com/chronik-stream/chronik/internal/base/budget"
 )
 
@@ -20,15 +20,15 @@ type Info struct {
 	MinTimestamp, MaxTimestamp int64
 	Untimed                    bool
 
-	EventTimes schema.TimeSpan // the same range for @timestamp
+	EventTimes mapping.TimeSpan // the same range for @timestamp
 }
 
 // Chunk is an open chunk. All its fields come from the same snapshot of the index.
 type Chunk struct {
 	Info
-	Snapshot *inverted.Snapshot
-	Fields   map[string]schema.FieldCount // counts all records that it ever had
-	Learned  []schema.Field               // fields that the topic's mapping does not name (schema.Builder.Learned)
+	Snapshot *segment.Snapshot
+	Fields   map[string]mapping.FieldCount // counts all records that it ever had
+	Learned  []mapping.Field               // fields that the topic's mapping does not name (mapping.Builder.Learned)
 
 	// Counted is shared by the chunks of one search, so that they stop counting once they have enough hits together. It
 	// never exceeds their total. It may be nil.
@@ -38,14 +38,14 @@ type Chunk struct {
 	LosesTies bool
 
 	// Mapping is the mapping that built its documents, including Learned. Nil means the plan's mapping.
-	Mapping *schema.Mapping
+	Mapping *mapping.Mapping
 
 	Memory *budget.Meter // counts what a run allocates, its result included; nil means no limit
 
 	// Record reads a record of the chunk, which is valid until the next call. It returns nil if the record is gone. It
 	// is called, mostly in offset order, when the index alone cannot decide a match. If Record is nil, all possible
 	// matches are returned.
-	Record func(ctx context.Context, offset int64) (*schema.Record, error)
+	Record func(ctx context.Context, offset int64) (*mapping.Record, error)
 }
 
 // share classifies how many items of a set match.
@@ -58,19 +58,19 @@ const (
 )
 
 // span returns the times that the records have in f. ok is false unless f is one of the two whose span a chunk knows.
-func (c *Info) span(f schema.Field) (first, last int64, ok bool) {
+func (c *Info) span(f mapping.Field) (first, last int64, ok bool) {
 	if f.IsEventTime() {
 		return c.EventTimes.Min, c.EventTimes.Max, c.EventTimes.Known
 	}
-	return c.MinTimestamp, c.MaxTimestamp, f.Kind == schema.Timestamp
+	return c.MinTimestamp, c.MaxTimestamp, f.Kind == mapping.Timestamp
 }
 
 // timeTerm returns the term of a time in f, a Date or a Timestamp.
-func timeTerm(f schema.Field, ms int64) []byte {
-	if f.Kind == schema.Timestamp {
-		return []byte(schema.TimestampTerm(ms))
+func timeTerm(f mapping.Field, ms int64) []byte {
+	if f.Kind == mapping.Timestamp {
+		return []byte(mapping.TimestampTerm(ms))
 	}
-	return []byte(schema.DateTerm(ms))
+	return []byte(mapping.DateTerm(ms))
 }
 
 // times classifies how many records match n, based only on the chunk's time span.

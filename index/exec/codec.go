@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"github.com/chronik-stream/chronik/index/dsl"
-	"github.com/chronik-stream/chronik/index/schema"
+	"github.com/chronik-stream/chronik/index/mapping"
 	"github.com/chronik-stream/chronik/internal/base/budget"
 )
 
@@ -208,7 +208,7 @@ func DecodeStatistics(data []byte) (*Statistics, error) {
 	}
 	s := NewStatistics()
 	for range r.count(3) {
-		s.fields[r.string()] = schema.FieldCount{Docs: r.varint(), Terms: r.varint()}
+		s.fields[r.string()] = mapping.FieldCount{Docs: r.varint(), Terms: r.varint()}
 	}
 	for range r.count(3) {
 		s.terms[fieldTerm{r.string(), r.string()}] = r.uvarint()

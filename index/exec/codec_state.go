@@ -8,7 +8,7 @@ import (
 	"slices"
 
 	"github.com/chronik-stream/chronik/index/dsl"
-	"github.com/chronik-stream/chronik/index/schema"
+	"github.com/chronik-stream/chronik/index/mapping"
 )
 
 func sortedKeys[V any](m map[string]V) []string { return slices.Sorted(maps.Keys(m)) }
@@ -42,7 +42,7 @@ func appendKinds(dst []byte, aggs []dsl.NamedAgg, kinds []shown) []byte {
 
 func (r *reader) kinds(aggs []dsl.NamedAgg, kinds []shown) {
 	for i := range kinds {
-		kinds[i].kind = schema.Kind(r.byte())
+		kinds[i].kind = mapping.Kind(r.byte())
 		if wantsZeros(aggs[i].Agg) {
 			for range r.count(2) {
 				key := r.string()

@@ -10,7 +10,7 @@ import (
 
 	"github.com/chronik-stream/chronik/index/dsl"
 	"github.com/chronik-stream/chronik/index/exec/brute"
-	"github.com/chronik-stream/chronik/index/schema"
+	"github.com/chronik-stream/chronik/index/mapping"
 	"github.com/chronik-stream/chronik/internal/testkit/testutil"
 )
 
@@ -132,7 +132,7 @@ func FuzzDecodePartial(f *testing.F) {
 
 func FuzzDecodeStatistics(f *testing.F) {
 	s := NewStatistics()
-	s.fields["msg"] = schema.FieldCount{Docs: 3, Terms: 40}
+	s.fields["msg"] = mapping.FieldCount{Docs: 3, Terms: 40}
 	s.terms[fieldTerm{"msg", "disk"}] = 2
 	f.Add(s.Append(nil))
 	f.Add([]byte{version, 0xff, 0xff, 0x03})

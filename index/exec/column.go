@@ -4,17 +4,17 @@ import (
 	"bytes"
 	"slices"
 
-	"github.com/chronik-stream/chronik/index/inverted"
-	"github.com/chronik-stream/chronik/index/schema"
+	"github.com/chronik-stream/chronik/index/mapping"
+	"github.com/chronik-stream/chronik/index/segment"
 	"github.com/chronik-stream/chronik/internal/base/budget"
 )
 
 // column reads the values of one field, document by document. All users of the field share it.
 type column struct {
-	field   schema.Field
+	field   mapping.Field
 	memory  *budget.Meter
-	counted int64            // of indexed.Bytes
-	indexed *inverted.Column // nil if own has the values
+	counted int64           // of indexed.Bytes
+	indexed *segment.Column // nil if own has the values
 	doc     uint64
 	read    bool
 	buf     []byte
@@ -31,7 +31,7 @@ type column struct {
 }
 
 // column returns the column of f. It reads records where the index lacks values.
-func (o *opener) column(f schema.Field) (*column, error) {
+func (o *opener) column(f mapping.Field) (*column, error) {
 	if c := o.columns[f]; c != nil {
 		return c, nil
 	}
@@ -45,17 +45,17 @@ func (o *opener) column(f schema.Field) (*column, error) {
 		o.inOrder = o.inOrder || !c.constant
 	}
 	if (f.Short() || !indexed) && o.chunk.Record != nil {
-		c.record = o.newDecider(existsNode{[]schema.Field{f}})
+		c.record = o.newDecider(existsNode{[]mapping.Field{f}})
 	}
 	if o.columns == nil {
-		o.columns = map[schema.Field]*column{}
+		o.columns = map[mapping.Field]*column{}
 	}
 	o.columns[f] = c
 	return c, nil
 }
 
 // indexColumn returns a new column with what the index has of f.
-func (o *opener) indexColumn(f schema.Field) *column {
+func (o *opener) indexColumn(f mapping.Field) *column {
 	c := &column{field: f, memory: o.limits.Memory, buf: make([]byte, 0, 64)} // never nil, because an empty value is a value
 	if _, own := ownFields[f.Path]; own {
 		c.constant = f.Path == indexField || f.Path == partitionField
@@ -112,7 +112,7 @@ func (c *column) ask(doc uint64) ([][]byte, error) {
 	}
 	for _, v := range c.record.record.of(c.field) {
 		c.add(v.term)
-		c.dates = c.dates || c.field.Kind == schema.Dynamic && schema.IsDate(c.values[len(c.values)-1])
+		c.dates = c.dates || c.field.Kind == mapping.Dynamic && mapping.IsDate(c.values[len(c.values)-1])
 	}
 	if len(c.values) > 1 { // as in the index, only numbers, dates and booleans count more than once
 		slices.SortFunc(c.values, bytes.Compare)

@@ -10,7 +10,7 @@ import (
 	"unicode"
 
 	"github.com/chronik-stream/chronik/index/dsl"
-	"github.com/chronik-stream/chronik/index/schema"
+	"github.com/chronik-stream/chronik/index/mapping"
 )
 
 // compiler turns a dsl tree into nodes for one mapping.
@@ -223,7 +223,7 @@ func (c *compiler) exists(q dsl.Exists) node {
 		switch f, ok := c.mapping.Field(path); {
 		case !ok:
 		case mayBeUnindexed(f):
-			nodes = append(nodes, fieldNode{field: f, node: existsNode{[]schema.Field{f}}})
+			nodes = append(nodes, fieldNode{field: f, node: existsNode{[]mapping.Field{f}}})
 		default:
 			mapped.fields = append(mapped.fields, f)
 		}
@@ -231,9 +231,9 @@ func (c *compiler) exists(q dsl.Exists) node {
 	if len(mapped.fields) > 0 {
 		nodes = append(nodes, mapped)
 	}
-	if f, ok := c.mapping.mapping.Resolve(q.Field); ok && f.Kind == schema.Dynamic && f.Path == q.Field { // an object with leaves that were not learned
-		below := schema.Below(q.Field)
-		var inRecords node = fieldNode{field: below, node: existsNode{[]schema.Field{below}}}
+	if f, ok := c.mapping.mapping.Resolve(q.Field); ok && f.Kind == mapping.Dynamic && f.Path == q.Field { // an object with leaves that were not learned
+		below := mapping.Below(q.Field)
+		var inRecords node = fieldNode{field: below, node: existsNode{[]mapping.Field{below}}}
 		if _, isLeaf := c.mapping.mapping.Field(q.Field); isLeaf { // the index decides this for most records
 			inRecords = boolNode{filter: []node{inRecords, boolNode{mustNot: slices.Clone(nodes)}}}
 		}
@@ -246,9 +246,9 @@ func (c *compiler) exists(q dsl.Exists) node {
 }
 
 // mayBeUnindexed reports whether a chunk of the topic's mapping may have values of f only in its records.
-func mayBeUnindexed(f schema.Field) bool {
+func mayBeUnindexed(f mapping.Field) bool {
 	_, declared := f.Declared()
-	return declared || f.Kind == schema.Dynamic || f.IsEventTime() || f.IsHeader()
+	return declared || f.Kind == mapping.Dynamic || f.IsEventTime() || f.IsHeader()
 }
 
 func (c *compiler) ids(q dsl.IDs) node {
@@ -278,7 +278,7 @@ func (c *compiler) leaf(q dsl.Leaf) (node, error) {
 	if !ok || err != nil {
 		return anyOf(host), err
 	}
-	if text, _ := c.mapping.mapping.ResolveText(path); f.Words() && text.Kind == schema.Text {
+	if text, _ := c.mapping.mapping.ResolveText(path); f.Words() && text.Kind == mapping.Text {
 		return c.declaredText(text, f, q)
 	}
 	n, err := c.on(f, q)
@@ -288,9 +288,9 @@ func (c *compiler) leaf(q dsl.Leaf) (node, error) {
 		return nil, err
 	case own:
 		return c.own(f, n), nil
-	case f.Kind != schema.Dynamic && mayBeUnindexed(f):
+	case f.Kind != mapping.Dynamic && mayBeUnindexed(f):
 		return fieldNode{field: f, node: n}, nil
-	case f.Kind == schema.Text:
+	case f.Kind == mapping.Text:
 		return c.textLeaf(f, q, n)
 	}
 	return anyOf(n, host), nil
@@ -319,11 +319,11 @@ func mayBeHost(name string) bool {
 }
 
 // on compiles a query on f.
-func (c *compiler) on(f schema.Field, q dsl.Query) (node, error) {
+func (c *compiler) on(f mapping.Field, q dsl.Query) (node, error) {
 	if err := c.limits.Memory.Add(leafBytes(f, q)); err != nil {
 		return nil, err
 	}
-	if f.Kind == schema.Dynamic {
+	if f.Kind == mapping.Dynamic {
 		return c.dynamic(f, q)
 	}
 	switch q := q.(type) {
@@ -334,7 +334,7 @@ func (c *compiler) on(f schema.Field, q dsl.Query) (node, error) {
 	case dsl.Range:
 		return c.rangeOf(f, q)
 	case dsl.Prefix:
-		if q.Folded && f.Kind == schema.Text {
+		if q.Folded && f.Kind == mapping.Text {
 			return c.beginning(f, q)
 		}
 		p, err := newPrefix(folded(f, q.Value, q.Folded), q.CaseInsensitive)
@@ -361,23 +361,23 @@ func (c *compiler) on(f schema.Field, q dsl.Query) (node, error) {
 func notKnown(q dsl.Query) error { return refusef(dsl.ParsingException, "query %T is not known", q) }
 
 // spelled compiles a pattern on the terms of f. Patterns apply only to terms that are text.
-func spelled(f schema.Field, p pattern, err error) (node, error) {
+func spelled(f mapping.Field, p pattern, err error) (node, error) {
 	if err == nil && !hasSpelling(f) {
 		err = unanswerable("field [%s] of kind [%s] has no text for a pattern to match", f.Path, f.Kind)
 	}
 	return patternNode{f, p}, err
 }
 
-func hasSpelling(f schema.Field) bool { return f.Kind == schema.Text || f.Kind == schema.Keyword }
+func hasSpelling(f mapping.Field) bool { return f.Kind == mapping.Text || f.Kind == mapping.Keyword }
 
-func folded(f schema.Field, text string, fold bool) string {
+func folded(f mapping.Field, text string, fold bool) string {
 	if fold {
 		return f.Fold(text)
 	}
 	return text
 }
 
-func (c *compiler) term(f schema.Field, q dsl.Term) (node, error) {
+func (c *compiler) term(f mapping.Field, q dsl.Term) (node, error) {
 	if q.CaseInsensitive && hasSpelling(f) {
 		p, err := newFoldedTerm(q.Value.Text)
 		return spelled(f, p, err)
@@ -386,16 +386,16 @@ func (c *compiler) term(f schema.Field, q dsl.Term) (node, error) {
 }
 
 // exact matches the documents that have text in f. For an address field, text may be a network.
-func (c *compiler) exact(f schema.Field, text string) (node, error) {
-	if f.Kind == schema.IP && strings.Contains(text, "/") {
-		if network, ok := schema.PrefixRange(text); ok {
+func (c *compiler) exact(f mapping.Field, text string) (node, error) {
+	if f.Kind == mapping.IP && strings.Contains(text, "/") {
+		if network, ok := mapping.PrefixRange(text); ok {
 			return rangeNode{f, network}, nil
 		}
 	}
-	if f.Kind == schema.Date || f.Kind == schema.Timestamp {
+	if f.Kind == mapping.Date || f.Kind == mapping.Timestamp {
 		return c.date(f, text)
 	}
-	if f.Kind == schema.Boolean && text == "" {
+	if f.Kind == mapping.Boolean && text == "" {
 		text = "false" // as in Elasticsearch
 	}
 	term, some, err := f.Term(text)
@@ -409,19 +409,19 @@ func (c *compiler) exact(f schema.Field, text string) (node, error) {
 }
 
 // date matches the documents with a time in the period that text names, such as a whole day.
-func (c *compiler) date(f schema.Field, text string) (node, error) {
+func (c *compiler) date(f mapping.Field, text string) (node, error) {
 	if v := (dsl.Value{Kind: dsl.String, Text: text}); f.IsEventTime() && isUnixSeconds(v) {
 		return c.rangeOf(f, dsl.Range{Field: f.Path, GTE: v, LTE: v})
 	}
 	low, high, err := dsl.DateSpan(dsl.Value{Kind: dsl.String, Text: text}, c.search.Now)
-	if ms, is := schema.ParseTime(text); err != nil && is { // as a logger writes it
+	if ms, is := mapping.ParseTime(text); err != nil && is { // as a logger writes it
 		low, high, err = ms, ms, nil
 	}
 	if err != nil {
 		return nil, misfit(err)
 	}
-	if low == high && f.Kind == schema.Date {
-		return termNode{f, schema.DateTerm(low)}, nil
+	if low == high && f.Kind == mapping.Date {
+		return termNode{f, mapping.DateTerm(low)}, nil
 	}
 	interval := f.DateRange(low, high)
 	if interval.Empty() {
@@ -430,7 +430,7 @@ func (c *compiler) date(f schema.Field, text string) (node, error) {
 	return rangeNode{f, interval}, nil
 }
 
-func (c *compiler) terms(f schema.Field, q dsl.Terms) (node, error) {
+func (c *compiler) terms(f mapping.Field, q dsl.Terms) (node, error) {
 	any := anyTermNode{field: f}
 	var spans []node // values that are not single terms: networks, dates
 	for _, v := range q.Values {
@@ -462,9 +462,9 @@ func (c *compiler) terms(f schema.Field, q dsl.Terms) (node, error) {
 	return any, nil
 }
 
-func (c *compiler) rangeOf(f schema.Field, q dsl.Range) (node, error) {
-	var interval schema.Interval
-	if f.Kind == schema.Date || f.Kind == schema.Timestamp {
+func (c *compiler) rangeOf(f mapping.Field, q dsl.Range) (node, error) {
+	var interval mapping.Interval
+	if f.Kind == mapping.Date || f.Kind == mapping.Timestamp {
 		if q.Field == "@timestamp" && q.Format == "" {
 			q = withSecondsAsMillis(q)
 		}
@@ -507,12 +507,12 @@ func isUnixSeconds(v dsl.Value) bool {
 	return len(whole) == 10 && isDigits(whole+fraction)
 }
 
-func rangeBound(f schema.Field, open, closed dsl.Value, fold bool) *schema.Bound {
+func rangeBound(f mapping.Field, open, closed dsl.Value, fold bool) *mapping.Bound {
 	switch {
 	case open.Kind != dsl.None:
-		return &schema.Bound{Text: folded(f, open.Text, fold), Exclusive: true}
+		return &mapping.Bound{Text: folded(f, open.Text, fold), Exclusive: true}
 	case closed.Kind != dsl.None:
-		return &schema.Bound{Text: folded(f, closed.Text, fold)}
+		return &mapping.Bound{Text: folded(f, closed.Text, fold)}
 	}
 	return nil
 }

@@ -9,7 +9,7 @@ import (
 	"unicode"
 
 	"github.com/chronik-stream/chronik/index/dsl"
-	"github.com/chronik-stream/chronik/index/schema"
+	"github.com/chronik-stream/chronik/index/mapping"
 )
 
 // A query on a Dynamic field compares each value by its own type: a number as a number, a date as a date, and a string
@@ -17,7 +17,7 @@ import (
 // could match it, and how a range with numeric bounds treats a field that has nothing but text.
 
 // dynamic compiles a leaf on a Dynamic field.
-func (c *compiler) dynamic(f schema.Field, q dsl.Query) (node, error) {
+func (c *compiler) dynamic(f mapping.Field, q dsl.Query) (node, error) {
 	d := dynamicCompiler{compiler: c, field: f, words: f.Words() && !c.mapping.mapping.IsKeyword(q.(dsl.Leaf).FieldName())}
 	if summary, known := c.mapping.mapping.Summary(f); known && !summary.Mixed {
 		d.only = summary.Kind
@@ -27,7 +27,7 @@ func (c *compiler) dynamic(f schema.Field, q dsl.Query) (node, error) {
 }
 
 // inField returns n as a fieldNode, unless it does not depend on the values of f.
-func inField(f schema.Field, n node) node {
+func inField(f mapping.Field, n node) node {
 	switch n.(type) {
 	case nil, noneNode, allNode, droppedNode:
 		return n
@@ -37,9 +37,9 @@ func inField(f schema.Field, n node) node {
 
 type dynamicCompiler struct {
 	*compiler
-	field schema.Field
-	words bool        // strings are also found by their words
-	only  schema.Kind // the kind of all known values; 0 if there are none, or several kinds
+	field mapping.Field
+	words bool         // strings are also found by their words
+	only  mapping.Kind // the kind of all known values; 0 if there are none, or several kinds
 }
 
 func (d *dynamicCompiler) leaf(q dsl.Query) (node, error) {
@@ -111,11 +111,11 @@ func (d *dynamicCompiler) check(text string) (err error) {
 		return nil
 	}
 	switch d.only {
-	case schema.Long, schema.Double, schema.Boolean:
-		_, err = d.exact(schema.Field{Path: d.field.Path, Kind: d.only}, text)
-	case schema.Date:
-		if _, is := schema.ParseTime(text); !is {
-			_, err = d.date(schema.Field{Path: d.field.Path, Kind: d.only}, text)
+	case mapping.Long, mapping.Double, mapping.Boolean:
+		_, err = d.exact(mapping.Field{Path: d.field.Path, Kind: d.only}, text)
+	case mapping.Date:
+		if _, is := mapping.ParseTime(text); !is {
+			_, err = d.date(mapping.Field{Path: d.field.Path, Kind: d.only}, text)
 		}
 	}
 	return err
@@ -123,14 +123,14 @@ func (d *dynamicCompiler) check(text string) (err error) {
 
 // typed returns the number or boolean, and the dates, that text names. Each is nil if it names none.
 func (d *dynamicCompiler) typed(text string) (scalar, dates node) {
-	if term, ok := schema.ScalarTerm(text); ok && !d.field.OnlyStrings() {
+	if term, ok := mapping.ScalarTerm(text); ok && !d.field.OnlyStrings() {
 		scalar = termNode{d.field, term}
 	}
 	if !d.field.Words() || !mayBeDate(text) {
 		return scalar, nil
 	}
 	low, high, err := dsl.DateSpan(dsl.Value{Kind: dsl.String, Text: text}, d.search.Now)
-	if ms, is := schema.ParseTime(text); err != nil && is {
+	if ms, is := mapping.ParseTime(text); err != nil && is {
 		low, high, err = ms, ms, nil
 	}
 	switch {
@@ -144,7 +144,7 @@ func (d *dynamicCompiler) typed(text string) (scalar, dates node) {
 
 // between matches the dates from first to last, and the numbers that are such times in ms.
 func (d *dynamicCompiler) between(first, last int64) node {
-	numbers, quoted, _ := schema.NumberRanges(millisBound(first), millisBound(last))
+	numbers, quoted, _ := mapping.NumberRanges(millisBound(first), millisBound(last))
 	return anyOf(rangeNode{d.field, d.field.DateRange(first, last)}, rangeNode{d.field, numbers}, rangeNode{d.field, quoted})
 }
 
@@ -171,10 +171,10 @@ func (d *dynamicCompiler) equal(values ...dsl.Value) (node, error) {
 			others = append(others, dates)
 		}
 		term, _, _ := d.field.Term(v.Text)
-		whole, words = append(whole, term), append(words, schema.KeyTerm([]byte(v.Text)))
+		whole, words = append(whole, term), append(words, mapping.KeyTerm([]byte(v.Text)))
 		others = append(others, d.network(v.Text))
 		if d.field.MayBeInRecord(v.Text) {
-			others = append(others, textNode{field: d.field, pattern: equalPattern(schema.KeyTerm([]byte(v.Text))), equal: v.Text})
+			others = append(others, textNode{field: d.field, pattern: equalPattern(mapping.KeyTerm([]byte(v.Text))), equal: v.Text})
 		}
 	}
 	others = append(others, anyTermOf(d.field, whole))
@@ -203,7 +203,7 @@ func (d *dynamicCompiler) analyzed(q dsl.Query, text string, each bool) (node, e
 		return d.equal(dsl.Value{Kind: dsl.String, Text: text})
 	}
 	named := []string{text}
-	if _, isDate := schema.ParseTime(text); each && !isDate && strings.ContainsFunc(text, unicode.IsSpace) {
+	if _, isDate := mapping.ParseTime(text); each && !isDate && strings.ContainsFunc(text, unicode.IsSpace) {
 		named = strings.Fields(text)
 	}
 	words, err := d.onWords(q)
@@ -275,19 +275,19 @@ func (d *dynamicCompiler) rangeOf(q dsl.Range) (node, error) {
 	f := d.field
 	low, high := rangeBound(f, q.GT, q.GTE, false), rangeBound(f, q.LT, q.LTE, false)
 	first, last, notDates := withISODates(q).Dates(d.search.Now)
-	numbers, quoted, numeric := schema.NumberRanges(low, high)
+	numbers, quoted, numeric := mapping.NumberRanges(low, high)
 	asText := func() node {
-		interval, _ := schema.Field{Kind: schema.Keyword}.Range(low, high)
+		interval, _ := mapping.Field{Kind: mapping.Keyword}.Range(low, high)
 		return textNode{field: f, pattern: intervalPattern(interval), noNumbers: numeric}
 	}
-	if addresses, err := (schema.Field{Kind: schema.IP}).Range(low, high); err == nil && f.Words() {
+	if addresses, err := (mapping.Field{Kind: mapping.IP}).Range(low, high); err == nil && f.Words() {
 		return constantNode{textNode{field: f, pattern: addressPattern{interval: addresses}, noLong: true}}, d.checkRange(low, high, notDates, numeric)
 	}
 	var nodes []node
 	switch {
 	case f.OnlyStrings():
 		nodes = []node{asText()}
-	case numeric && (!f.Words() || d.only == schema.Keyword):
+	case numeric && (!f.Words() || d.only == mapping.Keyword):
 		nodes = []node{rangeNode{f, numbers}, asText()}
 	case !f.Words():
 		nodes = []node{asText()}
@@ -304,17 +304,17 @@ func (d *dynamicCompiler) rangeOf(q dsl.Range) (node, error) {
 	return constantNode{anyOf(nodes...)}, d.checkRange(low, high, notDates, numeric)
 }
 
-func (d *dynamicCompiler) checkRange(low, high *schema.Bound, notDates error, numeric bool) error {
+func (d *dynamicCompiler) checkRange(low, high *mapping.Bound, notDates error, numeric bool) error {
 	if d.part {
 		return nil
 	}
 	switch d.only {
-	case schema.Long, schema.Double:
-		_, err := schema.Field{Path: d.field.Path, Kind: d.only}.Range(low, high)
+	case mapping.Long, mapping.Double:
+		_, err := mapping.Field{Path: d.field.Path, Kind: d.only}.Range(low, high)
 		return misfit(err)
-	case schema.Date:
+	case mapping.Date:
 		return misfit(notDates)
-	case schema.Keyword:
+	case mapping.Keyword:
 		if d.field.Words() && notDates == nil && !numeric {
 			return misfit(refusef(dsl.IllegalArgument, "the bounds of the range on field [%s] are dates, but none of its "+
 				"values is a date in a known format; use [%[1]s.keyword] to compare them as text", d.field.Path))
@@ -326,7 +326,7 @@ func (d *dynamicCompiler) checkRange(low, high *schema.Bound, notDates error, nu
 // withISODates rewrites bounds that are dates as loggers write them, which the default format does not read.
 func withISODates(q dsl.Range) dsl.Range {
 	for _, v := range []*dsl.Value{&q.GT, &q.GTE, &q.LT, &q.LTE} {
-		if ms, is := schema.ParseTime(v.Text); is && q.Format == "" {
+		if ms, is := mapping.ParseTime(v.Text); is && q.Format == "" {
 			if _, _, err := dsl.DateSpan(*v, time.Time{}); err != nil {
 				v.Text = strconv.FormatInt(ms, 10)
 			}
@@ -336,9 +336,9 @@ func withISODates(q dsl.Range) dsl.Range {
 }
 
 // millisBound is one end of the result of dsl.Range.Dates.
-func millisBound(ms int64) *schema.Bound {
+func millisBound(ms int64) *mapping.Bound {
 	if ms == math.MinInt64 || ms == math.MaxInt64 {
 		return nil
 	}
-	return &schema.Bound{Text: strconv.FormatInt(ms, 10)}
+	return &mapping.Bound{Text: strconv.FormatInt(ms, 10)}
 }

@@ -8,15 +8,15 @@ import (
 	"github.com/blevesearch/bleve/v2/analysis"
 
 	"github.com/chronik-stream/chronik/index/dsl"
-	"github.com/chronik-stream/chronik/index/schema"
+	"github.com/chronik-stream/chronik/index/mapping"
 )
 
-func (c *compiler) match(f schema.Field, q dsl.Match) (node, error) {
-	if f.Kind != schema.Text {
+func (c *compiler) match(f mapping.Field, q dsl.Match) (node, error) {
+	if f.Kind != mapping.Text {
 		if q.LastPrefix {
 			return spelled(f, prefixPattern(q.Text), nil)
 		}
-		if q.Fuzziness != (dsl.Fuzziness{}) && f.Kind == schema.Keyword {
+		if q.Fuzziness != (dsl.Fuzziness{}) && f.Kind == mapping.Keyword {
 			return c.fuzzy(f, q.Text, q.Fuzziness, q.PrefixLength)
 		}
 		return c.exact(f, q.Text)
@@ -64,7 +64,7 @@ func unbroken(text string, tokens analysis.TokenStream) (words []analysis.TokenS
 }
 
 // word compiles one unit of typed text: a term, or several adjacent ones. With fuzziness, they may be in any order.
-func (c *compiler) word(f schema.Field, q dsl.Match, parts analysis.TokenStream) (node, error) {
+func (c *compiler) word(f mapping.Field, q dsl.Match, parts analysis.TokenStream) (node, error) {
 	if len(parts) > 1 && q.Fuzziness == (dsl.Fuzziness{}) {
 		return phraseOf(f, parts), nil
 	}
@@ -83,14 +83,14 @@ func (c *compiler) word(f schema.Field, q dsl.Match, parts analysis.TokenStream)
 }
 
 // analyse splits text into terms, with the field's analyzer if none is named.
-func analyse(f schema.Field, analyzer, text string) (analysis.TokenStream, error) {
+func analyse(f mapping.Field, analyzer, text string) (analysis.TokenStream, error) {
 	if analyzer == "" {
 		return f.Analyze([]byte(text)), nil
 	}
-	if !schema.IsAnalyzer(analyzer) {
+	if !mapping.IsAnalyzer(analyzer) {
 		return nil, refusef(dsl.IllegalArgument, "analyzer [%s] not found", analyzer)
 	}
-	return schema.Analyze(analyzer, []byte(text)), nil
+	return mapping.Analyze(analyzer, []byte(text)), nil
 }
 
 // zeroTerms compiles a text that has no terms after analysis.
@@ -105,7 +105,7 @@ func zeroTerms(all, leftOut bool) node {
 }
 
 // fuzzy matches the terms near text, or only text itself if no edit is allowed.
-func (c *compiler) fuzzy(f schema.Field, text string, fuzziness dsl.Fuzziness, prefix int) (node, error) {
+func (c *compiler) fuzzy(f mapping.Field, text string, fuzziness dsl.Fuzziness, prefix int) (node, error) {
 	if !hasSpelling(f) {
 		return c.exact(f, text)
 	}
@@ -119,7 +119,7 @@ func (c *compiler) fuzzy(f schema.Field, text string, fuzziness dsl.Fuzziness, p
 
 // beginning compiles a prefix query such as web-1* on a text field. All words except the last must match exactly, and
 // the last one is a prefix.
-func (c *compiler) beginning(f schema.Field, q dsl.Prefix) (node, error) {
+func (c *compiler) beginning(f mapping.Field, q dsl.Prefix) (node, error) {
 	tokens := f.Analyze([]byte(q.Value))
 	number := strings.HasSuffix(q.Value, ".") && len(q.Value) > 1 && unicode.IsDigit(rune(q.Value[len(q.Value)-2])) // 10.0.*
 	whole := !number && len(tokens) > 0 && tokens[len(tokens)-1].End < len(q.Value)
@@ -140,8 +140,8 @@ func (c *compiler) beginning(f schema.Field, q dsl.Prefix) (node, error) {
 }
 
 // phrase matches the terms of text at adjacent positions. The last one may be a prefix.
-func (c *compiler) phrase(f schema.Field, q dsl.MatchPhrase, prefix bool) (node, error) {
-	if f.Kind != schema.Text {
+func (c *compiler) phrase(f mapping.Field, q dsl.MatchPhrase, prefix bool) (node, error) {
+	if f.Kind != mapping.Text {
 		if prefix {
 			return spelled(f, prefixPattern(q.Text), nil)
 		}
@@ -177,7 +177,7 @@ func endingInPrefix(n phraseNode) node {
 }
 
 // phraseOf builds a phrase from tokens, keeping their distances.
-func phraseOf(f schema.Field, tokens analysis.TokenStream) phraseNode {
+func phraseOf(f mapping.Field, tokens analysis.TokenStream) phraseNode {
 	n := phraseNode{field: f}
 	for _, token := range tokens {
 		n.terms = append(n.terms, phraseTerm{string(token.Term), token.Position - tokens[0].Position})

@@ -12,16 +12,16 @@ import (
 	"unicode/utf8"
 
 	"github.com/chronik-stream/chronik/index/dsl"
-	"github.com/chronik-stream/chronik/index/schema"
+	"github.com/chronik-stream/chronik/index/mapping"
 )
 
 // A query must find the same records with a named field, a field pattern and the default field. The default field is
-// usually schema.ValueField, which has only words. This file adds what words cannot express: patterns that span
+// usually mapping.ValueField, which has only words. This file adds what words cannot express: patterns that span
 // punctuation, networks, values without words, booleans, dates and ranges.
 
 // valueNode is the documents with a value of a Text field that a pattern matches as a whole.
 type valueNode struct {
-	field      schema.Field
+	field      mapping.Field
 	pattern    pattern
 	candidates node // every match is among them
 }
@@ -44,8 +44,8 @@ func (o *opener) values(n valueNode) (cursor, error) {
 }
 
 // textLeaf is a query on a mapped Text field. words is what it finds among the field's words.
-func (c *compiler) textLeaf(f schema.Field, q dsl.Leaf, words node) (node, error) {
-	if r, is := q.(dsl.Range); is && r.Folded && f.Path == schema.ValueField && len(c.mapping.mapping.Fields()) > 1 {
+func (c *compiler) textLeaf(f mapping.Field, q dsl.Leaf, words node) (node, error) {
+	if r, is := q.(dsl.Range); is && r.Folded && f.Path == mapping.ValueField && len(c.mapping.mapping.Fields()) > 1 {
 		return c.rangeOfAnyField(r)
 	}
 	whole, err := c.wholeValue(f, q, words)
@@ -53,7 +53,7 @@ func (c *compiler) textLeaf(f schema.Field, q dsl.Leaf, words node) (node, error
 		return nil, err
 	}
 	nodes := []node{words, whole}
-	if text, ok := textOf(q); ok && f.Path == schema.ValueField {
+	if text, ok := textOf(q); ok && f.Path == mapping.ValueField {
 		typed, typedError := c.typedValues(f, text)
 		analyzed, err := c.otherAnalyzers(f, q, words)
 		return anyOf(slices.Concat(nodes, typed, analyzed)...), cmp.Or(typedError, err)
@@ -62,12 +62,12 @@ func (c *compiler) textLeaf(f schema.Field, q dsl.Leaf, words node) (node, error
 }
 
 // otherAnalyzers compiles q for the texts whose words differ from those of value, as stems do. words is q on value.
-func (c *compiler) otherAnalyzers(value schema.Field, q dsl.Query, words node) (nodes []node, _ error) {
+func (c *compiler) otherAnalyzers(value mapping.Field, q dsl.Query, words node) (nodes []node, _ error) {
 	if _, dropped := words.(droppedNode); dropped { // the analyzer keyword would make a word of the & in a & b
 		return nil, nil
 	}
 	for _, mapped := range c.mapping.mapping.Config().Fields {
-		if mapped.Kind != schema.Text || mapped.Analyzer == value.Analyzer {
+		if mapped.Kind != mapping.Text || mapped.Analyzer == value.Analyzer {
 			continue
 		}
 		f, _ := c.mapping.Field(mapped.Path)
@@ -92,9 +92,9 @@ func textOf(q dsl.Query) (text string, ok bool) {
 }
 
 // wholeValue returns the values of f that q matches as a whole, or nil if their words are enough.
-func (c *compiler) wholeValue(f schema.Field, q dsl.Query, words node) (node, error) {
+func (c *compiler) wholeValue(f mapping.Field, q dsl.Query, words node) (node, error) {
 	n := valueNode{field: f, candidates: allNode{}}
-	standard := f.Analyzer == schema.DefaultAnalyzer
+	standard := f.Analyzer == mapping.DefaultAnalyzer
 	text, _ := textOf(q)
 	addresses, isNetwork := networkOf(text)
 	switch {
@@ -127,14 +127,14 @@ func (c *compiler) wholeValue(f schema.Field, q dsl.Query, words node) (node, er
 
 // isPunctuation reports whether q is a part of a query string that has no words, but asks for a value such as "-".
 // In a text field, or without quotes, it does so only if the query has nothing else: a & b is a search for two words.
-func (c *compiler) isPunctuation(f schema.Field, q dsl.Query) bool {
+func (c *compiler) isPunctuation(f mapping.Field, q dsl.Query) bool {
 	text := ""
-	if phrase, is := q.(dsl.MatchPhrase); is && phrase.LeftOut && (c.literal || f.Kind == schema.Dynamic) {
+	if phrase, is := q.(dsl.MatchPhrase); is && phrase.LeftOut && (c.literal || f.Kind == mapping.Dynamic) {
 		text = phrase.Text
 	} else if m, is := q.(dsl.Match); is && m.LeftOut && c.literal {
 		text = m.Text
 	}
-	return text != "" && len(schema.Analyze(schema.DefaultAnalyzer, []byte(text))) == 0
+	return text != "" && len(mapping.Analyze(mapping.DefaultAnalyzer, []byte(text))) == 0
 }
 
 // regexpSyntax matches the parts of a regular expression that are not literal punctuation.
@@ -163,7 +163,7 @@ func (c *compiler) valuePattern(q dsl.Query) (pattern, error) {
 
 // wordsOfWildcard returns a query on the words of f. Any value that matches the runes of a wildcard also matches that
 // query.
-func wordsOfWildcard(f schema.Field, runes []rune) node {
+func wordsOfWildcard(f mapping.Field, runes []rune) node {
 	var text strings.Builder
 	for _, r := range runes {
 		if r < 0 || r >= utf8.RuneSelf { // other scripts have their own word boundaries and case folding
@@ -195,30 +195,30 @@ func wordsOfWildcard(f schema.Field, runes []rune) node {
 
 // typedValues returns the queries for the booleans, dates, addresses and numbers that text stands for, where the words
 // of value differ from it.
-func (c *compiler) typedValues(value schema.Field, text string) (nodes []node, err error) {
-	var kind schema.Kind
-	_, isDate := schema.ParseTime(text)
+func (c *compiler) typedValues(value mapping.Field, text string) (nodes []node, err error) {
+	var kind mapping.Kind
+	_, isDate := mapping.ParseTime(text)
 	_, notAddress := netip.ParseAddr(text)
-	term, isScalar := schema.ScalarTerm(text)
+	term, isScalar := mapping.ScalarTerm(text)
 	switch {
 	case text == "true" || text == "false":
-		kind = schema.Boolean
+		kind = mapping.Boolean
 	case isScalar:
-		if usual, ok := schema.Spelling([]byte(term)); ok && usual != text && strings.ContainsAny(text, ".") {
+		if usual, ok := mapping.Spelling([]byte(term)); ok && usual != text && strings.ContainsAny(text, ".") {
 			nodes = append(nodes, allWords(usual, value))
 		}
 		return nodes, nil
 	case isDate && len(text) == len(time.DateOnly): // in 2026-01-31T12:00, the day and the hour are one word
-		kind, nodes = schema.Date, []node{endingInPrefix(phraseOf(value, value.Analyze([]byte(text+"T"))))}
+		kind, nodes = mapping.Date, []node{endingInPrefix(phraseOf(value, value.Analyze([]byte(text+"T"))))}
 	case isDate:
-		kind = schema.Date
+		kind = mapping.Date
 	case notAddress == nil && strings.Contains(text, ":"):
-		kind = schema.IP
+		kind = mapping.IP
 	default:
 		return nil, nil
 	}
 	for _, f := range c.mapping.mapping.Fields() {
-		if f.Kind != kind && !(f.Mixed && kind != schema.IP) {
+		if f.Kind != kind && !(f.Mixed && kind != mapping.IP) {
 			continue
 		}
 		n, err := c.node(dsl.Lenient{Query: dsl.Term{Field: f.Path, Value: dsl.Value{Kind: dsl.String, Text: text}}})
@@ -235,8 +235,8 @@ const everyField = "**"
 
 // rangeOfAnyField is a range without a field. Numeric bounds are compared only with numbers, and dates with dates.
 func (c *compiler) rangeOfAnyField(q dsl.Range) (node, error) {
-	numbers, quoted, numeric := schema.NumberRanges(
-		rangeBound(schema.Field{}, q.GT, q.GTE, false), rangeBound(schema.Field{}, q.LT, q.LTE, false))
+	numbers, quoted, numeric := mapping.NumberRanges(
+		rangeBound(mapping.Field{}, q.GT, q.GTE, false), rangeBound(mapping.Field{}, q.LT, q.LTE, false))
 	_, _, notDates := withISODates(q).Dates(c.search.Now)
 	dates := notDates == nil && !numeric
 	paths := c.mapping.Expand(everyField)
@@ -246,17 +246,17 @@ func (c *compiler) rangeOfAnyField(q dsl.Range) (node, error) {
 	var nodes []node
 	for _, path := range paths {
 		f, _ := c.mapping.Field(path)
-		if text, _ := c.mapping.mapping.ResolveText(path); text.Kind == schema.Text {
+		if text, _ := c.mapping.mapping.ResolveText(path); text.Kind == mapping.Text {
 			f = text
 		}
-		isNumber := f.Kind == schema.Long || f.Kind == schema.Double
+		isNumber := f.Kind == mapping.Long || f.Kind == mapping.Double
 		switch {
-		case f.Kind == schema.Dynamic && numeric:
+		case f.Kind == mapping.Dynamic && numeric:
 			nodes = append(nodes, fieldNode{field: f, node: anyOf(rangeNode{f, numbers}, rangeNode{f, quoted})})
-		case f.Kind == schema.Dynamic && dates:
+		case f.Kind == mapping.Dynamic && dates:
 			first, last, _ := withISODates(q).Dates(c.search.Now)
 			nodes = append(nodes, fieldNode{field: f, node: rangeNode{f, f.DateRange(first, last)}})
-		case path != schema.ValueField && isNumber == numeric && isDate(f.Kind) == dates:
+		case path != mapping.ValueField && isNumber == numeric && isDate(f.Kind) == dates:
 			q.Field = path
 			n, err := c.node(dsl.Lenient{Query: q})
 			if err != nil {
@@ -268,9 +268,9 @@ func (c *compiler) rangeOfAnyField(q dsl.Range) (node, error) {
 	return constantNode{anyOf(nodes...)}, nil
 }
 
-// addressPattern is the strings that are addresses in an interval of schema.IPTerm.
+// addressPattern is the strings that are addresses in an interval of mapping.IPTerm.
 type addressPattern struct {
-	interval schema.Interval
+	interval mapping.Interval
 	prefix   string // of all strings that are worth testing
 }
 
@@ -287,7 +287,7 @@ func networkOf(text string) (p addressPattern, ok bool) {
 	if !strings.Contains(text, "/") {
 		return p, false
 	}
-	p.interval, ok = schema.PrefixRange(text)
+	p.interval, ok = mapping.PrefixRange(text)
 	return p, ok
 }
 
@@ -297,7 +297,7 @@ func (p addressPattern) score(term string) float64 {
 		return 0
 	}
 	a, err := netip.ParseAddr(term)
-	return oneIf(err == nil && p.interval.Contains([]byte(schema.IPTerm(a))))
+	return oneIf(err == nil && p.interval.Contains([]byte(mapping.IPTerm(a))))
 }
 
 func (addressPattern) anchored() bool  { return false }

@@ -4,7 +4,7 @@ import (
 	"math/bits"
 	"slices"
 
-	"github.com/chronik-stream/chronik/index/inverted"
+	"github.com/chronik-stream/chronik/index/segment"
 )
 
 // Counts and aggregations read their documents in blocks of a thousand. A dashboard's panel covers millions of them, and
@@ -12,7 +12,7 @@ import (
 // cursors. A conjunction fills a block from its rarest part, and lets the others keep what they have of it.
 
 // block is a buffer for ascending documents.
-type block = [inverted.ManyDocs]uint32
+type block = [segment.ManyDocs]uint32
 
 // documentsOf returns c without the layers that only change scores.
 func documentsOf(c cursor) cursor {
@@ -134,7 +134,7 @@ func (c *setCursor) keep(docs []uint32) ([]uint32, error) {
 
 func (c *termCursor) fill(from uint64, to *block) ([]uint32, uint64, error) {
 	n := 0
-	for n <= len(to)-inverted.BlockDocs {
+	for n <= len(to)-segment.BlockDocs {
 		if doc, err := c.seek(from); err != nil || doc == end {
 			return to[:n], end, err
 		}

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/chronik-stream/chronik/index/dsl"
-	"github.com/chronik-stream/chronik/index/schema"
+	"github.com/chronik-stream/chronik/index/mapping"
 )
 
 // Each result is the same however the records are indexed.
@@ -100,10 +100,10 @@ func TestManyTermsInSeveralChunks(t *testing.T) {
 
 // The dictionary of a sealed chunk has more terms than the chunk can return.
 func TestMostFrequentOfVeryManyTerms(t *testing.T) {
-	var records []schema.Record
+	var records []mapping.Record
 	add := func(key any, times int) {
 		for range times {
-			records = append(records, schema.Record{Offset: int64(len(records)), Value: fmt.Appendf(nil, `{"k":"k%v"}`, key)})
+			records = append(records, mapping.Record{Offset: int64(len(records)), Value: fmt.Appendf(nil, `{"k":"k%v"}`, key)})
 		}
 	}
 	for i := range exactTerms + 1 {
@@ -139,7 +139,7 @@ func TestTrimmedTermsStateTheirError(t *testing.T) {
 
 func TestCompositeKeysMustSurviveTheirFormat(t *testing.T) {
 	const oneOClock = 1_767_229_200_000 // of 2026-01-01, UTC
-	key := sortKey{field: schema.Field{Kind: schema.Long}}
+	key := sortKey{field: mapping.Field{Kind: mapping.Long}}
 	for _, name := range []string{"", "+05:30", "Europe/Berlin"} {
 		zone, _ := dsl.Zone(name)
 		for format, precise := range map[string]bool{"yyyy-MM-dd": false, "yyyy-MM-dd HH:mm": true, "epoch_second": true} {

@@ -8,28 +8,28 @@ import (
 
 	"pgregory.net/rapid"
 
-	"github.com/chronik-stream/chronik/index/schema"
+	"github.com/chronik-stream/chronik/index/mapping"
 	"github.com/chronik-stream/chronik/internal/base/config"
 )
 
-func mappingOf(t rapid.TB, settings map[string]string) *schema.Mapping {
-	parsed, err := schema.ParseConfig(settings)
+func mappingOf(t rapid.TB, settings map[string]string) *mapping.Mapping {
+	parsed, err := mapping.ParseConfig(settings)
 	if err != nil {
 		t.Fatal(err)
 	}
-	return schema.NewMapping(parsed)
+	return mapping.NewMapping(parsed)
 }
 
 // chunksBy indexes values in chunks of three.
-func chunksBy(t cleanTB, made *schema.Mapping, values []string) (chunks []*Chunk, learned []schema.Field) {
-	var records []schema.Record
+func chunksBy(t cleanTB, made *mapping.Mapping, values []string) (chunks []*Chunk, learned []mapping.Field) {
+	var records []mapping.Record
 	for i, v := range values {
-		records = append(records, schema.Record{Offset: int64(i), Timestamp: recordTime, Value: []byte(v)})
+		records = append(records, mapping.Record{Offset: int64(i), Timestamp: recordTime, Value: []byte(v)})
 	}
 	for part := range slices.Chunk(records, 3) {
 		c := openRecords(t, made, Info{Topic: "t", Base: part[0].Offset, End: part[len(part)-1].Offset + 1}, part, nil, sealed)
 		c.Mapping = made.With(c.Learned)
-		chunks, learned = append(chunks, c), schema.Union(learned, c.Learned)
+		chunks, learned = append(chunks, c), mapping.Union(learned, c.Learned)
 	}
 	return chunks, learned
 }
@@ -59,13 +59,13 @@ func TestDeclaredFieldsAgreeWithNamedOnes(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		types := fmt.Sprintf("a:%s,b:%s,o.c:%s", kind.Draw(t, "a"), kind.Draw(t, "b"), kind.Draw(t, "c"))
 		values := rapid.SliceOfN(record, 1, 8).Draw(t, "records")
-		named := mappingOf(t, map[string]string{schema.KeyFields: "_value:text,*," + types})
+		named := mappingOf(t, map[string]string{mapping.KeyFields: "_value:text,*," + types})
 		expected, _ := chunksBy(t, named, values)
 		declared := mappingOf(t, map[string]string{config.SearchMapping: config.PackMapping(types)})
 		chunks, learned := chunksBy(t, declared, values)
 		if other := rapid.SampledFrom([]map[string]string{
-			nil, nil, {}, {config.SearchMapping: config.PackMapping(types), schema.KeyMaxFields: "1"},
-			{config.SearchMapping: config.PackMapping("a:keyword,b:long")}, {schema.KeyFields: "_value:text,*,a:keyword"},
+			nil, nil, {}, {config.SearchMapping: config.PackMapping(types), mapping.KeyMaxFields: "1"},
+			{config.SearchMapping: config.PackMapping("a:keyword,b:long")}, {mapping.KeyFields: "_value:text,*,a:keyword"},
 		}).Draw(t, "config of the chunks"); other != nil {
 			chunks, _ = chunksBy(t, mappingOf(t, other), values)
 			learned = learned[:rapid.IntRange(0, len(learned)).Draw(t, "learned fields")]
@@ -98,12 +98,12 @@ func TestDeclaredTextsAgreeWithNamedOnes(t *testing.T) {
 	}
 	rapid.Check(t, func(t *rapid.T) {
 		values := rapid.SliceOfN(record, 1, 8).Draw(t, "records")
-		named := mappingOf(t, map[string]string{schema.KeyFields: "_value:text,*,m:text"})
+		named := mappingOf(t, map[string]string{mapping.KeyFields: "_value:text,*,m:text"})
 		expected, _ := chunksBy(t, named, values)
 		declared := mappingOf(t, map[string]string{config.SearchMapping: config.PackMapping("m:text")})
 		chunks, learned := chunksBy(t, declared, values)
 		if other := rapid.SampledFrom([]map[string]string{
-			nil, nil, {}, {schema.KeyMaxFields: "1"}, {config.SearchMapping: config.PackMapping("m:long")}, {schema.KeyFields: "_value:text,*,m:text"},
+			nil, nil, {}, {mapping.KeyMaxFields: "1"}, {config.SearchMapping: config.PackMapping("m:long")}, {mapping.KeyFields: "_value:text,*,m:text"},
 		}).Draw(t, "config of the chunks"); other != nil {
 			chunks, _ = chunksBy(t, mappingOf(t, other), values)
 		}
@@ -136,11 +136,11 @@ func TestKeywordOfATextAgreesWithAKeyword(t *testing.T) {
 	}
 	rapid.Check(t, func(t *rapid.T) {
 		values := rapid.SliceOfN(record, 1, 8).Draw(t, "records")
-		keyword := mappingOf(t, map[string]string{schema.KeyFields: "_value:text,*,m:keyword"})
+		keyword := mappingOf(t, map[string]string{mapping.KeyFields: "_value:text,*,m:keyword"})
 		expected, _ := chunksBy(t, keyword, values)
 		text := mappingOf(t, rapid.SampledFrom([]map[string]string{
-			{config.SearchMapping: config.PackMapping("m:text")}, {schema.KeyFields: "_value:text,*,m:text(analyzer=en)"},
-			{config.SearchMapping: config.PackMapping("m:text"), schema.KeyMaxFields: "1"},
+			{config.SearchMapping: config.PackMapping("m:text")}, {mapping.KeyFields: "_value:text,*,m:text(analyzer=en)"},
+			{config.SearchMapping: config.PackMapping("m:text"), mapping.KeyMaxFields: "1"},
 		}).Draw(t, "config"))
 		chunks, learned := chunksBy(t, text, values)
 		for _, template := range templates {
@@ -154,7 +154,7 @@ func TestKeywordOfATextAgreesWithAKeyword(t *testing.T) {
 
 func TestSubfieldsAndAliases(t *testing.T) {
 	m := mappingOf(t, map[string]string{
-		schema.KeyFields:     "_value:text,*,u.name:keyword,u.id:keyword,o.who:alias(u.id),en:text(analyzer=en),k:text(analyzer=keyword)",
+		mapping.KeyFields:    "_value:text,*,u.name:keyword,u.id:keyword,o.who:alias(u.id),en:text(analyzer=en),k:text(analyzer=keyword)",
 		config.SearchMapping: config.PackMapping("u.name.text:text,title:text"),
 	})
 	chunks, learned := chunksBy(t, m, []string{
@@ -176,7 +176,7 @@ func TestSubfieldsAndAliases(t *testing.T) {
 
 func TestDeclaredTextIsShownAsText(t *testing.T) {
 	m := mappingOf(t, map[string]string{config.SearchMapping: config.PackMapping("m:text")})
-	record := &schema.Record{Value: []byte(`{"m":["2026-01-31",31,"day 31",true]}`)}
+	record := &mapping.Record{Value: []byte(`{"m":["2026-01-31",31,"day 31",true]}`)}
 	fields := m.NewExtractor("m")
 	fields.Read(record)
 	if got := fmt.Sprintf("%q", fields.Values("m")); got != `["2026-01-31" "31" "day 31" "true"]` {
@@ -205,7 +205,7 @@ func TestValuesOfTwoTypesAreNotGrouped(t *testing.T) {
 			s := parse(t, `{"size":0,"aggs":{"a":{`+strings.ReplaceAll(agg, "F", `{"field":"f"}`)+`}}}`)
 			var plans []*Plan
 			for _, kind := range []string{c.one, c.other} {
-				m := mappingOf(t, map[string]string{schema.KeyFields: strings.TrimSuffix("*,f:"+kind, ",f:")})
+				m := mappingOf(t, map[string]string{mapping.KeyFields: strings.TrimSuffix("*,f:"+kind, ",f:")})
 				_, learned := chunksBy(t, m, []string{`{"f":` + c.value + `}`})
 				plan, err := NewPlan(s, "t", m.With(learned), DefaultLimits())
 				if err != nil {
@@ -222,7 +222,7 @@ func TestValuesOfTwoTypesAreNotGrouped(t *testing.T) {
 
 func TestStringsStayStrings(t *testing.T) {
 	m := mappingOf(t, map[string]string{
-		schema.KeyFields: "*,_value:text,l.*:keyword(dates=false),*:keyword(dates=false)", config.SearchMapping: config.PackMapping("m:text"),
+		mapping.KeyFields: "*,_value:text,l.*:keyword(dates=false),*:keyword(dates=false)", config.SearchMapping: config.PackMapping("m:text"),
 	})
 	chunks, learned := chunksBy(t, m, []string{
 		`{"l":{"b":"2026-01-02"},"m":1,"n":5}`, `{"l":{"b":"2026/01/02"},"n":10}`, `{"l":{"b":"11"}}`, `{"l":{"b":"95"}}`,
@@ -238,7 +238,7 @@ func TestStringsStayStrings(t *testing.T) {
 }
 
 func TestTopicThatCannotAnswerIsNamed(t *testing.T) {
-	m := mappingOf(t, map[string]string{schema.KeyFields: "*,ip:ip,n:long,m:text"})
+	m := mappingOf(t, map[string]string{mapping.KeyFields: "*,ip:ip,n:long,m:text"})
 	for body, want := range map[string]bool{
 		`{"query":{"prefix":{"ip":"192."}}}`: true, `{"query":{"query_string":{"query":"NOT n:5*"}}}`: true, `{"sort":["m"]}`: true,
 		`{"aggs":{"a":{"terms":{"field":"m"}}}}`: true, `{"query":{"term":{"n":"many"}}}`: false, `{"sort":["other"]}`: false,
@@ -256,7 +256,7 @@ func TestTermsOfSeveralTypes(t *testing.T) {
 	for kind, value := range map[string]string{
 		"long": `7`, "double": `7.5`, "date": `1768435200000`, "boolean": `true`, "ip": `"10.0.0.1"`,
 	} {
-		m := mappingOf(t, map[string]string{schema.KeyFields: "*,f:" + kind})
+		m := mappingOf(t, map[string]string{mapping.KeyFields: "*,f:" + kind})
 		chunks, _ := chunksBy(t, m, []string{`{"f":` + value + `}`})
 		s := parse(t, `{"query":{"terms":{"f":["many",`+value+`,"few"]}}}`)
 		if _, err := NewPlan(s, "t", m, DefaultLimits()); err == nil {
@@ -293,7 +293,7 @@ func TestUnixTimesInQueries(t *testing.T) {
 }
 
 func TestKeywordOfATextIsKnown(t *testing.T) {
-	m := mappingOf(t, map[string]string{schema.KeyFields: "*,m:text,m.raw:alias(m.keyword)"})
+	m := mappingOf(t, map[string]string{mapping.KeyFields: "*,m:text,m.raw:alias(m.keyword)"})
 	plan, err := NewPlan(parse(t, `{"query":{"query_string":{"query":"m.keyword:a m.raw:a n.keyword:a"}}}`), "t", m, DefaultLimits())
 	if err != nil || !slices.Equal(plan.Unknown(), []string{"n.keyword"}) {
 		t.Errorf("%v, %v", plan.Unknown(), err)
@@ -306,7 +306,7 @@ func TestQuotedMissingInAFieldThatIsNotIndexed(t *testing.T) {
 	const body = `{"size":0,"query":{"term":{"a":1}},"aggs":{"t":{"terms":{"field":"n","missing":"500"}}}}`
 	var outcomes []string
 	for _, most := range []string{"1", "9"} {
-		m := mappingOf(t, map[string]string{schema.KeyMaxFields: most})
+		m := mappingOf(t, map[string]string{mapping.KeyMaxFields: most})
 		chunks, learned := chunksBy(t, m, values)
 		s := parse(t, body)
 		_, found, err := trySearch(s, m.With(learned), chunks...)

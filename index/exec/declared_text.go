@@ -4,7 +4,7 @@ import (
 	"math"
 
 	"github.com/chronik-stream/chronik/index/dsl"
-	"github.com/chronik-stream/chronik/index/schema"
+	"github.com/chronik-stream/chronik/index/mapping"
 )
 
 // A text in search.mapping, or PATH.text, is indexed as a Dynamic field if at all. That has no words for a number, a date or a
@@ -12,7 +12,7 @@ import (
 // the records with another value are read. Most chunks have no such record. In a chunk without the field, the second part does all.
 
 // declaredText compiles a query on text, whose Dynamic field is values.
-func (c *compiler) declaredText(text, values schema.Field, q dsl.Leaf) (node, error) {
+func (c *compiler) declaredText(text, values mapping.Field, q dsl.Leaf) (node, error) {
 	words, err := c.on(text, q)
 	if err != nil {
 		return nil, err
@@ -36,14 +36,14 @@ func (c *compiler) declaredText(text, values schema.Field, q dsl.Leaf) (node, er
 }
 
 // withoutWords opens the documents in which a declared text may have a value that the index has no words for.
-func (o *opener) withoutWords(text schema.Field) (cursor, error) {
-	f := schema.Field{Path: text.Path, Kind: schema.Dynamic}
+func (o *opener) withoutWords(text mapping.Field) (cursor, error) {
+	f := mapping.Field{Path: text.Path, Kind: mapping.Dynamic}
 	if docs, indexed, err := o.unindexed(f); !indexed {
 		return docs, err
 	}
-	numbers, _, _ := schema.NumberRanges(nil, nil)
-	no, _ := schema.ScalarTerm("false")
-	yes, _ := schema.ScalarTerm("true")
+	numbers, _, _ := mapping.NumberRanges(nil, nil)
+	no, _ := mapping.ScalarTerm("false")
+	yes, _ := mapping.ScalarTerm("true")
 	dates := f.DateRange(math.MinInt64, math.MaxInt64)
 	return o.open(anyOf(rangeNode{f, numbers}, rangeNode{f, dates}, anyTermOf(f, []string{no, yes})), false, maybe)
 }

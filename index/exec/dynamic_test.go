@@ -12,7 +12,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/chronik-stream/chronik/index/dsl"
-	"github.com/chronik-stream/chronik/index/schema"
+	"github.com/chronik-stream/chronik/index/mapping"
 )
 
 // layout is one way to index the same JSON values. None may change a result.
@@ -27,22 +27,22 @@ var layouts = []layout{
 	{name: "one chunk", size: 1 << 20},
 	{name: "a chunk per record", size: 1},
 	{name: "four records in a chunk", size: 4},
-	{name: "one field indexed", size: 3, configs: map[string]string{schema.KeyMaxFields: "1"}},
-	{name: "no field indexed", size: 1 << 20, configs: map[string]string{schema.KeyFields: "_value:text"}},
-	{name: "nothing indexed", size: 1 << 20, configs: map[string]string{schema.KeyFields: "other:long"}},
+	{name: "one field indexed", size: 3, configs: map[string]string{mapping.KeyMaxFields: "1"}},
+	{name: "no field indexed", size: 1 << 20, configs: map[string]string{mapping.KeyFields: "_value:text"}},
+	{name: "nothing indexed", size: 1 << 20, configs: map[string]string{mapping.KeyFields: "other:long"}},
 	{name: "in tiered storage", size: 1 << 20, how: sparse},
 }
 
 // open indexes values, and returns the mapping that a coordinator has of a topic that indexes every field.
-func (l layout) open(t cleanTB, values []string) (*schema.Mapping, []*Chunk) {
-	config, err := schema.ParseConfig(l.configs)
+func (l layout) open(t cleanTB, values []string) (*mapping.Mapping, []*Chunk) {
+	config, err := mapping.ParseConfig(l.configs)
 	if err != nil {
 		t.Fatal(err)
 	}
-	made, topic := schema.NewMapping(config), schema.NewMapping(schema.DefaultConfig())
-	var records []schema.Record
+	made, topic := mapping.NewMapping(config), mapping.NewMapping(mapping.DefaultConfig())
+	var records []mapping.Record
 	for i, v := range values {
-		records = append(records, schema.Record{Offset: int64(i), Timestamp: recordTime + int64(i), Value: []byte(v)})
+		records = append(records, mapping.Record{Offset: int64(i), Timestamp: recordTime + int64(i), Value: []byte(v)})
 	}
 	var chunks []*Chunk
 	for part := range slices.Chunk(records, l.size) {
@@ -57,7 +57,7 @@ func (l layout) open(t cleanTB, values []string) (*schema.Mapping, []*Chunk) {
 const recordTime = 1_700_000_000_000 // 2023-11-14T22:13:20Z
 
 // outcomeOf is the offsets of the hits and the aggregations of a search, or the reason why it is rejected.
-func outcomeOf(t rapid.TB, body string, m *schema.Mapping, chunks []*Chunk) string {
+func outcomeOf(t rapid.TB, body string, m *mapping.Mapping, chunks []*Chunk) string {
 	if !strings.HasPrefix(body, "{") {
 		query, _ := json.Marshal(body)
 		body = `{"query":{"query_string":{"query":` + string(query) + `}}}`
@@ -178,7 +178,7 @@ func TestDynamicFields(t *testing.T) {
 			t.Run(c.name+"/"+l.name, func(t *testing.T) {
 				m, chunks := l.open(t, c.values)
 				if l.name == "nothing indexed" { // the default field is missing, which Plan.Reads reports
-					m = schema.NewMapping(chunks[0].Mapping.Config()).With(m.Learned())
+					m = mapping.NewMapping(chunks[0].Mapping.Config()).With(m.Learned())
 				}
 				for body, want := range c.want {
 					if got := outcomeOf(t, body, m, chunks); got != want {
@@ -195,7 +195,7 @@ func TestQuotedMissingValue(t *testing.T) {
 	values := []string{`{"x":1,"n":7,"s":"7","b":false}`, `{"x":2,"n":"8"}`, `{"x":3}`}
 	for _, l := range layouts {
 		indexed, chunks := l.open(t, values)
-		for name, m := range map[string]*schema.Mapping{"known": indexed, "unknown": chunks[0].Mapping} {
+		for name, m := range map[string]*mapping.Mapping{"known": indexed, "unknown": chunks[0].Mapping} {
 			for _, c := range []struct{ query, field, missing, want string }{
 				{"x:3", "n", "9", "lterms"}, {"x:2", "n", "9", "lterms"}, {"_offset:2", "n", "9", "lterms"}, {"x:3", "b", "true", "lterms"},
 				{"x:3", "s", "9", "sterms"}, {"x:3", "n", "none", "sterms"}, {"x:3", "nowhere", "9", "sterms"},
@@ -266,7 +266,7 @@ func TestRecordsThatDynamicFieldsRead(t *testing.T) {
 	} {
 		m, chunks := c.layout.open(t, values)
 		read, record := 0, chunks[0].Record
-		chunks[0].Record = func(ctx context.Context, offset int64) (*schema.Record, error) {
+		chunks[0].Record = func(ctx context.Context, offset int64) (*mapping.Record, error) {
 			read++
 			return record(ctx, offset)
 		}
@@ -328,7 +328,7 @@ func TestAggregationsOfMixedValues(t *testing.T) {
 
 // Grafana and saved searches put a query string beside a time range.
 func TestQueryStringWithoutWordsMeansTheSameInABool(t *testing.T) {
-	m := mappingOf(t, map[string]string{schema.KeyFields: "_value:text,*,en:text(analyzer=en)"})
+	m := mappingOf(t, map[string]string{mapping.KeyFields: "_value:text,*,en:text(analyzer=en)"})
 	chunks, learned := chunksBy(t, m, []string{`{"path":"/","user":"-","en":"the end"}`, `{"path":"/a","user":"bob"}`, `{"other":1}`})
 	for text, want := range map[string]string{`path:\\/`: "[0]", `user:\\-`: "[0]", `nosuch:\"\"`: "[]", `en:the`: "[]", `bob & bob`: "[1]"} {
 		for _, around := range []string{

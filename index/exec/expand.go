@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/chronik-stream/chronik/index/dsl"
-	"github.com/chronik-stream/chronik/index/schema"
+	"github.com/chronik-stream/chronik/index/mapping"
 )
 
 // anyTerm opens the documents that have any of the terms, which score 1.
@@ -15,7 +15,7 @@ func (o *opener) anyTerm(field string, terms []string) (cursor, error) {
 	case 0:
 		return emptyCursor{}, nil
 	case 1:
-		return o.term(termNode{schema.Field{Path: field}, terms[0]}, false)
+		return o.term(termNode{mapping.Field{Path: field}, terms[0]}, false)
 	}
 	return o.anyOf(field, terms, false)
 }
@@ -47,7 +47,7 @@ func (o *opener) expand(spans []termSpan) ([]string, error) {
 	return slices.Sorted(maps.Keys(found)), nil
 }
 
-func (o *opener) tooMany(err error, f schema.Field, what string) error {
+func (o *opener) tooMany(err error, f mapping.Field, what string) error {
 	if err == errTooMany {
 		return refusef(dsl.TooManyClauses, "%s on field [%s] matches more than %d terms of one index chunk [search.max.expansions]", what, f.Path, o.limits.MaxExpansions)
 	}
@@ -55,14 +55,14 @@ func (o *opener) tooMany(err error, f schema.Field, what string) error {
 }
 
 // matching returns the terms that match a pattern, or errTooMany.
-func (o *opener) matching(f schema.Field, p pattern) ([]string, error) {
+func (o *opener) matching(f mapping.Field, p pattern) ([]string, error) {
 	if err := o.checkDictionary(f, p); err != nil {
 		return nil, err
 	}
 	return o.expand(o.termSpans(f, beginningWith(p), matcherOf(p)))
 }
 
-func (o *opener) checkDictionary(f schema.Field, p pattern) error {
+func (o *opener) checkDictionary(f mapping.Field, p pattern) error {
 	if p.anchored() {
 		return nil
 	}
@@ -75,7 +75,7 @@ func (o *opener) checkDictionary(f schema.Field, p pattern) error {
 }
 
 // anyMatching opens the documents with a term that matches, which score 1.
-func (o *opener) anyMatching(f schema.Field, p pattern) (cursor, error) {
+func (o *opener) anyMatching(f mapping.Field, p pattern) (cursor, error) {
 	if err := o.checkDictionary(f, p); err != nil {
 		return nil, err
 	}
@@ -87,13 +87,13 @@ func (o *opener) anyMatching(f schema.Field, p pattern) (cursor, error) {
 }
 
 // beginningWith returns the terms that begin as all matches of p do.
-func beginningWith(p pattern) schema.Interval {
-	return schema.Interval{Lo: p.start(), End: p.start() + "\xff"}
+func beginningWith(p pattern) mapping.Interval {
+	return mapping.Interval{Lo: p.start(), End: p.start() + "\xff"}
 }
 
 // termsIn opens the documents with a term in an interval that passes accept, which may be nil. They score 1.
 // Every term that passes contains text.
-func (o *opener) termsIn(f schema.Field, i schema.Interval, accept func(term []byte) bool, text []byte) (cursor, error) {
+func (o *opener) termsIn(f mapping.Field, i mapping.Interval, accept func(term []byte) bool, text []byte) (cursor, error) {
 	var c *setCursor
 	for _, s := range o.termSpans(f, i, accept) {
 		some, err := o.snapshot.Range(s.field, []byte(s.Lo), []byte(s.End))
@@ -158,7 +158,7 @@ func (o *opener) rangeOf(n rangeNode) (cursor, error) {
 		return emptyCursor{}, nil
 	}
 	open := o.termRange
-	if f.Ranged() && f.Kind != schema.Timestamp { // timestamps follow the log, which suits ordinals
+	if f.Ranged() && f.Kind != mapping.Timestamp { // timestamps follow the log, which suits ordinals
 		open = o.cover
 	}
 	c, err := open(n)
@@ -174,7 +174,7 @@ func (o *opener) cover(n rangeNode) (cursor, error) {
 	cover := n.field.Cover(n.interval)
 	var spans []termSpan
 	for _, span := range cover.Whole {
-		spans = append(spans, termSpan{field: n.field.RangeName(), Interval: schema.Interval{Lo: span.First, End: span.Last + "\x00"}})
+		spans = append(spans, termSpan{field: n.field.RangeName(), Interval: mapping.Interval{Lo: span.First, End: span.Last + "\x00"}})
 	}
 	terms, err := o.expand(spans)
 	if err != nil {
@@ -217,7 +217,7 @@ func (o *opener) termRange(n rangeNode) (cursor, error) {
 // scan opens n by looking at the values of all documents that have the field.
 func (o *opener) scan(n rangeNode) (cursor, error) {
 	every, err := o.every()
-	if err == nil && n.field.Kind != schema.Timestamp && !mayBeUnindexed(n.field) {
+	if err == nil && n.field.Kind != mapping.Timestamp && !mayBeUnindexed(n.field) {
 		every, err = o.having(n.field.Path)
 	}
 	if err != nil {

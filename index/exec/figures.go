@@ -4,7 +4,7 @@ import (
 	"math"
 
 	"github.com/chronik-stream/chronik/index/dsl"
-	"github.com/chronik-stream/chronik/index/schema"
+	"github.com/chronik-stream/chronik/index/mapping"
 )
 
 // figures is the state for min, max, sum, avg, value_count, stats and extended_stats.
@@ -131,7 +131,7 @@ type StatsResult struct {
 // Figure returns one of dsl.ExtendedFigures. It is NaN if there is none.
 func (s *StatsResult) Figure(name string) float64 { return s.figures.extended(name, s.sigma) }
 
-func statsOf(f figures, kind schema.Kind, format string, extended bool, sigma float64) *StatsResult {
+func statsOf(f figures, kind mapping.Kind, format string, extended bool, sigma float64) *StatsResult {
 	number := func(op dsl.MetricOp) Number { return numberOf(f.value(op), kind, format) }
 	return &StatsResult{f.count, number(dsl.Min), number(dsl.Max), number(dsl.Avg), number(dsl.Sum), extended, f, sigma}
 }

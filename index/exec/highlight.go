@@ -8,7 +8,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/chronik-stream/chronik/index/dsl"
-	"github.com/chronik-stream/chronik/index/schema"
+	"github.com/chronik-stream/chronik/index/mapping"
 	"github.com/chronik-stream/chronik/internal/base/budget"
 )
 
@@ -18,7 +18,7 @@ const maxHighlighted = 1 << 20
 // marking is one field to highlight.
 type marking struct {
 	name  string
-	field schema.Field
+	field mapping.Field
 	ask   dsl.Highlight
 	query node
 
@@ -42,7 +42,7 @@ func (p *Plan) markings() ([]marking, error) {
 		}
 		for _, path := range p.highlighted(h.Field) {
 			f, known := p.mapping.ResolveText(path)
-			if known && (hasSpelling(f) || f.Kind == schema.Dynamic) && !seen[path] {
+			if known && (hasSpelling(f) || f.Kind == mapping.Dynamic) && !seen[path] {
 				seen[path] = true
 				all = append(all, marking{name: path, field: f, ask: h, query: query})
 			}
@@ -74,7 +74,7 @@ func (p *Plan) NewHighlighter() *Highlighter {
 	if len(p.marks) == 0 {
 		return nil
 	}
-	fields := map[schema.Field]bool{}
+	fields := map[mapping.Field]bool{}
 	for _, m := range p.marks {
 		fields[m.field] = true
 	}
@@ -83,7 +83,7 @@ func (p *Plan) NewHighlighter() *Highlighter {
 
 // Highlight returns the fragments of a hit, for each field that has any. The result is invalid if Limits.Memory has an
 // error afterward.
-func (h *Highlighter) Highlight(r *schema.Record) map[string][]string {
+func (h *Highlighter) Highlight(r *mapping.Record) map[string][]string {
 	h.record.read(0, r)
 	all := map[string][]string{}
 	defer func(used int64) { h.memory.Sub(h.memory.Used() - used) }(h.memory.Used()) // the caller counts the result
@@ -112,9 +112,9 @@ type fragment struct {
 
 func (m *marking) fragments(values []recordValue) []string {
 	var found []fragment
-	if m.field.Kind == schema.Dynamic { // only strings have something to mark
+	if m.field.Kind == mapping.Dynamic { // only strings have something to mark
 		values = slices.DeleteFunc(slices.Clone(values), func(v recordValue) bool {
-			_, isString := schema.StringOf([]byte(v.term))
+			_, isString := mapping.StringOf([]byte(v.term))
 			return !isString
 		})
 	}
@@ -183,13 +183,13 @@ func (m *marking) matches(v recordValue) []span {
 			return
 		}
 		wanted := wantedTerms(n)
-		if m.field.Kind == schema.Dynamic && fields[0].Kind != schema.Text {
+		if m.field.Kind == mapping.Dynamic && fields[0].Kind != mapping.Text {
 			if text, is := n.(textNode); is && text.matches(v) && !text.noLong || wanted(v.term) {
 				add(0, len(v.text), v.text)
 			}
 			return
 		}
-		if m.field.Kind == schema.Keyword && wanted(v.term) {
+		if m.field.Kind == mapping.Keyword && wanted(v.term) {
 			add(0, len(v.text), v.text)
 		}
 		for _, t := range v.tokens {

@@ -6,14 +6,14 @@ import (
 	"testing"
 
 	"github.com/chronik-stream/chronik/index/exec/brute"
-	"github.com/chronik-stream/chronik/index/schema"
+	"github.com/chronik-stream/chronik/index/mapping"
 	"github.com/chronik-stream/chronik/internal/testkit/testutil"
 )
 
 func TestHighlights(t *testing.T) {
 	m := testMapping(t, brute.Fields)
 	value := `{"level":["warn","error"],"msg":["Disk /dev/sda1 is full; <b>disk</b> swapped. ` + strings.Repeat("filler ", 30) + `and the last disk is fuller still","no match here"],"said":"alpha beta alpha gamma","n":7}`
-	record := &schema.Record{Offset: 3, Timestamp: 1000, Value: []byte(value)}
+	record := &mapping.Record{Offset: 3, Timestamp: 1000, Value: []byte(value)}
 	for name, c := range map[string]struct{ body, want string }{
 		"fragments": {`{"query":{"match":{"msg":"disk"}},"highlight":{"fields":{"msg":{"fragment_size":40}}}}`,
 			`map[msg:[<em>Disk</em> /dev/sda1 is full; <b><em>disk</em></b> filler and the last <em>disk</em> is fuller still]]`},
@@ -63,8 +63,8 @@ func FuzzHighlight(f *testing.F) {
 			t.Fatal(err)
 		}
 		whole := strings.ToValidUTF8(text, "\uFFFD")
-		h := &Highlighter{plan.marks, newRecordReader("t", m, map[schema.Field]bool{plan.marks[0].field: true}, nil), nil}
-		values := []recordValue{{text: whole, tokens: schema.Analyze(schema.DefaultAnalyzer, []byte(whole))}}
+		h := &Highlighter{plan.marks, newRecordReader("t", m, map[mapping.Field]bool{plan.marks[0].field: true}, nil), nil}
+		values := []recordValue{{text: whole, tokens: mapping.Analyze(mapping.DefaultAnalyzer, []byte(whole))}}
 		for _, fragment := range h.markings[0].fragments(values) {
 			if plain := strings.NewReplacer("\x01", "", "\x02", "").Replace(fragment); !strings.ContainsAny(text, "\x01\x02") && !strings.Contains(whole, plain) {
 				t.Fatalf("%q is no part of %q", plain, whole)

@@ -3,19 +3,19 @@ package exec
 import (
 	"cmp"
 
-	"github.com/chronik-stream/chronik/index/schema"
+	"github.com/chronik-stream/chronik/index/mapping"
 )
 
 // A chunk indexes a word that looks like an id in one field only, so a search for words also looks for ids in the
-// fields that schema.Mapping.IDSources lists. An id scores like a keyword, whichever of them has it.
+// fields that mapping.Mapping.IDSources lists. An id scores like a keyword, whichever of them has it.
 
 // isSharedID reports whether a term of f may be indexed under other fields.
-func (o *opener) isSharedID(f schema.Field, term string) bool {
-	return f.Kind == schema.Text && schema.IsID([]byte(term)) && o.made.SharesIDs(f)
+func (o *opener) isSharedID(f mapping.Field, term string) bool {
+	return f.Kind == mapping.Text && mapping.IsID([]byte(term)) && o.made.SharesIDs(f)
 }
 
 // homesOf returns the fields of the index and their terms that together have the documents of a term of f.
-func (o *opener) homesOf(f schema.Field, term string) []fieldTerm {
+func (o *opener) homesOf(f mapping.Field, term string) []fieldTerm {
 	homes := []fieldTerm{{f.IndexName(), term}}
 	if o.isSharedID(f, term) {
 		for _, source := range o.made.IDSources(f) {
@@ -54,7 +54,7 @@ func (o *opener) sharedID(n termNode, weigh *bm25) (cursor, error) {
 }
 
 // anyTermIn is like anyTerm, for a field of the mapping.
-func (o *opener) anyTermIn(f schema.Field, terms []string) (cursor, error) {
+func (o *opener) anyTermIn(f mapping.Field, terms []string) (cursor, error) {
 	var own []string
 	var cursors []cursor
 	for _, term := range terms {
@@ -73,7 +73,7 @@ func (o *opener) anyTermIn(f schema.Field, terms []string) (cursor, error) {
 	}
 	var c cursor
 	var err error
-	if _, words := f.ValuesField(); words || f.Kind == schema.Dynamic {
+	if _, words := f.ValuesField(); words || f.Kind == mapping.Dynamic {
 		c, err = o.anyOf(f.IndexName(), own, true) // each value of the query is there in several forms
 	} else {
 		c, err = o.anyTerm(f.IndexName(), own)
@@ -87,7 +87,7 @@ func (o *opener) anyTermIn(f schema.Field, terms []string) (cursor, error) {
 // termSpan is the terms of an index field that lie in an interval and pass accept, which may be nil.
 type termSpan struct {
 	field string
-	schema.Interval
+	mapping.Interval
 	accept func(term []byte) bool
 	prefix string // is not part of the word
 
@@ -99,16 +99,16 @@ const notInIDs = " /-:"
 
 // termSpans returns the spans that hold the terms of f which lie in an interval and pass accept. The first span is f's
 // own.
-func (o *opener) termSpans(f schema.Field, i schema.Interval, accept func(term []byte) bool) []termSpan {
+func (o *opener) termSpans(f mapping.Field, i mapping.Interval, accept func(term []byte) bool) []termSpan {
 	all := []termSpan{{field: f.IndexName(), Interval: i, accept: accept}}
 	for _, source := range o.made.IDSources(f) {
-		skip, within := len(source.Prefix), schema.Interval{Lo: source.Prefix + i.Lo, End: source.Prefix + i.End}
+		skip, within := len(source.Prefix), mapping.Interval{Lo: source.Prefix + i.Lo, End: source.Prefix + i.End}
 		if i.End == "" {
 			within.End += "\xff"
 		}
 		all = append(all, termSpan{source.Name, within, func(term []byte) bool {
 			word := term[skip:] // every term in the interval has the prefix
-			return (accept == nil || accept(word)) && schema.IsID(word)
+			return (accept == nil || accept(word)) && mapping.IsID(word)
 		}, source.Prefix, notInIDs})
 	}
 	return all

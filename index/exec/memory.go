@@ -5,20 +5,20 @@ import (
 	"regexp/syntax"
 
 	"github.com/chronik-stream/chronik/index/dsl"
-	"github.com/chronik-stream/chronik/index/inverted"
-	"github.com/chronik-stream/chronik/index/schema"
+	"github.com/chronik-stream/chronik/index/mapping"
+	"github.com/chronik-stream/chronik/index/segment"
 	"github.com/chronik-stream/chronik/internal/base/budget"
 )
 
 // The memory of the parts of a search, in bytes. These are upper estimates that include the growth of maps and slices. A
 // test in package broker sends the worst requests, and compares the budget with the heap.
 const (
-	nodeCost        = 320 // a node of a plan, which holds a schema.Field, and its name in lookup
+	nodeCost        = 320 // a node of a plan, which holds a mapping.Field, and its name in lookup
 	patternByteCost = 16
 	regexpInstCost  = 256  // an instruction in two programs, and in the machine that runs them
 	cursorCost      = 256  // of a node
 	leafCost        = 4608 // the postings of a term, with a block of documents and one of counts, and its bm25
-	blockCost       = 4 * inverted.ManyDocs
+	blockCost       = 4 * segment.ManyDocs
 	unionCost       = 10 * windowDocs
 	hitCost         = 160
 	stateCost       = 208
@@ -35,7 +35,7 @@ func resized[T uint32 | float64](buffer []T, n int, memory *budget.Meter) ([]T, 
 	if n <= cap(buffer) {
 		return buffer[:n], nil
 	}
-	room := min(2*n, max(n, inverted.ManyDocs))
+	room := min(2*n, max(n, segment.ManyDocs))
 	return make([]T, n, room), memory.Add(8 * int64(room-cap(buffer)))
 }
 
@@ -104,7 +104,7 @@ func (p *aggPlan) newBucketBytes() int64 {
 }
 
 // leafBytes returns what the nodes for a query on f cost. The values of dsl.Terms are counted one by one later.
-func leafBytes(f schema.Field, q dsl.Query) int64 {
+func leafBytes(f mapping.Field, q dsl.Query) int64 {
 	switch q := q.(type) {
 	case dsl.Term:
 		return textBytes(f, "", q.Value.Text)
@@ -129,10 +129,10 @@ func leafBytes(f schema.Field, q dsl.Query) int64 {
 }
 
 // textBytes returns what a text of a query costs on f. Where it is analyzed, each token may become a node.
-func textBytes(f schema.Field, analyzer, text string) int64 {
+func textBytes(f mapping.Field, analyzer, text string) int64 {
 	bytes := nodeCost + patternByteCost*int64(len(text))
-	if f.Kind == schema.Text || f.Kind == schema.Dynamic {
-		bytes += 2 * schema.TextCost(cmp.Or(analyzer, f.Analyzer), text)
+	if f.Kind == mapping.Text || f.Kind == mapping.Dynamic {
+		bytes += 2 * mapping.TextCost(cmp.Or(analyzer, f.Analyzer), text)
 	}
 	return bytes
 }

@@ -10,13 +10,13 @@ import (
 
 	"github.com/chronik-stream/chronik/index/dsl"
 	"github.com/chronik-stream/chronik/index/exec/brute"
-	"github.com/chronik-stream/chronik/index/schema"
+	"github.com/chronik-stream/chronik/index/mapping"
 )
 
 // world is the chunks of a topic and the records in them.
 type world struct {
 	brute.Model
-	mapping *schema.Mapping
+	mapping *mapping.Mapping
 	chunks  []*Chunk
 }
 

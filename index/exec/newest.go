@@ -4,7 +4,7 @@ import (
 	"slices"
 	"sort"
 
-	"github.com/chronik-stream/chronik/index/schema"
+	"github.com/chronik-stream/chronik/index/mapping"
 )
 
 // stretchGrowth is the factor by which a stretch grows after it had too few hits.
@@ -83,7 +83,7 @@ func (r *run) extent() (first, last int64, ok bool) {
 }
 
 // narrowed shrinks a time range of f to what n can match. A record has one time in f.
-func narrowed(n node, f schema.Field, first, last int64) (int64, int64) {
+func narrowed(n node, f mapping.Field, first, last int64) (int64, int64) {
 	switch n := n.(type) {
 	case rangeNode:
 		if n.field == f && first <= last && last-first+1 > 0 {
@@ -132,7 +132,7 @@ func (r *run) between(first, last int64, matches uint64) (cursor, error) {
 	}
 	var terms []string
 	for offset := first; offset <= last; offset++ {
-		terms = append(terms, schema.OffsetTerm(offset))
+		terms = append(terms, mapping.OffsetTerm(offset))
 	}
-	return r.opener.open(anyTermNode{schema.Field{Path: schema.IDField}, terms}, false, maybe)
+	return r.opener.open(anyTermNode{mapping.Field{Path: mapping.IDField}, terms}, false, maybe)
 }

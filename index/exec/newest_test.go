@@ -10,7 +10,7 @@ import (
 
 	"github.com/chronik-stream/chronik/index/dsl"
 	"github.com/chronik-stream/chronik/index/exec/brute"
-	"github.com/chronik-stream/chronik/index/schema"
+	"github.com/chronik-stream/chronik/index/mapping"
 )
 
 // drawTimeline generates three chunks, each long enough to be searched in stretches. Timestamps may be all equal, out of
@@ -31,7 +31,7 @@ func drawTimeline(t *rapid.T) *world {
 		for i := range int64(length) {
 			r := &brute.Record{Partition: at.partition, Offset: at.base + i, Timestamp: 1e12 + step*(at.base%1000+i+rng.Int64N(disorder))}
 			if rng.IntN(100) < untimed {
-				r.Timestamp = schema.NoTimestamp
+				r.Timestamp = mapping.NoTimestamp
 			}
 			r.Doc = brute.Doc{Level: []string{[]string{"rare", "common"}[min(rng.IntN(20), 1)]}}
 			records = append(records, r)
@@ -96,7 +96,7 @@ func (w *world) valuesOf(t *rapid.T, s *dsl.Search, h brute.Hit) (values []dsl.V
 }
 
 // visitInTurn searches the chunks one at a time, passing each the results so far.
-func visitInTurn(t rapid.TB, s *dsl.Search, m *schema.Mapping, chunks []*Chunk) *Partial {
+func visitInTurn(t rapid.TB, s *dsl.Search, m *mapping.Mapping, chunks []*Chunk) *Partial {
 	t.Helper()
 	plan, err := NewPlan(s, "t", m, DefaultLimits())
 	if err != nil {

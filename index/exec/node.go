@@ -3,7 +3,7 @@ package exec
 import (
 	"slices"
 
-	"github.com/chronik-stream/chronik/index/schema"
+	"github.com/chronik-stream/chronik/index/mapping"
 )
 
 // node is a query compiled for the fields and values of one topic. Nodes are used to open cursors, to check records
@@ -21,50 +21,50 @@ type (
 
 	// termNode is one term, scored by BM25 where its field has statistics.
 	termNode struct {
-		field schema.Field
+		field mapping.Field
 		term  string
 	}
 
 	// anyTermNode matches any of several terms, with score 1.
 	anyTermNode struct {
-		field schema.Field
+		field mapping.Field
 		terms []string
 	}
 
 	patternNode struct {
-		field   schema.Field
+		field   mapping.Field
 		pattern pattern
 	}
 
 	rangeNode struct {
-		field    schema.Field
-		interval schema.Interval
+		field    mapping.Field
+		interval mapping.Interval
 	}
 
 	// existsNode matches the documents that have any of the fields.
-	existsNode struct{ fields []schema.Field }
+	existsNode struct{ fields []mapping.Field }
 
 	idsNode struct{ offsets map[int32][]int64 } // by partition
 
 	// phraseNode matches terms at fixed distances in one value of field, which is a Text.
 	phraseNode struct {
-		field schema.Field
+		field mapping.Field
 		terms []phraseTerm
 		last  pattern // the pattern for one more term after them; may be nil
 		at    int     // the position of that term
 		slop  int     // see dsl.MatchPhrase. With a slop, field has no Positions, and the values are checked
 	}
 
-	// fieldNode is a query on one field that a chunk may not have indexed (schema.Coverage).
+	// fieldNode is a query on one field that a chunk may not have indexed (mapping.Coverage).
 	fieldNode struct {
-		field     schema.Field
+		field     mapping.Field
 		node      node
 		indexOnly bool // another clause reads the records of such a chunk
 	}
 
 	// textNode matches the documents with a value of a Dynamic field whose whole text matches.
 	textNode struct {
-		field   schema.Field
+		field   mapping.Field
 		pattern pattern
 		equal   string // the only text that matches, if the pattern is a literal
 
@@ -151,12 +151,12 @@ func hasOptions(n node) (found bool) {
 
 // takes reports whether a value matches, given its term and its text.
 func (n textNode) takes(term []byte, text string) bool {
-	_, isString := schema.StringOf(term)
-	return !(n.noStrings && isString) && !(n.noNumbers && schema.IsNumber(term)) && n.pattern.score(text) > 0
+	_, isString := mapping.StringOf(term)
+	return !(n.noStrings && isString) && !(n.noNumbers && mapping.IsNumber(term)) && n.pattern.score(text) > 0
 }
 
 // anyTermOf matches the documents with any of the terms.
-func anyTermOf(f schema.Field, terms []string) node {
+func anyTermOf(f mapping.Field, terms []string) node {
 	slices.Sort(terms)
 	terms = slices.Compact(terms)
 	switch len(terms) {

@@ -5,11 +5,11 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/chronik-stream/chronik/index/schema"
+	"github.com/chronik-stream/chronik/index/mapping"
 )
 
 // Needs reports whether the result may depend on what the index lacks of the records in the offsets of c.
-func (p *Plan) Needs(c Info, lacks schema.Omission) bool {
+func (p *Plan) Needs(c Info, lacks mapping.Omission) bool {
 	c.EventTimes = lacks.EventTimes
 	c.MinTimestamp, c.MaxTimestamp = 0, math.MaxInt64
 	c.Untimed = !lacks.Timestamps.Known
@@ -26,15 +26,15 @@ func (p *Plan) Needs(c Info, lacks schema.Omission) bool {
 func (p *Plan) readsAny(paths []string) bool {
 	related := func(name string) bool {
 		return slices.ContainsFunc(paths, func(path string) bool {
-			return path == schema.AnyPath || name == path || strings.HasPrefix(name, path+".") || strings.HasPrefix(path, name+".")
+			return path == mapping.AnyPath || name == path || strings.HasPrefix(name, path+".") || strings.HasPrefix(path, name+".")
 		})
 	}
 	asked := p.program.asked
 	return len(asked.patterns) > 0 || slices.ContainsFunc(asked.names, func(name string) bool {
 		f, _ := p.mapping.Resolve(name) // the name may be an alias
-		if f.Kind == schema.Timestamp || f.IsEventTime() {
+		if f.Kind == mapping.Timestamp || f.IsEventTime() {
 			return false
 		}
-		return name == schema.ValueField || name == schema.FieldsField || name == schema.IgnoredField || related(name) || related(f.Path)
+		return name == mapping.ValueField || name == mapping.FieldsField || name == mapping.IgnoredField || related(name) || related(f.Path)
 	})
 }

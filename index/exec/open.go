@@ -6,15 +6,15 @@ import (
 	"slices"
 
 	"github.com/chronik-stream/chronik/index/dsl"
-	"github.com/chronik-stream/chronik/index/inverted"
-	"github.com/chronik-stream/chronik/index/schema"
+	"github.com/chronik-stream/chronik/index/mapping"
+	"github.com/chronik-stream/chronik/index/segment"
 )
 
 // opener opens the cursors of one search in one chunk.
 type opener struct {
 	ctx      context.Context
 	chunk    *Chunk
-	snapshot *inverted.Snapshot // of chunk
+	snapshot *segment.Snapshot // of chunk
 	limits   Limits
 	stats    *Statistics
 	docs     uint64 // in the chunk
@@ -22,10 +22,10 @@ type opener struct {
 
 	sets      []string // the terms of FieldsField, once they are needed
 	liveMarks []uint64 // see live
-	columns   map[schema.Field]*column
-	mapping   *schema.Mapping // of the program
-	made      *schema.Mapping // of the chunk's documents
-	decide    *decider        // checks every phrase that the index cannot decide; if nil, see certainty
+	columns   map[mapping.Field]*column
+	mapping   *mapping.Mapping // of the program
+	made      *mapping.Mapping // of the chunk's documents
+	decide    *decider         // checks every phrase that the index cannot decide; if nil, see certainty
 
 	// optional means that a match of the query need not match all its clauses.
 	optional bool
@@ -164,7 +164,7 @@ func (o *opener) exists(n existsNode) (cursor, error) {
 	var cursors []cursor
 	var names []string
 	for _, f := range n.fields {
-		if f.Kind != schema.Timestamp && f.Kind != schema.Dynamic && !f.IsEventTime() {
+		if f.Kind != mapping.Timestamp && f.Kind != mapping.Dynamic && !f.IsEventTime() {
 			names = append(names, f.Path)
 			continue
 		}
@@ -187,14 +187,14 @@ func (o *opener) having(paths ...string) (cursor, error) {
 	if err != nil {
 		return nil, err
 	}
-	return o.anyTerm(schema.FieldsField, sets)
+	return o.anyTerm(mapping.FieldsField, sets)
 }
 
 // fieldSets returns the terms of FieldsField that include one of the fields. A document has one such term for a given
 // field.
 func (o *opener) fieldSets(paths ...string) (sets []string, err error) {
 	if o.sets == nil {
-		err := o.snapshot.EachTerm(schema.FieldsField, nil, nil, func(term []byte, _ uint64) error {
+		err := o.snapshot.EachTerm(mapping.FieldsField, nil, nil, func(term []byte, _ uint64) error {
 			o.sets = append(o.sets, string(term))
 			return nil
 		})
@@ -205,7 +205,7 @@ func (o *opener) fieldSets(paths ...string) (sets []string, err error) {
 		o.sets = slices.Compact(o.sets)
 	}
 	for _, set := range o.sets {
-		if slices.ContainsFunc(paths, func(path string) bool { return schema.HasField(set, path) }) {
+		if slices.ContainsFunc(paths, func(path string) bool { return mapping.HasField(set, path) }) {
 			sets = append(sets, set)
 		}
 	}
@@ -216,10 +216,10 @@ func (o *opener) ids(n idsNode) (cursor, error) {
 	var terms []string
 	for _, offset := range n.offsets[o.chunk.Partition] {
 		if offset >= o.chunk.Base && offset < o.chunk.End {
-			terms = append(terms, schema.OffsetTerm(offset))
+			terms = append(terms, mapping.OffsetTerm(offset))
 		}
 	}
-	return o.anyTerm(schema.IDField, terms)
+	return o.anyTerm(mapping.IDField, terms)
 }
 
 func (o *opener) boolean(n boolNode, scores bool, how certainty) (cursor, error) {

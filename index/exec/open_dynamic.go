@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"github.com/chronik-stream/chronik/index/dsl"
-	"github.com/chronik-stream/chronik/index/schema"
+	"github.com/chronik-stream/chronik/index/mapping"
 )
 
 // onField opens n from the index if the chunk has its field, and else by reading records.
@@ -19,7 +19,7 @@ func (o *opener) onField(n fieldNode, scores bool, how certainty) (cursor, error
 	case n.indexOnly || isEmpty(candidates) || o.chunk.Record == nil:
 		return emptyCursor{}, nil
 	}
-	if value, has := o.made.Field(schema.ValueField); has && value.Analyzer == schema.DefaultAnalyzer {
+	if value, has := o.made.Field(mapping.ValueField); has && value.Analyzer == mapping.DefaultAnalyzer {
 		if words := wordsImplied(n.node, value); words != nil {
 			narrow, err := o.open(words, false, maybe)
 			if err != nil {
@@ -33,15 +33,15 @@ func (o *opener) onField(n fieldNode, scores bool, how certainty) (cursor, error
 }
 
 // unindexed returns the documents whose records can have values of f that the index lacks.
-func (o *opener) unindexed(f schema.Field) (docs cursor, indexed bool, err error) {
-	if _, declared := f.Declared(); declared && f.Kind == schema.Text {
+func (o *opener) unindexed(f mapping.Field) (docs cursor, indexed bool, err error) {
+	if _, declared := f.Declared(); declared && f.Kind == mapping.Text {
 		docs, err = o.withoutWords(f)
 		return docs, false, err
 	}
 	switch o.made.Coverage(f) {
-	case schema.Overflowed:
+	case mapping.Overflowed:
 		docs, err = o.overflowed()
-	case schema.Unindexed:
+	case mapping.Unindexed:
 		docs, err = o.every()
 	default:
 		return nil, true, nil
@@ -51,7 +51,7 @@ func (o *opener) unindexed(f schema.Field) (docs cursor, indexed bool, err error
 
 // overflowed opens the documents with a field that the chunk has not learned.
 func (o *opener) overflowed() (cursor, error) {
-	return o.term(termNode{schema.Field{Path: schema.OverflowField}, schema.OverflowTerm}, false)
+	return o.term(termNode{mapping.Field{Path: mapping.OverflowField}, mapping.OverflowTerm}, false)
 }
 
 // checkPatterns fails if a field pattern of the search may match fields that the chunk cannot list.
@@ -70,7 +70,7 @@ func (o *opener) checkPatterns(patterns []string) error {
 
 // wordsImplied returns a query on ValueField that matches every record that n matches, or nil if there is none.
 // ValueField has the words of all strings and numbers.
-func wordsImplied(n node, value schema.Field) node {
+func wordsImplied(n node, value mapping.Field) node {
 	switch n := n.(type) {
 	case termNode:
 		return termImplies(n.field, n.term, value)
@@ -109,19 +109,19 @@ func wordsImplied(n node, value schema.Field) node {
 	return nil
 }
 
-func termImplies(f schema.Field, term string, value schema.Field) node {
-	if _, isWord := f.ValuesField(); isWord || (f.Kind == schema.Text && term != "true" && term != "false") {
+func termImplies(f mapping.Field, term string, value mapping.Field) node {
+	if _, isWord := f.ValuesField(); isWord || (f.Kind == mapping.Text && term != "true" && term != "false") {
 		return allWords(term, value)
 	}
-	text, ok := schema.Spelling([]byte(term))
-	if f.Kind != schema.Dynamic || !ok || text == "true" || text == "false" || len(text) > schema.MaxKeyword {
+	text, ok := mapping.Spelling([]byte(term))
+	if f.Kind != mapping.Dynamic || !ok || text == "true" || text == "false" || len(text) > mapping.MaxKeyword {
 		return nil
 	}
 	return allWords(text, value)
 }
 
 // allWords matches the documents with all words of text in f. It returns nil if text has no words.
-func allWords(text string, f schema.Field) node {
+func allWords(text string, f mapping.Field) node {
 	var all []node
 	for _, token := range f.Analyze([]byte(text)) {
 		all = append(all, termNode{f, string(token.Term)})
@@ -153,35 +153,35 @@ func anyImplied(nodes []node) node {
 // text opens the documents with a value whose text matches. It reads the records of values whose terms lack their text.
 func (o *opener) text(n textNode) (cursor, error) {
 	if n.equal != "" { // an anyTermNode has the value if the index keeps it
-		asString, _, _ := schema.Field{Kind: schema.Dynamic}.Term(n.equal)
+		asString, _, _ := mapping.Field{Kind: mapping.Dynamic}.Term(n.equal)
 		terms := []string{asString}
-		if scalar, ok := schema.ScalarTerm(n.equal); ok {
+		if scalar, ok := mapping.ScalarTerm(n.equal); ok {
 			terms = append(terms, scalar)
 		}
 		terms = slices.DeleteFunc(terms, func(term string) bool { return !n.field.InRecord([]byte(term)) })
 		inRecords, err := o.textInRecords(n, anyTermOf(n.field, terms))
 		return scored{inRecords, 1}, err
 	}
-	ranges, dates := schema.TextRanges(n.pattern.start())
+	ranges, dates := mapping.TextRanges(n.pattern.start())
 	unspelled := []node{rangeNode{n.field, dates}}
 	var cursors []cursor
 	for _, r := range ranges {
-		if n.noStrings && schema.IsStrings(r) {
+		if n.noStrings && mapping.IsStrings(r) {
 			continue
 		}
-		if n.field.OnlyStrings() && !schema.IsStrings(r) {
+		if n.field.OnlyStrings() && !mapping.IsStrings(r) {
 			unspelled = append(unspelled, rangeNode{n.field, r})
 			continue
 		}
 		var contained []byte
-		if schema.IsStrings(r) { // the terms of numbers are not their text
+		if mapping.IsStrings(r) { // the terms of numbers are not their text
 			contained = exactLiteral(n.pattern)
 		}
 		c, err := o.termsIn(n.field, r, func(term []byte) bool {
-			if text, is := schema.StringOf(term); is {
+			if text, is := mapping.StringOf(term); is {
 				return n.takes(term, borrowed(text))
 			}
-			text, ok := schema.Spelling(term)
+			text, ok := mapping.Spelling(term)
 			return ok && n.takes(term, text)
 		}, contained)
 		if err != nil {
@@ -219,7 +219,7 @@ func (o *opener) textInRecords(n textNode, unspelled node) (cursor, error) {
 
 // longCandidates opens the documents with a long string that can match: it has the words that the pattern starts with.
 func (o *opener) longCandidates(n textNode) (cursor, error) {
-	long, err := o.term(termNode{n.field, schema.LongValue}, false)
+	long, err := o.term(termNode{n.field, mapping.LongValue}, false)
 	if err != nil || isEmpty(long) {
 		return long, err
 	}
@@ -236,7 +236,7 @@ func (o *opener) longCandidates(n textNode) (cursor, error) {
 }
 
 // phraseInValues opens the candidates that have a phrase in a value of f, which is Dynamic.
-func (o *opener) phraseInValues(candidates cursor, n phraseNode, f schema.Field) (cursor, error) {
+func (o *opener) phraseInValues(candidates cursor, n phraseNode, f mapping.Field) (cursor, error) {
 	if isEmpty(candidates) {
 		return emptyCursor{}, nil
 	}

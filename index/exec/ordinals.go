@@ -7,8 +7,8 @@ import (
 	"slices"
 	"sort"
 
-	"github.com/chronik-stream/chronik/index/inverted"
-	"github.com/chronik-stream/chronik/index/schema"
+	"github.com/chronik-stream/chronik/index/mapping"
+	"github.com/chronik-stream/chronik/index/segment"
 )
 
 // A column stores an ordinal for each document, which is the position of its value in the dictionary of its segment.
@@ -49,14 +49,14 @@ func gallop(n int, found func(int) bool) int {
 
 // orderOf numbers the parts of f's dictionary in which terms are in the order of their values. A Dynamic field has one
 // for each type of value. It returns 0 for a term in no such part.
-func orderOf(f schema.Field, term []byte) int {
-	if f.Kind != schema.Dynamic || schema.IsNumber(term) {
+func orderOf(f mapping.Field, term []byte) int {
+	if f.Kind != mapping.Dynamic || mapping.IsNumber(term) {
 		return 1
 	}
 	if len(term) == 0 || f.InRecord(term) {
 		return 0
 	}
-	if _, isString := schema.StringOf(term); isString && !f.Words() {
+	if _, isString := mapping.StringOf(term); isString && !f.Words() {
 		if _, isNumber := f.Number(term); isNumber { // it sorts as text
 			return 0
 		}
@@ -139,7 +139,7 @@ type classifier interface {
 }
 
 // noClass is the class of a document whose keys must be computed for it alone.
-const noClass = inverted.NoOrdinal
+const noClass = segment.NoOrdinal
 
 // classifierOf returns the classifier for an aggregation on one field, or nil if none pays off.
 func (r *run) classifierOf(values *column, round *rounding) classifier {
@@ -179,7 +179,7 @@ func (oneClass) classify(_, classes []uint32) (bool, error) {
 }
 
 // valueClasses has a class for each ordinal.
-type valueClasses struct{ *inverted.Column }
+type valueClasses struct{ *segment.Column }
 
 func (c valueClasses) classify(docs, classes []uint32) (bool, error) {
 	c.OrdinalsOf(docs, classes)

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/chronik-stream/chronik/index/dsl"
-	"github.com/chronik-stream/chronik/index/schema"
+	"github.com/chronik-stream/chronik/index/mapping"
 )
 
 // Names of the built-in fields of every record. They are not indexed, because they follow from a record's position.
@@ -16,12 +16,12 @@ const (
 )
 
 // ownFields describes the built-in fields for queries, sorts and aggregations.
-var ownFields = map[string]schema.Field{
-	offsetField:    {Path: offsetField, Kind: schema.Long},
-	partitionField: {Path: partitionField, Kind: schema.Long},
-	indexField:     {Path: indexField, Kind: schema.Keyword},
-	schema.IDField: {Path: schema.IDField, Kind: schema.Keyword},
-	placeField:     {Path: placeField, Kind: schema.Keyword},
+var ownFields = map[string]mapping.Field{
+	offsetField:     {Path: offsetField, Kind: mapping.Long},
+	partitionField:  {Path: partitionField, Kind: mapping.Long},
+	indexField:      {Path: indexField, Kind: mapping.Keyword},
+	mapping.IDField: {Path: mapping.IDField, Kind: mapping.Keyword},
+	placeField:      {Path: placeField, Kind: mapping.Keyword},
 }
 
 // notSearched lists names that have another meaning in a search or its response.
@@ -31,12 +31,12 @@ var notSearched = []string{scoreKey, docKey, "_source", "_headers", "_type"}
 func ownTerm(path string, at dsl.Place) string {
 	switch path {
 	case offsetField:
-		return schema.LongTerm(at.Offset)
+		return mapping.LongTerm(at.Offset)
 	case partitionField:
-		return schema.LongTerm(int64(at.Partition))
+		return mapping.LongTerm(int64(at.Partition))
 	case indexField:
 		return at.Topic
-	case schema.IDField:
+	case mapping.IDField:
 		return at.ID.String()
 	}
 	return at.String()
@@ -44,12 +44,12 @@ func ownTerm(path string, at dsl.Place) string {
 
 // ownNode matches the documents whose built-in field matches the leaf node.
 type ownNode struct {
-	field schema.Field
+	field mapping.Field
 	node  node
 }
 
 // own compiles a leaf on a built-in field. All records of a plan belong to one topic.
-func (c *compiler) own(f schema.Field, leaf node) node {
+func (c *compiler) own(f mapping.Field, leaf node) node {
 	n := ownNode{f, leaf}
 	switch leaf.(type) {
 	case noneNode, allNode, droppedNode:

@@ -6,7 +6,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/chronik-stream/chronik/index/dsl"
-	"github.com/chronik-stream/chronik/index/schema"
+	"github.com/chronik-stream/chronik/index/mapping"
 )
 
 // pattern matches a set of terms.
@@ -29,10 +29,10 @@ func (p equalPattern) anchored() bool            { return true }
 func (p equalPattern) start() string             { return string(p) }
 
 // intervalPattern matches the terms of an interval.
-type intervalPattern schema.Interval
+type intervalPattern mapping.Interval
 
 func (p intervalPattern) score(term string) float64 {
-	return oneIf(schema.Interval(p).Contains([]byte(term)))
+	return oneIf(mapping.Interval(p).Contains([]byte(term)))
 }
 func (p intervalPattern) anchored() bool { return true }
 

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/chronik-stream/chronik/index/inverted"
+	"github.com/chronik-stream/chronik/index/segment"
 )
 
 // phrase opens the documents with a phrase. If the field has no positions, it opens the documents with all its terms,
@@ -135,7 +135,7 @@ type phraseCheck struct {
 	unplaced bool // it may end with too many terms to open them all, so the records decide instead
 
 	starts, next []spot
-	places       []inverted.Place
+	places       []segment.Place
 }
 
 // spot is a position in one value of the field.

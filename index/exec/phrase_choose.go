@@ -4,7 +4,7 @@ import (
 	"math"
 	"sort"
 
-	"github.com/chronik-stream/chronik/index/inverted"
+	"github.com/chronik-stream/chronik/index/segment"
 )
 
 // choose does not check documents that score too little, once enough are counted. A check can read a record.
@@ -95,7 +95,7 @@ func (l *lead) aim(least float64) {
 	}
 }
 
-func (l *lead) scoresLess(b inverted.Bound) bool { return b.Freq == 1 && b.Length > l.longest }
+func (l *lead) scoresLess(b segment.Bound) bool { return b.Freq == 1 && b.Length > l.longest }
 
 // pass returns the first document at or after target that needs a closer look. It counts the matches that it skips, as
 // far as the total requires.
@@ -134,7 +134,7 @@ func (l *lead) standsOnLess() bool {
 		return true
 	}
 	l.count()
-	return l.scoresLess(inverted.Bound{Freq: l.counts.Freqs[l.at], Length: l.counts.Lengths[l.at]})
+	return l.scoresLess(segment.Bound{Freq: l.counts.Freqs[l.at], Length: l.counts.Lengths[l.at]})
 }
 
 // passBlock is like pass, within the current block.
@@ -148,7 +148,7 @@ func (l *lead) passBlock(left *leftOut) error {
 	if !l.scoresLess(l.postings.Bound()) || len(l.all.order) > len(l.all.scored) {
 		return nil
 	}
-	var room [inverted.BlockDocs]uint32
+	var room [segment.BlockDocs]uint32
 	docs := append(room[:0], l.postings.Docs[l.at:l.n]...)
 	l.at = l.n
 	return l.countAll(docs, left)

@@ -3,12 +3,12 @@ package exec
 import (
 	"bytes"
 
-	"github.com/chronik-stream/chronik/index/schema"
+	"github.com/chronik-stream/chronik/index/mapping"
 )
 
 // plainPhrase looks for a phrase in ASCII texts without making tokens. One goroutine uses it.
 type plainPhrase struct {
-	wanted []byte // the terms as schema.AppendWords has them; nil if the phrase needs tokens
+	wanted []byte // the terms as mapping.AppendWords has them; nil if the phrase needs tokens
 	words  []byte
 }
 
@@ -21,7 +21,7 @@ func newPlainPhrase(n phraseNode) *plainPhrase {
 		}
 		wanted = append(append(wanted, t.term...), ' ')
 	}
-	words, ok := schema.AppendWords(nil, wanted)
+	words, ok := mapping.AppendWords(nil, wanted)
 	if n.slop > 0 || n.last != nil || len(n.terms) == 0 || !ok || !bytes.Equal(words, wanted) {
 		return &plainPhrase{}
 	}
@@ -36,7 +36,7 @@ func (p *plainPhrase) occursIn(text []byte) (has, known bool) {
 	if p.verbatimIn(text) {
 		return true, true
 	}
-	p.words, known = schema.AppendWords(p.words[:0], text)
+	p.words, known = mapping.AppendWords(p.words[:0], text)
 	return known && bytes.Contains(p.words, p.wanted), known
 }
 
@@ -48,7 +48,7 @@ func (p *plainPhrase) verbatimIn(text []byte) bool {
 
 // endIn returns the length of the shortest prefix of a term that has the phrase verbatim and then a space, or 0.
 func (p *plainPhrase) endIn(term []byte) int {
-	text, _ := schema.StringOf(term)
+	text, _ := mapping.StringOf(term)
 	if bytes.HasPrefix(text, p.wanted[1:]) {
 		return len(term) - len(text) + len(p.wanted[1:])
 	}

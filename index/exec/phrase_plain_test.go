@@ -4,7 +4,7 @@ import (
 	"math/rand/v2"
 	"testing"
 
-	"github.com/chronik-stream/chronik/index/schema"
+	"github.com/chronik-stream/chronik/index/mapping"
 )
 
 func TestPlainPhraseAgreesWithTokens(t *testing.T) {
@@ -16,7 +16,7 @@ func TestPlainPhraseAgreesWithTokens(t *testing.T) {
 		}
 		return out
 	}
-	field, found := schema.Field{Path: "m"}.WordField(), 0
+	field, found := mapping.Field{Path: "m"}.WordField(), 0
 	for range 20_000 {
 		n := phraseNode{field: field}
 		for _, token := range field.Analyze(text(4)) {

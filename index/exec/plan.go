@@ -6,14 +6,14 @@ import (
 	"slices"
 
 	"github.com/chronik-stream/chronik/index/dsl"
-	"github.com/chronik-stream/chronik/index/schema"
+	"github.com/chronik-stream/chronik/index/mapping"
 	"github.com/chronik-stream/chronik/internal/base/budget"
 )
 
 // Plan is a search as it is run on the chunks of one topic.
 type Plan struct {
 	search  *dsl.Search
-	mapping *schema.Mapping
+	mapping *mapping.Mapping
 	topic   string
 	limits  Limits
 	part    bool     // see compiler
@@ -23,7 +23,7 @@ type Plan struct {
 
 // program is the plan for one mapping.
 type program struct {
-	mapping *schema.Mapping
+	mapping *mapping.Mapping
 	asked   *lookup // the fields that it depends on
 	query   node
 	post    node // nil: none
@@ -39,13 +39,13 @@ type program struct {
 
 // NewPlan validates a search against a topic's mapping, which should include the fields that the topic's chunks have
 // learned. The error is a *dsl.Error.
-func NewPlan(search *dsl.Search, topic string, m *schema.Mapping, limits Limits) (*Plan, error) {
+func NewPlan(search *dsl.Search, topic string, m *mapping.Mapping, limits Limits) (*Plan, error) {
 	return newPlan(&Plan{search: search, mapping: m, topic: topic, limits: limits})
 }
 
 // NewPartPlan is NewPlan for one of several topics whose fields may have different kinds, when the search is valid for
 // another of them.
-func NewPartPlan(search *dsl.Search, topic string, m *schema.Mapping, limits Limits) (*Plan, error) {
+func NewPartPlan(search *dsl.Search, topic string, m *mapping.Mapping, limits Limits) (*Plan, error) {
 	return newPlan(&Plan{search: search, mapping: m, topic: topic, limits: limits, part: true})
 }
 
@@ -103,7 +103,7 @@ func (p *Plan) compile(c *compiler) (*program, error) {
 	return g, cmp.Or(c.limits.Memory.Err(), err)
 }
 
-func (p *Plan) newCompiler(m *schema.Mapping, part bool, memory *budget.Meter) *compiler {
+func (p *Plan) newCompiler(m *mapping.Mapping, part bool, memory *budget.Meter) *compiler {
 	c := &compiler{topic: p.topic, search: p.search, limits: p.limits, part: part}
 	c.mapping, c.limits.Memory = &lookup{mapping: m, memory: memory}, memory
 	return c
@@ -111,7 +111,7 @@ func (p *Plan) newCompiler(m *schema.Mapping, part bool, memory *budget.Meter) *
 
 // programFor returns the program for a chunk, which may have learned new fields.
 func (p *Plan) programFor(c *Chunk) (*program, error) {
-	learned := schema.Union(p.mapping.Learned(), c.Learned)
+	learned := mapping.Union(p.mapping.Learned(), c.Learned)
 	if slices.Equal(learned, p.mapping.Learned()) {
 		return p.program, nil
 	}
@@ -119,7 +119,7 @@ func (p *Plan) programFor(c *Chunk) (*program, error) {
 }
 
 // madeBy returns the mapping of the documents of a chunk.
-func (p *Plan) madeBy(c *Chunk) *schema.Mapping {
+func (p *Plan) madeBy(c *Chunk) *mapping.Mapping {
 	if c.Mapping != nil {
 		return c.Mapping
 	}
@@ -229,7 +229,7 @@ func excludes(n node, c *Info) bool {
 		return n.field.IsEventTime() && excluded(n.node)
 	case ownNode:
 		if r, is := n.node.(rangeNode); is && n.field.Path == offsetField {
-			return r.interval.Lo > schema.LongTerm(c.End-1) || r.interval.End != "" && r.interval.End <= schema.LongTerm(c.Base)
+			return r.interval.Lo > mapping.LongTerm(c.End-1) || r.interval.End != "" && r.interval.End <= mapping.LongTerm(c.Base)
 		}
 		return n.field.Path == partitionField && !n.matches(dsl.Place{ID: dsl.ID{Partition: c.Partition}})
 	case idsNode:

@@ -4,17 +4,17 @@ import (
 	"cmp"
 	"math/bits"
 
-	"github.com/chronik-stream/chronik/index/inverted"
+	"github.com/chronik-stream/chronik/index/segment"
 )
 
 // termCursor walks the documents of one term in blocks.
 type termCursor struct {
 	place
-	postings *inverted.Postings
+	postings *segment.Postings
 	at, n    int   // in its block
 	weigh    *bm25 // nil: every document scores 1
 
-	counts  *inverted.Counts // for the current block, if they have been read
+	counts  *segment.Counts // for the current block, if they have been read
 	counted bool
 	scored  int // how many documents of the block were scored individually
 }
@@ -55,7 +55,7 @@ func (c *termCursor) count() {
 
 func (c *termCursor) readCounts() {
 	if c.counts == nil {
-		c.counts = new(inverted.Counts)
+		c.counts = new(segment.Counts)
 	}
 	c.postings.ReadCounts(c.n, c.counts)
 	c.counted = true
@@ -86,7 +86,7 @@ func (c *termCursor) choose(target uint64, least float64, left *leftOut) (uint64
 	if err != nil || doc == end || c.weigh == nil {
 		return doc, err
 	}
-	scoresLess := func(b inverted.Bound) bool { return c.weigh.score(b.Freq, b.Length) < least }
+	scoresLess := func(b segment.Bound) bool { return c.weigh.score(b.Freq, b.Length) < least }
 	for c.n > 0 {
 		if scoresLess(c.postings.Bound()) {
 			left.addUnscored(uint64(c.n - c.at))
@@ -217,7 +217,7 @@ func (c *setCursor) seek(target uint64) (uint64, error) {
 // rangeCursor walks the documents of a range of ordinals, which score 1.
 type rangeCursor struct {
 	place
-	docs *inverted.Range
+	docs *segment.Range
 }
 
 func (c *rangeCursor) cost() uint64   { return c.docs.Docs }

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/chronik-stream/chronik/index/dsl"
-	"github.com/chronik-stream/chronik/index/schema"
+	"github.com/chronik-stream/chronik/index/mapping"
 	"github.com/chronik-stream/chronik/integration/differential"
 	"github.com/chronik-stream/chronik/internal/testkit/testutil"
 )
@@ -91,7 +91,7 @@ func TestBucketsThatTheDifferentialTestCorrected(t *testing.T) {
 // The coordinator of such a topic has not learned the field, so it knows nothing about its values.
 func TestFieldThatNoChunkIndexes(t *testing.T) {
 	_, chunks := layouts[4].open(t, []string{`{"ms":"-"}`, `{"ms":9,"at":"2026-01-31"}`, `{"ms":20}`})
-	m := schema.NewMapping(chunks[0].Mapping.Config())
+	m := mapping.NewMapping(chunks[0].Mapping.Config())
 	if got := outcomeOf(t, `{"sort":[{"ms":"desc"}]}`, m, chunks); got != "[2 1 0]" {
 		t.Errorf("sorted by ms: %s", got)
 	}

@@ -8,13 +8,13 @@ import (
 	"strings"
 
 	"github.com/chronik-stream/chronik/index/dsl"
-	"github.com/chronik-stream/chronik/index/schema"
+	"github.com/chronik-stream/chronik/index/mapping"
 	"github.com/chronik-stream/chronik/internal/base/budget"
 )
 
 // lookup is a mapping that records which fields a plan has used.
 type lookup struct {
-	mapping         *schema.Mapping
+	mapping         *mapping.Mapping
 	memory          *budget.Meter
 	names, patterns []string
 	expanded        map[string]bool // the paths that patterns other than * stand for
@@ -28,7 +28,7 @@ func (l *lookup) leaveOut(why error) { l.leftOut = cmp.Or(l.leftOut, why) }
 func (p *Plan) LeftOut() error { return p.program.asked.leftOut }
 
 // Field returns the field that a search of a name reads.
-func (l *lookup) Field(path string) (schema.Field, bool) {
+func (l *lookup) Field(path string) (mapping.Field, bool) {
 	if f, own := ownFields[path]; own {
 		return f, true
 	}
@@ -43,7 +43,7 @@ func (l *lookup) Expand(pattern string) []string {
 	case m.ListsAll() || pattern == everyField:
 	case pattern != dsl.AllFields && len(paths) == 0: // no chunk is opened, so checkPatterns would not notice
 		l.leaveOut(fmt.Errorf("the field pattern [%s] matches no indexed field, and not all fields are indexed; name the fields", pattern))
-	case pattern == dsl.AllFields && !m.HasDefaultFields() && !m.Dynamic() && m.Config().Format != schema.FormatNone:
+	case pattern == dsl.AllFields && !m.HasDefaultFields() && !m.Dynamic() && m.Config().Format != mapping.FormatNone:
 		l.leaveOut(errors.New("a term without a field searches only the fields in search.fields; name a field, or add _value:text there"))
 	}
 	if l.expanded == nil {
@@ -71,14 +71,14 @@ func (l *lookup) expand(pattern string) []string {
 
 // Reads reports whether a chunk that was built with an earlier mapping gives the same result as one with the plan's
 // mapping. That holds if the fields of this search are unchanged, or can be read from the records.
-func (p *Plan) Reads(earlier *schema.Mapping) bool {
+func (p *Plan) Reads(earlier *mapping.Mapping) bool {
 	asked := p.program.asked
 	return p.mapping.DiffersInFields(earlier) &&
 		!slices.ContainsFunc(asked.names, func(path string) bool {
 			now, known := p.mapping.Resolve(path)
 			then, knew := earlier.Resolve(path)
-			ofOthers := path == schema.FieldsField ||
-				path == schema.IgnoredField && !sameTypes(p.mapping.Config(), earlier.Config())
+			ofOthers := path == mapping.FieldsField ||
+				path == mapping.IgnoredField && !sameTypes(p.mapping.Config(), earlier.Config())
 			return !mayBeUnindexed(now) && (ofOthers || known != knew || now != then)
 		}) &&
 		!slices.ContainsFunc(asked.patterns, func(pattern string) bool {
@@ -87,14 +87,14 @@ func (p *Plan) Reads(earlier *schema.Mapping) bool {
 		})
 }
 
-func sameTypes(a, b schema.Config) bool {
+func sameTypes(a, b mapping.Config) bool {
 	return slices.Equal(a.Fields, b.Fields) && a.Declared == b.Declared
 }
 
 // DynamicFields returns the paths of the Dynamic fields that the search reads.
 func (p *Plan) DynamicFields() (paths []string) {
 	for _, name := range p.program.asked.names {
-		if f, ok := p.mapping.Resolve(name); ok && f.Kind == schema.Dynamic {
+		if f, ok := p.mapping.Resolve(name); ok && f.Kind == mapping.Dynamic {
 			paths = append(paths, f.Path)
 		}
 	}
@@ -105,7 +105,7 @@ func (p *Plan) DynamicFields() (paths []string) {
 func (p *Plan) UsesKey() bool {
 	ofKey := func(name string) bool {
 		prefix, _, isPattern := strings.Cut(name, "*")
-		return strings.HasPrefix(prefix, schema.KeyField) || isPattern && name != dsl.AllFields && strings.HasPrefix(schema.KeyField, prefix)
+		return strings.HasPrefix(prefix, mapping.KeyField) || isPattern && name != dsl.AllFields && strings.HasPrefix(mapping.KeyField, prefix)
 	}
 	return slices.ContainsFunc(p.program.asked.names, ofKey) || slices.ContainsFunc(p.program.asked.patterns, ofKey)
 }

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/chronik-stream/chronik/index/dsl"
-	"github.com/chronik-stream/chronik/index/schema"
+	"github.com/chronik-stream/chronik/index/mapping"
 )
 
 // AggResult is the result of an aggregation. Its Type determines which fields are used.
@@ -197,7 +197,7 @@ func (f *finisher) metric(r *AggResult, p part, a dsl.MetricAgg) {
 }
 
 // numberOf formats a metric of a field. For a date field it adds the date as text.
-func numberOf(v float64, kind schema.Kind, format string) Number {
+func numberOf(v float64, kind mapping.Kind, format string) Number {
 	n := Number{Value: v}
 	if (isDate(kind) || format != "") && !math.IsNaN(v) && math.Abs(v) < 1<<53 {
 		n.Text = dsl.FormatDate(int64(v), format, time.UTC)
@@ -205,7 +205,7 @@ func numberOf(v float64, kind schema.Kind, format string) Number {
 	return n
 }
 
-func isDate(k schema.Kind) bool { return k == schema.Date || k == schema.Timestamp }
+func isDate(k mapping.Kind) bool { return k == mapping.Date || k == mapping.Timestamp }
 
 // bucket builds one bucket. A nil b is an empty bucket.
 func (f *finisher) bucket(p part, b *bucket) Bucket {
@@ -243,7 +243,7 @@ func (f *finisher) terms(r *AggResult, p part, a dsl.TermsAgg) {
 	for _, key := range p.zeros {
 		p.ensure([]byte(key))
 	}
-	p.joinEqualTerms(p.named, quotesMissing(a) && (isNumeric(p.kind) || p.kind == schema.Boolean || isDate(p.kind)))
+	p.joinEqualTerms(p.named, quotesMissing(a) && (isNumeric(p.kind) || p.kind == mapping.Boolean || isDate(p.kind)))
 	r.SumOtherDocCount, r.DocCountErrorUpperBound = p.other, p.missed
 	if p.unsure {
 		r.DocCountErrorUpperBound = -1
@@ -262,7 +262,7 @@ func (f *finisher) terms(r *AggResult, p part, a dsl.TermsAgg) {
 			b.ErrorMax = -1
 		}
 		b.Key, b.KeyText = termOf(e.key, a.Format)
-		if v, is := b.Key.(int64); is && p.kind == schema.Double && b.KeyText == "" && int64(float64(v)) == v {
+		if v, is := b.Key.(int64); is && p.kind == mapping.Double && b.KeyText == "" && int64(float64(v)) == v {
 			b.Key = float64(v)
 		}
 		r.Buckets = append(r.Buckets, b)
@@ -275,8 +275,8 @@ func (f *finisher) terms(r *AggResult, p part, a dsl.TermsAgg) {
 
 // termOf returns the term of a key. As in Elasticsearch, a boolean is 0 or 1 with its name as the text.
 func termOf(key, format string) (value any, text string) {
-	kind := schema.Kind(key[0])
-	switch v := (schema.Field{Kind: kind}).Value([]byte(key[1:])).(type) {
+	kind := mapping.Kind(key[0])
+	switch v := (mapping.Field{Kind: kind}).Value([]byte(key[1:])).(type) {
 	case bool:
 		return int64(oneIf(v)), strconv.FormatBool(v)
 	case int64:

@@ -9,11 +9,11 @@ import (
 
 	"github.com/chronik-stream/chronik/index/dsl"
 	"github.com/chronik-stream/chronik/index/exec/brute"
-	"github.com/chronik-stream/chronik/index/schema"
+	"github.com/chronik-stream/chronik/index/mapping"
 )
 
 // textChunk has the records {"m": text}, each with the extra fields that extra returns.
-func textChunk(t *testing.T, fields string, docs ...any) (*schema.Mapping, *Chunk) {
+func textChunk(t *testing.T, fields string, docs ...any) (*mapping.Mapping, *Chunk) {
 	t.Helper()
 	m := testMapping(t, fields)
 	var records []*brute.Record
@@ -23,7 +23,7 @@ func textChunk(t *testing.T, fields string, docs ...any) (*schema.Mapping, *Chun
 	return m, openChunk(t, m, Info{Topic: "t", Base: 0, End: int64(len(docs))}, records, nil)
 }
 
-func check(t *testing.T, m *schema.Mapping, c *Chunk, want map[string]string) {
+func check(t *testing.T, m *mapping.Mapping, c *Chunk, want map[string]string) {
 	t.Helper()
 	for query, want := range want {
 		for _, more := range []string{``, `,"track_total_hits":true`} { // each hit by itself, and all
@@ -176,17 +176,17 @@ func TestOwnFields(t *testing.T) {
 
 // A chunk with an earlier config serves the searches that do not depend on the difference.
 func TestChunksOfAnEarlierConfig(t *testing.T) {
-	named, err := schema.ParseConfig(map[string]string{schema.KeyFields: "_value:text"})
+	named, err := mapping.ParseConfig(map[string]string{mapping.KeyFields: "_value:text"})
 	if err != nil {
 		t.Fatal(err)
 	}
-	earlier := schema.NewMapping(named)
+	earlier := mapping.NewMapping(named)
 	for body, want := range map[string]bool{
 		`{"query":{"match":{"_value":"10.0.0.1"}}}`: true,
 		`{"query":{"term":{"level":"x"}}}`:          true, `{"query":{"exists":{"field":"level"}}}`: true, `{}`: true, // from the records
 		`{"query":{"multi_match":{"query":"x","fields":["l*"]}}}`: false,
 	} {
-		plan, err := NewPlan(parse(t, body), "t", schema.NewMapping(schema.DefaultConfig()), DefaultLimits())
+		plan, err := NewPlan(parse(t, body), "t", mapping.NewMapping(mapping.DefaultConfig()), DefaultLimits())
 		if err != nil || plan.Reads(earlier) != want {
 			t.Errorf("%s: an earlier chunk answers as a new one: %v, %v", body, !want, err)
 		}

@@ -7,7 +7,7 @@ import (
 	"math"
 	"runtime/debug"
 
-	"github.com/chronik-stream/chronik/index/inverted"
+	"github.com/chronik-stream/chronik/index/segment"
 )
 
 // checkEvery is the number of hits between deadline checks.
@@ -90,7 +90,7 @@ func (p *Plan) Statistics(ctx context.Context, c *Chunk) (stats *Statistics, err
 func recovered(err *error) {
 	switch v := recover().(type) {
 	case nil:
-	case inverted.LoadError:
+	case segment.LoadError:
 		*err = v.Err
 	default:
 		*err = &PanicError{v, debug.Stack()}

@@ -12,8 +12,8 @@ import (
 
 	"github.com/chronik-stream/chronik/index/dsl"
 	"github.com/chronik-stream/chronik/index/exec/brute"
-	"github.com/chronik-stream/chronik/index/inverted"
-	"github.com/chronik-stream/chronik/index/schema"
+	"github.com/chronik-stream/chronik/index/mapping"
+	"github.com/chronik-stream/chronik/index/segment"
 )
 
 func TestQueriesFindRecords(t *testing.T) {
@@ -63,7 +63,7 @@ func logLines(partition int32, base int64, n int) (records []*brute.Record) {
 }
 
 // logChunks are chunks of size records each, the oldest first.
-func logChunks(t cleanTB, m *schema.Mapping, chunks, size int) (all []*Chunk, records []*brute.Record) {
+func logChunks(t cleanTB, m *mapping.Mapping, chunks, size int) (all []*Chunk, records []*brute.Record) {
 	for i := range chunks {
 		lines := logLines(0, int64(i*size), size)
 		info := Info{Topic: "t", Base: int64(i * size), End: int64((i + 1) * size)}
@@ -136,7 +136,7 @@ func TestNewestFirstStopsEarly(t *testing.T) {
 func TestChunksArePruned(t *testing.T) {
 	m := testMapping(t, brute.Fields)
 	info := Info{Topic: "t", Partition: 3, Base: 100, End: 200, MinTimestamp: 1000_000, MaxTimestamp: 2000_000}
-	info.EventTimes = schema.TimeSpan{Known: true, Min: 1500_000, Max: 2000_000}
+	info.EventTimes = mapping.TimeSpan{Known: true, Min: 1500_000, Max: 2000_000}
 	for body, want := range map[string]bool{
 		`{"query":{"range":{"@timestamp":{"lt":1500000,"format":"epoch_millis"}}}}`: true,
 		`{}`: false,
@@ -177,7 +177,7 @@ func TestTimesOfChunks(t *testing.T) {
 	timed := Info{MinTimestamp: 1000, MaxTimestamp: 2000}
 	untimed := timed
 	untimed.Untimed = true
-	f := schema.Field{Path: schema.TimestampField, Kind: schema.Timestamp}
+	f := mapping.Field{Path: mapping.TimestampField, Kind: mapping.Timestamp}
 	for _, c := range []struct {
 		info      Info
 		low, high int64
@@ -332,9 +332,9 @@ func TestRejections(t *testing.T) {
 // A pattern that works on a young chunk works when the chunk has more terms than a search may open.
 func TestPatternsOverManyTerms(t *testing.T) {
 	m, info := testMapping(t, "msg:text,said:text(positions=true),n:long"), Info{Topic: "t", End: 300}
-	var records []schema.Record
+	var records []mapping.Record
 	for i := range info.End {
-		records = append(records, schema.Record{Offset: i, Value: fmt.Appendf(nil, `{"msg":"w%d","said":"order x%[1]d","n":%d}`, i, 256*i)})
+		records = append(records, mapping.Record{Offset: i, Value: fmt.Appendf(nil, `{"msg":"w%d","said":"order x%[1]d","n":%d}`, i, 256*i)})
 	}
 	tight := DefaultLimits()
 	tight.MaxExpansions, tight.MaxLeaves = 10, 12
@@ -357,7 +357,7 @@ func TestPatternsOverManyTerms(t *testing.T) {
 			t.Errorf("%s: %+v, %v, want %d hits", query, found, err, want)
 		}
 	}
-	if most := DefaultLimits().MaxDictionary; most < inverted.MaxDocs {
+	if most := DefaultLimits().MaxDictionary; most < segment.MaxDocs {
 		t.Errorf("by default, a leading wildcard is rejected from %d terms on", most)
 	}
 }
@@ -391,7 +391,7 @@ func TestPanicIsThatChunksError(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	opened, err := inverted.OpenSparse(data, &outline)
+	opened, err := segment.OpenSparse(data, &outline)
 	if err != nil {
 		t.Fatal(err)
 	}

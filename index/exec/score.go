@@ -5,7 +5,7 @@ import (
 	"maps"
 	"math"
 
-	"github.com/chronik-stream/chronik/index/schema"
+	"github.com/chronik-stream/chronik/index/mapping"
 )
 
 const (
@@ -49,7 +49,7 @@ func (m *bm25) lengthened(length uint32) float64 { return k1 * (1 - b + b*float6
 // many records have a term. The statistics of all chunks in a search are merged before the first chunk is searched, so
 // that all of them score consistently.
 type Statistics struct {
-	fields map[string]schema.FieldCount
+	fields map[string]mapping.FieldCount
 	terms  map[fieldTerm]uint64 // records that have it
 }
 
@@ -57,14 +57,14 @@ type fieldTerm struct{ field, term string }
 
 // NewStatistics returns empty statistics.
 func NewStatistics() *Statistics {
-	return &Statistics{fields: map[string]schema.FieldCount{}, terms: map[fieldTerm]uint64{}}
+	return &Statistics{fields: map[string]mapping.FieldCount{}, terms: map[fieldTerm]uint64{}}
 }
 
 // Merge adds what other counted.
 func (s *Statistics) Merge(other *Statistics) {
 	for field, counted := range other.fields {
 		sum := s.fields[field]
-		s.fields[field] = schema.FieldCount{Docs: sum.Docs + counted.Docs, Terms: sum.Terms + counted.Terms}
+		s.fields[field] = mapping.FieldCount{Docs: sum.Docs + counted.Docs, Terms: sum.Terms + counted.Terms}
 	}
 	for term, docs := range other.terms {
 		s.terms[term] += docs
@@ -77,12 +77,12 @@ func (s *Statistics) Equal(other *Statistics) bool {
 }
 
 // weigh returns the scorer for a term.
-func (s *Statistics) weigh(f schema.Field, term string) *bm25 {
+func (s *Statistics) weigh(f mapping.Field, term string) *bm25 {
 	name := f.IndexName()
 	of := s.fields[name]
 	have := min(int64(s.terms[fieldTerm{name, term}]), of.Docs)
 	m := &bm25{weight: (1 + k1) * math.Log(1+(float64(of.Docs-have)+0.5)/(float64(have)+0.5))}
-	if f.Kind == schema.Text && of.Docs > 0 {
+	if f.Kind == mapping.Text && of.Docs > 0 {
 		m.average = max(1, float64(of.Terms)/float64(of.Docs))
 		for i := range m.lengths {
 			m.lengths[i] = m.lengthened(uint32(i))
@@ -95,8 +95,8 @@ func (s *Statistics) weigh(f schema.Field, term string) *bm25 {
 }
 
 // weighed reports whether terms of f score by their rarity. Numbers, dates and addresses do not.
-func weighed(f schema.Field) bool {
-	return f.Kind == schema.Text || f.Kind == schema.Keyword || f.Kind == schema.Boolean
+func weighed(f mapping.Field) bool {
+	return f.Kind == mapping.Text || f.Kind == mapping.Keyword || f.Kind == mapping.Boolean
 }
 
 // weighedTerms are the terms of n whose statistics its scores need.
@@ -132,7 +132,7 @@ func weighedTerms(n node) []termNode {
 }
 
 // statistics collects the statistics for the terms of n in a chunk.
-func (o *opener) statistics(n node, fields map[string]schema.FieldCount) (*Statistics, error) {
+func (o *opener) statistics(n node, fields map[string]mapping.FieldCount) (*Statistics, error) {
 	s := NewStatistics()
 	for _, t := range weighedTerms(n) {
 		path := t.field.IndexName()

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/chronik-stream/chronik/index/dsl"
-	"github.com/chronik-stream/chronik/index/schema"
+	"github.com/chronik-stream/chronik/index/mapping"
 )
 
 // The sort keys that are not fields.
@@ -29,7 +29,7 @@ const (
 // both directions: descending, a string begins with 'm'. Release 0.2 has 's' there, so peers exchange that (see
 // retagged).
 type sortKey struct {
-	field        schema.Field
+	field        mapping.Field
 	known        bool // the mapping has the field
 	score        bool
 	offset       bool
@@ -82,7 +82,7 @@ func (c *compiler) sort(s dsl.Sort) (sortKey, error) {
 		k.eventTime = true
 	}
 	_, learned := c.mapping.mapping.Summary(k.field)
-	unheard := k.field.Kind == schema.Dynamic && !learned && c.mapping.mapping.ListsAll()
+	unheard := k.field.Kind == mapping.Dynamic && !learned && c.mapping.mapping.ListsAll()
 	switch {
 	case (!k.known || unheard) && s.UnmappedType == "" && !c.part:
 		return k, refusef(dsl.IllegalArgument, "No mapping found for [%s] in order to sort on", s.Field)
@@ -124,10 +124,10 @@ func (k *sortKey) kind() byte {
 		return scoreKind
 	case k.offset:
 		return offsetKind
-	case k.eventTime, k.field.Kind == schema.Dynamic && k.format != "":
-		return byte(schema.Date)
-	case k.field.Kind == schema.Dynamic: // an integer or a date, which search_after cannot distinguish
-		return byte(schema.Long)
+	case k.eventTime, k.field.Kind == mapping.Dynamic && k.format != "":
+		return byte(mapping.Date)
+	case k.field.Kind == mapping.Dynamic: // an integer or a date, which search_after cannot distinguish
+		return byte(mapping.Long)
 	}
 	return byte(k.field.Kind)
 }
@@ -211,20 +211,20 @@ func (k *sortKey) appendDynamic(dst []byte, term []byte) []byte {
 		return k.appendWhole(dst, v, k.kind())
 	case uint64:
 		near := min(float64(v), 1<<64-2048) // the greatest float64 that a uint64 holds
-		return k.appendNumber(dst, near, int(v-uint64(near)), byte(schema.Long))
+		return k.appendNumber(dst, near, int(v-uint64(near)), byte(mapping.Long))
 	case float64:
-		return k.appendNumber(dst, v, 0, byte(schema.Double))
+		return k.appendNumber(dst, v, 0, byte(mapping.Double))
 	case bool:
-		return k.appendText(dst, strconv.AppendBool(nil, v), byte(schema.Boolean))
+		return k.appendText(dst, strconv.AppendBool(nil, v), byte(mapping.Boolean))
 	case string:
-		return k.appendText(dst, []byte(v), byte(schema.Keyword))
+		return k.appendText(dst, []byte(v), byte(mapping.Keyword))
 	}
 	return k.appendMissing(dst)
 }
 
 // dynamicTerm returns the term of a value that the client wrote, in a Dynamic field.
-func dynamicTerm(f schema.Field, v dsl.Value) []byte {
-	term, ok := schema.ScalarTerm(v.Text)
+func dynamicTerm(f mapping.Field, v dsl.Value) []byte {
+	term, ok := mapping.ScalarTerm(v.Text)
 	if !ok || v.Kind == dsl.String || f.OnlyStrings() {
 		term, _, _ = f.Term(v.Text)
 	}
@@ -234,12 +234,12 @@ func dynamicTerm(f schema.Field, v dsl.Value) []byte {
 // appendTerm appends the key part for a term.
 func (k *sortKey) appendTerm(dst []byte, term []byte) []byte {
 	switch k.field.Kind {
-	case schema.Dynamic:
+	case mapping.Dynamic:
 		return k.appendDynamic(dst, term)
-	case schema.Long, schema.Date, schema.Timestamp:
+	case mapping.Long, mapping.Date, mapping.Timestamp:
 		return k.appendWhole(dst, wholeOf(k.field.Kind, term, 0), k.kind())
-	case schema.Double:
-		v, _ := schema.ParseDouble(term)
+	case mapping.Double:
+		v, _ := mapping.ParseDouble(term)
 		return k.appendNumber(dst, v, 0, k.kind())
 	}
 	return k.appendText(dst, term, k.kind())
@@ -247,16 +247,16 @@ func (k *sortKey) appendTerm(dst []byte, term []byte) []byte {
 
 // appendValue appends the key part for a value from the request, for search_after and missing.
 func (k *sortKey) appendValue(dst []byte, v dsl.Value, now time.Time) ([]byte, error) {
-	if !k.foreign || k.field.Kind == schema.Dynamic || k.score || k.offset || v.Kind == dsl.None {
+	if !k.foreign || k.field.Kind == mapping.Dynamic || k.score || k.offset || v.Kind == dsl.None {
 		return k.appendFitting(dst, v, now)
 	}
-	number := k.field.Kind == schema.Long || k.field.Kind == schema.Double
-	if whole, err := strconv.ParseInt(v.Text, 10, 64); err == nil && v.Kind == dsl.Number && k.field.Kind == schema.Keyword {
-		return k.appendWhole(dst, whole, byte(schema.Long)), nil
+	number := k.field.Kind == mapping.Long || k.field.Kind == mapping.Double
+	if whole, err := strconv.ParseInt(v.Text, 10, 64); err == nil && v.Kind == dsl.Number && k.field.Kind == mapping.Keyword {
+		return k.appendWhole(dst, whole, byte(mapping.Long)), nil
 	}
 	key, err := k.appendFitting(dst, v, now)
 	if err != nil || number && v.Kind == dsl.String {
-		return k.appendText(dst, []byte(v.Text), byte(schema.Keyword)), nil
+		return k.appendText(dst, []byte(v.Text), byte(mapping.Keyword)), nil
 	}
 	return key, nil
 }
@@ -268,19 +268,19 @@ func (k *sortKey) appendFitting(dst []byte, v dsl.Value, now time.Time) ([]byte,
 	switch {
 	case v.Kind == dsl.None:
 		return k.appendMissing(dst), nil
-	case k.field.Kind == schema.Dynamic:
+	case k.field.Kind == mapping.Dynamic:
 		if v.Kind == dsl.String && k.format != "" {
 			if ms, err := dsl.ParseDate(v, k.format, "", false, now); err == nil {
 				return k.appendWhole(dst, ms, kind), nil
 			}
 		}
 		return k.appendDynamic(dst, dynamicTerm(k.field, v)), nil
-	case k.score || k.field.Kind == schema.Double:
+	case k.score || k.field.Kind == mapping.Double:
 		if numberErr != nil || math.IsNaN(number) {
 			return nil, k.misfit(v)
 		}
 		return k.appendNumber(dst, number+0, 0, kind), nil
-	case k.offset || k.field.Kind == schema.Long:
+	case k.offset || k.field.Kind == mapping.Long:
 		if err != nil && numberErr == nil && !math.IsNaN(number) {
 			return k.appendNumber(dst, number, 0, kind), nil
 		}
@@ -288,7 +288,7 @@ func (k *sortKey) appendFitting(dst []byte, v dsl.Value, now time.Time) ([]byte,
 			return nil, k.misfit(v)
 		}
 		return k.appendWhole(dst, whole, kind), nil
-	case k.field.Kind == schema.Date || k.field.Kind == schema.Timestamp:
+	case k.field.Kind == mapping.Date || k.field.Kind == mapping.Timestamp:
 		if err == nil && (k.format == "" || v.Kind == dsl.Number) {
 			return k.appendWhole(dst, whole, kind), nil
 		}

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/chronik-stream/chronik/index/dsl"
-	"github.com/chronik-stream/chronik/index/schema"
+	"github.com/chronik-stream/chronik/index/mapping"
 )
 
 var errKey = errors.New("a hit's sort key is damaged")
@@ -61,8 +61,8 @@ func sortValue(part []byte, s dsl.Sort) (v any, n int, err error) {
 }
 
 func numberValue(v float64, rest int64, kind byte, s dsl.Sort) any {
-	switch k := schema.Kind(kind); {
-	case kind == scoreKind || k == schema.Double:
+	switch k := mapping.Kind(kind); {
+	case kind == scoreKind || k == mapping.Double:
 		return v
 	case v > 1<<63 || v == 1<<63 && rest >= 0:
 		return uint64(v) + uint64(rest)
@@ -86,7 +86,7 @@ func textValue(part []byte) (any, int, error) {
 			i++
 			continue
 		case i+2 < len(part):
-			return schema.Field{Kind: schema.Kind(part[i+2])}.Value(text), i + 3, nil
+			return mapping.Field{Kind: mapping.Kind(part[i+2])}.Value(text), i + 3, nil
 		}
 		break
 	}

@@ -8,13 +8,13 @@ import (
 	"reflect"
 	"testing"
 
-	"github.com/chronik-stream/chronik/index/inverted"
-	"github.com/chronik-stream/chronik/index/schema"
+	"github.com/chronik-stream/chronik/index/mapping"
+	"github.com/chronik-stream/chronik/index/segment"
 )
 
 // remoteSegment is the origin of a sparse chunk.
 type remoteSegment struct {
-	outline inverted.Outline
+	outline segment.Outline
 	data    []byte
 	loaded  int // bytes, by the last reader
 	err     error
@@ -37,13 +37,13 @@ func makeSparse(t cleanTB, c *Chunk) {
 }
 
 // snapshot fills the holes with garbage, so that a read without a Load shows.
-func (r *remoteSegment) snapshot() *inverted.Snapshot {
+func (r *remoteSegment) snapshot() *segment.Snapshot {
 	if r.data == nil {
-		return inverted.NewSnapshot()
+		return segment.NewSnapshot()
 	}
 	data, present := bytes.Repeat([]byte{0xA5}, len(r.data)), make([]bool, len(r.data))
 	copy(data[len(data)-len(r.outline.Tail):], r.outline.Tail)
-	s, err := inverted.OpenSparse(data, &r.outline)
+	s, err := segment.OpenSparse(data, &r.outline)
 	if err != nil {
 		panic(err)
 	}
@@ -75,14 +75,14 @@ func cold(c *Chunk) *Chunk {
 func TestSparseAgreesWithWhole(t *testing.T) {
 	const count = 5000
 	chance := rand.New(rand.NewPCG(3, 4))
-	var records []schema.Record
+	var records []mapping.Record
 	for i := range int64(count) {
 		value := fmt.Appendf(nil, `{"n":%d,"level":%q,"msg":"user u%d has %s order %d","tags":["t%d","t%d"],"trace":"%016x"}`,
 			i, []string{"info", "warn"}[i%2], i%700, []string{"paid", "lost"}[i%3/2], i, i%5, i%11, chance.Uint64())
 		if i%10 == 0 {
 			value = fmt.Appendf(nil, `{"rare":%d.5}`, i)
 		}
-		records = append(records, schema.Record{Offset: i, Timestamp: 1e12 + 1000*i, Key: fmt.Append(nil, "k", i%90), Value: value})
+		records = append(records, mapping.Record{Offset: i, Timestamp: 1e12 + 1000*i, Key: fmt.Append(nil, "k", i%90), Value: value})
 	}
 	queries := []string{
 		`{"match_all":{}}`, `{"match":{"msg":"u42"}}`, `{"match":{"msg":"a zzz order"}}`, `{"match_phrase":{"msg":"has paid"}}`,
@@ -102,7 +102,7 @@ func TestSparseAgreesWithWhole(t *testing.T) {
 		"level:keyword,msg:text,n:long,tags:keyword,trace:keyword":   {43, 742, 4999},
 		"msg:text(positions=true),n:long,tags:keyword,trace:keyword": {43, 742, 4999},
 	} {
-		m, info := schema.NewMapping(schema.DefaultConfig()), Info{Topic: "t", End: count}
+		m, info := mapping.NewMapping(mapping.DefaultConfig()), Info{Topic: "t", End: count}
 		if fields != "default" {
 			m = testMapping(t, fields)
 		}

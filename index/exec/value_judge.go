@@ -4,8 +4,8 @@ import (
 	"bytes"
 	"slices"
 
-	"github.com/chronik-stream/chronik/index/inverted"
-	"github.com/chronik-stream/chronik/index/schema"
+	"github.com/chronik-stream/chronik/index/mapping"
+	"github.com/chronik-stream/chronik/index/segment"
 )
 
 // verdict records what is known about the value with a given ordinal.
@@ -69,10 +69,10 @@ func (j *valueJudge) decide(doc uint64) (verdict, error) {
 
 // prefetch lets the cache misses for the values of up to a block of documents overlap.
 func (j *valueJudge) prefetch(docs []uint32) {
-	var ordinals [inverted.BlockDocs]uint32
+	var ordinals [segment.BlockDocs]uint32
 	j.values.indexed.OrdinalsOf(docs, ordinals[:])
 	j.values.indexed.Prefetch(slices.DeleteFunc(ordinals[:len(docs)], func(ordinal uint32) bool {
-		return ordinal == 0 || ordinal == inverted.NoOrdinal || j.known(uint64(ordinal)) != notJudged
+		return ordinal == 0 || ordinal == segment.NoOrdinal || j.known(uint64(ordinal)) != notJudged
 	}))
 }
 
@@ -100,16 +100,16 @@ func (j *valueJudge) judge(ordinal uint64) (verdict, error) {
 	j.walks++
 	if j.verdicts == nil {
 		n, memory := int64(j.values.indexed.Ordinals()), j.values.memory
-		bytes := n/4 + n/inverted.BlockTerms + 2
+		bytes := n/4 + n/segment.BlockTerms + 2
 		if int64(j.walks) < n/ordinalsPerWalk || memory.Used()+bytes > memory.Most()/16 {
 			return j.judgeOne(ordinal)
 		}
 		if err := memory.Add(bytes); err != nil {
 			return notJudged, err
 		}
-		j.verdicts, j.reads = make(verdicts, n/4+1), make([]uint8, n/inverted.BlockTerms+1)
+		j.verdicts, j.reads = make(verdicts, n/4+1), make([]uint8, n/segment.BlockTerms+1)
 	}
-	reads := &j.reads[ordinal/inverted.BlockTerms]
+	reads := &j.reads[ordinal/segment.BlockTerms]
 	*reads++
 	if j.wanted != nil && (*reads%denseReads == 0 || *reads == 1 && j.asked > 2*j.walks) {
 		err := j.judgeBlock(ordinal)
@@ -141,7 +141,7 @@ func (j *valueJudge) judgeBlock(ordinal uint64) error {
 		case other == ordinal:
 			j.verdicts.set(other, j.verdictOf(term))
 		default:
-			if text, is := schema.StringOf(term); is && j.verbatimIn(text) {
+			if text, is := mapping.StringOf(term); is && j.verbatimIn(text) {
 				j.verdicts.set(other, passes)
 			}
 		}
@@ -162,10 +162,10 @@ func (j *valueJudge) verdictOf(term []byte) verdict {
 	if j.values.field.InRecord(term) {
 		return inRecord
 	}
-	text, is := schema.StringOf(term)
-	if j.values.field.Kind == schema.Keyword {
+	text, is := mapping.StringOf(term)
+	if j.values.field.Kind == mapping.Keyword {
 		// ValueField has no boolean, and a long term is not the whole value.
-		text, is = term, len(term) < schema.MaxKeyword/2 && string(term) != "true" && string(term) != "false"
+		text, is = term, len(term) < mapping.MaxKeyword/2 && string(term) != "true" && string(term) != "false"
 	}
 	if !is {
 		return fails

@@ -9,7 +9,7 @@ import (
 	"github.com/blevesearch/bleve/v2/analysis"
 
 	"github.com/chronik-stream/chronik/index/dsl"
-	"github.com/chronik-stream/chronik/index/schema"
+	"github.com/chronik-stream/chronik/index/mapping"
 	"github.com/chronik-stream/chronik/internal/base/budget"
 	"github.com/chronik-stream/chronik/internal/base/invariant"
 )
@@ -66,8 +66,8 @@ func (d *decider) readAt(offset int64) (there bool, err error) {
 }
 
 // fieldsOf returns the fields that nodes use.
-func fieldsOf(nodes []node) map[schema.Field]bool {
-	fields := map[schema.Field]bool{}
+func fieldsOf(nodes []node) map[mapping.Field]bool {
+	fields := map[mapping.Field]bool{}
 	for _, n := range nodes {
 		visit(n, false, func(n node) {
 			for _, f := range nodeFields(n) {
@@ -78,22 +78,22 @@ func fieldsOf(nodes []node) map[schema.Field]bool {
 	return fields
 }
 
-func nodeFields(n node) []schema.Field {
+func nodeFields(n node) []mapping.Field {
 	switch n := n.(type) {
 	case termNode:
-		return []schema.Field{n.field}
+		return []mapping.Field{n.field}
 	case anyTermNode:
-		return []schema.Field{n.field}
+		return []mapping.Field{n.field}
 	case patternNode:
-		return []schema.Field{n.field}
+		return []mapping.Field{n.field}
 	case rangeNode:
-		return []schema.Field{n.field}
+		return []mapping.Field{n.field}
 	case phraseNode:
-		return []schema.Field{n.field}
+		return []mapping.Field{n.field}
 	case valueNode:
-		return []schema.Field{n.field}
+		return []mapping.Field{n.field}
 	case textNode:
-		return []schema.Field{n.field}
+		return []mapping.Field{n.field}
 	case existsNode:
 		return n.fields
 	}
@@ -102,12 +102,12 @@ func nodeFields(n node) []schema.Field {
 
 // recordReader holds one record as the index would have it.
 type recordReader struct {
-	extractor *schema.Extractor
-	fields    map[schema.Field]bool
+	extractor *mapping.Extractor
+	fields    map[mapping.Field]bool
 	topic     string
 	partition int32
 	offset    int64
-	values    map[schema.Field][]recordValue // of the fields asked for so far
+	values    map[mapping.Field][]recordValue // of the fields asked for so far
 }
 
 // recordValue is one value of a field: its words if it is text, and otherwise its single term.
@@ -117,18 +117,18 @@ type recordValue struct {
 	tokens analysis.TokenStream
 }
 
-func newRecordReader(topic string, m *schema.Mapping, fields map[schema.Field]bool, memory *budget.Meter) recordReader {
+func newRecordReader(topic string, m *mapping.Mapping, fields map[mapping.Field]bool, memory *budget.Meter) recordReader {
 	extractor := m.NewFieldExtractor(slices.Collect(maps.Keys(fields))).Whole().Within(memory)
-	return recordReader{topic: topic, extractor: extractor, fields: fields, values: map[schema.Field][]recordValue{}}
+	return recordReader{topic: topic, extractor: extractor, fields: fields, values: map[mapping.Field][]recordValue{}}
 }
 
-func (x *recordReader) read(partition int32, r *schema.Record) {
+func (x *recordReader) read(partition int32, r *mapping.Record) {
 	x.partition, x.offset = partition, r.Offset
 	x.extractor.Read(r)
 	clear(x.values)
 }
 
-func (x *recordReader) of(f schema.Field) []recordValue {
+func (x *recordReader) of(f mapping.Field) []recordValue {
 	if values, known := x.values[f]; known {
 		return values
 	}
@@ -139,10 +139,10 @@ func (x *recordReader) of(f schema.Field) []recordValue {
 	x.extractor.Each(f, func(text, term string) {
 		v := recordValue{text: text, term: term}
 		switch f.Kind {
-		case schema.Text:
+		case mapping.Text:
 			v.tokens = f.AnalyzeValue([]byte(text))
-		case schema.Keyword:
-			v.term = schema.KeyTerm([]byte(text))
+		case mapping.Keyword:
+			v.term = mapping.KeyTerm([]byte(text))
 		}
 		values = append(values, v)
 	})
@@ -151,9 +151,9 @@ func (x *recordReader) of(f schema.Field) []recordValue {
 }
 
 // any reports whether some term of f is wanted.
-func (x *recordReader) any(f schema.Field, wanted func(term string) bool) bool {
+func (x *recordReader) any(f mapping.Field, wanted func(term string) bool) bool {
 	return slices.ContainsFunc(x.of(f), func(v recordValue) bool {
-		if f.Kind != schema.Text {
+		if f.Kind != mapping.Text {
 			return wanted(v.term)
 		}
 		return slices.ContainsFunc(v.tokens, func(t *analysis.Token) bool { return wanted(string(t.Term)) })
@@ -183,7 +183,7 @@ func (n rangeNode) matchedBy(x *recordReader) bool {
 }
 
 func (n existsNode) matchedBy(x *recordReader) bool {
-	return slices.ContainsFunc(n.fields, func(f schema.Field) bool { return len(x.of(f)) > 0 })
+	return slices.ContainsFunc(n.fields, func(f mapping.Field) bool { return len(x.of(f)) > 0 })
 }
 
 func (n idsNode) matchedBy(x *recordReader) bool {
@@ -207,11 +207,11 @@ func (n textNode) matchedBy(x *recordReader) bool {
 func (n textNode) matches(v recordValue) bool {
 	term := []byte(v.term)
 	_, isRange := n.pattern.(intervalPattern)
-	if len(v.text) > schema.MaxKeyword && !schema.IsNumber(term) && n.equal == "" && !isRange {
+	if len(v.text) > mapping.MaxKeyword && !mapping.IsNumber(term) && n.equal == "" && !isRange {
 		return n.takes(term, v.text) // the term ends in a hash, which a pattern must not see
 	}
-	text, ok := schema.Spelling(term)
-	return ok && n.takes(term, text) || !schema.IsNumber(term) && text != v.text && n.takes(term, v.text)
+	text, ok := mapping.Spelling(term)
+	return ok && n.takes(term, text) || !mapping.IsNumber(term) && text != v.text && n.takes(term, v.text)
 }
 
 func (n fieldNode) matchedBy(x *recordReader) bool    { return n.node.matchedBy(x) }

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/chronik-stream/chronik/index/exec/brute"
-	"github.com/chronik-stream/chronik/index/schema"
+	"github.com/chronik-stream/chronik/index/mapping"
 )
 
 // A phrase on a text without positions is decided only by reading the record, wherever it is in the tree.
@@ -97,7 +97,7 @@ func TestFewRecordsDecideAPage(t *testing.T) {
 			`[{"_timestamp":"desc"}]`: func(i int) int { return ((docs-1)/step - i) * step },
 		} {
 			asked := 0
-			chunk.Record = func(_ context.Context, offset int64) (*schema.Record, error) {
+			chunk.Record = func(_ context.Context, offset int64) (*mapping.Record, error) {
 				asked++
 				r := records[offset].Schema()
 				return &r, nil

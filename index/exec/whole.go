@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/chronik-stream/chronik/index/dsl"
-	"github.com/chronik-stream/chronik/index/schema"
+	"github.com/chronik-stream/chronik/index/mapping"
 )
 
 // If all documents of a chunk match, a terms aggregation need not visit them, because the dictionary has each term's
@@ -122,7 +122,7 @@ func (c *termCounter) collectWhole(s *state) (done bool, err error) {
 			if byCount {
 				least = max(least, s.missed)
 			}
-			if byCount && ascending && field.Kind != schema.Dynamic { // a Dynamic field's terms are in a different order than its keys
+			if byCount && ascending && field.Kind != mapping.Dynamic { // a Dynamic field's terms are in a different order than its keys
 				least = s.missed + 1 // the last kept term comes before later ones with the same count
 			}
 		}

@@ -11,19 +11,19 @@ import (
 
 	"github.com/chronik-stream/chronik/index/dsl"
 	"github.com/chronik-stream/chronik/index/exec/brute"
-	"github.com/chronik-stream/chronik/index/invert"
-	"github.com/chronik-stream/chronik/index/inverted"
-	"github.com/chronik-stream/chronik/index/schema"
+	"github.com/chronik-stream/chronik/index/mapping"
+	"github.com/chronik-stream/chronik/index/segment"
+	"github.com/chronik-stream/chronik/index/segment/writer"
 	"github.com/chronik-stream/chronik/internal/testkit/indextest"
 )
 
-func testMapping(t rapid.TB, fields string) *schema.Mapping {
+func testMapping(t rapid.TB, fields string) *mapping.Mapping {
 	t.Helper()
-	config, err := schema.ParseConfig(map[string]string{schema.KeyFields: fields, schema.KeyHeaders: "true"})
+	config, err := mapping.ParseConfig(map[string]string{mapping.KeyFields: fields, mapping.KeyHeaders: "true"})
 	if err != nil {
 		t.Fatal(err)
 	}
-	return schema.NewMapping(config)
+	return mapping.NewMapping(config)
 }
 
 // cleanTB is a test, of rapid or of Go, that supports cleanup functions.
@@ -47,35 +47,35 @@ var storages = []storage{inBatches, sealed, inBatches, inBatches, interleaved, i
 
 // openChunk indexes records in a few batches so that there are several segments, and deletes some. The chunk's storage
 // depends on its content.
-func openChunk(t cleanTB, m *schema.Mapping, info Info, records []*brute.Record, deleted []int64) *Chunk {
+func openChunk(t cleanTB, m *mapping.Mapping, info Info, records []*brute.Record, deleted []int64) *Chunk {
 	t.Helper()
 	return openStored(t, m, info, records, deleted, storages[(len(records)+len(deleted))%len(storages)])
 }
 
-func openStored(t cleanTB, m *schema.Mapping, info Info, records []*brute.Record, deleted []int64, how storage) *Chunk {
+func openStored(t cleanTB, m *mapping.Mapping, info Info, records []*brute.Record, deleted []int64, how storage) *Chunk {
 	t.Helper()
-	var all []schema.Record
+	var all []mapping.Record
 	for _, r := range records {
 		all = append(all, r.Schema())
 	}
 	return openRecords(t, m, info, all, deleted, how)
 }
 
-func openRecords(t cleanTB, m *schema.Mapping, info Info, records []schema.Record, deleted []int64, how storage) *Chunk {
+func openRecords(t cleanTB, m *mapping.Mapping, info Info, records []mapping.Record, deleted []int64, how storage) *Chunk {
 	t.Helper()
-	c := &Chunk{Info: info, Fields: map[string]schema.FieldCount{}}
+	c := &Chunk{Info: info, Fields: map[string]mapping.FieldCount{}}
 	c.MinTimestamp, c.MaxTimestamp = 1<<62, -1
 	builder := m.NewBuilder()
-	var segments []*inverted.Segment
+	var segments []*segment.Segment
 	for piece := range slices.Chunk(records, max(5, len(records)/8)) {
-		segments = append(segments, indextest.Segment(t, func(b *invert.Batch) { addRecords(t, b, builder, c, piece) }).Segment)
+		segments = append(segments, indextest.Segment(t, func(b *writer.Batch) { addRecords(t, b, builder, c, piece) }).Segment)
 	}
 	switch {
 	case how == interleaved && len(segments) > 2:
-		segments[0] = indextest.Merge(t, []*inverted.Segment{segments[0], segments[2]}, nil)
+		segments[0] = indextest.Merge(t, []*segment.Segment{segments[0], segments[2]}, nil)
 		segments = slices.Delete(segments, 2, 3)
 	case (how == sealed || how == sparse) && len(segments) > 1:
-		segments = []*inverted.Segment{indextest.Merge(t, segments, nil)}
+		segments = []*segment.Segment{indextest.Merge(t, segments, nil)}
 	}
 	var gone []*roaring.Bitmap
 	for i, s := range segments {
@@ -88,8 +88,8 @@ func openRecords(t cleanTB, m *schema.Mapping, info Info, records []schema.Recor
 	}
 	c.Snapshot = indextest.Snapshot(t, segments, gone)
 	c.Learned = builder.Learned()
-	c.Record = func(_ context.Context, offset int64) (*schema.Record, error) {
-		i, found := slices.BinarySearchFunc(records, offset, func(r schema.Record, o int64) int { return cmp.Compare(r.Offset, o) })
+	c.Record = func(_ context.Context, offset int64) (*mapping.Record, error) {
+		i, found := slices.BinarySearchFunc(records, offset, func(r mapping.Record, o int64) int { return cmp.Compare(r.Offset, o) })
 		if !found {
 			return nil, nil
 		}
@@ -102,10 +102,10 @@ func openRecords(t cleanTB, m *schema.Mapping, info Info, records []schema.Recor
 }
 
 // addRecords builds the documents of records as package chunk does, and adds their times and fields to c.
-func addRecords(t cleanTB, batch *invert.Batch, builder *schema.Builder, c *Chunk, records []schema.Record) {
+func addRecords(t cleanTB, batch *writer.Batch, builder *mapping.Builder, c *Chunk, records []mapping.Record) {
 	t.Helper()
 	for _, r := range records {
-		if r.Timestamp == schema.NoTimestamp {
+		if r.Timestamp == mapping.NoTimestamp {
 			c.Untimed = true
 		} else {
 			c.MinTimestamp, c.MaxTimestamp = min(c.MinTimestamp, r.Timestamp), max(c.MaxTimestamp, r.Timestamp)
@@ -117,7 +117,7 @@ func addRecords(t cleanTB, batch *invert.Batch, builder *schema.Builder, c *Chun
 			c.EventTimes.Add(ms)
 		}
 	}
-	schema.CountBatch(batch, c.Fields)
+	mapping.CountBatch(batch, c.Fields)
 }
 
 // parse reads a search body.
@@ -131,7 +131,7 @@ func parse(t rapid.TB, body string) *dsl.Search {
 }
 
 // search runs s over chunks as a coordinator does: statistics first, each part over the wire, then merged.
-func search(t rapid.TB, s *dsl.Search, m *schema.Mapping, chunks ...*Chunk) (*Plan, *Partial) {
+func search(t rapid.TB, s *dsl.Search, m *mapping.Mapping, chunks ...*Chunk) (*Plan, *Partial) {
 	t.Helper()
 	plan, found, err := trySearch(s, m, chunks...)
 	if err != nil {
@@ -140,7 +140,7 @@ func search(t rapid.TB, s *dsl.Search, m *schema.Mapping, chunks ...*Chunk) (*Pl
 	return plan, found
 }
 
-func trySearch(s *dsl.Search, m *schema.Mapping, chunks ...*Chunk) (*Plan, *Partial, error) {
+func trySearch(s *dsl.Search, m *mapping.Mapping, chunks ...*Chunk) (*Plan, *Partial, error) {
 	plan, err := NewPlan(s, "t", m, DefaultLimits())
 	if err != nil {
 		return nil, nil, err

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/chronik-stream/chronik/index/chunk"
-	"github.com/chronik-stream/chronik/index/schema"
+	"github.com/chronik-stream/chronik/index/mapping"
 	"github.com/chronik-stream/chronik/partition/tier"
 )
 
@@ -41,8 +41,8 @@ type archive struct {
 
 // archivedFields are what the chunks of the newest fingerprint have learned.
 type archivedFields struct {
-	Fingerprint uint32         `json:"layout"`
-	Learned     []schema.Field `json:"learned"`
+	Fingerprint uint32          `json:"layout"`
+	Learned     []mapping.Field `json:"learned"`
 }
 
 // StoredChunk is a chunk in tiered storage.
@@ -77,7 +77,7 @@ func (a *archive) reach(from int64, current func(*chunk.Summary) bool) int64 {
 
 // catalog returns the archive without expired or replaced chunks, and with one more chunk unless that is nil.
 func (a *archive) catalog(
-	start int64, current func(*chunk.Summary) bool, add *StoredChunk, learned []schema.Field,
+	start int64, current func(*chunk.Summary) bool, add *StoredChunk, learned []mapping.Field,
 ) (*tier.Catalog, error) {
 	next := archive{chunks: slices.Clone(a.chunks), fields: a.fields}
 	if add != nil {
@@ -86,7 +86,7 @@ func (a *archive) catalog(
 		if a.fields.Fingerprint != add.Fingerprint {
 			next.fields = archivedFields{Fingerprint: add.Fingerprint}
 		}
-		if union := schema.Union(next.fields.Learned, learned); len(union) <= maxLearned {
+		if union := mapping.Union(next.fields.Learned, learned); len(union) <= maxLearned {
 			next.fields.Learned = union
 		} else {
 			next.fields.Learned = learned // a topic that uses ids as JSON keys has different fields in each chunk
@@ -135,7 +135,7 @@ func (s *Shard) refresh(p tier.Partition) (*archive, error) {
 // origin is where the index of the whole partition has to begin.
 func (s *Shard) origin(set *chunk.Set, a *archive, p tier.Partition) int64 {
 	unknown := a.name == "" && p.Head().Index.Name != ""
-	if s.Partition().Config.Start != schema.StartLatest || unknown {
+	if s.Partition().Config.Start != mapping.StartLatest || unknown {
 		return p.Head().Start
 	}
 	first := set.Start()
@@ -234,7 +234,7 @@ func (s *Shard) upload(ctx context.Context, set *chunk.Set, a *archive, p tier.P
 		return false, nil
 	}
 	var add *StoredChunk
-	var learned []schema.Field
+	var learned []mapping.Field
 	if export != nil {
 		if err := export.Prepare(ctx); err != nil {
 			return false, err
@@ -278,13 +278,13 @@ func (s *Shard) addArchive(st *Status, set *chunk.Set) {
 }
 
 // archivedFields returns learned with the fields of the archive.
-func (s *Shard) archivedFields(learned []schema.Field, m *schema.Mapping) []schema.Field {
+func (s *Shard) archivedFields(learned []mapping.Field, m *mapping.Mapping) []mapping.Field {
 	switch a := s.archive.Load(); {
 	case a == nil:
 	case a.fields.Fingerprint == s.index().Fingerprint():
-		return schema.Union(learned, a.fields.Learned)
+		return mapping.Union(learned, a.fields.Learned)
 	case m.Dynamic():
-		return schema.Union(learned, schema.Uncertain(a.fields.Learned))
+		return mapping.Union(learned, mapping.Uncertain(a.fields.Learned))
 	}
 	return learned
 }

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/chronik-stream/chronik/index/schema"
+	"github.com/chronik-stream/chronik/index/mapping"
 	"github.com/chronik-stream/chronik/partition/log"
 	"github.com/chronik-stream/chronik/wire/record"
 )
@@ -24,9 +24,9 @@ func jsonLine(i int) []byte {
 
 const jsonFields = "level:keyword,service:keyword,msg:text,latency_ms:long,status:long,ts:date,user.id:keyword"
 
-func benchConfig(b *testing.B, fields string) schema.Config {
+func benchConfig(b *testing.B, fields string) mapping.Config {
 	b.Helper()
-	config, err := schema.ParseConfig(map[string]string{schema.KeyFields: fields, schema.KeyKey: "false"})
+	config, err := mapping.ParseConfig(map[string]string{mapping.KeyFields: fields, mapping.KeyKey: "false"})
 	if err != nil {
 		b.Fatal(err)
 	}

@@ -5,12 +5,12 @@ import (
 	"testing"
 
 	"github.com/chronik-stream/chronik/index/chunk"
-	"github.com/chronik-stream/chronik/index/schema"
+	"github.com/chronik-stream/chronik/index/mapping"
 	"github.com/chronik-stream/chronik/partition/log"
 	"github.com/chronik-stream/chronik/partition/tier"
 )
 
-var otherLayout = chunk.Layout{Documents: schema.Layout + 1}
+var otherLayout = chunk.Layout{Documents: mapping.Layout + 1}
 
 func TestCoverGivesEachOffsetOneChunk(t *testing.T) {
 	const outdated, unreadable = 1, 2
@@ -47,7 +47,7 @@ func TestCoverGivesEachOffsetOneChunk(t *testing.T) {
 			"stored 0 from 0; stored 0 from 30; stored 50 from 50; missing [{80 90}]",
 		},
 		"chunks of another layout leave their times": {
-			&chunk.View{Missing: []chunk.Gap{{Range: chunk.Range{From: 70, End: 90}, Timestamps: schema.TimeSpan{Known: true, Min: 7, Max: 9}}}},
+			&chunk.View{Missing: []chunk.Gap{{Range: chunk.Range{From: 70, End: 90}, Timestamps: mapping.TimeSpan{Known: true, Min: 7, Max: 9}}}},
 			[]StoredChunk{stored(0, 40, unreadable), stored(0, 30, 0), stored(40, 60, unreadable)}, chunk.Range{End: 70},
 			"stored 0 from 0; missing [{30 40} at 0-40 {40 60} at 40-60 {60 70} {70 90} at 7-9]",
 		},

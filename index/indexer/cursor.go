@@ -7,7 +7,7 @@ import (
 	"sync"
 
 	"github.com/chronik-stream/chronik/index/chunk"
-	"github.com/chronik-stream/chronik/index/schema"
+	"github.com/chronik-stream/chronik/index/mapping"
 	"github.com/chronik-stream/chronik/internal/base/budget"
 	"github.com/chronik-stream/chronik/partition/log"
 	"github.com/chronik-stream/chronik/partition/logread"
@@ -30,7 +30,7 @@ type Cursor struct {
 	readable   bool           // false: there is no record in [from, next)
 	batch      *record.Reader // nil until a record is asked for
 	from, next int64
-	out        schema.Record
+	out        mapping.Record
 	decoder    decoder
 }
 
@@ -67,7 +67,7 @@ func (c *Cursor) leave() {
 
 // Record returns the committed record at offset, which is valid until the next call. It returns nil if retention or
 // compaction has removed the record, or if it was aborted.
-func (c *Cursor) Record(ctx context.Context, offset int64) (*schema.Record, error) {
+func (c *Cursor) Record(ctx context.Context, offset int64) (*mapping.Record, error) {
 	if offset < c.from || offset >= c.next {
 		if err := c.open(ctx, offset); err != nil {
 			return nil, err
@@ -80,10 +80,10 @@ func (c *Cursor) Record(ctx context.Context, offset int64) (*schema.Record, erro
 	if r == nil || err != nil {
 		return nil, unlessUnreadable(err)
 	}
-	c.out = schema.Record{Offset: r.Offset, Timestamp: r.Timestamp, Key: r.Key, Value: r.Value, Headers: c.out.Headers[:0]}
+	c.out = mapping.Record{Offset: r.Offset, Timestamp: r.Timestamp, Key: r.Key, Value: r.Value, Headers: c.out.Headers[:0]}
 	var named schemaid.Headers
 	for _, h := range r.Headers {
-		c.out.Headers = append(c.out.Headers, schema.Header{Name: h.Key, Value: h.Value})
+		c.out.Headers = append(c.out.Headers, mapping.Header{Name: h.Key, Value: h.Value})
 		named.Add(h.Key, h.Value)
 	}
 	if err := c.decoder.decode(ctx, c.shard, &c.out, named); err != nil {

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/chronik-stream/chronik/index/schema"
+	"github.com/chronik-stream/chronik/index/mapping"
 	"github.com/chronik-stream/chronik/wire/serde"
 	"github.com/chronik-stream/chronik/wire/serde/schemaid"
 )
@@ -36,7 +36,7 @@ const (
 )
 
 // decode decodes r in place. The result is valid until the next call.
-func (d *decoder) decode(ctx context.Context, s *Shard, r *schema.Record, named schemaid.Headers) error {
+func (d *decoder) decode(ctx context.Context, s *Shard, r *mapping.Record, named schemaid.Headers) error {
 	if s.keeper.opt.Schemas == nil || !named.Names(r.Key, r.Value) {
 		return nil
 	}

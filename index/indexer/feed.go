@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/chronik-stream/chronik/index/chunk"
-	"github.com/chronik-stream/chronik/index/schema"
+	"github.com/chronik-stream/chronik/index/mapping"
 	"github.com/chronik-stream/chronik/internal/base/budget"
 	"github.com/chronik-stream/chronik/partition/log"
 	"github.com/chronik-stream/chronik/partition/logread"
@@ -23,8 +23,8 @@ type feed struct {
 
 	piece   logread.Piece // batches as stored in the log
 	arena   []byte        // the memory that records point into
-	headers []schema.Header
-	records []schema.Record
+	headers []mapping.Header
+	records []mapping.Record
 
 	// The current time slice.
 	shard    *Shard
@@ -200,7 +200,7 @@ func (f *feed) takeRecords(b record.Batch, end int64) error {
 	return nil
 }
 
-// headerBytes is the size of a schema.Header.
+// headerBytes is the size of a mapping.Header.
 const headerBytes = 48
 
 // add copies a record. One log batch may be larger than one index batch.
@@ -211,7 +211,7 @@ func (f *feed) add(r *record.Record) error {
 		size += headerBytes + len(h.Key) + len(h.Value)
 		named.Add(h.Key, h.Value)
 	}
-	text := schema.Record{Key: r.Key, Value: r.Value}
+	text := mapping.Record{Key: r.Key, Value: r.Value}
 	err := f.decoder.decode(f.shard.life, f.shard, &text, named)
 	if err != nil && !budget.IsPermanent(err) {
 		return err
@@ -232,9 +232,9 @@ func (f *feed) add(r *record.Record) error {
 	}
 	first := len(f.headers)
 	for _, h := range r.Headers {
-		f.headers = append(f.headers, schema.Header{Name: f.keep(h.Key), Value: f.keep(h.Value)})
+		f.headers = append(f.headers, mapping.Header{Name: f.keep(h.Key), Value: f.keep(h.Value)})
 	}
-	f.records = append(f.records, schema.Record{
+	f.records = append(f.records, mapping.Record{
 		Offset: r.Offset, Timestamp: r.Timestamp, Key: f.keep(text.Key), Value: f.keep(text.Value),
 		Headers: f.headers[first:len(f.headers):len(f.headers)], LeftOut: text.LeftOut,
 	})

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/chronik-stream/chronik/index/chunk"
-	"github.com/chronik-stream/chronik/index/schema"
+	"github.com/chronik-stream/chronik/index/mapping"
 	"github.com/chronik-stream/chronik/internal/base/uuid"
 	"github.com/chronik-stream/chronik/internal/base/vfs"
 )
@@ -221,7 +221,7 @@ func (s *Shard) open() error {
 	k, p := s.keeper, s.Partition()
 	o := p.Replica.Offsets()
 	start := o.Start
-	if p.Config.Start == schema.StartLatest {
+	if p.Config.Start == mapping.StartLatest {
 		start = o.LastStable
 	}
 	options := chunk.Options{

@@ -31,7 +31,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/chronik-stream/chronik/index/chunk"
-	"github.com/chronik-stream/chronik/index/schema"
+	"github.com/chronik-stream/chronik/index/mapping"
 	"github.com/chronik-stream/chronik/internal/base/budget"
 	"github.com/chronik-stream/chronik/internal/base/lograte"
 	"github.com/chronik-stream/chronik/internal/base/uuid"
@@ -103,7 +103,7 @@ type Partition struct {
 	ID
 	Tenant, Topic string
 	Replica       *partition.Replica
-	Config        schema.Config
+	Config        mapping.Config
 	Active        bool // whether this node keeps indexing it; otherwise it only serves what it has
 	Copied        bool // its records name the schemas of another registry
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/testutil"
 
 	"github.com/chronik-stream/chronik/index/chunk"
-	"github.com/chronik-stream/chronik/index/schema"
+	"github.com/chronik-stream/chronik/index/mapping"
 	"github.com/chronik-stream/chronik/partition"
 	"github.com/chronik-stream/chronik/partition/core"
 	"github.com/chronik-stream/chronik/partition/log"
@@ -32,7 +32,7 @@ func TestWhatIsCommittedIsFound(t *testing.T) {
 		t.Errorf("status: %+v", st)
 	}
 	var read []string
-	err := s.Records(t.Context(), []int64{4, 1, 2, 99}, func(r *schema.Record) error {
+	err := s.Records(t.Context(), []int64{4, 1, 2, 99}, func(r *mapping.Record) error {
 		read = append(read, string(r.Value))
 		return nil
 	})
@@ -148,7 +148,7 @@ func TestMarkersAreNotFound(t *testing.T) {
 
 func TestSearchStartLatest(t *testing.T) {
 	w := newWorld(t, log.Config{})
-	w.config.Start = schema.StartLatest
+	w.config.Start = mapping.StartLatest
 	w.append(record.Spec{}, text("a", "b")...)
 	s := w.run(Settings{})
 	w.wait(s, w.append(record.Spec{}, text("c")...))
@@ -263,7 +263,7 @@ func TestAChangedMappingComesToAllRecords(t *testing.T) {
 	w.wait(s, w.append(record.Spec{}, text("not enough to end a chunk")...))
 	w.config.Key = false
 	w.keeper.Keep(w.partition())
-	want := schema.NewMapping(w.config).String()
+	want := mapping.NewMapping(w.config).String()
 	eventually(t, func() (bool, error) {
 		w.checkNothingIsHidden(s)
 		view, err := s.Acquire(0, w.log.EndOffset())

@@ -8,7 +8,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promauto"
 
 	"github.com/chronik-stream/chronik/index/chunk"
-	"github.com/chronik-stream/chronik/index/schema"
+	"github.com/chronik-stream/chronik/index/mapping"
 	"github.com/chronik-stream/chronik/internal/base/finding"
 )
 
@@ -74,7 +74,7 @@ func (m *metrics) indexed(done chunk.Indexed) {
 	m.records.Add(float64(done.Docs))
 	for reason, n := range done.Skipped {
 		if n > 0 {
-			m.skipped.WithLabelValues(schema.Reason(reason).String()).Add(float64(n))
+			m.skipped.WithLabelValues(mapping.Reason(reason).String()).Add(float64(n))
 		}
 	}
 	if done.Poisoned > 0 {

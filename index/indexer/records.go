@@ -5,13 +5,13 @@ import (
 	"slices"
 	"time"
 
-	"github.com/chronik-stream/chronik/index/schema"
+	"github.com/chronik-stream/chronik/index/mapping"
 	"github.com/chronik-stream/chronik/wire/record"
 )
 
 // Records reads records by offset and passes them to fn in ascending order. It skips those that retention or compaction
 // has removed. A record is valid until fn returns. Each batch is read and opened once.
-func (s *Shard) Records(ctx context.Context, offsets []int64, fn func(*schema.Record) error) error {
+func (s *Shard) Records(ctx context.Context, offsets []int64, fn func(*mapping.Record) error) error {
 	c := s.Cursor()
 	defer c.Close()
 	for _, offset := range slices.Sorted(slices.Values(offsets)) {

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/chronik-stream/chronik/index/chunk"
-	"github.com/chronik-stream/chronik/index/schema"
+	"github.com/chronik-stream/chronik/index/mapping"
 	"github.com/chronik-stream/chronik/partition/log"
 	"github.com/chronik-stream/chronik/wire/serde/schemaid"
 )
@@ -25,9 +25,9 @@ type Shard struct {
 	serial      int64        // immutable; spreads idle shards over the rounds of upkeep
 	activeUntil atomic.Int64 // a Keeper.round
 
-	recovered int64                          // immutable; see Recovered
-	mapping   atomic.Pointer[schema.Mapping] // the last result of Mapping, which every search asks for
-	archive   atomic.Pointer[archive]        // the newest that was read; nil if the partition is not tiered
+	recovered int64                           // immutable; see Recovered
+	mapping   atomic.Pointer[mapping.Mapping] // the last result of Mapping, which every search asks for
+	archive   atomic.Pointer[archive]         // the newest that was read; nil if the partition is not tiered
 
 	scrubAt time.Time // used only by Keeper.scrub: when the next one is due
 
@@ -78,7 +78,7 @@ func (s *Shard) adopt(p Partition) bool {
 		return false
 	}
 	remapped := !was.Config.Equal(p.Config) &&
-		schema.NewMapping(was.Config).String() != schema.NewMapping(p.Config).String()
+		mapping.NewMapping(was.Config).String() != mapping.NewMapping(p.Config).String()
 	if remapped {
 		s.set.SetConfig(p.Config)
 		s.keeper.opt.Logger.Info("the mapping of a partition has changed, its index is built again", "partition", s.nameLocked())
@@ -161,10 +161,10 @@ func (s *Shard) lag() (p Partition, records int64, age time.Duration) {
 }
 
 // Mapping returns the mapping of the shard's documents, including the fields that its chunks learned.
-func (s *Shard) Mapping() *schema.Mapping {
+func (s *Shard) Mapping() *mapping.Mapping {
 	m := s.mapping.Load()
 	if config := s.Partition().Config; m == nil || !m.Config().Equal(config) {
-		m = schema.NewMapping(config)
+		m = mapping.NewMapping(config)
 	}
 	learned := s.archivedFields(s.index().Learned(m), m)
 	if !slices.Equal(m.Learned(), learned) {

@@ -16,7 +16,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/chronik-stream/chronik/index/chunk"
-	"github.com/chronik-stream/chronik/index/schema"
+	"github.com/chronik-stream/chronik/index/mapping"
 	"github.com/chronik-stream/chronik/internal/base/budget"
 	"github.com/chronik-stream/chronik/internal/base/uuid"
 	"github.com/chronik-stream/chronik/internal/base/vfs"
@@ -51,7 +51,7 @@ type world struct {
 	path     string // of the indexes
 	keeper   *Keeper
 	stop     func() // ends the Keeper
-	config   schema.Config
+	config   mapping.Config
 	id       ID
 	peer     *Keeper // another node's index to copy from; may be nil
 	small    bool    // chunks of some dozen documents, and upkeep without delay
@@ -68,7 +68,7 @@ type world struct {
 
 func newWorld(t testing.TB, cfg log.Config) *world {
 	t.Helper()
-	w := &world{t: t, path: t.TempDir(), config: schema.DefaultConfig(), id: ID{topicID, 0}, link: func(p Peer) Peer { return p }}
+	w := &world{t: t, path: t.TempDir(), config: mapping.DefaultConfig(), id: ID{topicID, 0}, link: func(p Peer) Peer { return p }}
 	w.config.Linger = 10 * time.Millisecond
 	dir, err := log.OpenDir(log.DirOptions{Path: "/data/log", FS: memfs.New(), CheckpointInterval: 5 * time.Millisecond})
 	if err != nil {

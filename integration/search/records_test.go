@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/chronik-stream/chronik/index/exec/brute"
-	"github.com/chronik-stream/chronik/index/schema"
+	"github.com/chronik-stream/chronik/index/mapping"
 	"github.com/chronik-stream/chronik/integration/corpus"
 )
 
@@ -21,7 +21,7 @@ const partitions = 6
 const fields = corpus.PackageFields + "," + corpus.JSONFields + ",client:ip,request:text(positions=true),ok:boolean,seconds:double,_value:text"
 
 var kinds = func() brute.Kinds {
-	config, err := schema.ParseConfig(map[string]string{schema.KeyFields: fields})
+	config, err := mapping.ParseConfig(map[string]string{mapping.KeyFields: fields})
 	if err != nil {
 		panic(err)
 	}

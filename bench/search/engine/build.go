@@ -12,14 +12,14 @@ import (
 	"strconv"
 
 	"github.com/chronik-stream/chronik/index/chunk"
-	"github.com/chronik-stream/chronik/index/schema"
+	"github.com/chronik-stream/chronik/index/mapping"
 	"github.com/chronik-stream/chronik/integration/corpus"
 )
 
 var fieldsOf = map[string]string{"packages": corpus.PackageFields, "json": corpus.JSONFields, "lines": "_value:text"}
 
 func open(kind, dir string) (*chunk.Set, error) {
-	config, err := schema.ParseConfig(map[string]string{schema.KeyFields: fieldsOf[kind], schema.KeyKey: strconv.FormatBool(kind == "packages")})
+	config, err := mapping.ParseConfig(map[string]string{mapping.KeyFields: fieldsOf[kind], mapping.KeyKey: strconv.FormatBool(kind == "packages")})
 	if err != nil {
 		return nil, err
 	}
@@ -81,7 +81,7 @@ func build(kind, file, dir string, every int) (err error) {
 type batch struct {
 	set     *chunk.Set
 	next    int64
-	records []schema.Record
+	records []mapping.Record
 	memory  []byte
 }
 
@@ -95,7 +95,7 @@ func (b *batch) add(line []byte) (int, error) {
 	if err != nil {
 		return 0, err
 	}
-	r := schema.Record{Offset: b.next, Timestamp: ms, Value: b.keep(parts[2])}
+	r := mapping.Record{Offset: b.next, Timestamp: ms, Value: b.keep(parts[2])}
 	if len(parts[1]) > 0 {
 		r.Key = b.keep(parts[1])
 	}

@@ -12,7 +12,7 @@ import (
 	"github.com/chronik-stream/chronik/index/chunk"
 	"github.com/chronik-stream/chronik/index/dsl"
 	"github.com/chronik-stream/chronik/index/exec"
-	"github.com/chronik-stream/chronik/index/schema"
+	"github.com/chronik-stream/chronik/index/mapping"
 	"github.com/chronik-stream/chronik/integration/corpus"
 )
 
@@ -53,11 +53,11 @@ func search(dir, queries string, times int) error {
 		return err
 	}
 	defer set.Close(context.Background())
-	config, err := schema.ParseConfig(map[string]string{schema.KeyFields: corpus.PackageFields, schema.KeyKey: "true"})
+	config, err := mapping.ParseConfig(map[string]string{mapping.KeyFields: corpus.PackageFields, mapping.KeyKey: "true"})
 	if err != nil {
 		return err
 	}
-	s := &searcher{set: set, mapping: schema.NewMapping(config)}
+	s := &searcher{set: set, mapping: mapping.NewMapping(config)}
 	words := strings.Split(strings.TrimSpace(string(text)), "\n")
 	for _, k := range kinds {
 		n := min(k.times, times)
@@ -95,7 +95,7 @@ func search(dir, queries string, times int) error {
 
 type searcher struct {
 	set     *chunk.Set
-	mapping *schema.Mapping
+	mapping *mapping.Mapping
 }
 
 // search runs a search as a node does, without reading the hits' records, and returns the number of matches.

@@ -13,7 +13,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/chronik-stream/chronik/index/dsl"
-	"github.com/chronik-stream/chronik/index/schema"
+	"github.com/chronik-stream/chronik/index/mapping"
 )
 
 var berlin = func() *time.Location {
@@ -241,13 +241,13 @@ func (r *Record) keys(field string) (groups []group) {
 	}
 	kind, of := r.Kinds.Of(field), r.field(field)
 	for _, v := range of.numbers {
-		if kind == schema.Double {
+		if kind == mapping.Double {
 			add(Figure(v), v)
 		} else {
 			add(fmt.Sprint(int64(v)), v)
 		}
 	}
-	if kind != schema.Boolean {
+	if kind != mapping.Boolean {
 		for _, v := range of.terms {
 			add(fmt.Sprintf("%q", v), 0)
 		}

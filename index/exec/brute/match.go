@@ -11,7 +11,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/chronik-stream/chronik/index/dsl"
-	"github.com/chronik-stream/chronik/index/schema"
+	"github.com/chronik-stream/chronik/index/mapping"
 )
 
 // Model is the records of a topic.
@@ -117,7 +117,7 @@ func oneIf(ok bool) float64 {
 
 // folds reports whether a query string's value for a field is case-folded like the field's text.
 func folds(asked bool, field string, r *Record) bool {
-	return asked && r.Kinds.Of(field) == schema.Text
+	return asked && r.Kinds.Of(field) == mapping.Text
 }
 
 func (m *Model) expression(pattern string) *regexp.Regexp {
@@ -189,7 +189,7 @@ func distance(a, b []rune, most int) int {
 func (m *Model) term(q dsl.Term, r *Record) (bool, float64) {
 	text := q.Value.Text
 	switch {
-	case r.Kinds.Of(q.Field) == schema.IP:
+	case r.Kinds.Of(q.Field) == mapping.IP:
 		for _, ip := range r.field(q.Field).terms {
 			network, err := netip.ParsePrefix(text)
 			if ip == text || err == nil && network.Contains(netip.MustParseAddr(ip)) {
@@ -237,7 +237,7 @@ func (m *Model) bm25(field, term string, r *Record) float64 {
 	docs := m.count(frequency{field: field, what: ofField}, func(r *Record) float64 { return oneIf(r.has(field)) }, m.Indexed, m.Deleted)
 	have := m.count(frequency{field: field, term: term}, func(r *Record) float64 { return oneIf(slices.Contains(r.field(field).terms, term)) }, m.Indexed)
 	idf := math.Log(1 + (docs-have+0.5)/(have+0.5))
-	if r.Kinds.Of(field) != schema.Text {
+	if r.Kinds.Of(field) != mapping.Text {
 		return idf
 	}
 	tf, length := 0.0, float64(len(r.field(field).terms))
@@ -301,7 +301,7 @@ func (m *Model) matchText(q dsl.Match, r *Record) (bool, float64) {
 	if q.Field == dsl.AllFields {
 		q.Field = "_value"
 	}
-	if r.Kinds.Of(q.Field) != schema.Text {
+	if r.Kinds.Of(q.Field) != mapping.Text {
 		return m.term(dsl.Term{Field: q.Field, Value: dsl.Value{Kind: dsl.String, Text: q.Text}}, r)
 	}
 	things := Typed(q.Text)

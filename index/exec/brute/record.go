@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/chronik-stream/chronik/index/schema"
+	"github.com/chronik-stream/chronik/index/mapping"
 )
 
 // Now is the moment of all searches in tests.
@@ -21,23 +21,23 @@ var Now = time.Date(2026, 1, 15, 12, 0, 0, 0, time.UTC)
 const Fields = "level:keyword,msg:text,said:text(positions=true),n:long,d:double,ok:boolean,at:date,ip:ip,_value:text"
 
 // Kinds are the fields of a topic by path, in addition to those that every record has.
-type Kinds map[string]schema.Kind
+type Kinds map[string]mapping.Kind
 
 // ownKinds are those of Fields.
 var ownKinds = Kinds{
-	"level": schema.Keyword, "msg": schema.Text, "said": schema.Text, "n": schema.Long, "d": schema.Double, "ok": schema.Boolean,
-	"at": schema.Date, "ip": schema.IP,
+	"level": mapping.Keyword, "msg": mapping.Text, "said": mapping.Text, "n": mapping.Long, "d": mapping.Double, "ok": mapping.Boolean,
+	"at": mapping.Date, "ip": mapping.IP,
 }
 
 // Of is the kind of a field, 0 if there is none of that name.
-func (k Kinds) Of(field string) schema.Kind {
+func (k Kinds) Of(field string) mapping.Kind {
 	switch {
 	case field == "_value":
-		return schema.Text
+		return mapping.Text
 	case field == "_key":
-		return schema.Keyword
+		return mapping.Keyword
 	case field == "_timestamp":
-		return schema.Timestamp
+		return mapping.Timestamp
 	case k == nil:
 		return ownKinds[field]
 	}
@@ -69,8 +69,8 @@ type Doc struct {
 }
 
 // Schema returns r in the form that is indexed.
-func (r *Record) Schema() schema.Record {
-	s := schema.Record{Offset: r.Offset, Timestamp: r.Timestamp, Value: r.value()}
+func (r *Record) Schema() mapping.Record {
+	s := mapping.Record{Offset: r.Offset, Timestamp: r.Timestamp, Value: r.value()}
 	if r.Key != "" {
 		s.Key = []byte(r.Key)
 	}
@@ -164,7 +164,7 @@ func (r *Record) readLeaves(path string, value any) {
 			v.numbers = append(v.numbers, number)
 		}
 	case bool:
-		if r.Kinds.Of(path) == schema.Boolean {
+		if r.Kinds.Of(path) == mapping.Boolean {
 			v := r.at(path)
 			v.terms = append(v.terms, fmt.Sprint(value))
 			v.numbers = append(v.numbers, oneIf(value))
@@ -174,15 +174,15 @@ func (r *Record) readLeaves(path string, value any) {
 
 func (r *Record) readString(path, value string) {
 	switch r.Kinds.Of(path) {
-	case schema.Text:
+	case mapping.Text:
 		r.at(path).addText(value)
-	case schema.Keyword:
+	case mapping.Keyword:
 		v := r.at(path)
 		v.terms = append(v.terms, value)
-	case schema.IP:
+	case mapping.IP:
 		v := r.at(path)
 		v.terms = append(v.terms, netip.MustParseAddr(value).String())
-	case schema.Date:
+	case mapping.Date:
 		v := r.at(path)
 		v.numbers = append(v.numbers, millis(value))
 	}
@@ -197,15 +197,15 @@ func millis(text string) float64 {
 	return float64(at.UnixMilli())
 }
 
-func isNumber(kind schema.Kind) bool {
+func isNumber(kind mapping.Kind) bool {
 	switch kind {
-	case schema.Long, schema.Double, schema.Date, schema.Timestamp:
+	case mapping.Long, mapping.Double, mapping.Date, mapping.Timestamp:
 		return true
 	}
 	return false
 }
 
-func isDate(kind schema.Kind) bool { return kind == schema.Date || kind == schema.Timestamp }
+func isDate(kind mapping.Kind) bool { return kind == mapping.Date || kind == mapping.Timestamp }
 
 func (r *Record) has(field string) bool {
 	v := r.field(field)

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"github.com/chronik-stream/chronik/index/schema"
+	"github.com/chronik-stream/chronik/index/mapping"
 )
 
 // Typed splits a text at spaces. The user thinks of each part as one unit.
@@ -36,7 +36,7 @@ func Words(text string) (words []string) {
 		case ascii:
 			words = append(words, word)
 		default:
-			for _, t := range schema.Analyze(schema.DefaultAnalyzer, []byte(word)) {
+			for _, t := range mapping.Analyze(mapping.DefaultAnalyzer, []byte(word)) {
 				words = append(words, string(t.Term))
 			}
 		}
@@ -48,7 +48,7 @@ func Words(text string) (words []string) {
 // compounds are the terms that a value has in addition to its words, such as example.org. They come from the analyzer:
 // the differential test compares those with OpenSearch's.
 func compounds(text string) (terms []string) {
-	f := schema.Field{Kind: schema.Text, Analyzer: schema.DefaultAnalyzer}
+	f := mapping.Field{Kind: mapping.Text, Analyzer: mapping.DefaultAnalyzer}
 	for _, t := range f.AnalyzeValue([]byte(text))[len(f.Analyze([]byte(text))):] {
 		terms = append(terms, string(t.Term))
 	}

@@ -7,7 +7,7 @@ import (
 	"github.com/chronik-stream/chronik/index"
 	"github.com/chronik-stream/chronik/index/dsl"
 	"github.com/chronik-stream/chronik/index/exec"
-	"github.com/chronik-stream/chronik/index/schema"
+	"github.com/chronik-stream/chronik/index/mapping"
 )
 
 func TestShapesOfAggregations(t *testing.T) {
@@ -33,7 +33,7 @@ func TestShapesOfAggregations(t *testing.T) {
 
 func TestShapesOfTopHits(t *testing.T) {
 	top := &exec.TopHits{Total: 7, MaxScore: math.NaN(), Search: &dsl.Search{DocvalueFields: []dsl.FieldFormat{{Field: "ms"}, {Field: "none"}}}}
-	hit := index.Hit{Topic: "logs", Offset: 3, Score: math.NaN(), Timestamp: schema.NoTimestamp, Sort: []any{int64(5)}, Fields: map[string][]any{"ms": {int64(5)}}}
+	hit := index.Hit{Topic: "logs", Offset: 3, Score: math.NaN(), Timestamp: mapping.NoTimestamp, Sort: []any{int64(5)}, Fields: map[string][]any{"ms": {int64(5)}}}
 	w := &writer{}
 	w.aggregations([]exec.AggResult{{Name: "h", Type: "top_hits", Top: top}, {Name: "m", Type: "top_metrics", Top: top}},
 		&index.Answer{Search: &dsl.Search{}, TopHits: map[*exec.TopHits][]index.Hit{top: {hit}}})

@@ -7,7 +7,7 @@ import (
 
 	"github.com/chronik-stream/chronik/index"
 	"github.com/chronik-stream/chronik/index/dsl"
-	"github.com/chronik-stream/chronik/index/schema"
+	"github.com/chronik-stream/chronik/index/mapping"
 )
 
 const (
@@ -114,11 +114,11 @@ func (w *writer) record(h *index.Hit) {
 	}
 	own("_partition", func() { w.int(int64(h.Partition)) })
 	own("_offset", func() { w.int(h.Offset) })
-	if h.Timestamp != schema.NoTimestamp {
+	if h.Timestamp != mapping.NoTimestamp {
 		own("_timestamp", func() { w.int(h.Timestamp) })
 	}
 	if h.Key != nil {
-		own("_key", func() { w.string(schema.KeyText(h.Key)) })
+		own("_key", func() { w.string(mapping.KeyText(h.Key)) })
 	}
 	if h.Undecoded != "" {
 		own("_undecoded", func() { w.string(h.Undecoded) })
@@ -135,7 +135,7 @@ func (w *writer) record(h *index.Hit) {
 	w.close('}')
 }
 
-func (w *writer) headers(headers []schema.Header) {
+func (w *writer) headers(headers []mapping.Header) {
 	for _, header := range headers {
 		w.open('{')
 		w.key("name").string(string(header.Name))
@@ -143,7 +143,7 @@ func (w *writer) headers(headers []schema.Header) {
 		if header.Value == nil {
 			w.null()
 		} else {
-			w.string(schema.KeyText(header.Value))
+			w.string(mapping.KeyText(header.Value))
 		}
 		w.close('}')
 	}

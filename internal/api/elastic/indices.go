@@ -13,7 +13,7 @@ import (
 
 	"github.com/chronik-stream/chronik/index"
 	"github.com/chronik-stream/chronik/index/dsl"
-	"github.com/chronik-stream/chronik/index/schema"
+	"github.com/chronik-stream/chronik/index/mapping"
 )
 
 // describe returns the aliases, mappings and settings of topics.
@@ -94,7 +94,7 @@ func (h *handler) aliases(ctx context.Context, q *request) (reply, error) {
 	named := !every && !strings.Contains(q.id, "*")
 	out := map[string]any{}
 	for _, t := range topics {
-		matches := func(pattern string) bool { return schema.Matches(pattern, t.Name) }
+		matches := func(pattern string) bool { return mapping.Matches(pattern, t.Name) }
 		if t.Index != "" && (every || slices.ContainsFunc(strings.Split(q.id, ","), matches)) {
 			out[t.Index], found = map[string]any{"aliases": aliasesOf(t)}, true
 		} else if !named {

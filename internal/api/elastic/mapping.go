@@ -11,27 +11,27 @@ import (
 
 	"github.com/chronik-stream/chronik/index"
 	"github.com/chronik-stream/chronik/index/dsl"
-	"github.com/chronik-stream/chronik/index/schema"
+	"github.com/chronik-stream/chronik/index/mapping"
 )
 
 // everyRecord lists the fields that a topic can have regardless of its mapping.
-var everyRecord = []string{"@timestamp", schema.TimestampField, schema.KeyField}
+var everyRecord = []string{"@timestamp", mapping.TimestampField, mapping.KeyField}
 
 // fieldsOf returns a topic's searchable fields by name. Grafana looks for its time field there, so @timestamp is always
 // included.
-func fieldsOf(m *schema.Mapping) map[string]schema.Field {
-	fields := map[string]schema.Field{}
+func fieldsOf(m *mapping.Mapping) map[string]mapping.Field {
+	fields := map[string]mapping.Field{}
 	for _, name := range everyRecord {
 		if f, ok := m.Field(name); ok {
 			fields[name] = f
 		}
 	}
 	for _, f := range m.Fields() {
-		if resolved, _ := m.Resolve(f.Path); resolved.Kind == schema.Dynamic && resolved.Path == f.Path {
+		if resolved, _ := m.Resolve(f.Path); resolved.Kind == mapping.Dynamic && resolved.Path == f.Path {
 			f, _ = m.Summary(resolved)
 		}
 		if f.IsLearnedString() && m.IsKeyword(f.Path) {
-			f = schema.Field{Path: f.Path, Kind: schema.Keyword}
+			f = mapping.Field{Path: f.Path, Kind: mapping.Keyword}
 		}
 		fields[f.Path] = f
 	}
@@ -39,12 +39,12 @@ func fieldsOf(m *schema.Mapping) map[string]schema.Field {
 }
 
 // typeOf is Elasticsearch's name for a kind.
-func typeOf(f schema.Field) string {
+func typeOf(f mapping.Field) string {
 	switch {
-	case f.Kind == schema.Timestamp:
-		return schema.Date.String()
+	case f.Kind == mapping.Timestamp:
+		return mapping.Date.String()
 	case f.IsLearnedString():
-		return schema.Text.String()
+		return mapping.Text.String()
 	}
 	return f.Kind.String()
 }
@@ -54,11 +54,11 @@ func typeOf(f schema.Field) string {
 const keywordName = "keyword"
 
 // withKeywords adds FIELD.keyword to fields for each such string.
-func withKeywords(fields map[string]schema.Field) map[string]schema.Field {
+func withKeywords(fields map[string]mapping.Field) map[string]mapping.Field {
 	for _, f := range slices.Collect(maps.Values(fields)) {
 		path := f.Path + "." + keywordName
 		if _, taken := fields[path]; f.IsLearnedString() && !taken {
-			fields[path] = schema.Field{Path: path, Kind: schema.Keyword}
+			fields[path] = mapping.Field{Path: path, Kind: mapping.Keyword}
 		}
 	}
 	return fields
@@ -117,7 +117,7 @@ type property struct {
 	Properties map[string]*property `json:"properties,omitempty"`
 }
 
-func (p *property) add(path string, f schema.Field) {
+func (p *property) add(path string, f mapping.Field) {
 	for key := range strings.SplitSeq(path, ".") {
 		if p.Properties == nil {
 			p.Properties = map[string]*property{}
@@ -128,7 +128,7 @@ func (p *property) add(path string, f schema.Field) {
 		p = p.Properties[key]
 	}
 	p.Type = typeOf(f)
-	if f.Kind == schema.Text {
+	if f.Kind == mapping.Text {
 		p.Analyzer = f.Analyzer
 	} else if f.IsLearnedString() {
 		p.Fields = map[string]*property{keywordName: {Type: keywordName}}
@@ -144,7 +144,7 @@ func (h *handler) mapping(ctx context.Context, q *request) (reply, error) {
 	for _, t := range topics {
 		top := &property{}
 		for path, f := range fieldsOf(t.Mapping) {
-			if path != schema.ValueField || len(t.Mapping.Learned()) == 0 { // tools would take it for a column of the JSON
+			if path != mapping.ValueField || len(t.Mapping.Learned()) == 0 { // tools would take it for a column of the JSON
 				top.add(path, f)
 			}
 		}
@@ -180,7 +180,7 @@ func (h *handler) fieldCaps(ctx context.Context, q *request) (reply, error) {
 	for _, t := range topics {
 		names = append(names, t.Topic.Name)
 		for path, f := range withKeywords(fieldsOf(t.Mapping)) {
-			if !slices.ContainsFunc(patterns, func(p string) bool { return schema.Matches(p, path) }) {
+			if !slices.ContainsFunc(patterns, func(p string) bool { return mapping.Matches(p, path) }) {
 				continue
 			}
 			if fields[path] == nil {

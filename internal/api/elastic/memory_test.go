@@ -15,9 +15,9 @@ import (
 	"github.com/chronik-stream/chronik/index/dsl"
 	"github.com/chronik-stream/chronik/index/exec"
 	"github.com/chronik-stream/chronik/index/indexer"
-	"github.com/chronik-stream/chronik/index/invert"
-	"github.com/chronik-stream/chronik/index/inverted"
-	"github.com/chronik-stream/chronik/index/schema"
+	"github.com/chronik-stream/chronik/index/mapping"
+	"github.com/chronik-stream/chronik/index/segment"
+	"github.com/chronik-stream/chronik/index/segment/writer"
 	"github.com/chronik-stream/chronik/internal/base/uuid"
 	"github.com/chronik-stream/chronik/internal/testkit/indextest"
 )
@@ -41,27 +41,27 @@ type memory struct {
 
 type memoryTopic struct {
 	index.Topic
-	mapping *schema.Mapping
-	records [][]schema.Record // by partition
+	mapping *mapping.Mapping
+	records [][]mapping.Record // by partition
 	chunks  []*exec.Chunk
 }
 
 // add creates a searchable topic, and distributes values over its partitions in turn, a minute apart.
 func (m *memory) add(name, fields string, partitions int, values ...string) {
 	m.t.Helper()
-	config, err := schema.ParseConfig(map[string]string{schema.KeyFields: fields})
+	config, err := mapping.ParseConfig(map[string]string{mapping.KeyFields: fields})
 	if err != nil {
 		m.t.Fatal(err)
 	}
 	topic := &memoryTopic{
 		Topic:   index.Topic{Name: name, ID: uuid.ID{byte(len(m.topics))}, Config: config, Partitions: make([]index.Replicas, partitions)},
-		mapping: schema.NewMapping(config), records: make([][]schema.Record, partitions),
+		mapping: mapping.NewMapping(config), records: make([][]mapping.Record, partitions),
 	}
 	for i, value := range values {
 		p := i % partitions
-		topic.records[p] = append(topic.records[p], schema.Record{
+		topic.records[p] = append(topic.records[p], mapping.Record{
 			Offset: int64(len(topic.records[p])), Timestamp: now.Add(time.Duration(i-len(values)) * time.Minute).UnixMilli(),
-			Key: fmt.Appendf(nil, "key-%d", i), Value: []byte(value), Headers: []schema.Header{{Name: []byte("n"), Value: fmt.Append(nil, i)}},
+			Key: fmt.Appendf(nil, "key-%d", i), Value: []byte(value), Headers: []mapping.Header{{Name: []byte("n"), Value: fmt.Append(nil, i)}},
 		})
 	}
 	for p := range partitions {
@@ -72,14 +72,14 @@ func (m *memory) add(name, fields string, partitions int, values ...string) {
 
 func (m *memory) chunk(topic *memoryTopic, partition int32) *exec.Chunk {
 	records := topic.records[partition]
-	builder, counts := topic.mapping.NewBuilder(), map[string]schema.FieldCount{}
-	var segments []*inverted.Segment
+	builder, counts := topic.mapping.NewBuilder(), map[string]mapping.FieldCount{}
+	var segments []*segment.Segment
 	for i := range records {
-		segments = append(segments, indextest.Segment(m.t, func(batch *invert.Batch) {
+		segments = append(segments, indextest.Segment(m.t, func(batch *writer.Batch) {
 			if _, err := builder.AddTo(batch, &records[i], nil); err != nil {
 				m.t.Fatal(err)
 			}
-			schema.CountBatch(batch, counts)
+			mapping.CountBatch(batch, counts)
 		}).Segment)
 	}
 	return &exec.Chunk{Snapshot: indextest.Snapshot(m.t, segments, nil), Fields: counts, Info: exec.Info{
@@ -187,10 +187,10 @@ func (m *memory) hit(s *dsl.Search, plan *exec.Plan, found *exec.Hit) index.Hit 
 	return hit
 }
 
-func (topic *memoryTopic) document(partition int32, r *schema.Record, source dsl.Source) *index.Hit {
+func (topic *memoryTopic) document(partition int32, r *mapping.Record, source dsl.Source) *index.Hit {
 	hit := &index.Hit{Topic: topic.Name, Partition: partition, Offset: r.Offset, Score: math.NaN(), Timestamp: r.Timestamp, Key: r.Key, Headers: r.Headers}
 	if !source.Disabled {
-		hit.Source = schema.FilterSource(topic.mapping.Source(r.Value), source.Includes, source.Excludes)
+		hit.Source = mapping.FilterSource(topic.mapping.Source(r.Value), source.Includes, source.Excludes)
 	}
 	return hit
 }
@@ -215,7 +215,7 @@ func (m *memory) named(patterns []string, options dsl.Options) (topics []*memory
 		}
 	}
 	for _, t := range m.topics {
-		if slices.ContainsFunc(patterns, func(p string) bool { return schema.Matches(p, t.Name) }) {
+		if slices.ContainsFunc(patterns, func(p string) bool { return mapping.Matches(p, t.Name) }) {
 			topics = append(topics, t)
 		}
 	}

@@ -12,7 +12,7 @@ import (
 	"github.com/klauspost/compress/gzip"
 
 	"github.com/chronik-stream/chronik/index/dsl"
-	"github.com/chronik-stream/chronik/index/schema"
+	"github.com/chronik-stream/chronik/index/mapping"
 	"github.com/chronik-stream/chronik/internal/api/rest"
 )
 
@@ -59,7 +59,7 @@ func (f form) filter(r reply) (reply, error) {
 	if r.text || len(f.includes)+len(f.excludes) == 0 {
 		return r, nil
 	}
-	filtered := schema.FilterSource(r.body, f.includes, f.excludes)
+	filtered := mapping.FilterSource(r.body, f.includes, f.excludes)
 	if &filtered[0] == &r.body[0] { // it was too deep to filter
 		return reply{}, refuse(dsl.IllegalArgument, "[filter_path] cannot be applied: records are too deeply nested")
 	}

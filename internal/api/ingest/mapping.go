@@ -10,7 +10,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/chronik-stream/chronik/index/schema"
+	"github.com/chronik-stream/chronik/index/mapping"
 	"github.com/chronik-stream/chronik/internal/base/config"
 )
 
@@ -77,7 +77,7 @@ var analyzers = map[string]string{
 	"russian": "ru", "sorani": "ckb", "spanish": "es", "swedish": "sv", "turkish": "tr",
 }
 
-// knownDateFormat matches the formats whose dates schema.ParseTime always reads.
+// knownDateFormat matches the formats whose dates mapping.ParseTime always reads.
 var knownDateFormat = regexp.MustCompile(`^((strict_)?(date_optional_time(_nanos)?|date(_time(_no_millis)?)?|` +
 	`date_hour_minute_second(_millis|_fraction)?|year_month(_day)?)|dateOptionalTime|epoch_millis|dd/MMM/yyyy:HH:mm:ss Z|` +
 	`(yyyy|uuuu)-MM-dd(( |'T')` + clockFormat + `(X{1,3}|x{1,3}|Z{1,3}|ZZZZZ|'Z')?| ` + clockFormat + ` (Z{1,3}|xxx?))?|` +
@@ -193,11 +193,11 @@ var inexact = map[string]string{
 
 // add checks an entry with the parser of search.fields.
 func (m *mapper) add(name, kind string) error {
-	if name == schema.KeyField || strings.HasPrefix(name, schema.HeaderPrefix) {
+	if name == mapping.KeyField || strings.HasPrefix(name, mapping.HeaderPrefix) {
 		return nil // GET _mapping lists them, and tools copy that response
 	}
 	checked := entry{name, strings.Replace(kind, bothKind, textKind, 1)}
-	if _, err := schema.ParseFields(formatEntries([]entry{checked})); err != nil || strings.ContainsAny(name, ",:") {
+	if _, err := mapping.ParseFields(formatEntries([]entry{checked})); err != nil || strings.ContainsAny(name, ",:") {
 		if kind != keywordKind && !checked.isAlias() && !strings.Contains(kind, "(") {
 			return m.ignore("the type of a field whose name is reserved or has special characters") // its values keep their own
 		}

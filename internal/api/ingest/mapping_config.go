@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/chronik-stream/chronik/index/schema"
+	"github.com/chronik-stream/chronik/index/mapping"
 	"github.com/chronik-stream/chronik/internal/base/config"
 	"github.com/chronik-stream/chronik/raftmeta"
 )
@@ -46,7 +46,7 @@ func searchConfigs(entries []entry) (map[string]string, error) {
 		switch {
 		case e.isPattern() && e.kind != "":
 			patterns = append(patterns, e)
-		case e.kind == "" || strings.Contains(e.kind, "(") || e.name == schema.ValueField:
+		case e.kind == "" || strings.Contains(e.kind, "(") || e.name == mapping.ValueField:
 			other = append(other, e)
 		default:
 			named = append(named, e)
@@ -67,14 +67,14 @@ func searchConfigs(entries []entry) (map[string]string, error) {
 			other = append(other, e)
 		}
 	}
-	configs := map[string]string{schema.KeyFields: formatEntries(slices.Concat(other, patterns))}
+	configs := map[string]string{mapping.KeyFields: formatEntries(slices.Concat(other, patterns))}
 	switch {
-	case len(configs[schema.KeyFields]) > maxFieldsBytes:
+	case len(configs[mapping.KeyFields]) > maxFieldsBytes:
 		return nil, errLargeMapping
 	case len(declared) > maxEntries: // each PUT _mapping adds to the stored fields
 		return nil, badMapping("a mapping may have %d fields: remove unused ones", maxEntries)
 	case isLarge:
-		configs[schema.KeyMaxFields] = "1000"
+		configs[mapping.KeyMaxFields] = "1000"
 	}
 	if declared != nil {
 		configs[config.SearchMapping] = config.PackMapping(formatEntries(declared))
@@ -99,7 +99,7 @@ func needed(named, patterns []entry) (kept []entry) {
 }
 
 func isKeyword(patterns []entry, name string) bool {
-	i := slices.IndexFunc(patterns, func(p entry) bool { return schema.RuleMatches(p.name, name) })
+	i := slices.IndexFunc(patterns, func(p entry) bool { return mapping.RuleMatches(p.name, name) })
 	return i >= 0 && strings.HasPrefix(patterns[i].kind, keywordKind)
 }
 
@@ -130,7 +130,7 @@ func (h *handler) putMapping(ctx context.Context, q *request) (reply, error) {
 		if err != nil {
 			return reply{}, err
 		}
-		current := map[string]string{schema.KeyFields: t.Config[schema.KeyFields]}
+		current := map[string]string{mapping.KeyFields: t.Config[mapping.KeyFields]}
 		if configs[config.SearchMapping] != "" {
 			current[config.SearchMapping] = t.Config[config.SearchMapping]
 		}
@@ -146,15 +146,15 @@ func (h *handler) putMapping(ctx context.Context, q *request) (reply, error) {
 
 // mappingIn returns a text that is equal for configs with the same mapping. It is never empty.
 func mappingIn(configs map[string]string) string {
-	return configs[schema.KeyFields] + " " + configs[config.SearchMapping]
+	return configs[mapping.KeyFields] + " " + configs[config.SearchMapping]
 }
 
 func (q *request) changedConfigs(t *raftmeta.Topic, fields string) (map[string]string, error) {
-	current, set := t.Config[schema.KeyFields]
+	current, set := t.Config[mapping.KeyFields]
 	if !set {
 		current = defaultFields
 	}
-	stored := mappingIn(map[string]string{schema.KeyFields: current, config.SearchMapping: t.Config[config.SearchMapping]})
+	stored := mappingIn(map[string]string{mapping.KeyFields: current, config.SearchMapping: t.Config[config.SearchMapping]})
 	declared, err := config.UnpackMapping(t.Config[config.SearchMapping])
 	if err != nil {
 		return nil, err

@@ -9,7 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/chronik-stream/chronik/index/schema"
+	"github.com/chronik-stream/chronik/index/mapping"
 	"github.com/chronik-stream/chronik/internal/base/config"
 )
 
@@ -19,10 +19,10 @@ func (w *world) fieldsOf(topic string) string {
 	if !ok {
 		w.t.Fatalf("topic %s does not exist", topic)
 	}
-	if _, err := schema.ParseConfig(t.Config); err != nil {
+	if _, err := mapping.ParseConfig(t.Config); err != nil {
 		w.t.Error(err)
 	}
-	return strings.TrimPrefix(t.Config[schema.KeyFields], defaultFields+",")
+	return strings.TrimPrefix(t.Config[mapping.KeyFields], defaultFields+",")
 }
 
 func TestMappingsBecomeSearchFields(t *testing.T) {
@@ -93,7 +93,7 @@ func TestAcceptedDateFormatsAreRead(t *testing.T) {
 				accepted++
 				for _, offset := range offsets {
 					text := strings.TrimSpace(example.Replace(day+clock) + offset)
-					if _, ok := schema.ParseTime(text); !ok {
+					if _, ok := mapping.ParseTime(text); !ok {
 						t.Errorf("%s is accepted, but %s is not read as a date", format, text)
 					}
 				}
@@ -120,13 +120,13 @@ func TestDynamicTemplatesCoverTheirFields(t *testing.T) {
 		"legacy": {"msg": false, "a.msg_1": false, "msg.level": true, "other": true},
 	} {
 		topic, _ := w.img.Topic("", name)
-		config, err := schema.ParseConfig(topic.Config)
+		config, err := mapping.ParseConfig(topic.Config)
 		if err != nil {
 			t.Fatal(err)
 		}
-		m := schema.NewMapping(config)
+		m := mapping.NewMapping(config)
 		for path, want := range keywords {
-			if f, _ := m.Resolve(path); (f.Kind == schema.Dynamic && m.IsKeyword(path)) != want {
+			if f, _ := m.Resolve(path); (f.Kind == mapping.Dynamic && m.IsKeyword(path)) != want {
 				t.Errorf("with %s, whether %s is a keyword should be %t", w.fieldsOf(name), path, want)
 			}
 		}
@@ -165,7 +165,7 @@ func TestLargeMappingsKeepEveryType(t *testing.T) {
 		t.Errorf("strings as keywords: %s", got)
 	}
 	topic, _ := w.img.Topic("", "t")
-	config, err := schema.ParseConfig(topic.Config)
+	config, err := mapping.ParseConfig(topic.Config)
 	if size := len(mappingIn(topic.Config)); err != nil || size > 64<<10 || len(config.Fields) != 1 {
 		t.Fatalf("%d bytes and %d named fields: %v", size, len(config.Fields), err)
 	}
@@ -173,7 +173,7 @@ func TestLargeMappingsKeepEveryType(t *testing.T) {
 	for i := range 7000 {
 		want[nameOf(i)] = kindOf(i)
 	}
-	m := schema.NewMapping(config)
+	m := mapping.NewMapping(config)
 	for name, kind := range want {
 		if f, _ := m.Resolve(name); f.Kind.String() != kind || m.IsKeyword(name) != (kind == "keyword") {
 			t.Fatalf("%s is %+v, want %s", name, f, kind)

@@ -189,7 +189,7 @@ func TestTopicConfigFields(t *testing.T) {
 	}
 	for _, k := range Topic.Keys() {
 		if strings.HasPrefix(k.Name, "search.") {
-			continue // index/schema reads them; see TestSearchConfigsAct
+			continue // index/mapping reads them; see TestSearchConfigsAct
 		}
 		if k.Name == LifecyclePolicy {
 			continue // package admin reads it; see TestTopicsFollowTheirPolicyUntilTheyAreAltered

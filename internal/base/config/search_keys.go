@@ -3,7 +3,7 @@ package config
 // SearchIndexName is the topic config with the name of the index behind a write alias.
 const SearchIndexName = "search.index.name"
 
-// searchTopicKeys control whether and how a topic is indexed. Package index/schema validates search.fields, so any text
+// searchTopicKeys control whether and how a topic is indexed. Package index/mapping validates search.fields, so any text
 // is accepted here.
 func searchTopicKeys() []*Key {
 	return []*Key{

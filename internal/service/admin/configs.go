@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/chronik-stream/chronik/index/schema"
+	"github.com/chronik-stream/chronik/index/mapping"
 	"github.com/chronik-stream/chronik/internal/base/config"
 	"github.com/chronik-stream/chronik/raftmeta"
 )
@@ -199,7 +199,7 @@ func (s *Service) checkTier(img *raftmeta.Image, old, next map[string]string) er
 
 // checkSearchConfig validates the topic configs that only the index can parse, above all search.fields.
 func checkSearchConfig(overrides map[string]string) error {
-	if _, err := schema.ParseConfig(overrides); err != nil {
+	if _, err := mapping.ParseConfig(overrides); err != nil {
 		return reject(ErrInvalidConfig, "config %v", err)
 	}
 	return nil

@@ -18,7 +18,7 @@ import (
 	"github.com/chronik-stream/chronik/cluster/fanout"
 	"github.com/chronik-stream/chronik/index"
 	"github.com/chronik-stream/chronik/index/dsl"
-	"github.com/chronik-stream/chronik/index/schema"
+	"github.com/chronik-stream/chronik/index/mapping"
 	"github.com/chronik-stream/chronik/internal/base/deadline"
 	"github.com/chronik-stream/chronik/internal/base/finding"
 	"github.com/chronik-stream/chronik/raftmeta"
@@ -205,7 +205,7 @@ func (saved *stored) owner(tenant string) index.Principal {
 
 // checkTimeField warns of new matches that have no date in the time field. They are an error if nothing else was counted.
 func (s *Service) checkTimeField(ctx context.Context, tenant string, saved *stored, counted int64) (warning string, _ error) {
-	if saved.TimeField == "@timestamp" || saved.TimeField == schema.TimestampField { // every record has these
+	if saved.TimeField == "@timestamp" || saved.TimeField == mapping.TimestampField { // every record has these
 		return "", nil
 	}
 	window, _ := dsl.ParseDuration(saved.Window) // Save has checked it

@@ -27,7 +27,7 @@ import (
 
 	"github.com/chronik-stream/chronik/index"
 	"github.com/chronik-stream/chronik/index/dsl"
-	"github.com/chronik-stream/chronik/index/schema"
+	"github.com/chronik-stream/chronik/index/mapping"
 	"github.com/chronik-stream/chronik/internal/security/acl"
 	"github.com/chronik-stream/chronik/internal/security/audit"
 	"github.com/chronik-stream/chronik/internal/security/authz"
@@ -149,7 +149,7 @@ func (s *Service) mayChange(who index.Principal, saved *stored) bool {
 func (s *Service) mayRead(img *raftmeta.Image, who index.Principal, saved *stored) bool {
 	may, some := s.rightsOf(who), false
 	for t := range img.Topics(who.Tenant) {
-		if slices.ContainsFunc(saved.Topics, func(pattern string) bool { return schema.Matches(strings.Trim(pattern, `"`), t.Name) }) {
+		if slices.ContainsFunc(saved.Topics, func(pattern string) bool { return mapping.Matches(strings.Trim(pattern, `"`), t.Name) }) {
 			if !who.Scope.Reads(t.Name) || !may.Super() && !may.Has(acl.Read, acl.Topic, t.Name) {
 				return false
 			}
@@ -275,7 +275,7 @@ func (d *Definition) request(who index.Principal) index.Request {
 // field. No window counts those. The bounds rule out a Unix time in another unit, and no keyword lies between them.
 func (d *Definition) undatedRequest(who index.Principal) index.Request {
 	dated := object{"range": object{d.TimeField: object{"gte": "now-20y", "lte": "now+20y"}}}
-	return d.requestWith(who, append(d.inWindow(schema.TimestampField), object{"bool": object{"must_not": dated}}))
+	return d.requestWith(who, append(d.inWindow(mapping.TimestampField), object{"bool": object{"must_not": dated}}))
 }
 
 // inWindow returns the filters that apply the window to a field.

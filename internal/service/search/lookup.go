@@ -10,7 +10,7 @@ import (
 
 	"github.com/chronik-stream/chronik/index"
 	"github.com/chronik-stream/chronik/index/dsl"
-	"github.com/chronik-stream/chronik/index/schema"
+	"github.com/chronik-stream/chronik/index/mapping"
 	"github.com/chronik-stream/chronik/internal/security/acl"
 	"github.com/chronik-stream/chronik/internal/service/savedsearch"
 	"github.com/chronik-stream/chronik/wire/serde"
@@ -80,13 +80,13 @@ func topicsOf(shards []index.Shard) (topics []string) {
 	return slices.Compact(topics)
 }
 
-func (s Searcher) config(tenant, topic string) (_ schema.Config, searchable bool) {
+func (s Searcher) config(tenant, topic string) (_ mapping.Config, searchable bool) {
 	for _, t := range s.n.topics.of(tenant) {
 		if t.Name == topic {
 			return t.Config, true
 		}
 	}
-	return schema.Config{}, false
+	return mapping.Config{}, false
 }
 
 // IgnoresSchemas reports whether a tenant has schemas, and a topic's index does not apply them.

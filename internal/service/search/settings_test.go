@@ -11,7 +11,7 @@ import (
 	"github.com/chronik-stream/chronik/index/dsl"
 	"github.com/chronik-stream/chronik/index/exec"
 	"github.com/chronik-stream/chronik/index/indexer"
-	"github.com/chronik-stream/chronik/index/schema"
+	"github.com/chronik-stream/chronik/index/mapping"
 	"github.com/chronik-stream/chronik/internal/base/config"
 )
 
@@ -37,8 +37,8 @@ func TestSearchConfigsAct(t *testing.T) {
 			defaults[k.Name] = k.Default
 		}
 	}
-	standard := schema.DefaultConfig()
-	if got, err := schema.ParseConfig(defaults); err != nil || !cmp.Equal(got, standard) {
+	standard := mapping.DefaultConfig()
+	if got, err := mapping.ParseConfig(defaults); err != nil || !cmp.Equal(got, standard) {
 		t.Errorf("the defaults make %+v, %v", got, err)
 	}
 	others := map[string]string{
@@ -51,12 +51,12 @@ func TestSearchConfigsAct(t *testing.T) {
 		without := standard
 		if name == "search.dynamic" { // the default fields have a '*' for it
 			other["search.fields"] = "_value:text"
-			without, _ = schema.ParseConfig(map[string]string{"search.fields": "_value:text"})
+			without, _ = mapping.ParseConfig(map[string]string{"search.fields": "_value:text"})
 		}
 		if err := config.Topic.ValidateAll(other); err != nil {
 			t.Errorf("the table refuses %v: %v", other, err)
 		}
-		if got, err := schema.ParseConfig(other); err != nil || cmp.Equal(got, without) {
+		if got, err := mapping.ParseConfig(other); err != nil || cmp.Equal(got, without) {
 			t.Errorf("%v changes nothing: %v", other, err)
 		}
 	}

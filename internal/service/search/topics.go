@@ -6,7 +6,7 @@ import (
 	"sync"
 
 	"github.com/chronik-stream/chronik/index"
-	"github.com/chronik-stream/chronik/index/schema"
+	"github.com/chronik-stream/chronik/index/mapping"
 	"github.com/chronik-stream/chronik/internal/base/config"
 	"github.com/chronik-stream/chronik/internal/base/uuid"
 	"github.com/chronik-stream/chronik/raftmeta"
@@ -102,7 +102,7 @@ func (s *topics) listLocked() {
 // searchTopic converts a topic for package index. As with every config, an invalid value, which only another release can
 // have written, is ignored.
 func searchTopic(img *raftmeta.Image, t *raftmeta.Topic) *index.Topic {
-	cfg, _ := schema.ParseConfig(t.Config)
+	cfg, _ := mapping.ParseConfig(t.Config)
 	topic := &index.Topic{Tenant: t.Tenant, Name: t.Name, ID: t.ID, Config: cfg, Partitions: make([]index.Replicas, len(t.Partitions))}
 	topic.ReplicationFactor, topic.Copied = t.ReplicationFactor(), config.IsCopied(t.Config)
 	topic.Index = t.Config[config.SearchIndexName]

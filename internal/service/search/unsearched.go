@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/chronik-stream/chronik/index"
-	"github.com/chronik-stream/chronik/index/schema"
+	"github.com/chronik-stream/chronik/index/mapping"
 	"github.com/chronik-stream/chronik/internal/base/config"
 )
 
@@ -56,9 +56,9 @@ func isPattern(name string) bool {
 func selects(patterns []string, topic string) (selected bool) {
 	for _, pattern := range patterns {
 		if excluded, is := strings.CutPrefix(pattern, "-"); is {
-			selected = selected && !schema.Matches(excluded, topic)
+			selected = selected && !mapping.Matches(excluded, topic)
 		} else {
-			selected = selected || pattern != "*" && schema.Matches(pattern, topic)
+			selected = selected || pattern != "*" && mapping.Matches(pattern, topic)
 		}
 	}
 	return selected

@@ -8,8 +8,8 @@ import (
 
 	"github.com/RoaringBitmap/roaring/v2"
 
-	"github.com/chronik-stream/chronik/index/invert"
-	"github.com/chronik-stream/chronik/index/inverted"
+	"github.com/chronik-stream/chronik/index/segment"
+	"github.com/chronik-stream/chronik/index/segment/writer"
 )
 
 // T is a test of Go or of rapid.
@@ -26,9 +26,9 @@ func must(t T, err error) {
 }
 
 // Segment returns the segment of the documents that fill adds, at least one.
-func Segment(t T, fill func(*invert.Batch)) *inverted.Memory {
+func Segment(t T, fill func(*writer.Batch)) *segment.Memory {
 	t.Helper()
-	batch := invert.NewBatch()
+	batch := writer.NewBatch()
 	defer batch.Release()
 	fill(batch)
 	s, err := batch.Segment()
@@ -37,20 +37,20 @@ func Segment(t T, fill func(*invert.Batch)) *inverted.Memory {
 }
 
 // Merge merges segments without the documents in drops, which may be nil.
-func Merge(t T, segments []*inverted.Segment, drops []*roaring.Bitmap) *inverted.Segment {
+func Merge(t T, segments []*segment.Segment, drops []*roaring.Bitmap) *segment.Segment {
 	t.Helper()
 	var out bytes.Buffer
-	_, _, err := invert.Merge(segments, drops, &out, nil)
+	_, _, err := writer.Merge(segments, drops, &out, nil)
 	must(t, err)
-	s, err := inverted.Open(out.Bytes())
+	s, err := segment.Open(out.Bytes())
 	must(t, err)
 	return s
 }
 
 // Snapshot returns segments as one index, without the documents in deleted, which may be nil.
-func Snapshot(t T, segments []*inverted.Segment, deleted []*roaring.Bitmap) *inverted.Snapshot {
+func Snapshot(t T, segments []*segment.Segment, deleted []*roaring.Bitmap) *segment.Snapshot {
 	t.Helper()
-	s := inverted.NewSnapshot()
+	s := segment.NewSnapshot()
 	if deleted == nil {
 		deleted = make([]*roaring.Bitmap, len(segments))
 	}
@@ -61,7 +61,7 @@ func Snapshot(t T, segments []*inverted.Segment, deleted []*roaring.Bitmap) *inv
 }
 
 // Posting is how Content shows that a document has a term. freq and length are 0 unless the field is a text.
-func Posting(id int64, field, term string, freq, length uint32, places []inverted.Place) string {
+func Posting(id int64, field, term string, freq, length uint32, places []segment.Place) string {
 	return fmt.Sprintf("%d has %s=%q x%d/%d %v", id, field, term, freq, length, places)
 }
 
@@ -71,9 +71,9 @@ func Value(id int64, field string, term []byte) string {
 }
 
 // Content returns all that can be read from the Snapshot of segments, as sorted lines.
-func Content(t T, segments []*inverted.Segment, deleted []*roaring.Bitmap) (lines []string) {
+func Content(t T, segments []*segment.Segment, deleted []*roaring.Bitmap) (lines []string) {
 	t.Helper()
-	s, fields := Snapshot(t, segments, deleted), map[string]inverted.Flags{}
+	s, fields := Snapshot(t, segments, deleted), map[string]segment.Flags{}
 	for _, one := range segments {
 		for _, f := range one.Fields() {
 			fields[f.Name] |= f.Flags
@@ -112,7 +112,7 @@ func Content(t T, segments []*inverted.Segment, deleted []*roaring.Bitmap) (line
 	return lines
 }
 
-func postings(t T, s *inverted.Snapshot, field, term string, flags inverted.Flags) (lines []string) {
+func postings(t T, s *segment.Snapshot, field, term string, flags segment.Flags) (lines []string) {
 	t.Helper()
 	p, err := s.Postings(field, []byte(term))
 	must(t, err)
@@ -122,7 +122,7 @@ func postings(t T, s *inverted.Snapshot, field, term string, flags inverted.Flag
 			places, err := p.AppendPlaces(nil, i)
 			must(t, err)
 			freq := uint32(0)
-			if flags&inverted.HasLengths != 0 {
+			if flags&segment.HasLengths != 0 {
 				freq = p.Freq(i)
 			}
 			lines = append(lines, Posting(s.ID(uint64(p.Docs[i])), field, term, freq, p.Length(i), places))

@@ -1,0 +1,127 @@
+package mapping
+
+import (
+	"unicode"
+	"unicode/utf8"
+
+	"github.com/blevesearch/bleve/v2/analysis"
+)
+
+// Elasticsearch's standard tokenizer keeps api.example.org, don't and 1,000 in one piece, and ours splits them, so that
+// example finds the host. A value therefore has both: the parts, and the compound at the position of its first part.
+// Then term, wildcard and regexp queries find all that they find in Elasticsearch. A query's text has only the parts.
+
+// AnalyzeValue returns the tokens that a value of f has in the index. f is a Text.
+func (f Field) AnalyzeValue(text []byte) analysis.TokenStream {
+	if f.Analyzer != DefaultAnalyzer {
+		return f.Analyze(text)
+	}
+	return compoundAnalyzer{}.Analyze(text)
+}
+
+// compoundAnalyzer is DefaultAnalyzer with compounds. It does not modify its input.
+type compoundAnalyzer struct{}
+
+func (compoundAnalyzer) Analyze(text []byte) analysis.TokenStream {
+	tokens := tokenizer{}.Tokenize(text)
+	parts := len(tokens)
+	for first := 0; first < parts; {
+		end, size := first+1, len(tokens[first].Term)
+		for ; end < parts && tokens[end].Start == tokens[end-1].End+1 && joins(text, tokens[end-1].End); end++ {
+			size += 1 + len(tokens[end].Term)
+		}
+		if end > first+1 && size <= maxToken {
+			compound := *tokens[first]
+			compound.Term = append(make([]byte, 0, size), compound.Term...)
+			for _, t := range tokens[first+1 : end] {
+				compound.Term, compound.End = append(append(compound.Term, text[t.Start-1]), t.Term...), t.End
+			}
+			tokens = append(tokens, &compound)
+		}
+		first = end
+	}
+	return tokens
+}
+
+// joins reports whether Unicode's word boundary rules keep the characters on both sides of text[at] in one word.
+func joins(text []byte, at int) bool {
+	c := text[at]
+	if c != '.' && c != '\'' && c != ':' && c != ',' && c != ';' {
+		return false
+	}
+	before, _ := utf8.DecodeLastRune(text[:at])
+	after, _ := utf8.DecodeRune(text[at+1:])
+	if unicode.IsDigit(before) && unicode.IsDigit(after) {
+		return c != ':'
+	}
+	return c != ',' && c != ';' && isAlphabetic(before) && isAlphabetic(after)
+}
+
+// isAlphabetic reports whether r is a letter of a script that separates its words.
+func isAlphabetic(r rune) bool {
+	const firstIdeographic = 0x2e80
+	return unicode.IsLetter(r) && (r < utf8.RuneSelf || r < firstIdeographic && !unicode.In(r, unbroken...))
+}
+
+// wordList collects the terms of texts under DefaultAnalyzer in memory that it reuses.
+type wordList struct {
+	buf   []byte
+	words []wordRange
+}
+
+type wordRange struct{ start, end int }
+
+// add appends the terms that compoundAnalyzer returns, in any order.
+func (l *wordList) add(text []byte) {
+	bytes, words := len(l.buf), len(l.words)
+	if l.addASCII(text) {
+		return
+	}
+	l.buf, l.words = l.buf[:bytes], l.words[:words]
+	for _, t := range (compoundAnalyzer{}).Analyze(text) {
+		l.words = append(l.words, wordRange{len(l.buf), len(l.buf) + len(t.Term)})
+		l.buf = append(l.buf, t.Term...)
+	}
+}
+
+// addASCII is a fast path of add for most log text, without allocation. It returns false if text needs the general
+// rules.
+func (l *wordList) addASCII(text []byte) bool {
+	base := len(l.buf)
+	l.buf = append(l.buf, text...)
+	lowered := l.buf[base:]
+	compound := -1 // the start of the current compound
+	for i := 0; i < len(text); i++ {
+		if class[text[i]] == separator {
+			continue
+		}
+		start := i
+	word:
+		for ; i < len(text); i++ {
+			switch class[text[i]] {
+			case upper:
+				lowered[i] += 'a' - 'A'
+			case notASCII:
+				return false
+			case separator:
+				if text[i] != '.' || i+1 == len(text) || !isDigit(text[i-1]) || !isDigit(text[i+1]) {
+					break word
+				}
+			}
+		}
+		if i-start > maxToken {
+			return false
+		}
+		l.words = append(l.words, wordRange{base + start, base + i})
+		switch continues := i+1 < len(text) && joins(text, i); {
+		case continues && compound < 0:
+			compound = start
+		case !continues && compound >= 0:
+			if i-compound <= maxToken {
+				l.words = append(l.words, wordRange{base + compound, base + i})
+			}
+			compound = -1
+		}
+	}
+	return true
+}

@@ -1,0 +1,19 @@
+package mapping
+
+// AppendWords appends the tokens that DefaultAnalyzer makes of a text, with a space before the first and after each. ok
+// is false if the text needs more than the rules for ASCII.
+func AppendWords(dst, text []byte) (_ []byte, ok bool) {
+	dst = append(dst, ' ')
+	for w := (words{input: text}); w.next(); dst = append(dst, ' ') {
+		if !w.ascii || w.end-w.start > maxToken {
+			return dst, false
+		}
+		for _, c := range text[w.start:w.end] {
+			if class[c] == upper {
+				c += 'a' - 'A'
+			}
+			dst = append(dst, c)
+		}
+	}
+	return dst, true
+}

@@ -1,0 +1,54 @@
+package segment_test
+
+import (
+	"bytes"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/chronik-stream/chronik/index/segment"
+	"github.com/chronik-stream/chronik/internal/testkit/testutil"
+)
+
+// Skipping blocks of the dictionary loses no term, whether the text is in a packed id, or in a start or an ending that
+// a term shares with the previous one.
+func TestMarkContaining(t *testing.T) {
+	var tags []string
+	var values []map[string]any
+	for i := range 2000 {
+		tag := fmt.Sprintf("s%016x", uint64(i)*0x9e3779b97f4a7c15)
+		switch {
+		case i%7 == 0:
+			tag = fmt.Sprint(i)
+		case i%11 == 0:
+			tag = fmt.Sprintf("order %d of a customer was declined", i)
+		case i%997 == 0:
+			tag = fmt.Sprint(i, "é-")
+		}
+		tags, values = append(tags, tag), append(values, map[string]any{"tag": tag})
+	}
+	s := segment.NewSnapshot()
+	testutil.Must(t, s.Add(written(t, 0, values[:1300]).Segment, nil))
+	testutil.Must(t, s.Add(written(t, 1300, values[1300:]).Segment, nil))
+	for _, text := range []string{"", "declined", "order 1", "é-", "s9e", "abc", "7", "missing"} {
+		for _, within := range [][2]string{{"", ""}, {"2", "order 2"}, {"order 15", "s8"}} {
+			got, want, read := make([]uint64, len(tags)/64+1), make([]uint64, len(tags)/64+1), 0
+			for doc, tag := range tags {
+				if strings.Contains(tag, text) && tag >= within[0] && (within[1] == "" || tag < within[1]) {
+					want[doc/64] |= 1 << (doc % 64)
+				}
+			}
+			_, err := s.MarkContaining("tag", []byte(within[0]), []byte(within[1]), []byte(text), func(term []byte) (bool, error) {
+				read++
+				return bytes.Contains(term, []byte(text)), nil
+			}, got)
+			if err != nil || !slices.Equal(got, want) {
+				t.Errorf("%q within %q: other documents than expected, %v", text, within, err)
+			}
+			if text == "missing" && read > len(tags)/2 {
+				t.Errorf("%d of %d terms were read for a text that none has", read, len(tags))
+			}
+		}
+	}
+}
