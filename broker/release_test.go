@@ -38,8 +38,8 @@ func TestADirectoryOfEachReleaseOpensWhole(t *testing.T) {
 				for _, holds := range []func(){n.holdsFormat2, n.holdsFormat3, n.holdsFormat4, n.holdsFormat5}[:format-1] {
 					holds()
 				}
-				if level, want := n.b.meta.Image().FeatureLevel(), uint16(format+1); format >= 4 && level != want {
-					t.Errorf("the feature level is %d, want %d", level, want)
+				if level := n.b.meta.Image().FeatureLevel(); level != 6 {
+					t.Errorf("the feature level is %d, want the minimum, 6", level)
 				}
 				n.stop()
 			}

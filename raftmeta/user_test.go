@@ -52,9 +52,6 @@ func TestAlterUserRules(t *testing.T) {
 	if _, ok := im.User("", "alice"); ok || im.DecoyKey() != (DecoyKey{1}) {
 		t.Errorf("after the last credential: %v, decoys by %x", ok, im.DecoyKey())
 	}
-	if _, err := im.prepare(&AlterUser{}); err == nil {
-		t.Error("users may be proposed at the first level")
-	}
 }
 
 // TestNewPasswordBesideTheOld checks that the old password stays valid for a while if one login can be checked against

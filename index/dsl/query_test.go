@@ -161,7 +161,7 @@ var refusedQueries = []struct{ body, kind, says string }{
 	{`{"simple_query_string":{"query":"\"a b\"~1001"}}`, IllegalArgument, "slop"},
 	{`{"term":{"a":1,"a":2}}`, ParsingException, "duplicate field [a]"},
 	{`{"term":{"a":1}`, ParsingException, "ends too early"},
-	{`{"term":{"a":1}} x`, ParsingException, "goes on"},
+	{`{"term":{"a":1}} x`, ParsingException, "text after the end"},
 	{`{"term":{"a":01}}`, ParsingException, "not JSON"},
 	{"{\"term\":{\"a\":\"\xff\"}}", ParsingException, "UTF-8"},
 }

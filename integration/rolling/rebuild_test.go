@@ -28,7 +28,9 @@ func rollBackDuringRebuild(t *testing.T, previous, current string) {
 		must(t, n.Start(s.ctx))
 	}
 	graceful := func() error { return n.Stop(s.ctx) }
-	indexWith := func(percent int) { must(t, s.try(n, "", "cluster", "config", "set", fmt.Sprint("search.cpu.percent=", percent))) }
+	indexWith := func(percent int) {
+		must(t, s.try(n, "", "cluster", "config", "set", fmt.Sprint("search.cpu.percent=", percent)))
+	}
 	await := func(what string, reached func(found int, incomplete bool) bool) {
 		s.await(func() error {
 			found, incomplete, err := s.count(n, "message:line")

@@ -17,7 +17,7 @@ import (
 	"github.com/chronik-stream/chronik/index/indexer"
 	"github.com/chronik-stream/chronik/index/mapping"
 	"github.com/chronik-stream/chronik/index/segment"
-	"github.com/chronik-stream/chronik/index/segment/writer"
+	segmentwriter "github.com/chronik-stream/chronik/index/segment/writer"
 	"github.com/chronik-stream/chronik/internal/base/uuid"
 	"github.com/chronik-stream/chronik/internal/testkit/indextest"
 )
@@ -75,7 +75,7 @@ func (m *memory) chunk(topic *memoryTopic, partition int32) *exec.Chunk {
 	builder, counts := topic.mapping.NewBuilder(), map[string]mapping.FieldCount{}
 	var segments []*segment.Segment
 	for i := range records {
-		segments = append(segments, indextest.Segment(m.t, func(batch *writer.Batch) {
+		segments = append(segments, indextest.Segment(m.t, func(batch *segmentwriter.Batch) {
 			if _, err := builder.AddTo(batch, &records[i], nil); err != nil {
 				m.t.Fatal(err)
 			}

@@ -130,10 +130,10 @@ func TestInterruptedPromotionAsksForARepeat(t *testing.T) {
 
 func TestConsumeDoubtsALocalSchemaInAPromotedMirror(t *testing.T) {
 	source, _ := nodeOn(t, t.TempDir())
-	ok(t, "\x00\x00\x00\x00\x01\x06tea", append([]string{"produce", "orders"}, source...)...)
+	ok(t, "\x00\x00\x00\x00\x01\x06tea", append([]string{"produce", "orders", "--input", "bytes"}, source...)...)
 	mirrorNode(t, source[1])
 	ok(t, `"string"`, "schema", "register", "orders-value", "-")
-	ok(t, "\x00\x00\x00\x00\x01\x06tea", "produce", "local")
+	ok(t, "\x00\x00\x00\x00\x01\x06tea", "produce", "local", "--input", "bytes")
 	ok(t, "", "mirror", "add", "old", "orders")
 	awaitMirrorStatus(t, `"high_watermark": 1`, "--json")
 	ok(t, "", "mirror", "promote", "old", "orders")
@@ -173,7 +173,7 @@ func mirrorNode(t *testing.T, address string) {
 func TestPromotionTakesOrNamesWhatTheSourceHas(t *testing.T) {
 	source, _ := nodeOn(t, t.TempDir())
 	ok(t, "", append(strings.Fields("topic create orders -c segment.ms=2000 -c compression.type=zstd -c segment.bytes=2000000 -c flush.ms=5"), source...)...)
-	ok(t, "\x00\x00\x00\x00\x01\x0ccoffee", append([]string{"produce", "orders"}, source...)...)
+	ok(t, "\x00\x00\x00\x00\x01\x0ccoffee", append([]string{"produce", "orders", "--input", "bytes"}, source...)...)
 	ok(t, `"string"`, "schema", "register", "orders-value", "-")
 	exported := ok(t, "", "schema", "export")
 	mirrorNode(t, source[1])

@@ -23,10 +23,7 @@ import (
 var must = testutil.Must
 
 func newParser(c *Command) *kong.Kong {
-	grammar := struct {
-		Serve *Command `cmd:""`
-	}{c}
-	return kong.Must(&grammar, append(cmdline.Options(), Defaults())...)
+	return kong.Must(&struct{}{}, append(cmdline.Options(), Defaults(), kong.DynamicCommand("serve", "", "", c))...)
 }
 
 func allFlags() []*kong.Flag { return newParser(new(Command)).Model.Children[0].Flags }
