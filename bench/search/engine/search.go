@@ -150,7 +150,7 @@ func each(view *chunk.View, do func(*exec.Chunk) error) error {
 		if err != nil {
 			return err
 		}
-		c := &exec.Chunk{Reader: r, Fields: part.Fields, Learned: part.Mapping.Learned()}
+		c := &exec.Chunk{Snapshot: r, Fields: part.Fields, Learned: part.Mapping.Learned()}
 		c.Info = exec.Info{
 			Topic: "packages", Base: part.Base, End: part.End, MinTimestamp: part.MinTimestamp, MaxTimestamp: part.MaxTimestamp, Untimed: part.Untimed,
 		}
