@@ -289,7 +289,7 @@ browserTest("Back returns to a submitted search, and Apply keeps an unchanged ti
 });
 
 browserTest("a reset does what its preview says, unless an offset has moved", "root", async (page) => {
-  cli("consume", "orders", "--group", "billing", "--from-beginning", "-n", "122");
+  cli("consume", "orders", "--group", "billing", "-n", "122");
   const committed = async () => (await api("group?name=billing")).offsets.map((o) => o.committed);
   await eventually(async () => assert.deepEqual(await committed(), ["40", "40", "42"]));
   await page.goto("groups/detail?name=billing");

@@ -45,7 +45,7 @@ async function populate() {
   }
   for (const partition of [0, 1, 2]) await orders(partition, 200);
   for (const [group, count] of Object.entries({ billing: 600, analytics: 250 })) {
-    cli("consume", "orders", "--group", group, "--from-beginning", "-n", String(count));
+    cli("consume", "orders", "--group", group, "-n", String(count));
   }
   for (const partition of [0, 1, 2]) await orders(partition, 90 + partition * 70);
   for (const user of ["alice", "grafana"]) await api("users", { user, password });
