@@ -81,6 +81,20 @@ func expectLatest(t *testing.T, n *fleet.Node, log []*kgo.Record, key []byte) {
 	}
 }
 
+// awaitMarker waits until the transaction of r has ended in its partition too. As in Kafka, that is after the response to EndTxn, and
+// until then it hides later records.
+func awaitMarker(ctx context.Context, client *kgo.Client, r *kgo.Record) error {
+	ctx, cancel := context.WithTimeout(ctx, time.Minute)
+	defer cancel()
+	return fleet.Eventually(ctx, func() error {
+		stable, err := kadm.NewClient(client).ListCommittedOffsets(ctx, r.Topic)
+		if o, _ := stable.Lookup(r.Topic, r.Partition); err == nil && o.Offset <= r.Offset {
+			return errors.New("the transaction is still open")
+		}
+		return err
+	})
+}
+
 func TestLookupEqualsReplay(t *testing.T) {
 	c := startCluster(t, 3, "_value:text", "log.cleaner.backoff.ms=100")
 	var compact []kadm.AlterConfig
@@ -125,7 +139,7 @@ func TestLookupEqualsReplay(t *testing.T) {
 		}
 		if i < 100 && i%10 == 0 {
 			err := errors.Join(aborter.BeginTransaction(), aborter.ProduceSync(t.Context(), r).FirstErr(),
-				aborter.EndTransaction(t.Context(), kgo.TryAbort))
+				aborter.EndTransaction(t.Context(), kgo.TryAbort), awaitMarker(t.Context(), c.client, r))
 			if err != nil {
 				t.Fatal(err)
 			}
