@@ -190,9 +190,14 @@ clients: # that the integration tests use
 sim: # Play SEEDS seeds of the replication simulator, and a tenth as many of transactions, and fewer of backups, tiered storage and share groups
 	CHRONIK_SIM_SEEDS=$(SEEDS) $(TEST) -count=1 -timeout 0 -v -run TestSeeds ./partition/sim ./partition/txn/sim ./internal/service/backup ./partition/tier ./groups/share
 
-mutants: # Let the simulator catch every seeded bug
+mutants: # Let the simulators and the laws of search catch every seeded bug
 	$(TEST) -count=1 -tags mutant -run TestMutants ./partition/sim ./partition/txn/sim ./internal/service/backup ./partition/tier ./groups/share
 	cd deploy/operator && $(TEST) -count=1 -tags mutant -run TestMutants ./internal/plan
+	for m in text-only-without-field:Local backslash-dropped:Copy color-code-is-text:Sees run-is-whole-value:Wider \
+		empty-phrase-dropped:Equal zone-ignored:Times line-has-no-field:Shown type-unchecked:Fails; do \
+		CHRONIK_MUTANT="$${m%:*}" $(GO) test -vet=off -tags mutant -count=1 ./index/exec -run "^TestLaw.*$${m#*:}" \
+			-rapid.seed=1 -rapid.nofailfile -rapid.shrinktime=1ms | grep '^--- FAIL' || { echo "not caught: $$m"; exit 1; }; \
+	done
 
 fuzz: # Run every fuzz target for FUZZTIME, guided by coverage
 	FUZZTIME=$(FUZZTIME) ./internal/testkit/repocheck/fuzz.sh

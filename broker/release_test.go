@@ -32,20 +32,25 @@ func TestADirectoryOfEachReleaseOpensWhole(t *testing.T) {
 				t.Fatal(err)
 			}
 			sealed := sealedSegments(t, n.dir)
-			for range 2 {
+			for start := range 2 {
 				n.start()
+				if level := n.b.meta.Image().FeatureLevel(); start == 0 && level != 6 {
+					t.Errorf("the feature level is %d, want the minimum, 6", level)
+				}
 				n.holdsTheRelease()
+				if start == 0 { // only then are the chunks in tiered storage replaced
+					if _, err := n.b.meta.Propose(t.Context(), &raftmeta.RaiseFeatureLevel{Level: raftmeta.SupportedLevels.Max}); err != nil {
+						t.Fatal(err)
+					}
+				}
 				for _, holds := range []func(){n.holdsFormat2, n.holdsFormat3, n.holdsFormat4, n.holdsFormat5}[:format-1] {
 					holds()
 				}
-				if level := n.b.meta.Image().FeatureLevel(); level != 6 {
-					t.Errorf("the feature level is %d, want the minimum, 6", level)
-				}
 				n.stop()
 			}
-			for _, segment := range sealed { // those of formats 1 and 2 have another layout
-				if _, err := os.Stat(segment); (err == nil) != (format > 2) {
-					t.Errorf("the sealed segment %s: %v", segment, err)
+			for _, segment := range sealed { // they have another layout
+				if _, err := os.Stat(segment); err == nil {
+					t.Errorf("the sealed segment %s was kept", segment)
 				}
 			}
 		})

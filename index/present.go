@@ -2,12 +2,14 @@ package index
 
 import (
 	"bytes"
+	"fmt"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/chronik-stream/chronik/index/dsl"
 	"github.com/chronik-stream/chronik/index/exec"
+	"github.com/chronik-stream/chronik/index/internal/timetext"
 	"github.com/chronik-stream/chronik/index/mapping"
 	"github.com/chronik-stream/chronik/internal/base/budget"
 )
@@ -166,6 +168,9 @@ func ignorable(m *mapping.Mapping) (paths []string) {
 			paths = append(paths, f.Path)
 		}
 	}
+	if f, _ := m.Resolve("@timestamp"); f.IsEventTime() {
+		paths = append(paths, f.Path)
+	}
 	for _, f := range m.Learned() {
 		if _, is := f.Declared(); is {
 			paths = append(paths, f.Path)
@@ -208,6 +213,11 @@ func (p *presenter) values(r *mapping.Record, all map[string][]any) map[string][
 			values = p.extractor.DocValues(f.Field)
 		}
 		for i, v := range values {
+			if field.Words() && f.Format != "" { // the request takes the field for a time
+				if ms, _, is := timetext.Unix(fmt.Sprint(v)); is && !isDateValue(v) {
+					v = mapping.DateValue(ms)
+				}
+			}
 			switch ms := v.(type) {
 			case mapping.DateValue:
 				values[i] = dsl.FormatDate(int64(ms), f.Format, time.UTC)
@@ -222,6 +232,11 @@ func (p *presenter) values(r *mapping.Record, all map[string][]any) map[string][
 		}
 	}
 	return all
+}
+
+func isDateValue(v any) bool {
+	_, is := v.(mapping.DateValue)
+	return is
 }
 
 // size estimates the memory of a hit's record data.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"math"
 	"path/filepath"
 
 	"github.com/chronik-stream/chronik/index/mapping"
@@ -36,7 +37,18 @@ func (s *Set) Gap(c *Summary) Gap {
 		MinTimestamp: c.MinTimestamp, MaxTimestamp: c.MaxTimestamp, Untimed: c.Untimed, EventTimes: c.EventTimes,
 		Omitted: c.Omitted, Omission: c.Omission,
 	}
+	if !c.Readable() {
+		e.doubtEventTimes()
+	}
 	return e.gap(Range{c.Base, c.End}, s.StaleSchemas(c))
+}
+
+// doubtEventTimes is for an extent of another layout. That may have failed to read a record's @timestamp, and used the time of its
+// arrival, which is later. So only the upper bound holds, which is the one that alerts need.
+func (e *extent) doubtEventTimes() {
+	if e.EventTimes.Known {
+		e.EventTimes.Min = math.MinInt64
+	}
 }
 
 // gapLocked describes a range of c that is not indexed.
@@ -91,6 +103,7 @@ func (s *Set) discardOtherLayout(c *chunk) (*chunk, error) {
 	if kept != nil && kept.Next > c.base {
 		fresh.end = min(c.end, kept.Next)
 		fresh.kept = kept
+		kept.doubtEventTimes()
 		if kept.Low < fresh.end {
 			fresh.state = newState(max(c.base, kept.Low)) // the log has no records below
 		}

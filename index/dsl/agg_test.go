@@ -5,10 +5,12 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
+
+	"github.com/chronik-stream/chronik/index/internal/timetext"
 )
 
 func TestAggregations(t *testing.T) {
-	berlin, _ := Zone("Europe/Berlin")
+	berlin, _ := timetext.Zone("Europe/Berlin")
 	byCount, byKey := BucketOrder{Path: []string{"_count"}, Desc: true}, BucketOrder{Path: []string{"_key"}}
 	yes := Value{Kind: Boolean, Text: "true"}
 	for _, c := range []struct {

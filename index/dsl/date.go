@@ -1,17 +1,20 @@
 package dsl
 
 import (
-	"fmt"
 	"math"
 	"strings"
 	"time"
-	_ "time/tzdata" // time zones by name, also in an image without them
 
 	"github.com/chronik-stream/chronik/index/internal/localtime"
+	"github.com/chronik-stream/chronik/index/internal/timetext"
 )
 
 // DefaultDateFormat is used to parse and format dates if the client specifies no format.
 const DefaultDateFormat = "strict_date_optional_time||epoch_millis"
+
+// AnyUnit is like DefaultDateFormat, but the size of a number decides its unit, as in the @timestamp of a record. It is only for
+// parsing, and a request cannot name it.
+const AnyUnit = "\x00"
 
 // Dates parses the bounds of a range over a date field into [low, high], in Unix milliseconds. An open end is the
 // smallest or largest int64, and low > high matches nothing.
@@ -37,20 +40,10 @@ func (r Range) Dates(now time.Time) (low, high int64, err error) {
 	return low, high, err
 }
 
-// DateSpan returns the whole period that a date names, as [low, high] in Unix milliseconds. 2026-01-31 is that whole
-// day.
-func DateSpan(v Value, now time.Time) (low, high int64, err error) {
-	low, err = ParseDate(v, "", "", false, now)
-	if err == nil {
-		high, err = ParseDate(v, "", "", true, now)
-	}
-	return low, high, err
-}
-
 // ParseDate parses a date or date math into Unix milliseconds. format and zone must be empty or have been validated by
 // the parser. With up, it returns the end of the named period instead of its start.
 func ParseDate(v Value, format, zone string, up bool, now time.Time) (int64, error) {
-	location, ok := Zone(zone)
+	location, ok := timetext.Zone(zone)
 	if !ok {
 		return 0, refusef(IllegalArgument, "unknown time zone [%s]", zone)
 	}
@@ -62,35 +55,6 @@ func ParseDate(v Value, format, zone string, up bool, now time.Time) (int64, err
 		return 0, refusef(IllegalArgument, "date [%s] is out of range", v.Text)
 	}
 	return t.UnixMilli(), nil
-}
-
-// Zone returns the time zone for a name: empty for UTC, an offset like +01:00, or a name like Europe/Berlin.
-func Zone(name string) (*time.Location, bool) {
-	switch {
-	case name == "" || strings.EqualFold(name, "utc") || strings.EqualFold(name, "z"):
-		return time.UTC, true
-	case name[0] == '+' || name[0] == '-':
-		seconds, rest, ok := parseOffset(name)
-		if !ok || rest != "" {
-			return nil, false
-		}
-		return offsetZone(seconds), true
-	case strings.EqualFold(name, "local"):
-		return nil, false // the local time zone would give different results on each node
-	}
-	location, err := time.LoadLocation(name)
-	return location, err == nil
-}
-
-func offsetZone(seconds int) *time.Location {
-	if seconds == 0 {
-		return time.UTC
-	}
-	sign, s := '+', seconds
-	if s < 0 {
-		sign, s = '-', -s
-	}
-	return time.FixedZone(fmt.Sprintf("%c%02d:%02d", sign, s/3600, s/60%60), seconds)
 }
 
 // parseDateMath reads now or DATE||, followed by steps, or a plain date.

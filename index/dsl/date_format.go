@@ -5,15 +5,13 @@ import (
 	"strings"
 	"time"
 
-	"github.com/chronik-stream/chronik/index/internal/localtime"
+	"github.com/chronik-stream/chronik/index/internal/timetext"
 )
 
 // A date format is one or more of these, joined by ||. A date is parsed by the first one that fits, and formatted by the
 // first one:
 //
-//	strict_date_optional_time  2026, 2026-01, 2026-01-31, 2026-01-31T10:20:30.123Z; …_nanos is the same, as dates have ms here.
-//	                           A blank instead of the T is taken too
-//	date_optional_time         the same, also with single digits
+//	strict_date_optional_time  any spelling of package timetext; date_optional_time and …_nanos are the same
 //	epoch_millis epoch_second  numbers, perhaps with a fraction
 //	yyyy-MM-dd HH:mm:ss        patterns of the letters in datePatternLetters
 type dateFormat interface {
@@ -26,7 +24,8 @@ type dateFormat interface {
 const isoMillis = "2006-01-02T15:04:05.000Z07:00"
 
 type (
-	isoFormat   struct{ lax bool }
+	isoFormat   struct{}
+	unixFormat  struct{ isoFormat } // of AnyUnit
 	epochFormat struct{ unit time.Duration }
 )
 
@@ -45,10 +44,8 @@ func parseDateFormat(text string) ([]dateFormat, bool) {
 	var formats []dateFormat
 	for _, name := range names {
 		switch name {
-		case "strict_date_optional_time", "strict_date_time", "strict_date_optional_time_nanos":
+		case "strict_date_optional_time", "strict_date_time", "strict_date_optional_time_nanos", "date_optional_time", "date_time":
 			formats = append(formats, isoFormat{})
-		case "date_optional_time", "date_time":
-			formats = append(formats, isoFormat{lax: true})
 		case "epoch_millis":
 			formats = append(formats, epochFormat{time.Millisecond})
 		case "epoch_second":
@@ -75,7 +72,9 @@ func FormatDate(millis int64, format string, zone *time.Location) string {
 
 func parseFormats(text, format string, zone *time.Location, up bool) (time.Time, error) {
 	formats, ok := parseDateFormat(format)
-	if !ok {
+	if format == AnyUnit {
+		formats, format = []dateFormat{isoFormat{}, unixFormat{}}, ""
+	} else if !ok {
 		return time.Time{}, refusef(IllegalArgument, "unknown date format [%s]", format)
 	}
 	for _, f := range formats {
@@ -103,7 +102,7 @@ func (p *parser) dateFormat(o option) string {
 
 func (p *parser) timeZone(o option) string {
 	text := p.string(o)
-	if _, ok := Zone(text); !ok {
+	if _, ok := timetext.Zone(text); !ok {
 		p.bad(o, "unknown time zone [%s]", text)
 	}
 	return text
@@ -111,158 +110,25 @@ func (p *parser) timeZone(o option) string {
 
 func (isoFormat) format(t time.Time) string { return t.Format(isoMillis) }
 
-// parse accepts year-month-dayThour:minute:second.fraction and an offset, and may stop after any part.
-func (f isoFormat) parse(text string, zone *time.Location, up bool) (time.Time, bool) {
-	c := dateCursor{rest: text, lax: f.lax}
-	d, finest := wholeDate, yearPart
-	d.year = c.number(4)
-	if c.next('-') {
-		d.month, finest = c.number(2), monthPart
-		if c.next('-') {
-			d.day, finest = c.number(2), dayPart
-		}
-	}
-	if (c.next('T') || c.next(' ')) && c.rest != "" {
-		finest = c.clock(&d)
-		zone = c.zone(zone)
-	}
-	if c.failed || c.rest != "" {
-		return time.Time{}, false
-	}
-	return d.in(zone, finest, up)
+func (isoFormat) parse(text string, zone *time.Location, up bool) (time.Time, bool) {
+	t, ok := timetext.Parse(text)
+	return edge(t, zone, up), ok
 }
 
-// clock parses hour:minute:second.fraction, which may end after any part, and returns the last part that it read.
-func (c *dateCursor) clock(d *dateParts) (finest int) {
-	d.hour = c.number(2)
-	if !c.next(':') {
-		return hourPart
-	}
-	d.minute = c.number(2)
-	if !c.next(':') {
-		return minutePart
-	}
-	d.second = c.number(2)
-	if !c.next('.') && !c.next(',') {
-		return secondPart
-	}
-	d.nanos = c.fraction()
-	return fractionPart
-}
-
-// dateParts is a date that is being read.
-type dateParts struct{ year, month, day, hour, minute, second, nanos int }
-
-// wholeDate holds the default for each part of a date.
-var wholeDate = dateParts{1970, 1, 1, 0, 0, 0, 0}
-
-// in returns the start of a date whose parts are known down to finest, or its end if up is set. It rejects dates that
-// do not exist, whereas time.Date would turn February 30 into March 2.
-func (d dateParts) in(zone *time.Location, finest int, up bool) (time.Time, bool) {
+// edge returns the start of a period, or its end if up is set.
+func edge(t timetext.Time, zone *time.Location, up bool) time.Time {
 	if up {
-		d.fill(finest)
+		return t.End(zone)
 	}
-	if d.month < 1 || d.month > 12 || d.day < 1 || d.hour > 23 || d.minute > 59 || d.second > 59 {
-		return time.Time{}, false
-	}
-	if d.day > time.Date(d.year, time.Month(d.month)+1, 0, 0, 0, 0, 0, time.UTC).Day() {
-		return time.Time{}, false
-	}
-	return localtime.Date(d.year, time.Month(d.month), d.day, d.hour, d.minute, d.second, d.nanos, zone), true
+	return t.Start(zone)
 }
 
-// fill gives all parts smaller than finest their last value.
-func (d *dateParts) fill(finest int) {
-	if finest < monthPart {
-		d.month = 12
+func (unixFormat) parse(text string, _ *time.Location, up bool) (time.Time, bool) {
+	first, last, ok := timetext.Unix(text)
+	if up {
+		first = last
 	}
-	if finest < dayPart {
-		d.day = time.Date(d.year, time.Month(d.month)+1, 0, 0, 0, 0, 0, time.UTC).Day()
-	}
-	if finest < hourPart {
-		d.hour = 23
-	}
-	if finest < minutePart {
-		d.minute = 59
-	}
-	if finest < secondPart {
-		d.second = 59
-	}
-	if finest < fractionPart {
-		d.nanos = 999_999_999
-	}
-}
-
-// dateCursor reads the parts of a date, and fails at the first one that does not fit.
-type dateCursor struct {
-	rest   string
-	lax    bool
-	failed bool
-}
-
-func (c *dateCursor) next(b byte) bool {
-	if c.rest == "" || c.rest[0] != b {
-		return false
-	}
-	c.rest = c.rest[1:]
-	return true
-}
-
-func (c *dateCursor) digits(most int) string {
-	n := 0
-	for n < len(c.rest) && n < most && c.rest[n] >= '0' && c.rest[n] <= '9' {
-		n++
-	}
-	digits := c.rest[:n]
-	c.rest = c.rest[n:]
-	return digits
-}
-
-// number reads exactly width digits, or up to width if lax.
-func (c *dateCursor) number(width int) int {
-	digits := c.digits(width)
-	n, err := strconv.Atoi(digits)
-	if err != nil || (!c.lax && len(digits) < width) {
-		c.failed = true
-	}
-	return n
-}
-
-func (c *dateCursor) fraction() int {
-	digits := c.digits(9)
-	n, err := strconv.Atoi((digits + "000000000")[:9])
-	if err != nil || digits == "" {
-		c.failed = true
-	}
-	return n
-}
-
-// zone returns the time zone in the date itself, or else the given one.
-func (c *dateCursor) zone(given *time.Location) *time.Location {
-	if c.next('Z') {
-		return time.UTC
-	}
-	if c.rest == "" || (c.rest[0] != '+' && c.rest[0] != '-') {
-		return given
-	}
-	seconds, rest, ok := parseOffset(c.rest)
-	c.rest = rest
-	c.failed = c.failed || !ok
-	return offsetZone(seconds)
-}
-
-// parseOffset reads +01, +0130 or +01:30 at the start of text.
-func parseOffset(text string) (seconds int, rest string, ok bool) {
-	c := dateCursor{rest: text[1:]}
-	hours, minutes := c.number(2), 0
-	if c.next(':') || c.rest != "" {
-		minutes = c.number(2)
-	}
-	seconds = hours*3600 + minutes*60
-	if text[0] == '-' {
-		seconds = -seconds
-	}
-	return seconds, c.rest, !c.failed && hours <= 18 && minutes <= 59
+	return time.UnixMilli(first).UTC(), ok
 }
 
 // parse takes a number of units since 1970, with up to nine decimals.
@@ -274,13 +140,9 @@ func (f epochFormat) parse(text string, _ *time.Location, up bool) (time.Time, b
 	if err != nil || strings.HasPrefix(whole, "+") || n > most/1000*perSecond || n < -most/1000*perSecond {
 		return time.Time{}, false
 	}
-	part := 0
-	if has {
-		c := dateCursor{rest: decimals}
-		part = c.fraction()
-		if c.failed || c.rest != "" {
-			return time.Time{}, false
-		}
+	part, err := strconv.ParseUint((decimals + "000000000")[:9], 10, 64)
+	if err != nil || has && (decimals == "" || len(decimals) > 9) {
+		return time.Time{}, false
 	}
 	nanos := int64(part) * int64(f.unit) / int64(time.Second)
 	if strings.HasPrefix(whole, "-") {

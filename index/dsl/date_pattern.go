@@ -3,6 +3,8 @@ package dsl
 import (
 	"strings"
 	"time"
+
+	"github.com/chronik-stream/chronik/index/internal/timetext"
 )
 
 // datePatternLetters are the supported pattern letters. A pattern may also contain other characters and 'quoted' single
@@ -16,28 +18,21 @@ type datePattern struct {
 	zoned  bool
 }
 
-// part is an index into names.
+// The parts of a pattern, besides the units up to timetext.Second.
 const (
-	yearPart = iota
-	monthPart
-	dayPart
-	hourPart
-	minutePart
-	secondPart
-	fractionPart
-	otherPart
+	otherPart = timetext.Fraction + 1 + iota
 	zonePart
 )
 
 var dateLayouts = map[string]struct {
 	layout string
-	part   int
+	part   timetext.Unit
 }{
-	"yyyy": {"2006", yearPart}, "uuuu": {"2006", yearPart}, "yy": {"06", yearPart}, "uu": {"06", yearPart},
-	"MM": {"01", monthPart}, "M": {"1", monthPart}, "MMM": {"Jan", monthPart}, "MMMM": {"January", monthPart},
-	"dd": {"02", dayPart}, "d": {"2", dayPart}, "EEE": {"Mon", otherPart}, "EEEE": {"Monday", otherPart},
-	"HH": {"15", hourPart}, "hh": {"03", hourPart}, "h": {"3", hourPart}, "a": {"PM", otherPart},
-	"mm": {"04", minutePart}, "ss": {"05", secondPart}, "SSS": {"000", otherPart},
+	"yyyy": {"2006", timetext.Year}, "uuuu": {"2006", timetext.Year}, "yy": {"06", timetext.Year}, "uu": {"06", timetext.Year},
+	"MM": {"01", timetext.Month}, "M": {"1", timetext.Month}, "MMM": {"Jan", timetext.Month}, "MMMM": {"January", timetext.Month},
+	"dd": {"02", timetext.Day}, "d": {"2", timetext.Day}, "EEE": {"Mon", otherPart}, "EEEE": {"Monday", otherPart},
+	"HH": {"15", timetext.Hour}, "hh": {"03", timetext.Hour}, "h": {"3", timetext.Hour}, "a": {"PM", otherPart},
+	"mm": {"04", timetext.Minute}, "ss": {"05", timetext.Second}, "SSS": {"000", otherPart},
 	"XXX": {"Z07:00", zonePart}, "XX": {"Z0700", zonePart}, "Z": {"-0700", zonePart},
 }
 
@@ -53,7 +48,7 @@ func parseDatePattern(pattern string) (datePattern, bool) {
 			if !ok || (token == "SSS" && !strings.HasSuffix(layout.String(), "05.") && !strings.HasSuffix(layout.String(), "05,")) {
 				return d, false
 			}
-			if known.part < len(d.names) {
+			if int(known.part) < len(d.names) {
 				d.names[known.part] = true
 			}
 			d.zoned = d.zoned || known.part == zonePart
@@ -71,7 +66,7 @@ func parseDatePattern(pattern string) (datePattern, bool) {
 		}
 	}
 	d.layout = layout.String()
-	return d, d.names[yearPart] || d.names[hourPart] || d.names[monthPart] || d.names[dayPart]
+	return d, d.names[timetext.Year] || d.names[timetext.Hour] || d.names[timetext.Month] || d.names[timetext.Day]
 }
 
 // leadingRun returns the leading run of one letter, or one other character.
@@ -92,18 +87,18 @@ func (d datePattern) parse(text string, zone *time.Location, up bool) (time.Time
 	if err != nil {
 		return time.Time{}, false
 	}
+	written := timetext.Epoch
 	if d.zoned {
-		zone = t.Location()
+		written.Zoned = true
+		_, written.Offset = t.Zone()
 	}
-	parts, finest := wholeDate, yearPart
-	given := [6]int{t.Year(), int(t.Month()), t.Day(), t.Hour(), t.Minute(), t.Second()}
-	for i, to := range []*int{&parts.year, &parts.month, &parts.day, &parts.hour, &parts.minute, &parts.second} {
-		if d.names[i] {
-			*to, finest = given[i], i
+	for unit, given := range [...]int{t.Year(), int(t.Month()), t.Day(), t.Hour(), t.Minute(), t.Second()} {
+		if d.names[unit] {
+			written.Parts[unit], written.Finest = given, timetext.Unit(unit)
 		}
 	}
 	if t.Nanosecond() != 0 || strings.Contains(d.layout, "000") {
-		parts.nanos, finest = t.Nanosecond(), fractionPart
+		written.Parts[timetext.Fraction], written.Finest = t.Nanosecond(), timetext.Fraction
 	}
-	return parts.in(zone, finest, up)
+	return edge(written, zone, up), written.Valid()
 }

@@ -10,7 +10,7 @@ import (
 
 func ExampleParseRequest() {
 	now := time.Date(2026, 3, 14, 15, 0, 0, 0, time.UTC)
-	values, _ := url.ParseQuery("q=error+AND+level:warn&df=msg&size=20&sort=_timestamp:desc&after=now-1h")
+	values, _ := url.ParseQuery("q=error+AND+disk&df=msg&size=20&sort=_timestamp:desc&after=now-1h")
 	search, err := dsl.ParseRequest(values, nil, dsl.DefaultLimits(), now)
 	if err != nil {
 		fmt.Println(err)
@@ -27,7 +27,7 @@ func ExampleParseRequest() {
 	fmt.Println(err)
 	// Output:
 	// msg has error
-	// level has warn
+	// msg has disk
 	// since 2026-03-14T14:00:00.000Z
 	// parsing_exception: unknown query [geo_shape] (line 1, column 12)
 }

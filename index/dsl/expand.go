@@ -29,6 +29,9 @@ func (e expander) query(q Query) Query {
 		return Boosted{Query: e.query(q.Query), Boost: q.Boost}
 	case Lenient:
 		return Lenient{Query: e.query(q.Query)}
+	case Named:
+		q.Query = e.query(q.Query)
+		return q
 	}
 	return bestOf(e.leaf(q), 0)
 }

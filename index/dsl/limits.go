@@ -32,7 +32,7 @@ func DefaultLimits() Limits {
 		MaxRegexpBytes:  256,
 		MaxStringBytes:  256 << 10,
 		MaxFuzziness:    2,
-		MinPrefixLength: 1,
+		MinPrefixLength: 0,
 		MaxAggDepth:     8,
 		MaxAggs:         256,
 		MaxBuckets:      65_535,

@@ -6,6 +6,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/chronik-stream/chronik/index/internal/timetext"
 )
 
 func (p *parser) termsAgg(kind string, n node) Agg {
@@ -130,8 +132,8 @@ func (p *parser) dateHistogram(kind string, n node) Agg {
 	if intervals != 1 {
 		p.fail(n.at, IllegalArgument, "[%s] needs one of [calendar_interval, fixed_interval]", kind)
 	}
-	a.ExtendedBounds = p.millisBounds(extended, a.Format, a.TimeZone)
-	a.HardBounds = p.millisBounds(hard, a.Format, a.TimeZone)
+	a.ExtendedBounds = p.millisBounds(extended, a.Field, a.Format, a.TimeZone)
+	a.HardBounds = p.millisBounds(hard, a.Field, a.Format, a.TimeZone)
 	if a.MinDocCount > 0 {
 		a.ExtendedBounds = nil // the empty buckets that they ask for are not shown
 	}
@@ -171,14 +173,14 @@ func (p *parser) signedDuration(o option) time.Duration {
 }
 
 func (p *parser) location(o option) *time.Location {
-	location, ok := Zone(p.timeZone(o))
+	location, ok := timetext.Zone(p.timeZone(o))
 	if !ok {
 		return time.UTC // timeZone has failed
 	}
 	return location
 }
 
-func (p *parser) millisBounds(given *option, format string, zone *time.Location) *MillisBounds {
+func (p *parser) millisBounds(given *option, field, format string, zone *time.Location) *MillisBounds {
 	if given == nil {
 		return nil
 	}
@@ -186,9 +188,9 @@ func (p *parser) millisBounds(given *option, format string, zone *time.Location)
 	for _, o := range p.options(given.name, given.node) {
 		switch o.name {
 		case "min":
-			b.Min = p.millis(o, format, zone)
+			b.Min = p.millis(o, field, format, zone)
 		case "max":
-			b.Max = p.millis(o, format, zone)
+			b.Max = p.millis(o, field, format, zone)
 		default:
 			p.unknown(o)
 		}
@@ -199,13 +201,17 @@ func (p *parser) millisBounds(given *option, format string, zone *time.Location)
 	return b
 }
 
-// millis returns the start of the period that a date names, or nil for null. A number is milliseconds in any format.
-func (p *parser) millis(o option, format string, zone *time.Location) *int64 {
+// millis returns the start of the period that a date names, or nil for null. A number is milliseconds in any format,
+// except that its size decides the unit for @timestamp, as in records.
+func (p *parser) millis(o option, field, format string, zone *time.Location) *int64 {
 	if o.kind == 'n' {
 		return nil
 	}
 	text := p.text(o)
-	if o.kind == '0' {
+	switch {
+	case field == "@timestamp" && format == "" && (o.kind != '0' || len(text) != len("2026")):
+		format = AnyUnit
+	case o.kind == '0':
 		format = "epoch_millis"
 	}
 	t, err := parseDateMath(text, format, zone, false, p.now)
@@ -342,23 +348,23 @@ func (p *parser) dateRange(kind string, n node) Agg {
 		}
 	}
 	for _, item := range ranges {
-		a.Ranges = append(a.Ranges, p.millisRange(item, a.Format, a.TimeZone))
+		a.Ranges = append(a.Ranges, p.millisRange(item, a.Field, a.Format, a.TimeZone))
 	}
 	p.needsRanges(kind, n, len(a.Ranges))
 	p.needsField(kind, n, a.Field)
 	return a
 }
 
-func (p *parser) millisRange(item option, format string, zone *time.Location) MillisRange {
+func (p *parser) millisRange(item option, field, format string, zone *time.Location) MillisRange {
 	var r MillisRange
 	for _, o := range p.options(item.clause, item.node) {
 		switch o.name {
 		case "key":
 			r.Key = p.string(o)
 		case "from":
-			r.From = p.millis(o, format, zone)
+			r.From = p.millis(o, field, format, zone)
 		case "to":
-			r.To = p.millis(o, format, zone)
+			r.To = p.millis(o, field, format, zone)
 		default:
 			p.unknown(o)
 		}

@@ -123,7 +123,7 @@ func (p *parser) compositeAfter(after option, sources []CompositeSource) []Value
 		}
 		values[i] = p.bound(given[at])
 		if h, is := s.Agg.(DateHistogramAgg); is {
-			if ms := p.millis(given[at], h.Format, h.TimeZone); ms != nil {
+			if ms := p.millis(given[at], "", h.Format, h.TimeZone); ms != nil {
 				values[i] = Value{Number, strconv.FormatInt(*ms, 10)}
 			}
 		}

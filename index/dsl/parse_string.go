@@ -125,7 +125,8 @@ func (p *parser) stringOption(f *frame, o *stringOptions, given option) {
 // scope holds the fields that a part of a query string searches.
 type scope struct {
 	fields   []fieldBoost
-	explicit bool // the text names the field
+	explicit bool   // the text names the field
+	name     string // what stands before a value of that field, as in "level:"
 }
 
 // stringLeaves makes the leaves of both kinds of query string.
@@ -144,7 +145,7 @@ func (l stringLeaves) over(s scope, on func(field string) Query) Query {
 
 func (l stringLeaves) words(s scope, text string) Query {
 	return l.over(s, func(field string) Query {
-		return unlessID(field, text, Match{Field: field, Text: text, Operator: l.o.operator, Analyzer: l.o.analyzer, LeftOut: true})
+		return unlessID(field, text, Match{Field: field, Text: text, Operator: l.o.operator, Analyzer: l.o.analyzer, LeftOut: true, TimeZone: l.o.timeZone})
 	})
 }
 
@@ -153,7 +154,7 @@ func (l stringLeaves) phrase(s scope, text string, slop int) Query {
 		l.p.fail(l.at, IllegalArgument, "the slop of a phrase may be %d at most", maxSlop)
 	}
 	return l.over(s, func(field string) Query {
-		return unlessID(field, text, MatchPhrase{Field: field, Text: text, Analyzer: l.o.analyzer, LeftOut: true, Slop: slop})
+		return unlessID(field, text, MatchPhrase{Field: field, Text: text, Analyzer: l.o.analyzer, LeftOut: true, TimeZone: l.o.timeZone, Slop: slop})
 	})
 }
 
@@ -211,6 +212,9 @@ func withMinimum(q Query, minimum MinimumShouldMatch) Query {
 		q.Query = withMinimum(q.Query, minimum)
 		return q
 	case Lenient:
+		q.Query = withMinimum(q.Query, minimum)
+		return q
+	case Named:
 		q.Query = withMinimum(q.Query, minimum)
 		return q
 	case DisMax:

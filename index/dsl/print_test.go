@@ -20,6 +20,9 @@ func dumpValue(b *strings.Builder, v reflect.Value, indent string) {
 	case Value:
 		fmt.Fprintf(b, "%s %q", [...]string{"None", "String", "Number", "Boolean"}[scalar.Kind], scalar.Text)
 		return
+	case Named: // the laws of package exec test what it adds
+		dumpValue(b, reflect.ValueOf(scalar.Query), indent)
+		return
 	case time.Time:
 		b.WriteString(scalar.Format(time.RFC3339Nano))
 		return
@@ -87,6 +90,8 @@ func clauseText(q Query) string {
 			inner = "(" + inner + ")"
 		}
 		return inner + "^" + strconv.FormatFloat(q.Boost, 'f', -1, 64)
+	case Named:
+		return clauseText(q.Query)
 	case MatchAll:
 		return "*:*"
 	case MatchNone:

@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"pgregory.net/rapid"
+
+	"github.com/chronik-stream/chronik/index/internal/timetext"
 )
 
 // genWord generates special characters as often as plain letters.
@@ -47,7 +49,7 @@ func genLeaf(t *rapid.T) Query {
 	case 1:
 		return Exists{Field: field}
 	case 2:
-		return Fuzzy{Field: field, Value: text, Fuzziness: genFuzziness.Draw(t, "fuzziness"), PrefixLength: 1, Folded: true}
+		return Fuzzy{Field: field, Value: text, Fuzziness: genFuzziness.Draw(t, "fuzziness"), Folded: true}
 	case 3:
 		r := Range{Field: field, Folded: true}
 		genBound(t, &r)
@@ -95,7 +97,7 @@ func TestDatesReadAsTheyAreShown(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		at := rapid.Int64Range(0, 4102444800_000).Draw(t, "millis")
 		format, zone := rapid.SampledFrom(formats).Draw(t, "format"), rapid.SampledFrom(zones).Draw(t, "zone")
-		location, _ := Zone(zone)
+		location, _ := timetext.Zone(zone)
 		shown := FormatDate(at, format, location)
 		for _, up := range []bool{false, true} {
 			read, err := ParseDate(Value{Kind: String, Text: shown}, format, "", up, testNow)

@@ -5,7 +5,7 @@ package dsl
 //	MatchAll MatchNone
 //	Term Terms Range Prefix Wildcard Regexp Fuzzy Exists IDs
 //	Match MatchPhrase MatchPhrasePrefix               analyse their text
-//	Bool DisMax ConstantScore Boosted Lenient         hold other nodes
+//	Bool DisMax ConstantScore Boosted Lenient Named   hold other nodes
 //
 // multi_match is a DisMax of its fields, most_fields being a DisMax whose TieBreaker is 1. A Field may be a
 // pattern with '*' where Elasticsearch allows one (multi_match, exists, query strings): ExpandFields replaces
@@ -91,6 +91,7 @@ type (
 		Analyzer           string    // empty: the field's own
 		ZeroTermsAll       bool      // a text without terms matches all records instead of none
 		LeftOut            bool      // see MatchPhrase
+		TimeZone           string    // see Range
 		LastPrefix         bool      // the last term is a prefix: match_bool_prefix
 	}
 
@@ -103,7 +104,8 @@ type (
 		// payment" searches for payment. Other clauses use ZeroTermsAll.
 		LeftOut bool
 
-		Slop int // how many positions terms may be moved by; swapping two takes 2
+		TimeZone string // see Range
+		Slop     int    // how many positions terms may be moved by; swapping two takes 2
 	}
 
 	// MatchPhrasePrefix is MatchPhrase whose last term is a prefix.
@@ -111,6 +113,7 @@ type (
 		Field, Text, Analyzer string
 		ZeroTermsAll          bool
 		LeftOut               bool
+		TimeZone              string
 		Slop                  int
 	}
 
@@ -142,6 +145,13 @@ type (
 
 	// Lenient makes a value that does not fit its field's type match nothing, instead of failing the search.
 	Lenient struct{ Query Query }
+
+	// Named is NAME:VALUE in a query string, which may also be text that was pasted from a line, like nginx:1.25. It matches
+	// what Query does, and the records that lack the field Name and contain Pattern, which is the clause as a wildcard pattern.
+	Named struct {
+		Query         Query
+		Name, Pattern string
+	}
 )
 
 // ID names a record: its partition and its offset there.
@@ -171,6 +181,7 @@ func (Bool) isQuery()              {}
 func (DisMax) isQuery()            {}
 func (ConstantScore) isQuery()     {}
 func (Boosted) isQuery()           {}
+func (Named) isQuery()             {}
 func (Lenient) isQuery()           {}
 
 // Required returns how many Should clauses must match. With Must or Filter, the default is none, and they only affect

@@ -2,8 +2,7 @@ package dsl
 
 import (
 	"fmt"
-	"slices"
-	"strconv"
+	"regexp"
 	"strings"
 	"unicode/utf8"
 )
@@ -19,8 +18,9 @@ type QueryStringOptions struct {
 //	error warn  "a phrase"  level:warn  level:(warn OR fatal)  +must -not  NOT a  a AND b  a && b  a || b  !a
 //	size:[1 TO 5}  size:>=10  host:web*  h?st  /regexp?/  eror~  eror~1  word^2.5  (a b)^2  _exists_:host  \*
 //
-// Some text without spaces is one word here, although Lucene would parse it as syntax: an address with a port, a URL, a
-// time, std::vector, and a path that cannot be a regular expression. See typed.
+// Text without spaces is one term, where Lucene would see several clauses, as in main(args). A URL, an address, a time,
+// std::vector (see typed) and a path that cannot be a regular expression are terms too. A backslash before a letter or a
+// digit is text.
 //
 // Like Lucene, it has no precedence among AND, OR and NOT: AND makes both of its neighbors required, NOT prohibits the
 // next clause, and OR changes nothing. So "a AND b OR c" requires a and b, and c only adds to the score; use
@@ -35,10 +35,15 @@ func ParseQueryString(text string, options QueryStringOptions, limits Limits) (Q
 	}
 	q := p.parseQueryString(0, text, o)
 	if p.err != nil {
-		p.err.Line, p.err.Col = 0, 0 // the text is not a request body
-		return nil, p.err
+		return nil, p.errorInText()
 	}
 	return q, nil
+}
+
+// errorInText returns the error without a position, for a text that is not a request body.
+func (p *parser) errorInText() error {
+	p.err.Line, p.err.Col = 0, 0
+	return p.err
 }
 
 // queryStringSpecials cannot start a word unless they are escaped. Only '+' and '-' can occur inside one.
@@ -47,8 +52,9 @@ const queryStringSpecials = " \t\n\r+-!():^[]\"{}~*?/"
 // stringParser is a recursive descent parser for one query string.
 type stringParser struct {
 	stringLeaves
-	text string
-	pos  int
+	text  string
+	pos   int
+	typed *repairs // nil unless a user has typed the text; see Read
 }
 
 func (p *parser) parseQueryString(at int, text string, o stringOptions) Query {
@@ -95,7 +101,7 @@ func (s *stringParser) fail(format string, args ...any) {
 func (s *stringParser) rest() string { return s.text[s.pos:] }
 
 func (s *stringParser) space() {
-	s.pos = len(s.text) - len(strings.TrimLeft(s.rest(), " \t\n\r\u3000"))
+	s.pos = len(s.text) - len(strings.TrimLeft(s.rest(), spaces))
 }
 
 // next consumes c, perhaps after space.
@@ -156,14 +162,30 @@ func (s *stringParser) clauses(in scope) Query {
 		if s.rest() == "" || s.rest()[0] == ')' {
 			break
 		}
+		before := s.pos
 		conjunction := s.conjunction(len(list.queries) > 0)
+		signed := s.pos
 		modifier := s.modifier()
 		if s.rest() == "" || s.rest()[0] == ')' {
 			s.fail("a clause is missing")
+			s.typed.mistake(before)
 			break
 		}
 		start := s.pos
-		list.add(conjunction, modifier, s.clause(in, conjunction == noConjunction && modifier == noModifier), s.o.operator)
+		s.typed.exclude(modifier, 1)
+		q := s.clause(in, conjunction == noConjunction && modifier == noModifier)
+		s.typed.exclude(modifier, -1)
+		if s.p.err != nil {
+			s.typed.mistake(signed + strings.LastIndexAny(s.text[signed:start], " \t\n\r") + 1) // with its + or -, but not its NOT
+		}
+		if modifier == prohibited && s.text[signed] == '-' {
+			s.typed.excludes(s.text[signed:s.pos])
+		}
+		if modifier == prohibited && conjunction == orConjunction && s.p.reading == "" {
+			excluded := fmt.Sprintf("%.200s", s.text[start:s.pos])
+			s.p.reading = fmt.Sprintf("OR NOT excludes %s from all results. For an alternative, write OR (NOT %[1]s).", excluded)
+		}
+		list.add(conjunction, modifier, q, s.o.operator)
 		texts, hasOr = append(texts, strings.TrimSpace(s.text[start:s.pos])), hasOr || conjunction == orConjunction
 	}
 	if hasOr && s.p.reading == "" {
@@ -172,6 +194,7 @@ func (s *stringParser) clauses(in scope) Query {
 	if s.p.reading == "" {
 		s.p.reading = lowercaseOperator(texts, in.explicit)
 	}
+	s.typed.alternatives(list.implicit)
 	if len(list.queries) == 0 {
 		s.fail("a clause is missing")
 	}
@@ -197,6 +220,7 @@ func (s *stringParser) conjunction(allowed bool) conjunction {
 func (s *stringParser) modifier() modifier {
 	m := noModifier
 	switch {
+	case s.bareOperator() > 0:
 	case s.next('+'):
 		m = required
 	case s.next('-'), s.next('!'), s.keyword("NOT"):
@@ -206,23 +230,96 @@ func (s *stringParser) modifier() modifier {
 	return m
 }
 
+// bareOperator returns the length of a +, - or ! that stands alone or begins an arrow, or 0. As in Lucene, that is text: ERROR - timeout
+// excludes nothing.
+func (s *stringParser) bareOperator() int {
+	rest := s.rest()
+	if len(rest) < 2 || strings.IndexByte("+-!", rest[0]) < 0 {
+		return 0
+	}
+	if after := strings.TrimLeft(rest, "+-!<>=|"); after == "" || after[0] == ')' || isSpace(after) {
+		return len(rest) - len(after)
+	}
+	return 0
+}
+
+const spaces = " \t\n\r\u3000"
+
+func isSpace(text string) bool {
+	return len(strings.TrimLeft(text[:min(len(text), 3)], spaces)) < min(len(text), 3)
+}
+
 // clause parses a group or a term, optionally with a field. With together, adjacent words form one clause.
 func (s *stringParser) clause(in scope, together bool) Query {
-	if field, ok := s.field(in); ok {
+	start := s.pos
+	if field, ok := s.field(); ok {
 		if field == "_exists_" {
 			return s.boosted(s.exists())
 		}
-		in, together = scope{fields: []fieldBoost{{field: field, boost: 1}}, explicit: true}, false
+		in, together = scope{fields: []fieldBoost{{field: field, boost: 1}}, explicit: true, name: s.text[start:s.pos]}, false
 	}
-	if s.keyword("AND", "OR", "NOT", "&&", "||") {
+	start = s.pos
+	q := s.value(in, together)
+	if s.ended() {
+		return q
+	}
+	s.typed.setInTerm(true)
+	for !s.ended() { // what Lucene would reject stays an error
+		s.modifier()
+		s.field()
+		s.value(in, false)
+		if s.p.err != nil {
+			s.pos = len(s.text)
+		}
+	}
+	s.typed.setInTerm(false)
+	text := s.text[start:s.pos]
+	if strings.Contains(text, "*") && !strings.ContainsAny(text, spaces+`"`) {
+		pattern := withStars(text)
+		return s.named(in, s.folded(in, func(field string) Query { return Wildcard{Field: field, Pattern: pattern, Folded: true} }), pattern)
+	}
+	return s.named(in, s.phrase(in, text, 0), quoteWildcards(text))
+}
+
+// ended reports whether a clause may end here.
+func (s *stringParser) ended() bool {
+	before := s.pos
+	defer func() { s.pos = before }()
+	return s.rest() == "" || s.rest()[0] == ')' || isSpace(s.rest()) || s.keyword("AND", "OR", "NOT", "&&", "||")
+}
+
+// value parses a group or a term.
+func (s *stringParser) value(in scope, together bool) Query {
+	start := s.pos
+	switch {
+	case s.keyword("AND", "OR", "NOT", "&&", "||"):
 		s.fail("a clause is missing")
 		return MatchNone{}
-	}
-	if s.next('(') {
-		return s.boosted(s.group(in))
+	case s.next('('):
+		q := s.group(in)
+		if text := s.text[start:s.pos]; !strings.ContainsAny(text, spaces) { // Error: (null)
+			q = s.named(in, q, quoteWildcards(text))
+		}
+		return s.boosted(q)
+	case s.bareOperator() > 0:
+		s.pos += s.bareOperator()
+		return s.words(in, s.text[start:s.pos])
 	}
 	return s.term(in, together && s.o.minimumShouldMatch == "")
 }
+
+// named lets q, which searches for a value in the field of a scope, also find the text NAME:VALUE. value is a wildcard pattern.
+func (s *stringParser) named(in scope, q Query, value string) Query {
+	if !in.explicit || isAll(in.fields) || value == "*" { // that asks whether the field exists
+		return q
+	}
+	return Named{Query: q, Name: in.fields[0].field, Pattern: withStars(in.name) + value}
+}
+
+// withStars returns the wildcard pattern in which only the stars of a text are special.
+var withStars = strings.NewReplacer(`\`, `\\`, `?`, `\?`).Replace
+
+var quoteWildcards = strings.NewReplacer(`\`, `\\`, `*`, `\*`, `?`, `\?`).Replace
 
 func (s *stringParser) group(in scope) Query {
 	defer s.p.leave()
@@ -232,16 +329,20 @@ func (s *stringParser) group(in scope) Query {
 	}
 	q := s.clauses(in)
 	if !s.next(')') {
+		s.typed.unclosed(s, ")")
 		s.fail("a closing parenthesis is missing")
 	}
 	return q
 }
 
+// quotedName matches the name of a field as JSON has it.
+var quotedName = regexp.MustCompile(`^"([^"\\*]{1,255})": ?`)
+
 // field consumes a name and a colon, if they come next.
-func (s *stringParser) field(in scope) (name string, ok bool) {
-	if name := numberField(s.rest()); name != "" && !in.explicit {
-		s.pos += len(name) + len(":")
-		return name, true
+func (s *stringParser) field() (name string, ok bool) {
+	if quoted := quotedName.FindStringSubmatch(s.rest()); quoted != nil {
+		s.pos += len(quoted[0])
+		return quoted[1], true
 	}
 	before := s.pos
 	w := s.word()
@@ -293,104 +394,4 @@ func (s *stringParser) number() string {
 		s.fail("unexpected [%c] after a number", s.text[s.pos])
 	}
 	return rest[:n]
-}
-
-// clauseList gathers the clauses of one level as Lucene's classic parser does.
-type clauseList struct {
-	queries []Query
-	occurs  []modifier
-}
-
-// add appends a clause, and may change the previous one: AND makes it required, and OR makes it optional if AND is the
-// default.
-func (l *clauseList) add(c conjunction, m modifier, q Query, operator Operator) {
-	if last := len(l.occurs) - 1; last >= 0 && l.occurs[last] != prohibited {
-		switch {
-		case c == andConjunction:
-			l.occurs[last] = required
-		case c == orConjunction && operator == And:
-			l.occurs[last] = noModifier
-		}
-	}
-	switch {
-	case m == prohibited:
-	case operator == And && c == orConjunction: // Lucene ignores a + here
-		m = noModifier
-	case operator == And || c == andConjunction:
-		m = required
-	}
-	l.queries = append(l.queries, q)
-	l.occurs = append(l.occurs, m)
-}
-
-// reading explains a list with an OR that does not offer alternatives, because AND and OR have no precedence. It is
-// empty for any other list. texts has the text of each clause.
-func (l *clauseList) reading(texts []string) string {
-	var by [prohibited + 1][]string
-	for i, m := range l.occurs {
-		by[m] = append(by[m], texts[i])
-	}
-	if len(by[required]) == 0 || len(by[noModifier]) == 0 {
-		return ""
-	}
-	return fmt.Sprintf("AND and OR have no precedence, so a record must match %.200s, and need not match %.200s. "+
-		"Use parentheses for another meaning.", strings.Join(by[required], " AND "), strings.Join(by[noModifier], " OR "))
-}
-
-// lowercaseOperator explains a word such as "or" beside a clause with a field, where Kibana's query language has an
-// operator. It is empty for plain words, such as: file not found.
-func lowercaseOperator(texts []string, inField bool) string {
-	if !inField && !slices.ContainsFunc(texts, func(text string) bool { return strings.Contains(text, ":") }) {
-		return ""
-	}
-	for _, text := range texts {
-		if strings.ContainsAny(text, `"(/[{`) {
-			continue
-		}
-		for word := range strings.FieldsSeq(text) {
-			if word == "or" || word == "and" || word == "not" {
-				return fmt.Sprintf("%q is a word to find. For the operator, write %s.", word, strings.ToUpper(word))
-			}
-		}
-	}
-	return ""
-}
-
-func (l *clauseList) query() Query {
-	if len(l.queries) == 1 && l.occurs[0] != prohibited {
-		return l.queries[0]
-	}
-	var b Bool
-	for i, q := range l.queries {
-		switch l.occurs[i] {
-		case required:
-			b.Must = append(b.Must, q)
-		case prohibited:
-			b.MustNot = append(b.MustNot, q)
-		default:
-			b.Should = append(b.Should, q)
-		}
-	}
-	return b
-}
-
-// escaped parses what follows a backslash: one character, or u and four hex digits.
-func (s *stringParser) escaped() string {
-	rest := s.rest()
-	if rest == "" {
-		s.fail("a backslash takes the next character literally, and there is none")
-		return ""
-	}
-	if rest[0] == 'u' {
-		code, err := strconv.ParseUint(rest[1:min(5, len(rest))], 16, 16)
-		if err != nil || len(rest) < 5 {
-			s.fail("\\u needs four hexadecimal digits")
-			return ""
-		}
-		s.pos += 5
-		return string(rune(code))
-	}
-	_, size := utf8.DecodeRuneInString(rest)
-	s.pos += size
-	return rest[:size]
 }

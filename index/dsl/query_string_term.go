@@ -1,6 +1,7 @@
 package dsl
 
 import (
+	"regexp"
 	"strconv"
 	"strings"
 )
@@ -27,13 +28,21 @@ func (s *stringParser) term(in scope, together bool) Query {
 	case s.compares(in, w):
 		return s.boosted(s.comparison(in, w))
 	case w.wild:
-		return s.boosted(s.wildTerm(in, w))
+		s.typed.mark(w.text)
+		return s.boosted(s.named(in, s.wildTerm(in, w), w.pattern))
 	case s.next('~'):
-		return s.boosted(s.fuzzyTerm(in, w))
+		return s.boosted(s.named(in, s.fuzzyTerm(in, w), w.pattern))
 	case together && !strings.HasPrefix(s.rest(), "^"):
-		return s.words(in, s.moreWords(w.text, in))
+		if text := s.moreWords(w.text, in); text != w.text {
+			s.typed.mark(text)
+			s.typed.alternatives(true)
+			s.typed.lastWord(s, text)
+			return s.words(in, text)
+		}
 	}
-	return s.boosted(s.words(in, w.text))
+	s.typed.mark(w.text)
+	s.typed.lastWord(s, w.raw)
+	return s.boosted(s.named(in, s.orUnescaped(in, s.words(in, w.text), w.text, w.verbatim), w.pattern))
 }
 
 // noTerm reports an error for input where a term was expected.
@@ -50,28 +59,35 @@ func (s *stringParser) noTerm(in scope) {
 
 // word is a run of word characters, and of wildcards.
 type word struct {
-	raw     string // as written; empty if there is no word here
-	text    string // without escapes
-	pattern string // with escapes for literal '*', '?' and '\' only
-	wild    bool
+	raw      string // as written; empty if there is no word here
+	text     string // without escapes
+	pattern  string // with escapes for literal '*', '?' and '\' only
+	wild     bool
+	verbatim bool // its backslashes are text
 }
+
+var escapedOperator = regexp.MustCompile(`^\\(AND|OR|NOT|TO)\b`)
 
 func (s *stringParser) word() word {
 	operator := comparisonLength(s.rest()) // as in at:>=2026-01-31T11:30:00Z
 	if value := typed(s.rest()[operator:]); value != "" {
 		whole := s.rest()[:operator+len(value)]
 		s.pos += len(whole)
-		return word{raw: whole, text: whole}
+		return word{raw: whole, text: whole, pattern: withStars(whole), wild: strings.Contains(whole, "*")}
 	}
 	var w word
 	var text, pattern strings.Builder
 	start := s.pos
 	path := !s.beginsRegexp()
+	if escapedOperator.MatchString(s.rest()) {
+		s.pos++
+	}
+	w.verbatim = s.hasTextBackslash(spaces + ":")
 	for s.pos < len(s.text) {
 		switch c := s.text[s.pos]; {
 		case c == '\\':
 			s.pos++
-			literal := s.escaped()
+			literal := s.escaped(w.verbatim)
 			text.WriteString(literal)
 			if strings.ContainsAny(literal, `*?\`) {
 				pattern.WriteByte('\\')
@@ -101,12 +117,12 @@ func (s *stringParser) moreWords(text string, in scope) string {
 	for {
 		before := s.pos
 		s.space()
-		if s.keyword("AND", "OR", "NOT", "&&", "||") || !in.explicit && numberField(s.rest()) != "" {
+		if s.keyword("AND", "OR", "NOT", "&&", "||") {
 			s.pos = before
 			return b.String()
 		}
 		w := s.word()
-		if w.raw == "" || w.wild || s.compares(in, w) || s.attached() {
+		if w.raw == "" || w.wild || s.compares(in, w) || s.attached() || !s.ended() {
 			s.pos = before
 			return b.String()
 		}
@@ -126,6 +142,7 @@ func (s *stringParser) attached() bool {
 // quoted consumes text through the closing mark, and unescapes it.
 func (s *stringParser) quoted(mark byte) string {
 	var b strings.Builder
+	verbatim := s.hasTextBackslash(string(mark))
 	for s.pos < len(s.text) {
 		c := s.text[s.pos]
 		s.pos++
@@ -133,28 +150,46 @@ func (s *stringParser) quoted(mark byte) string {
 		case mark:
 			return b.String()
 		case '\\':
-			b.WriteString(s.escaped())
+			b.WriteString(s.escaped(verbatim))
 		default:
 			b.WriteByte(c)
 		}
 	}
+	s.typed.unclosed(s, string(mark))
 	s.fail("a closing %c is missing", mark)
 	return ""
 }
 
 func (s *stringParser) phraseTerm(in scope) Query {
+	start, verbatim := s.pos-1, s.hasTextBackslash(`"`)
 	text := s.quoted('"')
+	pattern := quoteWildcards(s.text[start:s.pos])
+	s.typed.mark(text)
 	slop := s.o.slop
 	if s.next('~') {
 		if n, err := strconv.ParseFloat(s.number(), 64); err == nil {
 			slop = int(min(n, maxSlop+1))
 		}
 	}
-	return s.phrase(in, text, slop)
+	q := s.named(in, s.orUnescaped(in, s.phrase(in, text, slop), text, verbatim), pattern)
+	if text == "" {
+		return q
+	}
+	return s.named(in, q, quoteWildcards(text))
 }
 
-// beginsRegexp reports whether a regular expression comes next. Its closing slash must end the word, so /var/log is not
-// one.
+var controls = strings.NewReplacer(`\n`, "\n", `\r`, "\r", `\t`, "\t")
+
+// orUnescaped lets q, which searches for a text with verbatim backslashes, also find a value that JSON shows as that text.
+func (s *stringParser) orUnescaped(in scope, q Query, text string, verbatim bool) Query {
+	if value := controls.Replace(text); verbatim && value != text {
+		return DisMax{Queries: []Query{q, s.phrase(in, value, 0)}}
+	}
+	return q
+}
+
+// beginsRegexp reports whether a regular expression comes next. Its closing slash must end the word, so /var/log and
+// /api/* are not.
 func (s *stringParser) beginsRegexp() bool {
 	if !strings.HasPrefix(s.rest(), "/") {
 		return false
@@ -164,11 +199,14 @@ func (s *stringParser) beginsRegexp() bool {
 		case '\\':
 			i++
 		case '/':
-			return i > s.pos+1 && !s.inWord(i+1)
+			return i > s.pos+1 && !s.inWord(i+1) && strings.IndexAny(s.text[i+1:min(i+2, len(s.text))], "*?/") < 0
 		}
 	}
 	return false
 }
+
+// directory matches a regular expression that matches no word, and is more likely a path, as in /my-app/.
+var directory = regexp.MustCompile(`^[\pL\pN_.]+-[\pL\pN_.-]+$`)
 
 // regexpTerm leaves escapes to the regular expression.
 func (s *stringParser) regexpTerm(in scope) Query {
@@ -181,7 +219,11 @@ func (s *stringParser) regexpTerm(in scope) Query {
 			pattern := s.text[start:s.pos]
 			s.pos++
 			s.p.regexpSize(pattern, s.at)
-			return s.folded(in, func(field string) Query { return Regexp{Field: field, Pattern: pattern, Folded: true} })
+			q := s.folded(in, func(field string) Query { return Regexp{Field: field, Pattern: pattern, Folded: true} })
+			if directory.MatchString(pattern) {
+				q = DisMax{Queries: []Query{q, s.phrase(in, "/"+pattern+"/", 0)}}
+			}
+			return q
 		}
 	}
 	s.pos = len(s.text)
@@ -235,7 +277,7 @@ func (s *stringParser) bound() Value {
 		c := s.text[s.pos]
 		s.pos++
 		if c == '\\' {
-			b.WriteString(s.escaped())
+			b.WriteString(s.escaped(false))
 		} else {
 			b.WriteByte(c)
 		}
@@ -269,7 +311,7 @@ func (s *stringParser) compares(in scope, w word) bool {
 	}
 	bound := w.text[operator:]
 	_, notNumber := strconv.ParseFloat(bound, 64)
-	_, _, notDate := DateSpan(Value{Kind: String, Text: bound}, s.p.now)
+	_, notDate := ParseDate(Value{Kind: String, Text: bound}, "", "", false, s.p.now)
 	return bound != "" && (notNumber == nil && strings.ContainsAny(bound, "0123456789") || notDate == nil)
 }
 
@@ -311,7 +353,7 @@ func (s *stringParser) wildTerm(in scope, w word) Query {
 		s.fail("a leading [*] or [?] is not allowed")
 		return MatchNone{}
 	}
-	if w.raw[len(w.raw)-1] == '*' && !strings.ContainsAny(w.pattern[:len(w.pattern)-1], `*?\`) {
+	if strings.HasSuffix(w.pattern, "*") && !strings.ContainsAny(w.pattern[:len(w.pattern)-1], `*?\`) {
 		return s.prefix(in, w.text[:len(w.text)-1])
 	}
 	return s.folded(in, func(field string) Query { return Wildcard{Field: field, Pattern: w.pattern, Folded: true} })

@@ -17,6 +17,18 @@ func allOf(field, text string) Query {
 func andNot(b Bool, queries ...Query) Bool { b.MustNot = queries; return b }
 func orAlso(b Bool, queries ...Query) Bool { b.Should = queries; return b }
 
+// unnamed compares trees without their Named nodes, which the laws of package exec test.
+var unnamed = cmp.FilterValues(func(a, b any) bool {
+	_, first := a.(Named)
+	_, second := b.(Named)
+	return first || second
+}, cmp.Transformer("unnamed", func(q any) struct{ Query any } {
+	if n, is := q.(Named); is {
+		q = n.Query
+	}
+	return struct{ Query any }{q}
+}))
+
 var queryStringCases = []struct {
 	text string
 	want Query
@@ -41,7 +53,13 @@ var queryStringCases = []struct {
 	{"a AND NOT b", andNot(must(word1("a")), word1("b"))},
 	{"a AND !b", andNot(must(word1("a")), word1("b"))},
 	{"NOT a", not(word1("a"))},
-	{"- a", not(word1("a"))},
+	{"- a", should(word1("-"), word1("a"))},
+	{"main(args)", MatchPhrase{Field: "msg", Text: "main(args)", LeftOut: true}},
+	{"(a)NOT(b)", andNot(should(word1("a")), word1("b"))},
+	{"(a)AND(b)", must(word1("a"), word1("b"))},
+	{`CORP\jdoe`, word1(`CORP\jdoe`)},
+	{`"level":"warn"`, MatchPhrase{Field: "level", Text: "warn", LeftOut: true}},
+	{"/api/*", Prefix{Field: "msg", Value: "/api/", Folded: true}},
 	{"a AND (NOT b)", must(word1("a"), not(word1("b")))},
 	{"level:(warn OR fatal)", should(on("level", "warn"), on("level", "fatal"))},
 	{"level:(disk full)^2", Boosted{on("level", "disk full"), 2}},
@@ -66,8 +84,8 @@ var queryStringCases = []struct {
 	{`_exists_:"user name"`, Exists{"user name"}},
 	{`user.\*:jo`, on("user.*", "jo")},
 	{"user.*:jo", on("user.*", "jo")},
-	{"eror~", Fuzzy{Field: "msg", Value: "eror", Fuzziness: AutoFuzziness, PrefixLength: 1, Folded: true}},
-	{"eror~1^2", Boosted{Fuzzy{Field: "msg", Value: "eror", Fuzziness: Fuzziness{Distance: 1}, PrefixLength: 1, Folded: true}, 2}},
+	{"eror~", Fuzzy{Field: "msg", Value: "eror", Fuzziness: AutoFuzziness, Folded: true}},
+	{"eror~1^2", Boosted{Fuzzy{Field: "msg", Value: "eror", Fuzziness: Fuzziness{Distance: 1}, Folded: true}, 2}},
 	{`/reg[ex]\/?/`, Regexp{Field: "msg", Pattern: `reg[ex]\/?`, Folded: true}},
 	{"n:[1 TO 5}", Range{Field: "n", GTE: str("1"), LT: str("5"), Folded: true}},
 	{"n:{1 TO 5]", Range{Field: "n", GT: str("1"), LTE: str("5"), Folded: true}},
@@ -85,7 +103,8 @@ var queryStringCases = []struct {
 	{"and or not", word1("and or not")},
 	{"10.0.0.1:8080 a", word1("10.0.0.1:8080 a")},
 	{"fe80::1 OR [::1]:80", should(word1("fe80::1"), word1("[::1]:80"))},
-	{"https://a.example:80/b?c=*", word1("https://a.example:80/b?c=*")},
+	{"https://a.example:80/b?c=d", word1("https://a.example:80/b?c=d")},
+	{"https://a.example:80/b?c=*", Wildcard{Field: "msg", Pattern: `https://a.example:80/b\?c=*`, Folded: true}},
 	{"url:https://a.example", on("url", "https://a.example")},
 	{"std::vector 12:30:45", word1("std::vector 12:30:45")},
 	{"25:2026-03-29", on("25", "2026-03-29")},
@@ -110,7 +129,7 @@ func TestQueryStrings(t *testing.T) {
 			t.Errorf("%s: %v", c.text, err)
 			continue
 		}
-		if diff := cmp.Diff(c.want, got); diff != "" {
+		if diff := cmp.Diff(c.want, got, unnamed); diff != "" {
 			t.Errorf("%s (-want +got):\n%s", c.text, diff)
 		}
 	}
@@ -132,7 +151,7 @@ func TestQueryStringsWhoseDefaultIsAnd(t *testing.T) {
 			t.Errorf("%s: %v", c.text, err)
 			continue
 		}
-		if diff := cmp.Diff(c.want, got); diff != "" {
+		if diff := cmp.Diff(c.want, got, unnamed); diff != "" {
 			t.Errorf("%s (-want +got):\n%s", c.text, diff)
 		}
 	}
@@ -141,7 +160,7 @@ func TestQueryStringsWhoseDefaultIsAnd(t *testing.T) {
 func TestQueryStringsLookEverywhereUnlessTold(t *testing.T) {
 	got, err := ParseQueryString("disk level:warn", QueryStringOptions{}, DefaultLimits())
 	want := should(Lenient{on("*", "disk")}, on("level", "warn"))
-	if diff := cmp.Diff(want, got); diff != "" || err != nil {
+	if diff := cmp.Diff(want, got, unnamed); diff != "" || err != nil {
 		t.Errorf("%v (-want +got):\n%s", err, diff)
 	}
 }
@@ -149,7 +168,7 @@ func TestQueryStringsLookEverywhereUnlessTold(t *testing.T) {
 func refusedQueryStrings() []string {
 	return []string{
 		"AND a", "a AND", "a OR", "a AND OR b", "NOT", "a NOT", "+", "+-a", "(a", "a)", "()", "a:", ":a", "a:b:c", "a^", "a^x", "^2",
-		`"a`, `a\`, `\u12`, `"a b"~1001`, "a~3", "a~0.5", "a~1x", "a*~", "[a TO b", "[a b]", "[a TO]", "[TO b]", "a]", "n:>", "n:>=", "n:>*",
+		`"a`, `a\`, `"a b"~1001`, "a~3", "a~0.5", "a~1x", "a*~", "[a TO b", "[a b]", "[a TO]", "[TO b]", "a]", "n:>", "n:>=", "n:>*",
 		"f?:a", "n:-5", "_exists_:", "_exists_:(a)", "~", "a ~", "n:> 10", "\xff",
 	}
 }
@@ -168,7 +187,7 @@ func TestQueryStringsThatAreRejected(t *testing.T) {
 func TestSimpleQueryStrings(t *testing.T) {
 	prefix := func(text string) Query { return Prefix{Field: "msg", Value: text, Folded: true} }
 	fuzzy := func(text string, edits int) Query {
-		return Fuzzy{Field: "msg", Value: text, Fuzziness: Fuzziness{Distance: edits}, PrefixLength: 1, Folded: true}
+		return Fuzzy{Field: "msg", Value: text, Fuzziness: Fuzziness{Distance: edits}, Folded: true}
 	}
 	for _, c := range []struct {
 		text  string
@@ -208,7 +227,7 @@ func TestSimpleQueryStrings(t *testing.T) {
 			t.Errorf("%s: %v", c.text, p.err)
 			continue
 		}
-		if diff := cmp.Diff(c.want, got); diff != "" {
+		if diff := cmp.Diff(c.want, got, unnamed); diff != "" {
 			t.Errorf("%s (-want +got):\n%s", c.text, diff)
 		}
 	}

@@ -39,7 +39,7 @@ var queryCases = []struct {
 	{"prefix", `{"prefix":{"host":{"value":"web","rewrite":"constant_score"}}}`, Prefix{Field: "host", Value: "web"}},
 	{"wildcard", `{"wildcard":{"host":{"wildcard":"w*b?","case_insensitive":true}}}`, Wildcard{Field: "host", Pattern: "w*b?", CaseInsensitive: true}},
 	{"regexp", `{"regexp":{"host":{"value":"w.*","flags":"ALL","max_determinized_states":10000}}}`, Regexp{Field: "host", Pattern: "w.*"}},
-	{"fuzzy", `{"fuzzy":{"host":"wbe"}}`, Fuzzy{Field: "host", Value: "wbe", Fuzziness: AutoFuzziness, PrefixLength: 1}},
+	{"fuzzy", `{"fuzzy":{"host":"wbe"}}`, Fuzzy{Field: "host", Value: "wbe", Fuzziness: AutoFuzziness}},
 	{"fuzzy options", `{"fuzzy":{"host":{"value":"wbe","fuzziness":"AUTO:2,4","prefix_length":3,"max_expansions":50,"transpositions":true}}}`,
 		Fuzzy{Field: "host", Value: "wbe", Fuzziness: Fuzziness{Auto: true, Low: 2, High: 4}, PrefixLength: 3}},
 	{"exists", `{"exists":{"field":"host"}}`, Exists{"host"}},
@@ -85,7 +85,7 @@ func TestClauses(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if diff := cmp.Diff(c.want, got); diff != "" {
+			if diff := cmp.Diff(c.want, got, unnamed); diff != "" {
 				t.Errorf("%s (-want +got):\n%s", c.body, diff)
 			}
 		})
@@ -129,7 +129,7 @@ var refusedQueries = []struct{ body, kind, says string }{
 	{`{"fuzzy":{"a":{"value":"x","fuzziness":3}}}`, IllegalArgument, "[search.max.fuzziness], found [3]"},
 	{`{"fuzzy":{"a":{"value":"x","fuzziness":"LOTS"}}}`, ParsingException, "[LOTS]"},
 	{`{"fuzzy":{"a":{"value":"x","fuzziness":0.5}}}`, ParsingException, "[0.5]"},
-	{`{"fuzzy":{"a":{"value":"x","prefix_length":0}}}`, IllegalArgument, "prefix_length must be between 1"},
+	{`{"fuzzy":{"a":{"value":"x","prefix_length":-1}}}`, IllegalArgument, "prefix_length must be between 0"},
 	{`{"fuzzy":{"a":{"value":"x","max_expansions":10}}}`, IllegalArgument, "max_expansions"},
 	{`{"fuzzy":{"a":{"value":"x","transpositions":false}}}`, IllegalArgument, "transpositions"},
 	{`{"exists":{}}`, ParsingException, "[field]"},

@@ -50,7 +50,7 @@ func TestSearchBodies(t *testing.T) {
 			t.Errorf("%s: %v", c.body, err)
 			continue
 		}
-		if diff := cmp.Diff(standard(c.want), got, diffSearch); diff != "" {
+		if diff := cmp.Diff(standard(c.want), got, diffSearch, unnamed); diff != "" {
 			t.Errorf("%s (-want +got):\n%s", c.body, diff)
 		}
 	}
@@ -224,7 +224,7 @@ func TestURLs(t *testing.T) {
 			t.Errorf("%s: %v", c.url, err)
 			continue
 		}
-		if diff := cmp.Diff(standard(c.want), got, diffSearch); diff != "" {
+		if diff := cmp.Diff(standard(c.want), got, diffSearch, unnamed); diff != "" {
 			t.Errorf("%s (-want +got):\n%s", c.url, diff)
 		}
 	}
@@ -268,7 +268,7 @@ func TestCounts(t *testing.T) {
 		s.Query, s.Size, s.TrackTotalHits = Term{Field: "a", Value: num("1")}, 0, pointer(TrackAll)
 		s.Partitions, s.MaxOffset = []int32{1}, []PartitionOffset{{"", 1, 5}}
 	})
-	if diff := cmp.Diff(want, got, diffSearch); diff != "" || err != nil {
+	if diff := cmp.Diff(want, got, diffSearch, unnamed); diff != "" || err != nil {
 		t.Errorf("%v (-want +got):\n%s", err, diff)
 	}
 	for _, c := range []struct{ url, body, kind, says string }{
@@ -309,7 +309,7 @@ func TestMultiSearchOptionsOfTheURL(t *testing.T) {
 		standard(func(s *Search) { s.Size, s.Options = 1, Options{TypedKeys: true, IgnoreUnavailable: true} }),
 		standard(func(s *Search) { s.Options = Options{TypedKeys: true} }),
 	}
-	if diff := cmp.Diff(want, got, diffSearch); diff != "" || err != nil {
+	if diff := cmp.Diff(want, got, diffSearch, unnamed); diff != "" || err != nil {
 		t.Errorf("%v (-want +got):\n%s", err, diff)
 	}
 }

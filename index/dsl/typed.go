@@ -30,6 +30,12 @@ func isTyped(name, text string) bool {
 	if _, err := netip.ParseAddr(text); err == nil {
 		return true
 	}
+	if _, err := netip.ParsePrefix(text); err == nil {
+		return true
+	}
+	if _, err := netip.ParseAddr(rest); err == nil && strings.HasPrefix(rest, "::") {
+		return false // ip:::1
+	}
 	if _, err := netip.ParseAddrPort(text); err == nil { // also [::1]:80
 		return true
 	}
@@ -40,20 +46,12 @@ func isTyped(name, text string) bool {
 		return false // a field with a date, even if its name is a number
 	}
 	switch {
-	case strings.Trim(name, "0123456789.-T") == "" && strings.Trim(rest, "0123456789.,:+-Z") == "":
+	case strings.Trim(name, "0123456789") == "" && strings.Trim(rest, "0123456789.*") == "":
+		return false // 12:30 may name a field; see Named
+	case strings.Trim(name, "0123456789.-T") == "" && strings.Trim(rest, "0123456789.,:+-Z*") == "":
 		return name != "" && rest != "" // 12:30:45, 2026-01-31T12:30Z
 	case strings.HasPrefix(rest, "//"):
 		return name != ""
 	}
 	return strings.HasPrefix(rest, ":") && name != "" && len(rest) > 1
-}
-
-// numberField returns the name before the colon if text begins with two numbers like 12:30, and otherwise "". The name
-// is a field if the topic has such a field; otherwise the text is a time. Only package exec can decide that.
-func numberField(text string) string {
-	name, value, _ := strings.Cut(typed(text), ":")
-	if strings.Trim(name, "0123456789") != "" || strings.Trim(value, "0123456789.") != "" {
-		return ""
-	}
-	return name
 }

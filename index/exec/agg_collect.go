@@ -271,14 +271,14 @@ func (l *keyList) addNumber(n int) {
 type numberKeys struct {
 	fieldValues
 	field mapping.Field
-	key   func(v float64, whole int64, to *keyList)
+	key   func(v float64, ms int64, to *keyList)
 }
 
 func (k numberKeys) keys(doc uint64, to *keyList) error {
 	terms, err := k.terms(doc)
 	for _, term := range terms {
 		if v, ok := k.field.Number(term); ok {
-			k.key(v, wholeOf(k.field.Kind, term, v), to)
+			k.key(v, timeOf(k.field.Kind, term, v), to)
 		}
 	}
 	return err

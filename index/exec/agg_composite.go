@@ -153,7 +153,7 @@ func (k *compositeKeys) appendPart(dst []byte, i int, term []byte) (_ []byte, ok
 	if h, is := s.agg.(dsl.HistogramAgg); is {
 		return s.key.appendNumber(dst, math.Floor(v/h.Interval)*h.Interval, 0, s.key.kind()), ok
 	}
-	return s.key.appendWhole(dst, k.rounds[i].down(wholeOf(s.field.Kind, term, v)), s.key.kind()), ok
+	return s.key.appendWhole(dst, k.rounds[i].down(timeOf(s.field.Kind, term, v)), s.key.kind()), ok
 }
 
 // NamedValue is one part of the key of a composite bucket.

@@ -130,6 +130,12 @@ func numberKind(k mapping.Kind) bool {
 
 // aggField finds the field of an aggregation. A field that the topic lacks has no values.
 func (c *compiler) aggField(p *aggPlan, name, path string, missing dsl.Value, takes func(mapping.Kind) bool) error {
+	if err := c.checkType(path, false); err != nil {
+		return err
+	}
+	if value := c.mapping.mapping.Constant(path); value != "" {
+		missing = dsl.Value{Kind: dsl.String, Text: value}
+	}
 	p.field, p.known = c.mapping.Field(path)
 	if p.known && p.field.Kind == mapping.Dynamic {
 		return c.dynamicAggField(p, name, missing, takes)

@@ -14,6 +14,7 @@ import (
 
 	"github.com/chronik-stream/chronik/index/dsl"
 	"github.com/chronik-stream/chronik/index/exec/brute"
+	"github.com/chronik-stream/chronik/index/internal/timetext"
 )
 
 // aggregate returns the results of a body's aggregations, as text.
@@ -184,7 +185,7 @@ func TestRoundingCutsTime(t *testing.T) {
 	zones := []string{"", "+05:45", "Europe/Berlin", "America/Sao_Paulo", "Australia/Lord_Howe", "America/New_York"}
 	units := []dsl.CalendarUnit{dsl.Minute, dsl.Hour, dsl.Day, dsl.Week, dsl.Month, dsl.Quarter, dsl.Year, ""}
 	rapid.Check(t, func(t *rapid.T) {
-		zone, _ := dsl.Zone(rapid.SampledFrom(zones).Draw(t, "zone"))
+		zone, _ := timetext.Zone(rapid.SampledFrom(zones).Draw(t, "zone"))
 		a := dsl.DateHistogramAgg{TimeZone: zone, Calendar: rapid.SampledFrom(units).Draw(t, "unit"), Offset: time.Duration(rapid.IntRange(-5, 5).Draw(t, "offset")) * time.Hour}
 		if a.Calendar == "" {
 			a.Fixed = rapid.SampledFrom([]time.Duration{time.Millisecond, 7 * time.Second, time.Hour, 12 * time.Hour, 100 * time.Hour}).Draw(t, "fixed")
@@ -220,7 +221,7 @@ func TestRoundingAcrossClockChanges(t *testing.T) {
 	} {
 		day, _ := time.Parse(time.DateOnly, change[1])
 		for _, a := range intervals {
-			a.TimeZone, _ = dsl.Zone(change[0])
+			a.TimeZone, _ = timetext.Zone(change[0])
 			start := newRounding(a).down(day.AddDate(0, 0, -2).UnixMilli())
 			for at := day.AddDate(0, 0, -2); at.Before(day.AddDate(0, 0, 2)); at = at.Add(15 * time.Minute) {
 				next := newRounding(a).next(start)

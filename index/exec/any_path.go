@@ -14,7 +14,7 @@ import (
 //
 //   - A document passes if a path has the witness and a string that passes.
 //   - It fails if no such string passes, and those paths have the witness as often as ValueField has it. Then the witness
-//     is in no other value: not in a mapped field, a date, a number or a record that is not JSON.
+//     is in no other value: not in a mapped field, a number or a record that is not JSON.
 //
 // A mapped keyword has no words, so it cannot have the witness, but a document passes if one of its keywords does.
 //

@@ -34,6 +34,7 @@ var clauses = []dsl.Query{
 	dsl.ConstantScore{Query: dsl.Term{Field: "level", Value: brute.Str("warn")}},
 	dsl.Boosted{Query: dsl.Term{Field: "level", Value: brute.Str("warn")}, Boost: 2},
 	dsl.Lenient{Query: dsl.Term{Field: "level", Value: brute.Str("warn")}},
+	dsl.Named{Query: dsl.Term{Field: "level", Value: brute.Str("warn")}, Name: "level", Pattern: "level:warn"},
 }
 
 // TestEveryClauseMatches fails if a type is added to package dsl but not handled at every stage of query execution.

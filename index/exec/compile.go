@@ -1,16 +1,16 @@
 package exec
 
 import (
+	"cmp"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
-	"time"
-	"unicode"
 
 	"github.com/chronik-stream/chronik/index/dsl"
 	"github.com/chronik-stream/chronik/index/mapping"
+	"github.com/chronik-stream/chronik/internal/base/mutant"
 )
 
 // compiler turns a dsl tree into nodes for one mapping.
@@ -26,6 +26,8 @@ type compiler struct {
 	part bool
 	// literal means that the query has no words at all. See isPunctuation.
 	literal bool
+	// zone is the time zone of the query string that is being compiled.
+	zone string
 }
 
 // query compiles q, whose fields may still be patterns.
@@ -62,6 +64,12 @@ func (c *compiler) node(q dsl.Query) (node, error) {
 	case dsl.IDs:
 		return c.ids(q), nil
 	case dsl.Exists:
+		if c.mapping.mapping.Constant(q.Field) != "" {
+			return allNode{}, nil
+		}
+		if q.Field == shownValue {
+			return constantNode{anyOf(c.exists(q), isLine)}, nil
+		}
 		return c.exists(q), nil
 	case dsl.Bool:
 		return c.boolean(q)
@@ -77,12 +85,17 @@ func (c *compiler) node(q dsl.Query) (node, error) {
 		return c.around(q.Query, func(inner node) node { return boostNode{inner, q.Boost} })
 	case dsl.Lenient:
 		return c.lenient(q)
+	case dsl.Named:
+		return c.named(q)
 	}
 	leaf, is := q.(dsl.Leaf)
 	if !is {
 		return nil, notKnown(q)
 	}
+	outer := c.zone
+	c.zone = cmp.Or(zoneOf(leaf), outer)
 	n, err := c.leaf(leaf)
+	c.zone = outer
 	var misfit *misfitError
 	if c.coversSeveralTypes(leaf) && errors.As(err, &misfit) {
 		_, isRange := leaf.(dsl.Range) // its other bound may fit
@@ -182,6 +195,9 @@ func leniently(q dsl.Query) dsl.Query {
 		return dsl.ConstantScore{Query: dsl.Lenient(q)}
 	case dsl.Boosted:
 		return dsl.Boosted{Query: dsl.Lenient{Query: q.Query}, Boost: q.Boost}
+	case dsl.Named:
+		q.Query = dsl.Lenient{Query: q.Query}
+		return q
 	case dsl.Lenient:
 		return q
 	}
@@ -270,14 +286,38 @@ func (c *compiler) leaf(q dsl.Leaf) (node, error) {
 	if slices.Contains(notSearched, path) {
 		return nil, refusef(dsl.IllegalArgument, "field [%s] cannot be searched by a query", path)
 	}
+	_, isRange := q.(dsl.Range)
+	if err := c.checkType(path, isRange); err != nil {
+		return nil, err
+	}
 	if c.mapping.mapping.IsFlattened(path) { // Elasticsearch would search all its keys
 		return nil, unanswerable("field [%s] is an object: search one of its keys, or all of them with [%[1]s.*]", path)
 	}
 	f, ok := c.mapping.Field(path)
-	host, err := c.hostAndPort(path, q)
-	if !ok || err != nil {
-		return anyOf(host), err
+	if path == shownValue && (!ok || f.Kind == mapping.Dynamic) {
+		return c.valueOrLine(q, f, ok)
 	}
+	if !ok {
+		return noneNode{}, nil
+	}
+	n, err := c.known(q, f)
+	if value := c.mapping.mapping.Constant(path); value != "" && err == nil && c.matchesValue(n, f, value) {
+		n = anyOf(n, boolNode{must: []node{allNode{}}, mustNot: []node{c.exists(dsl.Exists{Field: path})}})
+	}
+	return n, err
+}
+
+// matchesValue reports whether n matches a record that has only one string in f.
+func (c *compiler) matchesValue(n node, f mapping.Field, value string) bool {
+	record, _ := json.Marshal(map[string]string{f.Path: value}) // strings cannot fail
+	x := newRecordReader(c.topic, c.mapping.mapping, fieldsOf([]node{n}), c.limits.Memory)
+	x.read(0, &mapping.Record{Value: record})
+	return x.matches(n)
+}
+
+// known compiles a query on the field that it names.
+func (c *compiler) known(q dsl.Leaf, f mapping.Field) (node, error) {
+	path := q.FieldName()
 	if text, _ := c.mapping.mapping.ResolveText(path); f.Words() && text.Kind == mapping.Text {
 		return c.declaredText(text, f, q)
 	}
@@ -293,30 +333,21 @@ func (c *compiler) leaf(q dsl.Leaf) (node, error) {
 	case f.Kind == mapping.Text:
 		return c.textLeaf(f, q, n)
 	}
-	return anyOf(n, host), nil
+	return n, nil
 }
 
-// hostAndPort compiles localhost:9092 or 12:30 in a query string as text, if no such field is known. Otherwise it
-// returns nil.
-func (c *compiler) hostAndPort(path string, q dsl.Leaf) (node, error) {
-	_, own := ownFields[path]
-	_, known := c.mapping.mapping.Field(path)
-	words, is := q.(dsl.Match)
-	isPort := isDigits(words.Text) || isDigits(path) && isDigits(strings.ReplaceAll(words.Text, ".", ""))
-	if own || known || !is || !words.LeftOut || !isPort || !mayBeHost(path) {
-		return nil, nil
+// checkType fails if Elasticsearch would give another result, because the field has a type that Chronik does not implement. A
+// version differs from a keyword only if the search depends on the order of its values.
+func (c *compiler) checkType(name string, ordered bool) error {
+	path, kind := c.mapping.mapping.Unsupported(name)
+	if kind == "" || kind == "version" && !ordered || c.mapping.expanded[name] || mutant.On(mutant.TypeUnchecked) {
+		return nil
 	}
-	words.Field, words.Text = dsl.AllFields, path+":"+words.Text
-	return c.node(dsl.ExpandFields(dsl.Lenient{Query: words}, c.mapping.Expand))
+	return refusef(dsl.IllegalArgument, "field [%s] has the type [%s], which Chronik does not implement. To search its values as "+
+		"what they are, remove the entry [%[1]s:unsupported(%[2]s)] from the config search.fields of topic [%[3]s]", path, kind, c.topic)
 }
 
 func isDigits(text string) bool { return strings.Trim(text, "0123456789") == "" }
-
-func mayBeHost(name string) bool {
-	return !strings.ContainsFunc(name, func(r rune) bool {
-		return !unicode.IsLetter(r) && !unicode.IsDigit(r) && !strings.ContainsRune(".-_@/", r)
-	})
-}
 
 // on compiles a query on f.
 func (c *compiler) on(f mapping.Field, q dsl.Query) (node, error) {
@@ -346,6 +377,9 @@ func (c *compiler) on(f mapping.Field, q dsl.Query) (node, error) {
 		p, err := newRegexp(folded(f, q.Pattern, q.Folded), q.CaseInsensitive, c.limits.Memory)
 		return spelled(f, p, err)
 	case dsl.Fuzzy:
+		if q.Folded && f.Kind == mapping.Text && len(f.Analyze([]byte(q.Value))) > 1 { // so it finds what the term finds exactly
+			return c.match(f, dsl.Match{Text: q.Value, Operator: dsl.And, Fuzziness: q.Fuzziness, PrefixLength: q.PrefixLength})
+		}
 		return c.fuzzy(f, folded(f, q.Value, q.Folded), q.Fuzziness, q.PrefixLength)
 	case dsl.Match:
 		return c.match(f, q)
@@ -408,28 +442,6 @@ func (c *compiler) exact(f mapping.Field, text string) (node, error) {
 	return termNode{f, term}, nil
 }
 
-// date matches the documents with a time in the period that text names, such as a whole day.
-func (c *compiler) date(f mapping.Field, text string) (node, error) {
-	if v := (dsl.Value{Kind: dsl.String, Text: text}); f.IsEventTime() && isUnixSeconds(v) {
-		return c.rangeOf(f, dsl.Range{Field: f.Path, GTE: v, LTE: v})
-	}
-	low, high, err := dsl.DateSpan(dsl.Value{Kind: dsl.String, Text: text}, c.search.Now)
-	if ms, is := mapping.ParseTime(text); err != nil && is { // as a logger writes it
-		low, high, err = ms, ms, nil
-	}
-	if err != nil {
-		return nil, misfit(err)
-	}
-	if low == high && f.Kind == mapping.Date {
-		return termNode{f, mapping.DateTerm(low)}, nil
-	}
-	interval := f.DateRange(low, high)
-	if interval.Empty() {
-		return noneNode{}, nil
-	}
-	return rangeNode{f, interval}, nil
-}
-
 func (c *compiler) terms(f mapping.Field, q dsl.Terms) (node, error) {
 	any := anyTermNode{field: f}
 	var spans []node // values that are not single terms: networks, dates
@@ -465,10 +477,7 @@ func (c *compiler) terms(f mapping.Field, q dsl.Terms) (node, error) {
 func (c *compiler) rangeOf(f mapping.Field, q dsl.Range) (node, error) {
 	var interval mapping.Interval
 	if f.Kind == mapping.Date || f.Kind == mapping.Timestamp {
-		if q.Field == "@timestamp" && q.Format == "" {
-			q = withSecondsAsMillis(q)
-		}
-		low, high, err := withISODates(q).Dates(c.search.Now)
+		low, high, err := c.times(f, q)
 		if err != nil {
 			return nil, misfit(err)
 		}
@@ -485,26 +494,6 @@ func (c *compiler) rangeOf(f mapping.Field, q dsl.Range) (node, error) {
 		return noneNode{}, nil
 	}
 	return rangeNode{f, interval}, nil
-}
-
-// withSecondsAsMillis rewrites each bound that is in seconds. The other bound may be in another unit or format.
-func withSecondsAsMillis(q dsl.Range) dsl.Range {
-	for _, v := range []*dsl.Value{&q.GT, &q.GTE, &q.LT, &q.LTE} {
-		if !isUnixSeconds(*v) {
-			continue
-		}
-		if ms, err := dsl.ParseDate(*v, "epoch_second", "", v == &q.GT || v == &q.LTE, time.Time{}); err == nil {
-			v.Text = strconv.FormatInt(ms, 10)
-		}
-	}
-	return q
-}
-
-// isUnixSeconds reports whether v is a number with ten digits. In a record's @timestamp that is seconds, so it is in a
-// query too. As milliseconds it would be a time in early 1970.
-func isUnixSeconds(v dsl.Value) bool {
-	whole, fraction, _ := strings.Cut(v.Text, ".")
-	return len(whole) == 10 && isDigits(whole+fraction)
 }
 
 func rangeBound(f mapping.Field, open, closed dsl.Value, fold bool) *mapping.Bound {

@@ -1,11 +1,11 @@
 package exec
 
 import (
-	"cmp"
-	"math"
+	"fmt"
+	"net/netip"
+	"regexp"
 	"strconv"
 	"strings"
-	"time"
 	"unicode"
 
 	"github.com/chronik-stream/chronik/index/dsl"
@@ -13,15 +13,11 @@ import (
 )
 
 // A query on a Dynamic field compares each value by its own type: a number as a number, a date as a date, and a string
-// by its words or as a whole. The learned Kind of the field only decides whether a query is rejected because no value
-// could match it, and how a range with numeric bounds treats a field that has nothing but text.
+// by its words or as a whole. What other records have in the field never decides a match.
 
 // dynamic compiles a leaf on a Dynamic field.
 func (c *compiler) dynamic(f mapping.Field, q dsl.Query) (node, error) {
 	d := dynamicCompiler{compiler: c, field: f, words: f.Words() && !c.mapping.mapping.IsKeyword(q.(dsl.Leaf).FieldName())}
-	if summary, known := c.mapping.mapping.Summary(f); known && !summary.Mixed {
-		d.only = summary.Kind
-	}
 	n, err := d.leaf(q)
 	return inField(f, n), err
 }
@@ -38,8 +34,7 @@ func inField(f mapping.Field, n node) node {
 type dynamicCompiler struct {
 	*compiler
 	field mapping.Field
-	words bool         // strings are also found by their words
-	only  mapping.Kind // the kind of all known values; 0 if there are none, or several kinds
+	words bool // strings are also found by their words
 }
 
 func (d *dynamicCompiler) leaf(q dsl.Query) (node, error) {
@@ -105,22 +100,6 @@ func anyOf(nodes ...node) node {
 	return noneNode{}
 }
 
-// check rejects a value that cannot be equal to any value of the field, as Elasticsearch does.
-func (d *dynamicCompiler) check(text string) (err error) {
-	if d.part {
-		return nil
-	}
-	switch d.only {
-	case mapping.Long, mapping.Double, mapping.Boolean:
-		_, err = d.exact(mapping.Field{Path: d.field.Path, Kind: d.only}, text)
-	case mapping.Date:
-		if _, is := mapping.ParseTime(text); !is {
-			_, err = d.date(mapping.Field{Path: d.field.Path, Kind: d.only}, text)
-		}
-	}
-	return err
-}
-
 // typed returns the number or boolean, and the dates, that text names. Each is nil if it names none.
 func (d *dynamicCompiler) typed(text string) (scalar, dates node) {
 	if term, ok := mapping.ScalarTerm(text); ok && !d.field.OnlyStrings() {
@@ -129,30 +108,21 @@ func (d *dynamicCompiler) typed(text string) (scalar, dates node) {
 	if !d.field.Words() || !mayBeDate(text) {
 		return scalar, nil
 	}
-	low, high, err := dsl.DateSpan(dsl.Value{Kind: dsl.String, Text: text}, d.search.Now)
-	if ms, is := mapping.ParseTime(text); err != nil && is {
-		low, high, err = ms, ms, nil
-	}
+	low, high, err := d.period(d.field, text)
 	switch {
 	case err == nil && scalar == nil:
-		dates = d.between(low, high)
+		dates = timesBetween(d.field, low, high)
 	case err == nil:
 		dates = rangeNode{d.field, d.field.DateRange(low, high)}
 	}
 	return scalar, dates
 }
 
-// between matches the dates from first to last, and the numbers that are such times in ms.
-func (d *dynamicCompiler) between(first, last int64) node {
-	numbers, quoted, _ := mapping.NumberRanges(millisBound(first), millisBound(last))
-	return anyOf(rangeNode{d.field, d.field.DateRange(first, last)}, rangeNode{d.field, numbers}, rangeNode{d.field, quoted})
-}
-
-// mayBeDate is false for numbers that are neither a year nor a time in ms. Ids and counts then need no date clause,
+// mayBeDate is false for numbers that are neither a year nor a Unix time of our age. Ids and counts then need no date clause,
 // which could not be narrowed down by words if the records have to be read.
 func mayBeDate(text string) bool {
 	n, err := strconv.ParseFloat(text, 64)
-	return err != nil || n >= 1900 && n < 2200 || n >= 1e11 && n < 1e13
+	return err != nil || n >= 1900 && n < 2200 || n >= 1e9 && n < 1e10 || n >= 1e11 && n < 1e13
 }
 
 // equal matches the documents that have one of the values, whole or as a word.
@@ -160,7 +130,7 @@ func (d *dynamicCompiler) equal(values ...dsl.Value) (node, error) {
 	var whole, words []string
 	var others []node
 	for _, v := range values {
-		if err := cmp.Or(d.limits.Memory.Add(textBytes(d.field, "", v.Text)), d.check(v.Text)); err != nil {
+		if err := d.limits.Memory.Add(textBytes(d.field, "", v.Text)); err != nil {
 			return nil, err
 		}
 		scalar, dates := d.typed(v.Text)
@@ -186,10 +156,17 @@ func (d *dynamicCompiler) equal(values ...dsl.Value) (node, error) {
 
 // network is the strings that are addresses in the network that text names, or nil if it names none.
 func (d *dynamicCompiler) network(text string) node {
-	if p, ok := networkOf(text); ok && d.field.Words() {
-		return textNode{field: d.field, pattern: p, noLong: true}
+	if a, err := netip.ParseAddr(text); err == nil && a.Is6() { // it has many spellings
+		text = a.WithZone("").String() + "/128"
 	}
-	return nil
+	p, ok := networkOf(text)
+	switch {
+	case !ok || !d.field.Words():
+		return nil
+	case d.words && !strings.Contains(text, ":"): // an IPv4 address is one word
+		return addressWords(d.field.WordField(), text)
+	}
+	return textNode{field: d.field, pattern: p, noLong: !p.inText}
 }
 
 // analyzed compiles a match or a phrase. If each is true, any of its words may name a number, as in status:(200 404).
@@ -203,13 +180,23 @@ func (d *dynamicCompiler) analyzed(q dsl.Query, text string, each bool) (node, e
 		return d.equal(dsl.Value{Kind: dsl.String, Text: text})
 	}
 	named := []string{text}
-	if _, isDate := mapping.ParseTime(text); each && !isDate && strings.ContainsFunc(text, unicode.IsSpace) {
+	_, isDate := mapping.ParseTime(text)
+	if each && !isDate && strings.ContainsFunc(text, unicode.IsSpace) {
 		named = strings.Fields(text)
 	}
 	words, err := d.onWords(q)
+	if isDate {
+		words, err = d.onWords(dsl.MatchPhrase{Text: text})
+		if phrase, is := words.(phraseNode); is {
+			phrase.isDate = true
+			words = phrase
+		}
+	}
+	if a, notAddress := netip.ParseAddr(text); notAddress == nil && a.Is6() { // ::1 is not the word 1
+		words = nil
+	}
 	nodes := []node{words}
 	for _, one := range named {
-		err = cmp.Or(err, d.check(one))
 		scalar, dates := d.typed(one)
 		nodes = append(nodes, scalar, dates, d.network(one))
 	}
@@ -247,8 +234,13 @@ func (d *dynamicCompiler) spelled(q dsl.Query, p pattern, folded bool, err error
 			return nil, err
 		}
 	}
+	var pasted node
+	if isPasted(q) {
+		run, candidates := pastedRun(d.field.WordField(), q.(dsl.Wildcard))
+		pasted = boolNode{filter: []node{candidates}, must: []node{textNode{field: d.field, pattern: run}}}
+	}
 	words, err := d.onWords(q)
-	return anyOf(words, whole), err
+	return anyOf(words, whole, pasted), err
 }
 
 // matchesInOneWord reports whether a value that p matches always has a word that p matches: p is a part of a word with
@@ -270,75 +262,45 @@ func matchesInOneWord(p pattern) bool {
 	return literal != "" && len(literal) < 32 && strings.Trim(literal, "abcdefghijklmnopqrstuvwxyz0123456789_") == ""
 }
 
-// rangeOf compares numbers if the bounds are numbers, dates if they are dates, and else whole values as text.
+// rangeOf compares times if the range has a date format or its bounds are dates, numbers if they are numbers, and else whole
+// values as text.
 func (d *dynamicCompiler) rangeOf(q dsl.Range) (node, error) {
 	f := d.field
 	low, high := rangeBound(f, q.GT, q.GTE, false), rangeBound(f, q.LT, q.LTE, false)
-	first, last, notDates := withISODates(q).Dates(d.search.Now)
+	first, last, notDates := d.times(f, q)
 	numbers, quoted, numeric := mapping.NumberRanges(low, high)
 	asText := func() node {
 		interval, _ := mapping.Field{Kind: mapping.Keyword}.Range(low, high)
 		return textNode{field: f, pattern: intervalPattern(interval), noNumbers: numeric}
 	}
-	if addresses, err := (mapping.Field{Kind: mapping.IP}).Range(low, high); err == nil && f.Words() {
-		return constantNode{textNode{field: f, pattern: addressPattern{interval: addresses}, noLong: true}}, d.checkRange(low, high, notDates, numeric)
-	}
+	addresses, notAddresses := mapping.Field{Kind: mapping.IP}.Range(low, high)
 	var nodes []node
 	switch {
-	case f.OnlyStrings():
+	case notAddresses == nil && f.Words():
+		nodes = []node{textNode{field: f, pattern: addressPattern{interval: addresses}, noLong: true}}
+	case f.OnlyStrings() || !f.Words() && !numeric:
 		nodes = []node{asText()}
-	case numeric && (!f.Words() || d.only == mapping.Keyword):
+	case numeric && !d.words:
 		nodes = []node{rangeNode{f, numbers}, asText()}
-	case !f.Words():
-		nodes = []node{asText()}
+	case notDates != nil && (q.Format != "" || isDateMath(low) || isDateMath(high)):
+		return nil, misfit(notDates)
+	case notDates == nil && (q.Format != "" || !numeric):
+		nodes = []node{timesBetween(f, first, last)}
+		if summary, known := d.mapping.mapping.Summary(f); known && !summary.Mixed && summary.Kind == mapping.Keyword {
+			d.mapping.leaveOut(fmt.Errorf("the bounds of the range on field [%s] are dates, but none of its values is a date "+
+				"in a known format; use [%[1]s.keyword] to compare them as text", f.Path))
+		}
+	case numeric && notDates == nil:
+		nodes = []node{rangeNode{f, numbers}, rangeNode{f, quoted}, rangeNode{f, f.DateRange(first, last)}}
 	case numeric:
 		nodes = []node{rangeNode{f, numbers}, rangeNode{f, quoted}}
-		if notDates == nil {
-			nodes = append(nodes, rangeNode{f, f.DateRange(first, last)})
-		}
-	case notDates == nil:
-		nodes = []node{d.between(first, last)}
 	default:
 		nodes = []node{asText()}
 	}
-	return constantNode{anyOf(nodes...)}, d.checkRange(low, high, notDates, numeric)
+	return constantNode{anyOf(nodes...)}, nil
 }
 
-func (d *dynamicCompiler) checkRange(low, high *mapping.Bound, notDates error, numeric bool) error {
-	if d.part {
-		return nil
-	}
-	switch d.only {
-	case mapping.Long, mapping.Double:
-		_, err := mapping.Field{Path: d.field.Path, Kind: d.only}.Range(low, high)
-		return misfit(err)
-	case mapping.Date:
-		return misfit(notDates)
-	case mapping.Keyword:
-		if d.field.Words() && notDates == nil && !numeric {
-			return misfit(refusef(dsl.IllegalArgument, "the bounds of the range on field [%s] are dates, but none of its "+
-				"values is a date in a known format; use [%[1]s.keyword] to compare them as text", d.field.Path))
-		}
-	}
-	return nil
-}
+// dateMath matches a bound that is meant as a time, so that a typo in it is an error and not a comparison of texts.
+var dateMath = regexp.MustCompile(`^now[-+/]|\|\||^(19|20)\d\d-\d\d-\d`)
 
-// withISODates rewrites bounds that are dates as loggers write them, which the default format does not read.
-func withISODates(q dsl.Range) dsl.Range {
-	for _, v := range []*dsl.Value{&q.GT, &q.GTE, &q.LT, &q.LTE} {
-		if ms, is := mapping.ParseTime(v.Text); is && q.Format == "" {
-			if _, _, err := dsl.DateSpan(*v, time.Time{}); err != nil {
-				v.Text = strconv.FormatInt(ms, 10)
-			}
-		}
-	}
-	return q
-}
-
-// millisBound is one end of the result of dsl.Range.Dates.
-func millisBound(ms int64) *mapping.Bound {
-	if ms == math.MinInt64 || ms == math.MaxInt64 {
-		return nil
-	}
-	return &mapping.Bound{Text: strconv.FormatInt(ms, 10)}
-}
+func isDateMath(b *mapping.Bound) bool { return b != nil && dateMath.MatchString(b.Text) }

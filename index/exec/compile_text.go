@@ -121,8 +121,17 @@ func (c *compiler) fuzzy(f mapping.Field, text string, fuzziness dsl.Fuzziness, 
 // the last one is a prefix.
 func (c *compiler) beginning(f mapping.Field, q dsl.Prefix) (node, error) {
 	tokens := f.Analyze([]byte(q.Value))
-	number := strings.HasSuffix(q.Value, ".") && len(q.Value) > 1 && unicode.IsDigit(rune(q.Value[len(q.Value)-2])) // 10.0.*
-	whole := !number && len(tokens) > 0 && tokens[len(tokens)-1].End < len(q.Value)
+	whole := len(tokens) > 0 && tokens[len(tokens)-1].End < len(q.Value)
+	n, err := c.beginningOf(f, q, tokens, whole)
+	if whole && err == nil && strings.HasSuffix(q.Value, ".") && unicode.IsDigit(rune(q.Value[len(q.Value)-2])) {
+		number, err := c.beginningOf(f, q, tokens, false) // the word goes on in 10.0.0.1, and ends in db1.example.org
+		return constantNode{anyOf(n, number)}, err
+	}
+	return n, err
+}
+
+// beginningOf is beginning for the tokens of q. whole means that the last one is complete.
+func (c *compiler) beginningOf(f mapping.Field, q dsl.Prefix, tokens analysis.TokenStream, whole bool) (node, error) {
 	switch {
 	case whole && len(tokens) == 1:
 		return termNode{f, string(tokens[0].Term)}, nil

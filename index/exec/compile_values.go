@@ -7,17 +7,17 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-	"time"
 	"unicode"
 	"unicode/utf8"
 
 	"github.com/chronik-stream/chronik/index/dsl"
 	"github.com/chronik-stream/chronik/index/mapping"
+	"github.com/chronik-stream/chronik/internal/base/mutant"
 )
 
 // A query must find the same records with a named field, a field pattern and the default field. The default field is
 // usually mapping.ValueField, which has only words. This file adds what words cannot express: patterns that span
-// punctuation, networks, values without words, booleans, dates and ranges.
+// punctuation, networks, values without words, dates and ranges.
 
 // valueNode is the documents with a value of a Text field that a pattern matches as a whole.
 type valueNode struct {
@@ -35,7 +35,7 @@ func (o *opener) values(n valueNode) (cursor, error) {
 	if _, tooMany := errors.AsType[*dsl.Error](err); tooMany {
 		candidates, err = o.every()
 	}
-	if err != nil || o.chunk.Record == nil {
+	if err != nil || o.chunk.Record == nil || isEmpty(candidates) {
 		return emptyCursor{}, err
 	}
 	records := o.newDecider(n)
@@ -45,7 +45,8 @@ func (o *opener) values(n valueNode) (cursor, error) {
 
 // textLeaf is a query on a mapped Text field. words is what it finds among the field's words.
 func (c *compiler) textLeaf(f mapping.Field, q dsl.Leaf, words node) (node, error) {
-	if r, is := q.(dsl.Range); is && r.Folded && f.Path == mapping.ValueField && len(c.mapping.mapping.Fields()) > 1 {
+	m := c.mapping.mapping
+	if r, is := q.(dsl.Range); is && r.Folded && f.Path == mapping.ValueField && (m.Dynamic() || len(m.Config().Fields) > 1) {
 		return c.rangeOfAnyField(r)
 	}
 	whole, err := c.wholeValue(f, q, words)
@@ -101,10 +102,16 @@ func (c *compiler) wholeValue(f mapping.Field, q dsl.Query, words node) (node, e
 	case isNetwork:
 		n.pattern = addresses
 		if standard && !strings.Contains(text, ":") { // an IPv4 address is one word
-			n.candidates = patternNode{f, addressPattern{addresses.interval, sharedOctets(text)}}
+			return addressWords(f, text), nil
 		}
-	case c.isPunctuation(f, q):
+	case c.isPunctuation(f, q) && (text == "" || f.Path != mapping.ValueField):
 		n.pattern = equalPattern(text)
+	case c.isPunctuation(f, q):
+		run, err := newRun(quoteWildcards(text), false)
+		run.spaced = true
+		return containing(f, run), err
+	case isPasted(q):
+		n.pattern, n.candidates = pastedRun(f, q.(dsl.Wildcard))
 	case spansWords(q):
 		var err error
 		n.pattern, err = c.valuePattern(q)
@@ -112,7 +119,7 @@ func (c *compiler) wholeValue(f mapping.Field, q dsl.Query, words node) (node, e
 			return nil, err
 		}
 		others := boolNode{filter: []node{allNode{}}, mustNot: []node{words}}
-		if w, is := n.pattern.(wildcard); is && standard {
+		if w, is := n.pattern.(runPattern); is && standard {
 			others.filter[0] = wordsOfWildcard(f, w.runes)
 		}
 		if e, is := n.pattern.(expression); is && standard {
@@ -128,19 +135,34 @@ func (c *compiler) wholeValue(f mapping.Field, q dsl.Query, words node) (node, e
 // isPunctuation reports whether q is a part of a query string that has no words, but asks for a value such as "-".
 // In a text field, or without quotes, it does so only if the query has nothing else: a & b is a search for two words.
 func (c *compiler) isPunctuation(f mapping.Field, q dsl.Query) bool {
-	text := ""
+	hasNoWords := func(text string) bool { return len(mapping.Analyze(mapping.DefaultAnalyzer, []byte(text))) == 0 }
 	if phrase, is := q.(dsl.MatchPhrase); is && phrase.LeftOut && (c.literal || f.Kind == mapping.Dynamic) {
-		text = phrase.Text
-	} else if m, is := q.(dsl.Match); is && m.LeftOut && c.literal {
-		text = m.Text
+		return hasNoWords(phrase.Text) && !(mutant.On(mutant.EmptyPhraseDropped) && phrase.Text == "")
 	}
-	return text != "" && len(mapping.Analyze(mapping.DefaultAnalyzer, []byte(text))) == 0
+	m, is := q.(dsl.Match)
+	return is && m.LeftOut && c.literal && hasNoWords(m.Text)
+}
+
+var quoteWildcards = strings.NewReplacer(`\`, `\\`, `*`, `\*`, `?`, `\?`).Replace
+
+// isPasted reports whether q is a pattern for single words whose wildcards may also stand for the punctuation
+// between words, as in read?timeout, or for themselves, as in cart?id or why?.
+func isPasted(q dsl.Query) bool {
+	w, is := q.(dsl.Wildcard)
+	return is && w.Folded && !spansWords(q) && strings.ContainsAny(strings.Trim(w.Pattern, "*"), "*?")
+}
+
+// addressWords matches the words of f that are addresses of an IPv4 network.
+func addressWords(f mapping.Field, network string) node {
+	addresses, _ := networkOf(network)
+	return patternNode{f, addressPattern{interval: addresses.interval, prefix: sharedOctets(network)}}
 }
 
 // regexpSyntax matches the parts of a regular expression that are not literal punctuation.
 var regexpSyntax = regexp.MustCompile(`\\([^\pL\pN_])|\\.|\[(?:\\.|[^\]])*\]|\{[^}]*\}|[.*+?|()]`)
 
-// spansWords reports whether q is a pattern of a query string with a character that separates words.
+// spansWords reports whether q is a pattern of a query string with a character that separates words, or with several words of a
+// script without spaces.
 func spansWords(q dsl.Query) bool {
 	literal := ""
 	if w, is := q.(dsl.Wildcard); is && w.Folded {
@@ -148,9 +170,10 @@ func spansWords(q dsl.Query) bool {
 	} else if r, is := q.(dsl.Regexp); is && r.Folded {
 		literal = regexpSyntax.ReplaceAllString(r.Pattern, "$1")
 	}
-	return strings.ContainsFunc(literal, func(r rune) bool {
+	separates := func(r rune) bool {
 		return r != '_' && !unicode.IsLetter(r) && !unicode.IsNumber(r) && !unicode.IsMark(r)
-	})
+	}
+	return strings.ContainsFunc(literal, separates) || len(mapping.Analyze(mapping.DefaultAnalyzer, []byte(literal))) > 1
 }
 
 // valuePattern compiles a query for which spansWords is true. It ignores case, like the rest of a query string.
@@ -158,7 +181,7 @@ func (c *compiler) valuePattern(q dsl.Query) (pattern, error) {
 	if r, is := q.(dsl.Regexp); is {
 		return newRegexp(r.Pattern, true, c.limits.Memory)
 	}
-	return newWildcard(q.(dsl.Wildcard).Pattern, true)
+	return newRun(q.(dsl.Wildcard).Pattern, true)
 }
 
 // wordsOfWildcard returns a query on the words of f. Any value that matches the runes of a wildcard also matches that
@@ -193,32 +216,31 @@ func wordsOfWildcard(f mapping.Field, runes []rune) node {
 	return patternNode{f, newWildcardOf(slices.Concat([]rune{anyText}, []rune(longest), []rune{anyText}), false)}
 }
 
-// typedValues returns the queries for the booleans, dates, addresses and numbers that text stands for, where the words
-// of value differ from it.
+// typedValues returns the queries for the dates, addresses and numbers that text stands for, where the words of value differ
+// from it.
 func (c *compiler) typedValues(value mapping.Field, text string) (nodes []node, err error) {
-	var kind mapping.Kind
-	_, isDate := mapping.ParseTime(text)
-	_, notAddress := netip.ParseAddr(text)
-	term, isScalar := mapping.ScalarTerm(text)
-	switch {
-	case text == "true" || text == "false":
-		kind = mapping.Boolean
-	case isScalar:
+	if term, isScalar := mapping.ScalarTerm(text); isScalar {
 		if usual, ok := mapping.Spelling([]byte(term)); ok && usual != text && strings.ContainsAny(text, ".") {
 			nodes = append(nodes, allWords(usual, value))
 		}
 		return nodes, nil
-	case isDate && len(text) == len(time.DateOnly): // in 2026-01-31T12:00, the day and the hour are one word
-		kind, nodes = mapping.Date, []node{endingInPrefix(phraseOf(value, value.Analyze([]byte(text+"T"))))}
-	case isDate:
-		kind = mapping.Date
-	case notAddress == nil && strings.Contains(text, ":"):
-		kind = mapping.IP
-	default:
+	}
+	kind := mapping.IP
+	_, isDate := mapping.ParseTime(text)
+	first, last, _ := c.period(value, text)
+	if isDate {
+		overflowed := constantNode{termNode{mapping.Field{Path: mapping.OverflowField}, mapping.OverflowTerm}}
+		kind, nodes = mapping.Date, []node{valueNode{value, datePattern{first, last}, overflowed}}
+	} else if _, err := netip.ParseAddr(text); err != nil || !strings.Contains(text, ":") {
 		return nil, nil
 	}
-	for _, f := range c.mapping.mapping.Fields() {
-		if f.Kind != kind && !(f.Mixed && kind != mapping.IP) {
+	for _, listed := range c.mapping.mapping.Fields() {
+		if listed.Kind != kind && !(listed.Mixed && isDate) {
+			continue
+		}
+		f, _ := c.mapping.Field(listed.Path)
+		if f.Kind == mapping.Dynamic { // a number that nothing marks as a time is none
+			nodes = append(nodes, fieldNode{field: f, node: rangeNode{f, f.DateRange(first, last)}})
 			continue
 		}
 		n, err := c.node(dsl.Lenient{Query: dsl.Term{Field: f.Path, Value: dsl.Value{Kind: dsl.String, Text: text}}})
@@ -230,6 +252,17 @@ func (c *compiler) typedValues(value mapping.Field, text string) (nodes []node, 
 	return nodes, nil
 }
 
+// datePattern is the strings that are dates from first to last.
+type datePattern struct{ first, last int64 }
+
+func (datePattern) anchored() bool { return false }
+func (datePattern) start() string  { return "" }
+
+func (p datePattern) score(text string) float64 {
+	ms, isDate := mapping.ParseTime(text)
+	return oneIf(isDate && p.first <= ms && ms <= p.last)
+}
+
 // everyField is a pattern. dsl.AllFields means only the default fields.
 const everyField = "**"
 
@@ -237,7 +270,7 @@ const everyField = "**"
 func (c *compiler) rangeOfAnyField(q dsl.Range) (node, error) {
 	numbers, quoted, numeric := mapping.NumberRanges(
 		rangeBound(mapping.Field{}, q.GT, q.GTE, false), rangeBound(mapping.Field{}, q.LT, q.LTE, false))
-	_, _, notDates := withISODates(q).Dates(c.search.Now)
+	first, last, notDates := q.Dates(c.search.Now)
 	dates := notDates == nil && !numeric
 	paths := c.mapping.Expand(everyField)
 	if dates {
@@ -254,7 +287,6 @@ func (c *compiler) rangeOfAnyField(q dsl.Range) (node, error) {
 		case f.Kind == mapping.Dynamic && numeric:
 			nodes = append(nodes, fieldNode{field: f, node: anyOf(rangeNode{f, numbers}, rangeNode{f, quoted})})
 		case f.Kind == mapping.Dynamic && dates:
-			first, last, _ := withISODates(q).Dates(c.search.Now)
 			nodes = append(nodes, fieldNode{field: f, node: rangeNode{f, f.DateRange(first, last)}})
 		case path != mapping.ValueField && isNumber == numeric && isDate(f.Kind) == dates:
 			q.Field = path
@@ -272,6 +304,7 @@ func (c *compiler) rangeOfAnyField(q dsl.Range) (node, error) {
 type addressPattern struct {
 	interval mapping.Interval
 	prefix   string // of all strings that are worth testing
+	inText   bool   // it also matches a string with such an address among other text
 }
 
 // sharedOctets returns how all addresses of an IPv4 network begin: 10.112. for 10.112.0.0/20.
@@ -288,10 +321,20 @@ func networkOf(text string) (p addressPattern, ok bool) {
 		return p, false
 	}
 	p.interval, ok = mapping.PrefixRange(text)
+	p.inText = strings.Contains(text, ":") // an IPv4 address is a word
 	return p, ok
 }
 
 func (p addressPattern) score(term string) float64 {
+	if p.inText && strings.Count(term, ":") > 1 {
+		p.inText = false
+		for run := range strings.FieldsFuncSeq(term, func(r rune) bool { return r != ':' && r != '.' && !isLetter(r) && !unicode.IsDigit(r) }) {
+			if p.score(strings.TrimRight(run, ".")) > 0 {
+				return 1
+			}
+		}
+		return 0
+	}
 	const longest = len("ffff:ffff:ffff:ffff:ffff:ffff:255.255.255.255")
 	if len(term) > longest || !strings.ContainsAny(term, ".:") {
 		return 0

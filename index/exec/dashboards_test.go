@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/chronik-stream/chronik/index/dsl"
+	"github.com/chronik-stream/chronik/index/internal/timetext"
 	"github.com/chronik-stream/chronik/index/mapping"
 )
 
@@ -141,7 +142,7 @@ func TestCompositeKeysMustSurviveTheirFormat(t *testing.T) {
 	const oneOClock = 1_767_229_200_000 // of 2026-01-01, UTC
 	key := sortKey{field: mapping.Field{Kind: mapping.Long}}
 	for _, name := range []string{"", "+05:30", "Europe/Berlin"} {
-		zone, _ := dsl.Zone(name)
+		zone, _ := timetext.Zone(name)
 		for format, precise := range map[string]bool{"yyyy-MM-dd": false, "yyyy-MM-dd HH:mm": true, "epoch_second": true} {
 			a := dsl.CompositeAgg{Sources: []dsl.CompositeSource{{Agg: dsl.DateHistogramAgg{Format: format, TimeZone: zone}}}}
 			if _, err := compositeKey(a, string(key.appendWhole(nil, oneOClock, key.kind()))); (err == nil) != precise {

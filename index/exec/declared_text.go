@@ -24,8 +24,9 @@ func (c *compiler) declaredText(text, values mapping.Field, q dsl.Leaf) (node, e
 	indexedWords, err := c.on(values.WordField(), q)
 	var indexedWhole node
 	if n, is := whole.(valueNode); is {
-		_, isNetwork := n.pattern.(addressPattern)
-		indexedWhole = textNode{field: values, pattern: n.pattern, noNumbers: true, noLong: isNetwork}
+		indexedWhole = textNode{field: values, pattern: n.pattern, noNumbers: true}
+	} else if n, is := whole.(patternNode); is {
+		indexedWhole = patternNode{values.WordField(), n.pattern}
 	}
 	indexed := inField(values, anyOf(indexedWords, indexedWhole))
 	if n, is := indexed.(fieldNode); is {

@@ -108,7 +108,7 @@ func TestDynamicFields(t *testing.T) {
 			`{"id":18446744073709551615}`, `{"id":-9223372036854775807}`, `{"id":1e2}`, `{"id":100.0}`}, map[string]string{
 			"id:712345678901234568": "[1]", "id:18446744073709551614": "[2]", "id:>712345678901234567": "[1 2 3]",
 			"id:{18446744073709551614 TO *]": "[3]", "id:<-9223372036854775806": "[4]", "id:100": "[5 6]", "id:1.5": "[]",
-			`{"sort":[{"id":"desc"}]}`: "[3 2 1 0 5 6 4]", "id:abc": `rejected: field [id] of kind double: "abc" is no such value`,
+			`{"sort":[{"id":"desc"}]}`: "[3 2 1 0 5 6 4]", "id:abc": "[]",
 			`{"sort":["id"],"search_after":[18446744073709551614]}`: "[3]",
 		}},
 		{"integers beyond 64 bits", []string{`{"id":123456789012345678901234567890}`, `{"id":123456789012345678901234567891}`},
@@ -127,8 +127,7 @@ func TestDynamicFields(t *testing.T) {
 			`{"query":{"prefix":{"at":"2026-01"}}}`: "[0 1]", `{"sort":["at.keyword"]}`: "[1 0 2 3 4 5]",
 		}},
 		{"dates of an unknown form", []string{`{"at":"31.01.2026"}`}, map[string]string{
-			"at:>2026-02-01": "rejected: the bounds of the range on field [at] are dates, but none of its values is a date in a " +
-				"known format; use [at.keyword] to compare them as text",
+			"at:>2026-02-01": "[]",
 		}},
 		{"event times", []string{`{"x":1,"@timestamp":1798266709.665442}`, `{"@timestamp":"1798266709666.0"}`,
 			`{"@timestamp":1798266709667000}`, `{"@timestamp":1798266709668000000}`, `{"@timestamp":"2026-12-26T06:31:49.664Z"}`,
@@ -191,6 +190,14 @@ func TestDynamicFields(t *testing.T) {
 }
 
 // A quoted missing value takes the type of its field, also where only the records know that type.
+func TestDateRangeOnAFieldWithoutDatesWarns(t *testing.T) {
+	m, _ := layouts[0].open(t, []string{`{"at":"Feb 3rd"}`})
+	plan, err := NewPlan(parse(t, `{"query":{"range":{"at":{"gt":"2026-02-01"}}}}`), "t", m, DefaultLimits())
+	if err != nil || !strings.Contains(fmt.Sprint(plan.LeftOut()), "none of its values is a date") {
+		t.Errorf("no warning: %v", err)
+	}
+}
+
 func TestQuotedMissingValue(t *testing.T) {
 	values := []string{`{"x":1,"n":7,"s":"7","b":false}`, `{"x":2,"n":"8"}`, `{"x":3}`}
 	for _, l := range layouts {

@@ -93,6 +93,10 @@ func (h *Highlighter) Highlight(r *mapping.Record) map[string][]string {
 			all[m.name] = fragments
 		}
 	}
+	isWhole := func(m marking) bool { return m.name == mapping.ValueField && m.ask.Field != m.name }
+	if len(all) > 1 && slices.ContainsFunc(h.markings, isWhole) { // a pattern has matched it, and it repeats the other fields
+		delete(all, mapping.ValueField)
+	}
 	return all
 }
 
@@ -115,11 +119,11 @@ func (m *marking) fragments(values []recordValue) []string {
 	if m.field.Kind == mapping.Dynamic { // only strings have something to mark
 		values = slices.DeleteFunc(slices.Clone(values), func(v recordValue) bool {
 			_, isString := mapping.StringOf([]byte(v.term))
-			return !isString
+			return !isString && !mapping.IsDate([]byte(v.term))
 		})
 	}
 	for _, v := range values {
-		if m.field.Words() {
+		if m.field.Words() || m.field.Kind == mapping.Keyword { // a term without a field finds the words of a keyword too
 			v.tokens = m.field.WordField().AnalyzeValue([]byte(v.text))
 		}
 		matches := m.matches(v)
@@ -168,7 +172,7 @@ func (m *marking) matches(v recordValue) []span {
 	}
 	visit(m.query, true, func(n node) {
 		fields := nodeFields(n)
-		if len(fields) != 1 || fields[0].Path != m.field.Path && !m.ask.AnyField {
+		if len(fields) != 1 || fields[0].Path != m.field.Path && !m.ask.AnyField && (fields[0].Path != mapping.ValueField || !inValue(m.field)) {
 			return
 		}
 		if phrase, is := n.(phraseNode); is {
@@ -193,7 +197,7 @@ func (m *marking) matches(v recordValue) []span {
 			add(0, len(v.text), v.text)
 		}
 		for _, t := range v.tokens {
-			if wanted(string(t.Term)) {
+			if wanted(string(t.Term)) && (m.field.Kind != mapping.Keyword || fields[0].Kind == mapping.Text) {
 				add(t.Start, t.End, string(t.Term))
 			}
 		}

@@ -53,6 +53,8 @@ type (
 		last  pattern // the pattern for one more term after them; may be nil
 		at    int     // the position of that term
 		slop  int     // see dsl.MatchPhrase. With a slop, field has no Positions, and the values are checked
+		// isDate means that the phrase is a date. It matches no value that is a date too, because those compare as times.
+		isDate bool
 	}
 
 	// fieldNode is a query on one field that a chunk may not have indexed (mapping.Coverage).

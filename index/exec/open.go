@@ -223,13 +223,13 @@ func (o *opener) ids(n idsNode) (cursor, error) {
 }
 
 func (o *opener) boolean(n boolNode, scores bool, how certainty) (cursor, error) {
-	must, err := o.all(n.must, scores, how)
-	if err != nil {
-		return nil, err
-	}
 	filters, err := o.all(n.filter, false, how)
-	if err != nil {
-		return nil, err
+	if err != nil || slices.ContainsFunc(filters, isEmpty) {
+		return emptyCursor{}, err
+	}
+	must, err := o.all(n.must, scores, how)
+	if err != nil || slices.ContainsFunc(must, isEmpty) {
+		return emptyCursor{}, err
 	}
 	should, err := o.should(n, scores, how)
 	if err != nil {

@@ -242,6 +242,7 @@ func (o *opener) phraseInValues(candidates cursor, n phraseNode, f mapping.Field
 	}
 	values := o.indexColumn(f)
 	judge, records := newValueJudge(values, newPlainPhrase(n), n.occursIn), o.newDecider(n)
+	judge.noDates = n.isDate
 	c := &checked{cursor: candidates, accept: func(doc uint64) (bool, error) {
 		v, err := judge.decide(doc)
 		if err != nil || v != inRecord || o.chunk.Record == nil {

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"sort"
 
+	"github.com/chronik-stream/chronik/index/internal/timetext"
 	"github.com/chronik-stream/chronik/index/mapping"
 	"github.com/chronik-stream/chronik/index/segment"
 )
@@ -266,23 +267,29 @@ func (c *timeClasses) spanOf(ordinal uint32) (timeSpan, error) {
 // bucketOf returns the ordinals around one whose times are in the same bucket, or nothing if it is not a time.
 func (c *timeClasses) bucketOf(ordinal uint32) (ordinalSpan, error) {
 	f := c.values.field
-	timeOf := func(term []byte) (ms int64, order int) {
+	read := func(term []byte) (ms int64, order int) {
 		v, ok := f.Number(term)
 		if !ok || !(math.Abs(v) < 1<<62) { // the conversion to an integer must keep the order
 			return 0, 0
 		}
-		return wholeOf(f.Kind, term, v), orderOf(f, term)
+		order = orderOf(f, term)
+		for _, unit := range timetext.UnixUnits { // times rise with the numbers only within one unit
+			if f.Kind == mapping.Dynamic && order != 0 && v >= unit.End {
+				order += 1 << 8
+			}
+		}
+		return timeOf(f.Kind, term, v), order
 	}
 	var ms int64
 	var order int
-	err := c.values.indexed.Walk(uint64(ordinal), false, func(_ uint64, term []byte) { ms, order = timeOf(term) })
+	err := c.values.indexed.Walk(uint64(ordinal), false, func(_ uint64, term []byte) { ms, order = read(term) })
 	if err != nil || order == 0 {
 		return ordinalSpan{}, err
 	}
 	start := c.round.down(ms)
 	end := c.round.end + c.round.offset
 	return c.values.around(ordinal, func(term []byte) bool {
-		other, otherOrder := timeOf(term)
+		other, otherOrder := read(term)
 		return otherOrder == order && other >= start && other < end
 	})
 }

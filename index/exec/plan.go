@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"slices"
+	"strings"
 
 	"github.com/chronik-stream/chronik/index/dsl"
 	"github.com/chronik-stream/chronik/index/mapping"
@@ -81,11 +82,16 @@ func (p *Plan) compile(c *compiler) (*program, error) {
 			return nil, err
 		}
 	}
+	for _, s := range p.search.Sort {
+		if err := c.checkType(s.Field, true); err != nil {
+			return nil, err
+		}
+	}
 	g.sorts, err = c.sorts(p.search.Sort)
 	if err != nil {
 		return nil, err
 	}
-	g.after, err = afterKey(g.sorts, p.search.SearchAfter)
+	g.after, err = afterKey(g.sorts, p.search)
 	if err != nil {
 		return nil, err
 	}
@@ -135,17 +141,24 @@ func (p *Plan) Unknown() []string {
 			_, known = p.mapping.Field(f.Path)
 		}
 		isObject := slices.Contains(p.program.asked.objects, name) && len(p.mapping.Expand(name+".*")) > 0
-		if !known && !isDigits(name) && !isObject { // digits are more likely the hour of a time
+		isObject = isObject || slices.Contains(p.program.asked.patterns, "*."+name) && len(p.mapping.Expand("*."+name)) > 0
+		if !known && !isDigits(name) && !isObject && name != shownValue { // digits are more likely the hour of a time
 			names = append(names, name)
 		}
 	}
 	for _, pattern := range p.program.asked.patterns {
-		if pattern != everyField && pattern != dsl.AllFields && len(p.mapping.Expand(pattern)) == 0 {
+		if pattern != everyField && pattern != dsl.AllFields && len(p.mapping.Expand(pattern)) == 0 && !p.isNestedForm(pattern) {
 			names = append(names, pattern)
 		}
 	}
 	slices.Sort(names)
 	return slices.Compact(names)
+}
+
+// isNestedForm reports whether a pattern is *.NAME, and the search also names NAME. One of the two is enough.
+func (p *Plan) isNestedForm(pattern string) bool {
+	name, is := strings.CutPrefix(pattern, "*.")
+	return is && slices.Contains(p.program.asked.names, name)
 }
 
 // scores reports whether hits need a score.

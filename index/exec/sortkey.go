@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/chronik-stream/chronik/index/dsl"
+	"github.com/chronik-stream/chronik/index/internal/timetext"
 	"github.com/chronik-stream/chronik/index/mapping"
 )
 
@@ -309,7 +310,8 @@ func (k *sortKey) misfit(v dsl.Value) error {
 }
 
 // afterKey is the key that search_after names.
-func afterKey(keys []sortKey, values []dsl.Value) (key []byte, err error) {
+func afterKey(keys []sortKey, s *dsl.Search) (key []byte, err error) {
+	values := s.SearchAfter
 	if len(values) == 0 {
 		return nil, nil
 	}
@@ -317,12 +319,27 @@ func afterKey(keys []sortKey, values []dsl.Value) (key []byte, err error) {
 		if i == len(values) {
 			break
 		}
-		key, err = keys[i].appendValue(key, values[i], time.Time{})
+		v := values[i]
+		if s.AfterPlace == nil { // otherwise the values are those of a hit, which has milliseconds
+			v = keys[i].inMillis(v)
+		}
+		key, err = keys[i].appendValue(key, v, time.Time{})
 		if err != nil {
 			return nil, err
 		}
 	}
 	return key, nil
+}
+
+// inMillis converts a number for a field whose times may have another unit.
+func (k *sortKey) inMillis(v dsl.Value) dsl.Value {
+	if v.Kind != dsl.Number || !k.field.IsEventTime() && !k.field.Seconds {
+		return v
+	}
+	if ms, _, ok := timetext.Unix(v.Text); ok {
+		v.Text = strconv.FormatInt(ms, 10)
+	}
+	return v
 }
 
 // number returns the number at the start of a key, with float64 precision. ok is false if it is not a number.

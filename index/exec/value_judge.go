@@ -37,6 +37,7 @@ type valueJudge struct {
 	*plainPhrase // a faster form of test, unless it is the zero value
 	test         func(text []byte) bool
 	values       *column
+	noDates      bool // a date fails; otherwise only its record has its text
 
 	verdicts verdicts // nil until it is worth its memory
 	reads    []uint8  // by group of adjacent ordinals
@@ -159,7 +160,7 @@ func (j *valueJudge) judgeBlock(ordinal uint64) error {
 }
 
 func (j *valueJudge) verdictOf(term []byte) verdict {
-	if j.values.field.InRecord(term) {
+	if j.values.field.InRecord(term) || j.values.field.Kind == mapping.Dynamic && mapping.IsDate(term) && !j.noDates {
 		return inRecord
 	}
 	text, is := mapping.StringOf(term)

@@ -196,7 +196,13 @@ func (n ownNode) matchedBy(x *recordReader) bool {
 }
 
 func (n phraseNode) matchedBy(x *recordReader) bool {
-	return slices.ContainsFunc(x.of(n.field), func(v recordValue) bool { return n.occurs(v.tokens) })
+	return slices.ContainsFunc(x.of(n.field), func(v recordValue) bool {
+		if !n.isDate {
+			return n.occurs(v.tokens)
+		}
+		_, isDate := mapping.ParseTime(v.text)
+		return !isDate && n.occurs(v.tokens)
+	})
 }
 
 func (n textNode) matchedBy(x *recordReader) bool {

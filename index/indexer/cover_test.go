@@ -6,11 +6,15 @@ import (
 
 	"github.com/chronik-stream/chronik/index/chunk"
 	"github.com/chronik-stream/chronik/index/mapping"
+	"github.com/chronik-stream/chronik/index/segment"
 	"github.com/chronik-stream/chronik/partition/log"
 	"github.com/chronik-stream/chronik/partition/tier"
 )
 
-var otherLayout = chunk.Layout{Documents: mapping.Layout + 1}
+var (
+	ownLayout   = chunk.Layout{Documents: mapping.Layout, Segments: segment.Version}
+	otherLayout = chunk.Layout{Documents: mapping.Layout + 1}
+)
 
 func TestCoverGivesEachOffsetOneChunk(t *testing.T) {
 	const outdated, unreadable = 1, 2
@@ -18,7 +22,7 @@ func TestCoverGivesEachOffsetOneChunk(t *testing.T) {
 		return &chunk.Part{Info: chunk.Info{Base: base, End: end, Sealed: sealed}}
 	}
 	stored := func(base, end int64, kind uint32) StoredChunk {
-		c := chunk.Summary{Base: base, End: end, Fingerprint: kind, MinTimestamp: base, MaxTimestamp: end}
+		c := chunk.Summary{Base: base, End: end, Fingerprint: kind, MinTimestamp: base, MaxTimestamp: end, Layout: ownLayout}
 		if kind == unreadable {
 			c.Layout = otherLayout
 		}
@@ -80,7 +84,7 @@ func TestCoverGivesEachOffsetOneChunk(t *testing.T) {
 func TestStoredChunkOfAnotherLayoutStaysUntilTheUpgrade(t *testing.T) {
 	set := newWorld(t, log.Config{}).run(Settings{}).index()
 	theirs := StoredChunk{chunk.Summary{End: 50, Fingerprint: set.Fingerprint(), Layout: otherLayout}, tier.Chunk{End: 50}}
-	ours := StoredChunk{chunk.Summary{End: 60, Fingerprint: set.Fingerprint()}, tier.Chunk{End: 60}}
+	ours := StoredChunk{chunk.Summary{End: 60, Fingerprint: set.Fingerprint(), Layout: ownLayout}, tier.Chunk{End: 60}}
 	a := &archive{chunks: []StoredChunk{theirs}}
 	for _, upgraded := range []bool{false, true} {
 		k := &Keeper{opt: Options{Upgraded: func() bool { return upgraded }}}

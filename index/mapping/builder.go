@@ -75,6 +75,7 @@ type Builder struct {
 	value     int            // plan of ValueField, or none
 	event     int            // plan of eventTime, or none
 	overflow  int            // plan of OverflowField, or none
+	line      int            // plan of Line, or none
 	time      int
 	ignored   int // plan of IgnoredField
 	long      int // how many strings above maxKept its plans keep
@@ -141,6 +142,7 @@ func (m *Mapping) NewBuilder() *Builder {
 	}
 	b.dynamic = m.config.Dynamic
 	b.keyFields = m.config.Key && m.config.readsJSON()
+	b.addMapped(Line)
 	b.overflow = b.plan(Field{Path: OverflowField, Kind: Keyword})
 	if m.byPath[eventTimePath] == eventTime {
 		b.addMapped(eventTime)
@@ -152,7 +154,7 @@ func (m *Mapping) NewBuilder() *Builder {
 func newBuilder(m *Mapping) *Builder {
 	b := &Builder{
 		mapping: m, byPath: map[string]int{}, sets: fieldSets{terms: map[string]string{}},
-		key: none, value: none, event: none, overflow: none,
+		key: none, value: none, event: none, overflow: none, line: none,
 	}
 	b.time = b.plan(Field{Path: TimestampField, Kind: Timestamp})
 	b.ignored = b.plan(Field{Path: IgnoredField, Kind: Keyword})
@@ -169,6 +171,8 @@ func (b *Builder) addMapped(f Field) {
 	switch at := b.plan(f); {
 	case f.Path == ValueField:
 		b.value = at
+	case f == Line:
+		b.line = at
 	case f.View == belowView:
 		b.objects = append(b.objects, at)
 	case f.asKeyword():
@@ -313,6 +317,9 @@ func (b *Builder) addValue(v []byte) {
 			b.skipped[NotJSON]++
 			return
 		}
+	}
+	if b.line != none {
+		b.addText(b.line, []byte(LineTerm))
 	}
 	if b.value != none {
 		start := len(b.buf)

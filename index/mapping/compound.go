@@ -23,8 +23,16 @@ func (f Field) AnalyzeValue(text []byte) analysis.TokenStream {
 type compoundAnalyzer struct{}
 
 func (compoundAnalyzer) Analyze(text []byte) analysis.TokenStream {
-	tokens := tokenizer{}.Tokenize(text)
-	parts := len(tokens)
+	w := words{input: text}
+	w.split()
+	tokens, parts := append(w.tokens, w.wholes...), len(w.tokens)
+	for _, t := range tokens[:parts] {
+		for _, r := range innerWords(text, t.Start, t.End) {
+			if r.end > 0 && t.End-t.Start == len(t.Term) { // its bytes are in their places
+				tokens = append(tokens, &analysis.Token{Term: t.Term[r.start-t.Start : r.end-t.Start], Start: r.start, End: r.end, Position: t.Position, Type: t.Type})
+			}
+		}
+	}
 	for first := 0; first < parts; {
 		end, size := first+1, len(tokens[first].Term)
 		for ; end < parts && tokens[end].Start == tokens[end-1].End+1 && joins(text, tokens[end-1].End); end++ {
@@ -93,6 +101,9 @@ func (l *wordList) addASCII(text []byte) bool {
 	compound := -1 // the start of the current compound
 	for i := 0; i < len(text); i++ {
 		if class[text[i]] == separator {
+			if mayBeginCode[text[i]] && colorCodeLength(text[i:]) > 0 {
+				return false
+			}
 			continue
 		}
 		start := i
@@ -109,10 +120,16 @@ func (l *wordList) addASCII(text []byte) bool {
 				}
 			}
 		}
-		if i-start > maxToken {
+		if i-start > maxToken || i < len(text) && mayBeginCode[text[i]] && colorCodeLength(text[i:]) > 0 {
 			return false
 		}
 		l.words = append(l.words, wordRange{base + start, base + i})
+		if parts := innerWords(text, start, i); parts[0].end > 0 {
+			l.words = append(l.words, wordRange{base + parts[0].start, base + parts[0].end})
+			if parts[1].end > 0 {
+				l.words = append(l.words, wordRange{base + parts[1].start, base + parts[1].end})
+			}
+		}
 		switch continues := i+1 < len(text) && joins(text, i); {
 		case continues && compound < 0:
 			compound = start

@@ -59,6 +59,8 @@ type Config struct {
 	Linger    time.Duration
 	Start     Start
 	RawKey    bool `json:",omitempty"` // a key is not decoded, even if it seems to name a schema
+	// Disabled has the paths of the objects that are not searched, sorted.
+	Disabled []string `json:",omitempty"`
 	// Declared identifies search.mapping, and is empty without one.
 	Declared string `json:",omitempty"`
 
@@ -70,7 +72,7 @@ type Config struct {
 func (c Config) Equal(o Config) bool {
 	return slices.Equal(c.Fields, o.Fields) && c.Format == o.Format && c.Headers == o.Headers && c.Key == o.Key &&
 		c.Dynamic == o.Dynamic && c.MaxFields == o.MaxFields && c.Linger == o.Linger && c.Start == o.Start &&
-		c.RawKey == o.RawKey && slices.Equal(c.rules, o.rules) && c.Declared == o.Declared &&
+		c.RawKey == o.RawKey && slices.Equal(c.Disabled, o.Disabled) && slices.Equal(c.rules, o.rules) && c.Declared == o.Declared &&
 		(c.declarations == nil) == (o.declarations == nil)
 }
 
@@ -87,10 +89,7 @@ func DefaultConfig() Config {
 func ParseConfig(settings map[string]string) (Config, error) {
 	c := DefaultConfig()
 	p := parser{settings: settings}
-	p.text(KeyFields, func(raw string) (err error) {
-		c.Fields, c.rules, c.Dynamic, err = parseFields(raw)
-		return err
-	})
+	p.text(KeyFields, c.parseFields)
 	p.text(config.SearchMapping, func(raw string) error {
 		if raw == "" {
 			return nil

@@ -23,19 +23,31 @@ var reservedPaths = []string{
 // ParseFields reads search.fields: PATH:KIND, separated by commas; a text may have options, as in
 // msg:text(analyzer=en,positions=true). The fields are sorted by path. The error lists all mistakes.
 func ParseFields(raw string) ([]Field, error) {
-	fields, _, _, err := parseFields(raw)
-	return fields, err
+	var c Config
+	err := c.parseFields(raw)
+	return c.Fields, err
 }
 
 // everyField in search.fields selects all fields that are not named there.
 const everyField = "*"
 
-func parseFields(raw string) (fields []Field, rules []rule, every bool, err error) {
+// DisabledKind is the type in search.fields of an object that is not searched.
+const DisabledKind = "object(enabled=false)"
+
+// parseFields sets what search.fields decides.
+func (c *Config) parseFields(raw string) error {
+	var fields []Field
+	var rules []rule
+	c.Dynamic = false
 	var errs []error
 	seen := map[string]bool{}
 	for _, entry := range splitOutside(raw, ',') {
 		if entry == everyField {
-			every = true
+			c.Dynamic = true
+			continue
+		}
+		if path, is := strings.CutSuffix(entry, ":"+DisabledKind); is {
+			c.Disabled, errs = append(c.Disabled, path), append(errs, checkPath(path))
 			continue
 		}
 		if r, isRule, err := parseRule(entry); isRule {
@@ -56,11 +68,13 @@ func parseFields(raw string) (fields []Field, rules []rule, every bool, err erro
 	if len(fields) > maxMapped {
 		errs = append(errs, fmt.Errorf("%d fields are mapped, at most %d are allowed", len(fields), maxMapped))
 	}
-	if len(rules) > maxRules {
-		errs = append(errs, fmt.Errorf("there are %d patterns and aliases, at most %d are allowed", len(rules), maxRules))
+	if len(rules)+len(c.Disabled) > maxRules {
+		errs = append(errs, fmt.Errorf("there are %d patterns and aliases, at most %d are allowed", len(rules)+len(c.Disabled), maxRules))
 	}
 	slices.SortFunc(fields, byPath)
-	return fields, rules, every, errors.Join(errs...)
+	slices.Sort(c.Disabled)
+	c.Fields, c.rules = fields, rules
+	return errors.Join(errs...)
 }
 
 func byPath(a, b Field) int { return strings.Compare(a.Path, b.Path) }
@@ -106,12 +120,16 @@ func (f *Field) setKind(name string) error {
 	return nil
 }
 
+const secondsOption = "format=epoch_second"
+
 func (f *Field) setOption(option string) error {
 	name, value, _ := strings.Cut(option, "=")
 	name, value = strings.TrimSpace(name), strings.TrimSpace(value)
 	switch {
+	case f.Kind == Date && name+"="+value == secondsOption:
+		f.Seconds = true
 	case f.Kind != Text:
-		return fmt.Errorf("%s has no options; only text has, analyzer and positions", f.Kind)
+		return fmt.Errorf("%s has no option %q; text has analyzer and positions, and date has %s", f.Kind, option, secondsOption)
 	case name == "analyzer" && IsAnalyzer(value):
 		f.Analyzer = value
 	case name == "analyzer":

@@ -32,7 +32,7 @@ func TestConfigReadsItsSettings(t *testing.T) {
 		t.Error(diff)
 	}
 	name := NewMapping(got).String()
-	if want := "layout=7 format=json key=false headers=true dynamic=true max.fields=8 fields=" +
+	if want := "layout=8 format=json key=false headers=true dynamic=true max.fields=8 fields=" +
 		"@timestamp:date,_value:text,latency_ms:long,msg:text(analyzer=en,positions=true),src:ip,user.id:keyword"; name != want {
 		t.Errorf("the mapping calls itself\n%s, not\n%s", name, want)
 	}
@@ -70,7 +70,7 @@ func TestConfigNamesMistakes(t *testing.T) {
 		"m:text(positions=yes)":          `positions is "yes", neither true nor false`,
 		"m:text(boost=2)":                `unknown text option "boost"; valid options: analyzer, positions`,
 		"m:text(positions=true":          `no closing bracket`,
-		"m:keyword(positions=true)":      `keyword has no options`,
+		"m:keyword(positions=true)":      `keyword has no option`,
 		"x:long,,y:long":                 `"" is not of the form path:kind`,
 		strings.Repeat("x", 256) + ":ip": `a path has 1 to 255 bytes`,
 	} {

@@ -16,7 +16,7 @@ import (
 //	true                     ytrue
 //	a long string            …                       LongValue: the record has it
 //
-// A second field, Field.WordField, has the words of the strings that are not dates.
+// A second field, Field.WordField, has the words of all strings.
 const (
 	quotedTag  = 'q'
 	stringTag  = 's'
@@ -34,6 +34,7 @@ const (
 	eventView                    // @timestamp
 	declaredView                 // a field of search.mapping; see declared.go
 	subfieldView                 // PATH.keyword of a mapped text: like keywordView, but JSON numbers and booleans are text too
+	lineView                     // see Line
 )
 
 // OnlyStrings reports whether f, which is Dynamic, reads every value as the string that its record spells.
@@ -53,6 +54,12 @@ const (
 	OverflowField = ":overflow"
 	OverflowTerm  = "1"
 )
+
+// Line has LineTerm in the documents of records that are indexed as text, and not as JSON.
+var Line = Field{Path: ":line", Kind: Keyword, View: lineView}
+
+// LineTerm is the only term of Line.
+const LineTerm = "1"
 
 // IndexName returns the name of f in the index.
 func (f Field) IndexName() string {

@@ -25,7 +25,7 @@ func IsID(text []byte) bool {
 		}
 		digits = digits || isDigit(c)
 	}
-	return digits
+	return digits && innerWords(text, 0, len(text))[0].end == 0
 }
 
 // IDSource is an index field that holds ids on behalf of another. Its term for an id is Prefix followed by the id.

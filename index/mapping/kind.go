@@ -3,6 +3,8 @@ package mapping
 import (
 	"fmt"
 	"strings"
+
+	"golang.org/x/text/unicode/norm"
 )
 
 // Kind is how a field's values are indexed.
@@ -63,6 +65,7 @@ type Field struct {
 	Kind      Kind   `json:"kind"`
 	Analyzer  string `json:"analyzer,omitempty"`  // of a Text, and of a learned path
 	Positions bool   `json:"positions,omitempty"` // for a Text: its terms have positions, for phrases
+	Seconds   bool   `json:"seconds,omitempty"`   // for a Date: a number is seconds since 1970, not milliseconds
 	Mixed     bool   `json:"mixed,omitempty"`     // of a learned path: some values are not of its Kind
 	View      View   `json:"-"`
 }
@@ -119,8 +122,10 @@ func (f Field) Fold(text string) string {
 	switch {
 	case f.Kind != Text || f.Analyzer == keywordAnalyzer:
 		return text
-	case f.Analyzer == DefaultAnalyzer || f.Analyzer == "tr":
-		return string(foldCase([]byte(text), f.Analyzer == "tr"))
+	case f.Analyzer == DefaultAnalyzer:
+		return string(foldCase([]byte(norm.NFKC.String(text)), false))
+	case f.Analyzer == "tr":
+		return string(foldCase([]byte(text), true))
 	}
 	return strings.ToLower(text) // as all other analyzers do
 }
@@ -136,6 +141,9 @@ func (f Field) String() string {
 			options += ","
 		}
 		options += "positions=true"
+	}
+	if f.Seconds {
+		options = secondsOption
 	}
 	if options != "" {
 		options = "(" + options + ")"

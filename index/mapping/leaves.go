@@ -9,7 +9,7 @@ import (
 func (b *Builder) addJSON(v []byte) bool {
 	before := b.mark()
 	b.scanner.visitor = b
-	b.scanner.keepPath = b.dynamic || len(b.objects) > 0
+	b.scanner.keepPath = b.dynamic || len(b.objects) > 0 || len(b.mapping.config.Disabled) > 0
 	b.scanner.all = b.value != none || b.scanner.keepPath
 	if !b.scanner.scan(v, &b.root) {
 		b.rollback(before)
@@ -36,7 +36,7 @@ func (b *Builder) summarize(values []value) {
 
 // leaf is called for each leaf by the scanner.
 func (b *Builder) leaf(n *node, path []byte, kind leafKind, text []byte) {
-	if b.memory.Err() != nil {
+	if b.memory.Err() != nil || b.mapping.config.isDisabled(textOf(path)) {
 		return
 	}
 	inValue := false
@@ -48,15 +48,14 @@ func (b *Builder) leaf(n *node, path []byte, kind leafKind, text []byte) {
 	case b.dynamic && !isReserved(textOf(path)):
 		inValue = b.addDynamic(path, kind, text)
 	}
-	if b.value != none && kind != booleanLeaf && !inValue {
+	if b.value != none && !inValue {
 		b.addText(b.value, text)
 		if kind == numberLeaf {
 			b.addNumberWord(text)
 		}
 	}
 	for _, plan := range b.objects {
-		object := b.plans[plan].Path
-		if b.count[plan] == 0 && len(path) > len(object) && path[len(object)] == '.' && string(path[:len(object)]) == object {
+		if b.count[plan] == 0 && isBelow(textOf(path), b.plans[plan].Path) {
 			b.addText(plan, nil)
 		}
 	}
@@ -129,13 +128,15 @@ func (b *Builder) addDynamic(path []byte, leaf leafKind, text []byte) (inValue b
 }
 
 // hasWords reports whether a leaf for which appendLeafTerm returned kind has words.
-func hasWords(kind Kind) bool { return kind == Keyword || kind == 0 }
+func hasWords(kind Kind) bool { return kind == Keyword || kind == Date || kind == 0 }
 
 // addLeaf adds text to plan, or counts the reason for skipping it. Strings may hold numbers, dates and booleans, and
 // keywords and text may be written as any of these.
 func (b *Builder) addLeaf(plan int, kind leafKind, text []byte) {
 	if plan == b.event {
-		if ms, ok := parseEventTime(kind, textOf(text)); ok && b.count[plan] == 0 {
+		if ms, ok := eventTime.parseTimeLeaf(kind, textOf(text)); !ok {
+			b.ignore(plan, WrongType)
+		} else if b.count[plan] == 0 {
 			b.addEventTime(ms)
 		}
 		return
@@ -165,7 +166,7 @@ func (b *Builder) addLeaf(plan int, kind leafKind, text []byte) {
 			return
 		}
 	case Date:
-		if ms, ok := parseDateLeaf(kind, text); ok {
+		if ms, ok := b.plans[plan].parseTimeLeaf(kind, textOf(text)); ok {
 			b.addDate(plan, ms)
 			return
 		}
@@ -184,22 +185,6 @@ func (b *Builder) addLeaf(plan int, kind leafKind, text []byte) {
 		}
 	}
 	b.ignore(plan, WrongType)
-}
-
-// parseDateLeaf treats a number as Unix milliseconds, even one of four digits. It ignores a fraction.
-func parseDateLeaf(kind leafKind, text []byte) (ms int64, ok bool) {
-	if kind != numberLeaf {
-		if ms, ok := ParseTime(textOf(text)); ok {
-			return ms, true
-		}
-		if ms, ok := parseDate(string(text)); ok {
-			return ms, true
-		}
-		return parseLooseDate(string(text))
-	}
-	d, ok := parseDecimal(string(text))
-	ms, before, after := d.floor()
-	return ms, ok && !before && !after
 }
 
 func (b *Builder) addText(plan int, text []byte) {

@@ -7,9 +7,8 @@ import (
 )
 
 // Layout is the version of the document layout: terms, levels of Cover, analyzers, and statistics. It is part of
-// Mapping.String, so that chunks built with another layout are recognized, and rebuilt. Searches trust the bounds of
-// @timestamp in those chunks meanwhile (chunk.Gap), so a layout that reads times differently must drop these bounds.
-const Layout = 7
+// Mapping.String, so that chunks built with another layout are recognized, and rebuilt.
+const Layout = 8
 
 const layoutPrefix = "layout=%d "
 
@@ -108,6 +107,9 @@ func (c Config) name() string {
 	}
 	if c.RawKey {
 		optional += " key.raw"
+	}
+	if len(c.Disabled) > 0 {
+		optional += " disabled=" + strings.Join(c.Disabled, ",")
 	}
 	if c.Declared != "" {
 		optional += " mapping=" + c.Declared

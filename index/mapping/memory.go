@@ -89,7 +89,7 @@ var halvesOf = func() (table [256]struct{ always, first, keeps, _ uint8 }) {
 			t.always, t.keeps = 1, 2
 		case c >= utf8.RuneSelf:
 			t.keeps = 2
-		case c == '.' || c == '\'' || c == ':' || c == ',' || c == ';': // two parts can make a compound
+		case c == '.' || c == '\'' || c == ':' || c == ',' || c == ';' || mayBeginCode[c]: // a further token may follow
 			t.always = 1
 		case class[c] != separator:
 			t.first = 2

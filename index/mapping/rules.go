@@ -8,17 +8,21 @@ import (
 )
 
 // rule is an entry of search.fields that changes how a name is searched, but not what is indexed. So it takes no memory
-// in an index, and a change needs no rebuild. There are three forms:
+// in an index, and a change needs no rebuild. The forms are:
 //
 //	labels.*:keyword          the strings of the unmapped fields that match are compared as a whole. With :text they are
 //	                          not. The first pattern that matches decides. See RuleMatches
 //	*:keyword(dates=false)    also those that are dates or numbers, as in PATH.keyword
 //	ip:alias(source.ip)       another name for a field
+//	items:unsupported(nested) a type of Elasticsearch that is not implemented; see Unsupported
+//	env:constant(prod)        a keyword with that value in the records that lack it
 type rule struct {
-	name    string // a pattern, unless target is set
-	keyword bool
-	noDates bool
-	target  string
+	name     string // a pattern, unless target is set
+	keyword  bool
+	noDates  bool
+	target   string
+	constant string
+	foreign  string // the type that is not implemented
 }
 
 const maxRules = 5000
@@ -33,6 +37,15 @@ func parseRule(entry string) (r rule, isRule bool, err error) {
 	if target, isAlias := strings.CutPrefix(kind, "alias("); isAlias && strings.HasSuffix(target, ")") {
 		r.target = strings.TrimSpace(strings.TrimSuffix(target, ")"))
 		return r, true, errors.Join(checkPath(r.name), checkPath(r.target))
+	}
+	if foreign, is := strings.CutPrefix(kind, "unsupported("); is && strings.HasSuffix(foreign, ")") {
+		r.foreign = strings.TrimSpace(strings.TrimSuffix(foreign, ")"))
+		return r, true, checkPath(r.name)
+	}
+	if value, is := strings.CutPrefix(kind, "constant("); is && strings.HasSuffix(value, ")") {
+		r.constant = strings.TrimSuffix(value, ")")
+		r.keyword, r.noDates = true, true
+		return r, true, checkPath(r.name)
 	}
 	if !strings.Contains(r.name, "*") {
 		return r, false, nil
@@ -55,6 +68,30 @@ func (m *Mapping) unaliased(name string) string {
 	return name
 }
 
+// Unsupported returns the path and the type of the field that a name stands for or lies in, if Chronik does not implement
+// that type. kind is empty otherwise.
+func (m *Mapping) Unsupported(name string) (path, kind string) {
+	name = m.unaliased(name)
+	for _, r := range m.config.rules {
+		if r.foreign != "" && (name == r.name || r.foreign == "nested" && isBelow(name, r.name)) {
+			return r.name, r.foreign
+		}
+	}
+	return "", ""
+}
+
+// Constant returns the value that a field has in the records that lack it, or "".
+func (m *Mapping) Constant(name string) string { return m.ruleFor(m.unaliased(name)).constant }
+
+func isBelow(path, object string) bool {
+	return len(path) > len(object) && path[len(object)] == '.' && path[:len(object)] == object
+}
+
+// isDisabled reports whether a path is in an object that is not searched.
+func (c *Config) isDisabled(path string) bool {
+	return slices.ContainsFunc(c.Disabled, func(object string) bool { return path == object || isBelow(path, object) })
+}
+
 // IsKeyword reports whether a pattern in search.fields makes searches compare the strings of an unmapped field as a
 // whole.
 func (m *Mapping) IsKeyword(name string) bool {
@@ -71,7 +108,10 @@ func (m *Mapping) ruleFor(path string) rule {
 		return rule{keyword: kind == Keyword}
 	}
 	for _, r := range m.config.rules {
-		if r.target == "" && RuleMatches(r.name, path) {
+		if r.foreign == "version" && r.name == path {
+			return rule{keyword: true, noDates: true}
+		}
+		if r.target == "" && r.foreign == "" && RuleMatches(r.name, path) {
 			return r
 		}
 	}

@@ -120,7 +120,7 @@ func TestExtractorReadsWhatWasIndexed(t *testing.T) {
 	}
 	whole := m.NewExtractor(ValueField)
 	whole.Read(sampleRecord())
-	if got, want := fmt.Sprint(len(whole.Texts(ValueField)), whole.Texts(ValueField)[:3]), "14 [warn Disk FULL on /var/log\nretry 312]"; got != want {
+	if got, want := fmt.Sprint(len(whole.Texts(ValueField)), whole.Texts(ValueField)[:3]), "15 [warn Disk FULL on /var/log\nretry 312]"; got != want {
 		t.Errorf("%q, not %q", got, want)
 	}
 	whole.Read(&Record{Value: []byte("pla\xffin")})

@@ -226,7 +226,7 @@ func TestLooseDatesOfAMappedField(t *testing.T) {
 		"2026-01-15T12:30:00UTC": "2026-01-15T12:30:00Z", "2026-01-15T12:30Europe/Paris": "2026-01-15T11:30:00Z",
 		"2026-01-15T12:30:00Local": "", "2026-01-15T12:30:00Nowhere": "", "2026-2-30": "", "soon": "",
 	} {
-		ms, ok := parseDateLeaf(stringLeaf, []byte(text))
+		ms, ok := Field{Kind: Date}.parseTimeLeaf(stringLeaf, text)
 		if got := time.UnixMilli(ms).UTC().Format(time.RFC3339Nano); ok != (want != "") || ok && got != want {
 			t.Errorf("%s: %s, %t", text, got, ok)
 		}

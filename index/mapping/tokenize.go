@@ -1,10 +1,10 @@
 package mapping
 
 import (
-	"bytes"
 	"unicode/utf8"
 
 	"github.com/blevesearch/bleve/v2/analysis"
+	"golang.org/x/text/unicode/norm"
 )
 
 // maxToken is the length in bytes at which a run of letters and digits is split into several tokens, as in
@@ -14,7 +14,7 @@ const maxToken = 255
 // tokenizer makes case-folded (foldCase) tokens from runs of letters, digits and '_'. It first splits the text at every
 // other ASCII character, except a period between two digits, so addresses, decimals and versions are single words, as
 // in Elasticsearch. ASCII pieces are tokens. Other pieces go through Unicode word segmentation (everyScript) one at a
-// time, so that an accented letter affects only its own word and not its neighbors:
+// time, so that an accented letter affects only its own word and not its neighbors. See also escapes.go and normalize.go.
 //
 //	GET /café/v1.2?x_id=7 from 10.0.0.1:80   ->   get café v1.2 x_id 7 from 10.0.0.1 80
 type tokenizer struct{}
@@ -22,6 +22,11 @@ type tokenizer struct{}
 // Tokenize does not modify input, but terms may point into it.
 func (tokenizer) Tokenize(input []byte) analysis.TokenStream {
 	w := words{input: input}
+	w.split()
+	return w.tokens
+}
+
+func (w *words) split() {
 	for w.next() {
 		if !w.ascii {
 			w.unicode()
@@ -32,7 +37,6 @@ func (tokenizer) Tokenize(input []byte) analysis.TokenStream {
 			w.add(w.lower(start, end), start, end, analysis.AlphaNumeric)
 		}
 	}
-	return w.tokens
 }
 
 // class maps each byte to its class in the tokenizer.
@@ -62,7 +66,10 @@ type words struct {
 	input   []byte
 	lowered []byte // input in lower case, built at the first capital letter
 	tokens  analysis.TokenStream
+	wholes  analysis.TokenStream // see addParts
 	slab    []analysis.Token
+
+	characters *norm.Iter // large, so it is made only for text that is not ASCII
 
 	start, end int  // the piece that next found
 	ascii      bool // the piece is all ASCII
@@ -73,6 +80,9 @@ type words struct {
 func (w *words) next() bool {
 	i := w.end
 	for i < len(w.input) && class[w.input[i]] == separator {
+		if mayBeginCode[w.input[i]] {
+			i += max(colorCodeLength(w.input[i:])-1, 0)
+		}
 		i++
 	}
 	w.start = i
@@ -120,8 +130,14 @@ func (w *words) unicode() {
 			}
 			end += size
 		}
-		for _, t := range (everyScript{}).Tokenize(w.input[start:end]) {
-			w.addCut(foldCase(bytes.Clone(t.Term), false), start+t.Start, start+t.End, t.Type)
+		done := start
+		for _, t := range (everyScript{}).Tokenize(wideDigitsAsLetters(w.input[start:end])) {
+			t.Start, t.End = start+t.Start, start+t.End
+			t.Term = w.input[t.Start:t.End]
+			if t.Start >= done { // the parts of a long word have the same range
+				w.addParts(t)
+			}
+			done = t.End
 		}
 		start = end + 1
 	}

@@ -30,9 +30,9 @@ func TestDefaultAnalyzer(t *testing.T) {
 		"ÉCOLE Straße ΣΊΣΥΦΟΣ":          "école strasse σίσυφοσ",
 		"東京 tower":                      "東 京 tower",
 		"em—dash“quoted”":               "em dash quoted",
-		"it's o’clock":                  "it s o’clock",
+		"it's o’clock":                  "it s o clock",
 		"good \xff\xfe bad\xc3":         "good bad",
-		"a\u0301b":                      "a\u0301b",
+		"a\u0301b":                      "\u00e1b",
 		strings.Repeat("x", 256) + " y": strings.Repeat("x", 255) + " x y",
 		strings.Repeat("é", 200):        strings.Repeat("é", 127) + " " + strings.Repeat("é", 73),
 	} {

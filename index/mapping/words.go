@@ -5,7 +5,7 @@ package mapping
 func AppendWords(dst, text []byte) (_ []byte, ok bool) {
 	dst = append(dst, ' ')
 	for w := (words{input: text}); w.next(); dst = append(dst, ' ') {
-		if !w.ascii || w.end-w.start > maxToken {
+		if !w.ascii || w.end-w.start > maxToken || innerWords(text, w.start, w.end)[0].end > 0 {
 			return dst, false
 		}
 		for _, c := range text[w.start:w.end] {

@@ -25,7 +25,7 @@ func TestIntendedDifferences(t *testing.T) {
 		{inString("t:read-timeout"), "0", "0 1"},
 		{inString(`t:"first last"~1`), "", "2"},
 		{inString("w:strasse"), "1", ""},
-		{inString("w:arror~1"), "", "2"},
+		{inString("w:arror~1"), "2", "2"},
 		{inString("hidden"), "0", ""},
 		{inString("true"), "0", "0"},
 		{`{"query_string":{"query":"found read","default_operator":"AND"}}`, "1", ""},
@@ -37,7 +37,7 @@ func TestIntendedDifferences(t *testing.T) {
 		{inString("f:16777216"), "", "1"},
 		{inString("at:2026-01"), "0", ""},
 		{inString("d:>2026-01-16"), "", "1"},
-		{`{"match":{"d":{"query":"jan","lenient":true}}}`, "", "1"},
+		{`{"match":{"d":{"query":"jan","lenient":true}}}`, "1", "1"},
 	} {
 		s := Search{Body: `{"query":` + c.query + `}`}
 		for i, want := range map[index]string{topic: c.ours, reference: c.theirs} {

@@ -2,7 +2,6 @@ package differential
 
 import (
 	"fmt"
-	"maps"
 	"math"
 	"regexp"
 	"strconv"
@@ -94,9 +93,7 @@ func (g *generator) misspelled(s string) string {
 // fuzzy adds the options of a fuzzy query.
 func (g *generator) fuzzy(options obj) any {
 	options["fuzziness"] = pick[any](g.chooser, "AUTO", 1, 2)
-	theirs := maps.Clone(options)
-	theirs["prefix_length"] = 1
-	return either{fuzzyPrefix, options, theirs}
+	return options
 }
 
 func (g *generator) wordQuery() any {
@@ -185,7 +182,11 @@ func (g *generator) termLevel(s string) func(field string) any {
 func (g *generator) patternQuery() any {
 	f := g.field(tagKind, proseKind, foreignKind)
 	on := g.termLevel(pick(g.chooser, g.word(f), fmt.Sprint(g.sample(f))))
-	return either{wholeValue, on(f.path), anyOf(on(f.path), on(keyword(f)))}
+	q := either{wholeValue, on(f.path), anyOf(on(f.path), on(keyword(f)))}
+	if f.kind == foreignKind { // Chronik also compares the pattern with each character of these words
+		return obj{"bool": obj{"must": q, "must_not": clause("terms", f.path, list{"エラー", "サーバー", "오류", "서버"})}}
+	}
+	return q
 }
 
 func (g *generator) keywordQuery() any {

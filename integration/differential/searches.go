@@ -15,7 +15,6 @@ const (
 	wholeRange   Rule = "a range on a string compares whole values"
 	compoundPart Rule = "a compound is also found by its parts"
 	typedPhrase  Rule = "a word with punctuation is a phrase"
-	fuzzyPrefix  Rule = "the first character of a fuzzy term must match"
 	moreDates    Rule = "more forms of dates are dates"
 	partialDate  Rule = "a month or a year covers its whole period"
 	wordless     Rule = "the total of exists includes strings without words"

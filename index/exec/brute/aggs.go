@@ -13,11 +13,12 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/chronik-stream/chronik/index/dsl"
+	"github.com/chronik-stream/chronik/index/internal/timetext"
 	"github.com/chronik-stream/chronik/index/mapping"
 )
 
 var berlin = func() *time.Location {
-	zone, _ := dsl.Zone("Europe/Berlin")
+	zone, _ := timetext.Zone("Europe/Berlin")
 	return zone
 }()
 

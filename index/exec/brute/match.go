@@ -102,6 +102,8 @@ func (m *Model) Match(q dsl.Query, r *Record) (bool, float64) {
 	case dsl.Boosted:
 		ok, score := m.Match(q.Query, r)
 		return ok, q.Boost * score
+	case dsl.Named: // all fields of the model are mapped
+		return m.Match(q.Query, r)
 	case dsl.Lenient:
 		return m.Match(q.Query, r)
 	}

@@ -164,6 +164,7 @@ func (r *Record) readLeaves(path string, value any) {
 			v.numbers = append(v.numbers, number)
 		}
 	case bool:
+		r.at("_value").addText(fmt.Sprint(value))
 		if r.Kinds.Of(path) == mapping.Boolean {
 			v := r.at(path)
 			v.terms = append(v.terms, fmt.Sprint(value))

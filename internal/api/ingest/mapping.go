@@ -12,10 +12,11 @@ import (
 
 	"github.com/chronik-stream/chronik/index/mapping"
 	"github.com/chronik-stream/chronik/internal/base/config"
+	"github.com/chronik-stream/chronik/raftmeta"
 )
 
 // A mapping is applied or rejected. It is read into entries in the syntax of search.fields, which a template stores.
-// Options that only leave values out of Elasticsearch's index have no effect, because every value can be searched.
+// Options that only leave single fields out of Elasticsearch's index have no effect, because every value can be searched.
 
 // entry is a field or a pattern, and its type.
 type entry struct{ name, kind string }
@@ -25,6 +26,7 @@ const (
 	textKind    = "text"
 	// noDatesKind is for a pattern whose strings are keywords even if they are dates.
 	noDatesKind = "keyword(dates=false)"
+	secondsKind = "date(format=epoch_second)"
 	// bothKind is a text with the subfield keyword, or the subfield text of a keyword. search.fields has no such type, so it
 	// goes into search.mapping.
 	bothKind = "both"
@@ -103,7 +105,8 @@ type property struct {
 		Includes, Excludes names
 		Enabled            any
 	} `json:"_source"`
-	Value any // of a constant_keyword
+	Value any  // of a constant_keyword
+	Gap   *int `json:"position_increment_gap"`
 	// Before Elasticsearch 7, a mapping was inside the name of a type.
 	Doc *property `json:"_doc"`
 }
@@ -157,7 +160,7 @@ func (r *reading) readMapping(q *request, text []byte) error {
 	if len(root.Source.Includes)+len(root.Source.Excludes) > 0 || fmt.Sprint(root.Source.Enabled) == "false" {
 		return badMapping("[_source] cannot be filtered or disabled: Chronik stores and returns whole records")
 	}
-	m := mapper{reading: r, detectsDates: fmt.Sprint(root.DateDetection) != "false"}
+	m := mapper{reading: r, exact: q.level >= raftmeta.SafeDefaultsLevel, detectsDates: fmt.Sprint(root.DateDetection) != "false"}
 	err := m.object("", root)
 	for _, named := range root.DynamicTemplates {
 		for name, t := range named {
@@ -178,6 +181,7 @@ type mapper struct {
 	*reading
 	entries []entry
 
+	exact        bool // the feature level allows the entries that release 0.5 cannot read
 	detectsDates bool
 	excludes     bool // an earlier dynamic template has excluded some names, which were assumed to stay texts
 }
@@ -185,10 +189,14 @@ type mapper struct {
 // inexact says what Chronik ignores of a type.
 var inexact = map[string]string{
 	"date_nanos":    "the digits of date_nanos below a millisecond",
-	"version":       "the order of the type version, whose values are compared as text",
 	"scaled_float":  "the scaling_factor of scaled_float, whose values are not rounded",
-	"nested":        "the type nested, whose objects are searched as plain ones",
 	"unsigned_long": "the type unsigned_long, whose values are searched as what they are",
+}
+
+// unimplemented has the types that are accepted, because the templates of shippers have them, but that searches cannot name.
+var unimplemented = []string{
+	"nested", "version", "binary", "geo_point", "geo_shape", "histogram", "aggregate_metric_double", "dense_vector",
+	"ip_range", "date_range", "integer_range", "long_range", "float_range", "double_range",
 }
 
 // add checks an entry with the parser of search.fields.
@@ -198,7 +206,7 @@ func (m *mapper) add(name, kind string) error {
 	}
 	checked := entry{name, strings.Replace(kind, bothKind, textKind, 1)}
 	if _, err := mapping.ParseFields(formatEntries([]entry{checked})); err != nil || strings.ContainsAny(name, ",:") {
-		if kind != keywordKind && !checked.isAlias() && !strings.Contains(kind, "(") {
+		if kind != keywordKind && !checked.isAlias() && !strings.HasPrefix(kind, "text(") && kind != noDatesKind {
 			return m.ignore("the type of a field whose name is reserved or has special characters") // its values keep their own
 		}
 		return badMapping("field [%.100s] cannot be mapped: its name is reserved, or has a space or one of , : ( ) = # \"", name)
@@ -216,9 +224,6 @@ func (m *mapper) object(prefix string, p *property) error {
 			_ = m.ignore(option + ": " + text)
 		}
 	}
-	if p.Value != nil {
-		_ = m.ignore("the value of a constant_keyword")
-	}
 	for _, name := range slices.Sorted(maps.Keys(p.Properties)) {
 		if err := m.field(prefix+name, cmp.Or(p.Properties[name], &property{})); err != nil {
 			return err
@@ -232,10 +237,21 @@ func (m *mapper) field(path string, p *property) error {
 	if err != nil {
 		return err
 	}
-	if what := inexact[p.Type]; what != "" {
-		_ = m.ignore(what)
-	} else if strings.HasSuffix(p.Type, "_range") {
+	switch foreign := slices.Contains(unimplemented, p.Type); {
+	case m.exact && fmt.Sprint(p.Enabled) == "false":
+		return m.add(path, mapping.DisabledKind)
+	case m.exact && p.Value != nil && !strings.ContainsAny(fmt.Sprint(p.Value), "()"):
+		return m.add(path, fmt.Sprintf("constant(%v)", p.Value))
+	case p.Value != nil:
+		_ = m.ignore("the value of a constant_keyword")
+	case m.exact && foreign:
+		return m.add(path, "unsupported("+p.Type+")")
+	case foreign:
 		_ = m.ignore("the type " + p.Type + ", whose values are searched as what they are")
+	case inexact[p.Type] != "":
+		_ = m.ignore(inexact[p.Type])
+	case kind == secondsKind && !m.exact:
+		return badMapping("field [%.100s]: the format epoch_second needs feature level 7; run `chronik cluster upgrade`", path)
 	}
 	for _, name := range slices.Sorted(maps.Keys(p.Fields)) {
 		subKind, err := kindOf(path+"."+name, cmp.Or(p.Fields[name], &property{}))
@@ -284,6 +300,8 @@ func kindOf(path string, p *property) (string, error) {
 	switch {
 	case p.Type == "alias":
 		return "alias(" + p.Path + ")", nil
+	case p.Gap != nil && *p.Gap < 100:
+		return "", badMapping("field [%.100s]: [position_increment_gap] is not supported; a phrase never spans two values", path)
 	case !known:
 		return "", badMapping("field [%.100s]: type [%.100s] is not supported", path, p.Type)
 	case !knownAnalyzer || p.SearchAnalyzer != "" && p.SearchAnalyzer != cmp.Or(p.Analyzer, "standard"):
@@ -292,6 +310,9 @@ func kindOf(path string, p *property) (string, error) {
 	case kind == textKind && analyzer != "":
 		return "text(analyzer=" + analyzer + ")", nil
 	case kind == "date" && p.Format != "":
+		if before, _, found := strings.Cut(p.Format, "epoch_second"); found && !strings.Contains(before, "epoch_millis") && path != "@timestamp" {
+			kind = secondsKind
+		}
 		return kind, checkDateFormat(path, p.Format)
 	}
 	return kind, nil
@@ -300,8 +321,8 @@ func kindOf(path string, p *property) (string, error) {
 func checkDateFormat(path, formats string) error {
 	for format := range strings.SplitSeq(formats, "||") {
 		format = strings.TrimSpace(format)
-		if !knownDateFormat.MatchString(format) && (path != "@timestamp" || format != "epoch_second") {
-			return badMapping("field [%.100s]: date format [%.100s] is not supported; use ISO 8601 or epoch_millis", path, format)
+		if !knownDateFormat.MatchString(format) && (format != "epoch_second" || path == "dynamic_date_formats") {
+			return badMapping("field [%.100s]: date format [%.100s] is not supported; use ISO 8601, epoch_millis or epoch_second", path, format)
 		}
 	}
 	return nil
@@ -380,6 +401,14 @@ func describeMapping(fields string) object {
 			field = object{"type": textKind, "fields": object{keywordKind: object{"type": keywordKind}}}
 		case e.isAlias():
 			field["path"] = argument
+		case kind == "unsupported":
+			field["type"] = argument
+		case kind == "constant":
+			field = object{"type": "constant_keyword", "value": argument}
+		case e.kind == mapping.DisabledKind:
+			field["enabled"] = false
+		case e.kind == secondsKind:
+			field["format"] = "epoch_second"
 		case argument != "":
 			for theirs, ours := range analyzers {
 				if argument == "analyzer="+ours {

@@ -167,7 +167,11 @@ func (q *request) changedConfigs(t *raftmeta.Topic, fields string) (map[string]s
 	}
 	for _, e := range parseEntries(fields) {
 		was, _, _ := strings.Cut(strings.Replace(has[e.name], bothKind, textKind, 1), "(")
-		if kind := strings.Replace(e.kind, bothKind, textKind, 1); was != "" && !e.isPattern() && !strings.HasPrefix(kind, was) {
+		kind := strings.Replace(e.kind, bothKind, textKind, 1)
+		if was == keywordKind && (kind == "unsupported(version)" || strings.HasPrefix(kind, "constant(")) { // as it is stored below feature level 7
+			continue
+		}
+		if was != "" && !e.isPattern() && !strings.HasPrefix(kind, was) {
 			return nil, invalid("mapper [%s] cannot be changed from type [%s] to [%s]; change search.fields of the topic instead",
 				e.name, was, kind)
 		}

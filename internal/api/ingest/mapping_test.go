@@ -11,6 +11,7 @@ import (
 
 	"github.com/chronik-stream/chronik/index/mapping"
 	"github.com/chronik-stream/chronik/internal/base/config"
+	"github.com/chronik-stream/chronik/raftmeta"
 )
 
 func (w *world) fieldsOf(topic string) string {
@@ -52,6 +53,29 @@ func TestMappingsBecomeSearchFields(t *testing.T) {
 				t.Errorf("%s: topic %s has %s, want %s", m, topic, got, want)
 			}
 		}
+	}
+}
+
+// Release 0.5 cannot read these entries, so they wait for the feature level.
+func TestTypesOfTheNextFeatureLevel(t *testing.T) {
+	const types = `"c":{"type":"constant_keyword","value":"a,b"},"n":{"type":"nested"},"o":{"enabled":false},"v":{"type":"version"}`
+	const seconds = `"ts":{"type":"date","format":"epoch_second"}`
+	w := newWorld(t)
+	w.expect("PUT /old", `{"mappings":{"properties":{`+types+`}}}`, 200, "")
+	w.expect("PUT /old/_mapping", `{"properties":{`+seconds+`}}`, 400, "cluster upgrade")
+	if got := w.fieldsOf("old"); got != "c:keyword,v:keyword" {
+		t.Errorf("below the level: %s", got)
+	}
+	if _, err := w.Propose(t.Context(), &raftmeta.RaiseFeatureLevel{Level: raftmeta.SafeDefaultsLevel}); err != nil {
+		t.Fatal(err)
+	}
+	w.expect("PUT /new", `{"mappings":{"properties":{`+types+`,`+seconds+`}}}`, 200, "")
+	for _, topic := range []string{"old", "new"} { // a shipper sends its mapping again
+		w.expect("PUT /"+topic+"/_mapping", `{"properties":{`+types+`,`+seconds+`}}`, 200, "")
+	}
+	const want = "c:constant(a,b),n:unsupported(nested),o:object(enabled=false),ts:date(format=epoch_second),v:unsupported(version)"
+	if got := w.fieldsOf("new"); got != want {
+		t.Errorf("at the level: %s", got)
 	}
 }
 

@@ -60,7 +60,7 @@ func searchRequestKeys() []*Key {
 		key("search.max.regexp.bytes", TypeInt, "256", "Maximum length of a regular expression, in bytes.", between(1, 10_000)),
 		key("search.max.query.string.bytes", TypeInt, "262144", "Maximum length of a query_string, simple_query_string or q, in bytes.", between(1, 1<<24)),
 		key("search.max.fuzziness", TypeInt, "2", "Maximum edit distance of a fuzzy query.", between(0, 2)),
-		key("search.min.prefix.length", TypeInt, "1", "Number of leading characters that must match exactly in a fuzzy query.", between(0, 100)),
+		key("search.min.prefix.length", TypeInt, "0", "Number of leading characters that must match exactly in a fuzzy query.", between(0, 100)),
 		key("search.max.agg.depth", TypeInt, "8", "How deep aggregations may be nested.", between(1, 10)),
 		key("search.max.aggs", TypeInt, "256", "Maximum number of aggregations in a search.", between(1, 10_000)),
 		key("search.max.buckets", TypeInt, "65535", "Maximum number of buckets in a response.", between(1, 1_000_000)),
