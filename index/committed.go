@@ -81,3 +81,23 @@ func checkCommitted(shard *indexer.Shard, offsets []int64) error {
 	}
 	return fmt.Errorf("this replica does not know yet whether offset %d is committed", offsets[at])
 }
+
+// askingHidden asks whether an open transaction hides records of other producers in any of some partitions.
+type (
+	askingHidden struct{ Partitions []indexer.ID }
+	hidden       struct{ Some bool }
+)
+
+func (q *askingHidden) code(c *coder) { list(c, &q.Partitions, func(id *indexer.ID) { codeID(c, id) }) }
+func (h *hidden) code(c *coder)       { c.bool(&h.Some) }
+
+func (s *Searcher) hiddenHere(_ context.Context, q *askingHidden) (*hidden, error) {
+	return &hidden{slices.ContainsFunc(q.Partitions, s.o.Keeper.HidesPlainRecords)}, nil
+}
+
+// HidesPlainRecords reports whether a node says that an open transaction in one of its partitions hides records that belong to no
+// transaction. Those were acknowledged, and no search sees them.
+func (s *Searcher) HidesPlainRecords(ctx context.Context, node int32, partitions []indexer.ID) bool {
+	a, err := ask[hidden](ctx, s, node, &askingHidden{partitions})
+	return err == nil && a.Some
+}

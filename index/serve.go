@@ -26,10 +26,11 @@ var questions = []askable{
 	5: asked(func(s *Searcher, ctx context.Context, q *rebuilding) (*done, error) {
 		return &done{}, s.rebuildHere(ctx, q)
 	}),
-	6: asked[offering]((*Searcher).offerHere),
-	7: asked[copying]((*Searcher).copyHere),
-	8: asked[billedQuestion]((*Searcher).billHere),
-	9: asked[askingCommits]((*Searcher).commitsHere),
+	6:  asked[offering]((*Searcher).offerHere),
+	7:  asked[copying]((*Searcher).copyHere),
+	8:  asked[billedQuestion]((*Searcher).billHere),
+	9:  asked[askingCommits]((*Searcher).commitsHere),
+	10: asked[askingHidden]((*Searcher).hiddenHere),
 }
 
 // askable defines how a node decodes and handles one request type.

@@ -25,6 +25,7 @@ func messages() []message {
 		&offering{id, 4}, &offered{[]byte("{}")}, &copied{[]byte{1}},
 		&copying{id, chunk.Piece{Base: 1, File: "a.zap", Bytes: 2, CRC32: 1 << 31, At: 3}},
 		&askingCommits{}, &commitReport{Commits: []indexer.Commit{{ID: id, LeaderEpoch: 1, LastStable: 2, Confirmed: true}}},
+		&askingHidden{[]indexer.ID{id}}, &hidden{true},
 		&done{}, &rebuilding{Topic: id.Topic}, &waited{All: true},
 		&waiting{Left: time.Second, Offsets: []partitionOffset{{id, 7}}},
 		&question{
@@ -62,7 +63,7 @@ func TestMessagesArriveAsTheyWereSent(t *testing.T) {
 
 // TestQuestionsKeepTheirNumbers matters because nodes of different releases send each other requests.
 func TestQuestionsKeepTheirNumbers(t *testing.T) {
-	for i, q := range []message{&waiting{}, &question{}, &reading{}, &rebuilding{}, &offering{}, &copying{}, &billedQuestion{}, &askingCommits{}} {
+	for i, q := range []message{&waiting{}, &question{}, &reading{}, &rebuilding{}, &offering{}, &copying{}, &billedQuestion{}, &askingCommits{}, &askingHidden{}} {
 		if want := byte(i + 2); kindOf(q) != want || reflect.TypeOf(questions[want].empty()) != reflect.TypeOf(q) {
 			t.Errorf("%T has the number %d, not %d", q, kindOf(q), want)
 		}

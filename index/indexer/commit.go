@@ -33,6 +33,14 @@ func (k *Keeper) Commit(id ID) (_ Commit, ok bool) {
 	return s.Commit(), true
 }
 
+// HidesPlainRecords is the method of the log of one of those replicas.
+func (k *Keeper) HidesPlainRecords(id ID) bool {
+	k.mu.Lock()
+	s := k.shards[id]
+	k.mu.Unlock()
+	return s != nil && s.Partition().Replica.Log().HidesPlainRecords()
+}
+
 // Commit returns the Commit of the shard's replica.
 func (s *Shard) Commit() Commit {
 	replica := s.Partition().Replica

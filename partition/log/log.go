@@ -367,3 +367,11 @@ func (l *Log) FirstUnstableOffset() int64 {
 	l.unstable.Store(false)
 	return l.end.Load()
 }
+
+// HidesPlainRecords reports whether an open transaction is known to hide records that belong to no transaction.
+func (l *Log) HidesPlainRecords() bool {
+	first := l.FirstUnstableOffset()
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return first < l.hw.Load() && first < l.producers.plainEnd
+}

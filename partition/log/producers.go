@@ -79,6 +79,7 @@ type producerStates struct {
 	producers map[int64]*producerState
 	txns      unstableTxns
 	awaited   map[int64]record.Producer // used only on the leader; see Log.AwaitAgain
+	plainEnd  int64                     // of the last batch outside a transaction; snapshots lack it, so it may be too low after a restart
 }
 
 // check validates a client's batch against the producer state (replication.md 16), without changing it. If the batch is
@@ -126,6 +127,9 @@ func (p *producerStates) check(b record.Batch) (dup *seenBatch, err error) {
 // update applies a batch that is now in the log, whether it came from a client, the leader or recovery. Batches must
 // come in offset order.
 func (p *producerStates) update(b record.Batch, now time.Time) error {
+	if !b.IsTransactional() {
+		p.plainEnd = b.LastOffset() + 1
+	}
 	id := b.ProducerID()
 	if id == record.NoProducer {
 		return nil

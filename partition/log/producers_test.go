@@ -112,6 +112,7 @@ func TestProducersAgainstModel(t *testing.T) {
 			"restart": func(t *rapid.T) {
 				again, err := decodeSnapshot(p.encodeSnapshot(), offset, testNow)
 				must(t, err)
+				p.plainEnd = 0 // a snapshot lacks it
 				if diff := cmp.Diff(p, again, cmp.AllowUnexported(producerStates{}, producerState{}, seenBatch{}, unstableTxns{}, endedTxn{})); diff != "" {
 					t.Fatal(diff)
 				}

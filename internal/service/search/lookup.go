@@ -38,7 +38,7 @@ func (s Searcher) Search(ctx context.Context, r index.Request) (*index.Answer, e
 		warnings = s.Warnings(ctx, r.Who.Tenant, topicsOf(answer.Shards)...)
 	}
 	answer.Warnings = slices.Concat(warnings, answer.Warnings)
-	s.n.explainGaps(r, answer)
+	s.n.explainGaps(ctx, r, answer)
 	return answer, nil
 }
 

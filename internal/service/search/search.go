@@ -304,7 +304,7 @@ func (n *Node) search(ctx context.Context, r index.Request, window time.Duration
 	if err != nil {
 		return nil, err
 	}
-	n.explainGaps(r, answer)
+	n.explainGaps(ctx, r, answer)
 	if len(answer.Warnings) == 0 && n.o.CheckWindow != nil {
 		err = n.o.CheckWindow(ctx, r.Who.Tenant, topicsOf(answer.Shards), window)
 	}

@@ -1,6 +1,7 @@
 package search
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"strings"
@@ -11,9 +12,9 @@ import (
 )
 
 // explainGaps adds what the metadata shows a search to have left out.
-func (n *Node) explainGaps(r index.Request, a *index.Answer) {
+func (n *Node) explainGaps(ctx context.Context, r index.Request, a *index.Answer) {
 	n.explainUnsearched(r, a)
-	n.explainTransactions(r.Who.Tenant, a)
+	n.explainTransactions(ctx, r.Who.Tenant, a)
 }
 
 // explainUnsearched warns of the topics that a search names or matches, but that have no index. A Kafka producer creates such
