@@ -46,7 +46,7 @@ func TestSavedSearchesFollowThePermissionsOfTheirOwner(t *testing.T) {
 	}
 
 	n.expectWeb(carol, "PUT"+path, definition, http.StatusForbidden, "may not read")
-	n.expectWeb(alice, "PUT"+path, `{"topics":["logs"],"query":"(a"}`, http.StatusBadRequest, "parenthesis")
+	n.expectWeb(alice, "PUT"+path, `{"topics":["logs"],"query":"a~3"}`, http.StatusBadRequest, "fuzziness")
 	n.expectWeb(alice, "PUT"+path, `{"topics":["logs"],"window":"2d"}`, http.StatusBadRequest, "from 1m to 24h")
 	n.expectWeb(alice, "PUT"+path, definition, http.StatusOK, `"owner":"User:alice"`)
 	shows(bob, `"count":1`)
@@ -135,6 +135,8 @@ func TestSavedSearchFailsBehindAnOldTransaction(t *testing.T) {
 			return strings.Contains(n.askAs(http.MethodGet, "/v1/searches/"+window, "", "").Body.String(), want)
 		})
 	}
+	n.expectWeb("", "POST /logs/_doc", `{"level":"error"}`, http.StatusCreated, "")
+	n.evaluates("logs", "level:error", `"count":null,"error":"a transaction that has been open for over 15 seconds`)
 }
 
 func TestReadersNoticeAStoppedMirror(t *testing.T) {

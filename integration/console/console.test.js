@@ -140,6 +140,20 @@ browserTest(
   },
 );
 
+browserTest("text that is not valid syntax finds the records that contain it", "root", async (page) => {
+  await show(page, ["search?topic=orders&q=failed+", ".facet .share"]);
+  const total = page.locator(".total b");
+  await total.getByText(/\d+ records/).waitFor();
+  const expected = await total.innerText();
+  const input = page.getByRole("combobox", { name: "Search" });
+  for (const text of ["failed:", "[failed]"]) {
+    await input.fill(text);
+    await input.press("Enter");
+    await see(page, `not valid query syntax: ${text}`);
+    await eventually(async () => assert.equal(await total.innerText(), expected));
+  }
+});
+
 browserTest("a key finds its record, and a search without results says why", "root", async (page) => {
   await show(page, ["search?topic=orders", ".facet .share"]);
   const type = (text) => page.getByRole("combobox", { name: "Search" }).fill(text);
@@ -152,7 +166,7 @@ browserTest("a key finds its record, and a search without results says why", "ro
     ["status = nothing", "Search for status:nothing"],
     ["cents > 500", "Search for cents:>500"],
     ["cents:many", "cents holds numbers"],
-    ["Error: connection", 'Search for "Error: connection"'],
+    ["[nothing] here", "Searched as text, because it is not valid query syntax: [nothing]"],
     ["key:order-7", "Search for _key:order-7"],
   ]) {
     await type(typed);

@@ -54,6 +54,7 @@ var routes = []route{
 	{pattern: "POST users", access: changes, serve: (*Console).setPassword},
 	{pattern: "GET why", access: reads, serve: (*Console).why},
 
+	{pattern: "POST query", access: reads, forward: "/_chronik/query"},
 	{pattern: "POST search/{topics}", access: reads, forward: "/{topics}/_search"},
 	{pattern: "GET topics/{topic}/record", access: reads, forward: "/v1/topics/{topic}/record"},
 	{pattern: "GET searches", access: reads, forward: "/v1/searches"},

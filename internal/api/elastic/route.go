@@ -49,6 +49,7 @@ var endpoints = []endpoint{
 	{"mget", "/_mget", searches, (*handler).multiGet, parsedHere},
 	{"refresh", "/_refresh", searches, (*handler).refresh, parsedHere},
 	{"validate", "/_validate/query", searches, (*handler).validate, parsedHere},
+	{"validate", "/_chronik/query", searches, (*handler).readQuery, parsedHere},
 	{"settings", "/_settings", reads, (*handler).indexSettings, parsedHere},
 	{"alias", "/_alias", reads, (*handler).aliases, parsedHere},
 	{"alias", "/_aliases", reads, (*handler).aliases, parsedHere},

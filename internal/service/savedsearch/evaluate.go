@@ -136,7 +136,7 @@ func (s *Service) evaluate(ctx context.Context, tenant, name string) {
 	r.took = s.o.Now().Sub(r.At)
 	switch {
 	case err == nil:
-		r.Count, r.Warning = new(found.Total), cmp.Or(undated, warningOf(found))
+		r.Count, r.Warning = new(found.Total), cmp.Or(undated, strings.Join(saved.reading().Notices, " "), warningOf(found))
 	case ctx.Err() != nil:
 		r.Error = fmt.Sprintf("the saved searches of this tenant take more than %v a minute: make them narrower, or delete some", tenantTime)
 	default:

@@ -272,7 +272,7 @@ func (d *Definition) request(who index.Principal) index.Request {
 }
 
 // undatedRequest returns the search that counts the matches that arrived in the window, and have no plausible date in the time
-// field. No window counts those. The bounds rule out a Unix time in another unit, and no keyword lies between them.
+// field. No window counts those. The bounds rule out numbers that are no times, and no keyword lies between them.
 func (d *Definition) undatedRequest(who index.Principal) index.Request {
 	dated := object{"range": object{d.TimeField: object{"gte": "now-20y", "lte": "now+20y"}}}
 	return d.requestWith(who, append(d.inWindow(mapping.TimestampField), object{"bool": object{"must_not": dated}}))
@@ -288,9 +288,18 @@ func (d *Definition) inWindow(field string) []object {
 	return []object{{"range": object{field: object{"gte": fmt.Sprintf("now-%ds", window/time.Second), "lte": "now+1m"}}}}
 }
 
+// reading returns how the query is understood. A query above a limit stays as it is, and the search decides.
+func (d *Definition) reading() dsl.Reading {
+	reading, err := dsl.Read(d.Query, false, dsl.DefaultLimits(), time.Time{})
+	if err != nil {
+		return dsl.Reading{Query: d.Query}
+	}
+	return reading
+}
+
 func (d *Definition) requestWith(who index.Principal, filters []object) index.Request {
-	if strings.TrimSpace(d.Query) != "" {
-		filters = append(filters, object{"query_string": object{"query": d.Query, "default_operator": "AND"}})
+	if query := d.reading().Query; query != "" {
+		filters = append(filters, object{"query_string": object{"query": query, "default_operator": "AND"}})
 	}
 	body, _ := json.Marshal(object{"query": object{"bool": object{"filter": filters}}}) // strings cannot fail
 	values := url.Values{"wait": {"hw"}, "wait_timeout": {"5s"}, "allow_partial_search_results": {"false"}, "allow_no_indices": {"false"}}

@@ -8,9 +8,9 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"net/http"
 	"net/url"
 	"os"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -20,6 +20,7 @@ import (
 
 	"github.com/chronik-stream/chronik/cmd/chronik/internal/cmdline"
 	"github.com/chronik-stream/chronik/cmd/chronik/internal/load"
+	"github.com/chronik-stream/chronik/index/dsl"
 	"github.com/chronik-stream/chronik/internal/base/recordjson"
 )
 
@@ -57,8 +58,8 @@ func (c *searchCmd) Run(a *app) error {
 	if c.Count && c.Follow {
 		return cmdline.WrongUse("--count and --follow exclude each other")
 	}
-	if dependsOnOperator(c.Query) {
-		a.note("note", "terms without an operator between them are alternatives. To require all, as the console does, write AND.")
+	if err := c.readQuery(a, values); err != nil {
+		return err
 	}
 	out := &foundPrinter{out: bufio.NewWriter(a.stdout), json: a.json, timeField: c.timeField()}
 	if a.terminal != nil && !a.json && os.Getenv("NO_COLOR") == "" && os.Getenv("TERM") != "dumb" {
@@ -75,30 +76,26 @@ func (c *searchCmd) Run(a *app) error {
 	return errors.Join(c.explained(a.ctx, c.Timeout, c.Topic, err), out.out.Flush())
 }
 
-// dependsOnOperator reports whether a query means something else in the console and in saved searches, whose default
-// operator is AND.
-func dependsOnOperator(query string) bool {
-	terms := strings.Fields(oneTerm.ReplaceAllString(query, "x"))
-	isConjunction := func(term string) bool { return slices.Contains([]string{"AND", "OR", "&&", "||"}, term) }
-	previous := "" // the last term that is not excluded, unless a conjunction has followed it
-	for i, term := range terms {
-		term = strings.TrimLeft(term, "(")
-		switch {
-		case isConjunction(term):
-			previous = ""
-		case term == "" || term == ")" || term == "NOT" || strings.HasSuffix(term, ":"):
-		case term[0] == '-' || term[0] == '!' || i > 0 && strings.TrimLeft(terms[i-1], "(") == "NOT":
-		case previous != "" && (previous[0] != '+' || term[0] != '+'):
-			return true
-		default:
-			previous = term
-		}
+// readQuery asks the node how it reads the query, and sets the query string that means the same. If the node rejects the request,
+// the query is sent as it is, and the search reports what is wrong.
+func (c *searchCmd) readQuery(a *app, values url.Values) error {
+	if c.Query == "" {
+		return nil
 	}
-	return false
+	reading := dsl.Reading{Query: c.Query}
+	err := c.send(a.ctx, c.Timeout, http.MethodPost, "/_chronik/query", map[string]string{"text": c.Query}, &reading)
+	if _, rejected := errors.AsType[*refusedError](err); err != nil && !rejected {
+		return err
+	}
+	for _, notice := range reading.Notices {
+		a.note("note", printableText(notice))
+	}
+	if reading.Alternatives {
+		a.note("note", "terms without an operator between them are alternatives. To require all, as the console does, write AND.")
+	}
+	values.Set("q", reading.Query)
+	return nil
 }
-
-// oneTerm matches what may have spaces inside one term: an escaped character, a phrase and a range.
-var oneTerm = regexp.MustCompile(`\\.|"(\\.|[^"\\])*"|[\[{][^\]}]*[\]}]`)
 
 // timeField returns the field that orders the matches. Scripts rely on --from and --to selecting by record timestamp.
 func (c *searchCmd) timeField() string {
@@ -115,9 +112,6 @@ const recordTime = "_timestamp"
 func (c *searchCmd) values(a *app, now time.Time) (url.Values, error) {
 	values := url.Values{"wait": {"hw"}}
 	values.Set("timeout", fmt.Sprint(max(1, (c.Timeout*9/10).Milliseconds()), "ms")) // leaves time for the response
-	if c.Query != "" {
-		values.Set("q", c.Query)
-	}
 	for _, side := range []struct{ flag, text, name string }{{"--from", c.From, "after"}, {"--to", c.To, "before"}} {
 		if side.text == "" {
 			continue
@@ -195,7 +189,8 @@ func (a *app) warnMissing(found *foundAnswer) {
 		a.caution("%s", printableText(found.Chronik.Reading))
 	}
 	if unknown := found.Chronik.Unknown; len(unknown) > 0 {
-		a.caution("No record has a field %s in the index: is it misspelled, or left out by the topic's search.fields or search.max.fields?",
+		a.caution("No record has a field %s in the index: is it misspelled, or left out by the topic's search.fields or search.max.fields? "+
+			"A record without the field matches if it has NAME:VALUE as text.",
 			strings.Join(unknown, " or "))
 	}
 }

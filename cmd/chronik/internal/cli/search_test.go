@@ -58,8 +58,8 @@ func TestSearchCommand(t *testing.T) {
 	if got := ok(t, "", "search", "logs", "disk", "--to", "-1h"); got != "" {
 		t.Errorf("an hour ago there was %q", got)
 	}
-	if r := command(t, "", "search", "logs", "disk AND"); r.code != 1 || r.stderr == "" {
-		t.Errorf("half a query: %+v", r)
+	if r := command(t, "", "search", "logs", "[disk"); r.code != 0 || !strings.Contains(r.stdout, "disk full") || !strings.Contains(r.stderr, "Searched as text") {
+		t.Errorf("invalid syntax: %+v", r)
 	}
 	if r := command(t, "", "search", "logs", "--from", "soon"); r.code != 2 || !strings.Contains(r.stderr, "2026-12-20") {
 		t.Errorf("a time that is none: %+v", r)

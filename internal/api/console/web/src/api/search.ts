@@ -65,6 +65,33 @@ export const search = (topics: string, body: object, signal?: AbortSignal) =>
     exact: true,
   });
 
+/** How the server understands what a user has typed. */
+export interface Reading {
+  /** A valid query string with that meaning. */
+  query: string;
+  notices: string[];
+  /** To mark in the results. */
+  words: string[];
+  /** The last word was taken for the start of a word. */
+  prefix: boolean;
+}
+
+/** The rows, the counts and the histogram of one search share a request. */
+let lastRead: { text: string; reading: Promise<Reading> } | undefined;
+
+/** A text that ends in a space is complete. Otherwise the user is still typing. */
+export async function readingOf(text: string): Promise<Reading> {
+  if (text.trim() === "") return { query: "", notices: [], words: [], prefix: false };
+  if (lastRead?.text !== text)
+    lastRead = { text, reading: call<Reading>("POST", "query", { body: { text, typing: true } }) };
+  try {
+    return await lastRead.reading;
+  } catch (error) {
+    lastRead = undefined;
+    throw error;
+  }
+}
+
 /** Says why a response may lack records. */
 export function failuresOf(response: SearchResponse): string[] {
   const failures = (response._shards.failures ?? []).map((f) => `${f.index}, partition ${f.shard}: ${f.reason.reason}`);

@@ -8,7 +8,6 @@ import { type Choice, useChoices } from "../ui/choices";
 import { Icon } from "../ui/Icon";
 import { exactField, type Fields } from "./fields";
 import { bucketValue } from "./overview";
-import { endsInPrefix } from "./state";
 
 const suggested = 8;
 
@@ -65,7 +64,8 @@ export function QueryInput({
     input.onKeyDown(event);
     if (event.defaultPrevented || event.isComposing) return;
     if (event.key === "Enter") {
-      if (endsInPrefix(text)) replaceParams({ q: `${text} ` });
+      // A space tells the server that the last term is complete.
+      if (!scans && /\S$/.test(text)) replaceParams({ q: `${text} ` });
       else reloadAll();
       submitted.current = true;
       setTyping(false);

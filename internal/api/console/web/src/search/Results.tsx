@@ -19,7 +19,7 @@ import { allHits, Hits } from "./hits";
 import { useLatest } from "./latest";
 import { loadOverview } from "./overview";
 import { maxFacets, Sidebar, toggled } from "./Sidebar";
-import { endsInPrefix, keyOf, type Search, timeOf, wordsOf } from "./state";
+import { keyOf, type Search, timeOf } from "./state";
 
 /** Longer than this, chat programs and proxies cut a link. */
 const maxSnapshotChars = 2000;
@@ -116,6 +116,7 @@ export function Results({ search, fields, tailing }: { search: Search; fields?: 
     toggleColumn: (field) => setParams({ column: toggled(columns, field) }),
   };
   const first = feed.source?.first;
+  const reading = feed.source?.reading;
   const failures = [...new Set([...feed.failures, ...(overview.data?.failures ?? [])])];
   const warnings = tailing && overview.data ? overview.data.warnings : first?._chronik.warnings; // only it is loaded again
   const unindexed = first?._chronik.partitions.reduce((sum, partition) => sum + partition.lag, 0) ?? 0;
@@ -140,6 +141,11 @@ export function Results({ search, fields, tailing }: { search: Search; fields?: 
         <Incomplete failures={failures} />
         <Skipped records={feed.skipped} />
         {first?._chronik.reading && !feed.error && <Notice tone="warn">{neutral(first._chronik.reading)}</Notice>}
+        {reading?.notices.map((notice) => (
+          <Notice key={notice} tone="accent">
+            {neutral(notice)}
+          </Notice>
+        ))}
         {warnings?.map((warning) => (
           <Notice key={warning} tone="warn">
             {neutral(warning)}
@@ -165,7 +171,7 @@ export function Results({ search, fields, tailing }: { search: Search; fields?: 
                 {first && !feed.error && <span>{first.took} ms</span>}
                 {tailing && <Badge tone="good">Live</Badge>}
                 {!tailing && !search.snapshot && unindexed > 0 && <span>{count(unindexed)} not indexed yet</span>}
-                {endsInPrefix(search.text) && <span class="minor">last word as prefix; Enter for exact</span>}
+                {reading?.prefix && <span class="minor">last word as prefix; Enter for exact</span>}
               </p>
               <Button
                 kind="quiet"
@@ -197,7 +203,7 @@ export function Results({ search, fields, tailing }: { search: Search; fields?: 
             {feed.rows.length > 0 && (
               <RecordTable
                 rows={rows}
-                words={wordsOf(answered.text)}
+                words={reading?.words ?? []}
                 columns={columns}
                 withTopic={many}
                 timeField={answered.timeField}

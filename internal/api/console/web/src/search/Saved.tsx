@@ -33,7 +33,7 @@ const linkOf = (saved: SavedSearch) =>
     time: saved.time_field === eventTime ? null : saved.time_field,
   });
 
-function SaveDialog({ search, existing }: { search: Search; existing: string[] }) {
+function SaveDialog({ search, query, existing }: { search: Search; query: string; existing: string[] }) {
   const columns = useParams().getAll("column");
   const save = async (values: Values) => {
     const name = values("name").trim();
@@ -50,7 +50,7 @@ function SaveDialog({ search, existing }: { search: Search; existing: string[] }
   return (
     <FormDialog title="Save this search" submit="Save" onSubmit={save}>
       <Input label="Name" name="name" required maxLength={100} hint="A saved search with the same name is replaced." />
-      <Input label="Query" name="query" defaultValue={queryStringOf(search)} />
+      <Input label="Query" name="query" defaultValue={query} />
       <Input
         label="Window"
         name="window"
@@ -136,7 +136,11 @@ function SavedDialog({ search }: { search: Search }) {
     [],
     live,
   );
-  const save = () => openDialog(<SaveDialog search={search} existing={list.data?.map((one) => one.name) ?? []} />);
+  const existing = list.data?.map((one) => one.name) ?? [];
+  const save = async () => {
+    const query = await queryStringOf(search).catch(() => search.text); // saving it shows the error
+    openDialog(<SaveDialog search={search} query={query} existing={existing} />);
+  };
   return (
     <Dialog wide title="Saved searches">
       <Loaded from={list}>

@@ -28,7 +28,7 @@ async function load(at: Position, search: Search, sizes: number[], signal: Abort
     throw new Error(
       failuresOf(own)[0] ?? "The record is not in the index. Retention or compaction may have removed it",
     );
-  const query = queryOf(search);
+  const query = await queryOf(search);
   const sides = await Promise.all(
     ["desc", "asc"].map((order, side) =>
       find(at.topic, { query, sort: sort(order), search_after: hit.sort.slice(0, 3), size: sizes[side] }, signal),

@@ -16,13 +16,13 @@ const windows = ["-7d", "-1d", "-6h", "-1h", "-15m", "-5m"];
 /** Returns the start of the longest range that has at most manyRecords, which is empty for all time. */
 async function firstRange(asked: Search, signal: AbortSignal): Promise<string> {
   const fits = async (from: string) => {
-    const body = { query: queryOf({ ...asked, from }), size: 0, track_total_hits: manyRecords + 1 };
+    const body = { query: await queryOf({ ...asked, from }), size: 0, track_total_hits: manyRecords + 1 };
     const response = await search(asked.topic, body, signal);
     return !response.timed_out && (response.hits.total?.value ?? 0) <= manyRecords;
   };
   if (await fits("")) return "";
   // A record with a wrong time in the future must not hide the others.
-  const past = queryOf({ ...asked, to: String(Date.now()) });
+  const past = await queryOf({ ...asked, to: String(Date.now()) });
   const body = { query: past, size: 1, _source: false, sort: [{ [asked.timeField]: "desc" }] };
   const newest = sortedTime((await search(asked.topic, body, signal)).hits.hits[0]?.sort);
   const idle = newest === undefined ? 0 : Date.now() - newest;

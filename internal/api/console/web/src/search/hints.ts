@@ -33,13 +33,6 @@ export function hintOf(typed: string, types: Map<string, string>, unknown: strin
     unknown.some((name) => /^_?headers?\./.test(name) && !name.startsWith("_header."))
       ? rewrite("A header is the field _header.NAME.", (part) => part.replace(/(^|[\s(+-])_?headers?\./g, "$1_header."))
       : undefined;
-  const colon = () =>
-    !query.includes('"') && unknown.some((name) => query.includes(`${name}: `))
-      ? {
-          text: "A word before a colon is read as a field name. Put text with a colon in quotes.",
-          query: `"${query.replace(/\\/g, "\\\\")}"`,
-        }
-      : undefined;
   const number = () => {
     for (const [, name = "", value = ""] of query.matchAll(/([\w.@]+):[<>=]*([^\s()[{"*/]+)/g)) {
       if (isNumeric(types.get(name)) && Number.isNaN(Number(value.replace(/^\\/, ""))))
@@ -56,7 +49,6 @@ export function hintOf(typed: string, types: Map<string, string>, unknown: strin
     ) ??
     key() ??
     header() ??
-    colon() ??
     number()
   );
 }

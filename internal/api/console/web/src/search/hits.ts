@@ -1,5 +1,5 @@
 import { ApiError } from "../api/client";
-import { failuresOf, type SearchResponse, type Snapshot, search } from "../api/search";
+import { failuresOf, type Reading, readingOf, type SearchResponse, type Snapshot, search } from "../api/search";
 import type { Scalar } from "../lib/json";
 import { type Source, tailRows } from "../records/feed";
 import { rowOfHit } from "../records/row";
@@ -15,7 +15,8 @@ const notSearchedYet = /not indexed yet|no leader has confirmed|no replica|: nod
 export class Hits implements Source {
   readonly from?: number;
   first?: SearchResponse;
-  private readonly query: object;
+  reading?: Reading;
+  private query?: object;
   private after?: Scalar[];
   /** The offset that the tail goes on from, by "topic/partition". */
   private readonly seen = new Map<string, number>();
@@ -25,7 +26,6 @@ export class Hits implements Source {
     private size = 50,
   ) {
     this.from = timeOf(asked.from);
-    this.query = queryOf(asked);
   }
 
   /** Asks for fewer hits if the records are too large for one response. */
@@ -43,6 +43,8 @@ export class Hits implements Source {
   }
 
   async page(signal: AbortSignal) {
+    this.reading ??= await readingOf(this.asked.text);
+    this.query ??= await queryOf(this.asked);
     const max_offset = this.asked.snapshot ?? this.first?._chronik.snapshot;
     const later = this.after && { search_after: this.after, track_total_hits: false };
     const response = await this.find({ query: this.query, ...later, max_offset }, this.size, signal);
@@ -72,6 +74,7 @@ export class Hits implements Source {
         ],
       },
     }));
+    this.query ??= await queryOf(this.asked);
     const query = { bool: { filter: [this.query, { bool: { should } }] } };
     const response = await this.find({ query, track_total_hits: true }, tailRows, signal);
     // Another replica may have answered, whose index is not as far.

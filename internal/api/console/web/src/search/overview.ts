@@ -77,23 +77,27 @@ export async function loadOverview(
 ): Promise<Overview> {
   // A facet counts its values regardless of those that are selected in it, so that the user can select more.
   const selected = asked.filters.filter((f) => !f.exclude && facets.includes(f.field));
-  const within = (except: string | undefined, inner?: object) => ({
-    filter: queryOf({ ...asked, text: "", from: "", to: "", filters: selected.filter((f) => f.field !== except) }),
+  const within = async (except: string | undefined, inner?: object) => ({
+    filter: await queryOf({
+      ...asked,
+      text: "",
+      from: "",
+      to: "",
+      filters: selected.filter((f) => f.field !== except),
+    }),
     aggs: inner && { inner },
   });
-  const aggs: Record<string, object> = Object.fromEntries(
-    facets.map((name, at) => {
-      const size = 5 + selected.filter((f) => f.field === name).length;
-      return [at, within(name, { terms: { field: exactField(fields, name), size } })];
-    }),
-  );
-  aggs.timeline = within(undefined);
-  const bounds = await boundsOf(asked, { query: queryOf(asked), max_offset: asked.snapshot }, signal);
+  const aggs: Record<string, object> = { timeline: await within(undefined) };
+  for (const [at, name] of facets.entries()) {
+    const size = 5 + selected.filter((f) => f.field === name).length;
+    aggs[at] = await within(name, { terms: { field: exactField(fields, name), size } });
+  }
+  const bounds = await boundsOf(asked, { query: await queryOf(asked), max_offset: asked.snapshot }, signal);
   const span = bounds ? bounds[1] - bounds[0] : 0;
   const step = steps.find((one) => span / one < maxBars && (one >= s || span > 0)) ?? Math.ceil(span / maxBars / d) * d;
   if (bounds) {
     const [min, max] = bounds.map((time) => Math.floor(time / step) * step) as typeof bounds;
-    aggs.timeline = within(undefined, {
+    aggs.timeline = await within(undefined, {
       date_histogram: {
         field: asked.timeField,
         fixed_interval: `${step}ms`,
@@ -104,7 +108,7 @@ export async function loadOverview(
       aggs: by ? { by: { terms: { field: exactField(fields, by), size: 8 } } } : undefined,
     });
   }
-  const query = queryOf({ ...asked, filters: asked.filters.filter((f) => !selected.includes(f)) });
+  const query = await queryOf({ ...asked, filters: asked.filters.filter((f) => !selected.includes(f)) });
   const response = await search(asked.topic, { query, max_offset: asked.snapshot, size: 0, aggs }, signal);
   const timeline = response.aggregations?.timeline as Filtered<Timeline> | undefined;
   return {

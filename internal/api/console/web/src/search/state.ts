@@ -1,5 +1,5 @@
 // A search as the URL has it, and the query that it stands for.
-import type { Snapshot } from "../api/search";
+import { readingOf, type Snapshot } from "../api/search";
 import { units } from "../lib/format";
 import { isObject, type Scalar, stringify, tryParse } from "../lib/json";
 
@@ -57,26 +57,6 @@ export function timeOf(text: string): number | undefined {
   return /^\d+$/.test(text) ? Number(text) : undefined;
 }
 
-const inPhrase = (text: string) => (text.replace(/\\./g, "").match(/"/g)?.length ?? 0) % 2 === 1;
-
-/** Reports whether the text ends in a word that may be unfinished. Numbers, dates and excluded words count as whole. */
-export const endsInPrefix = (text: string) =>
-  !inPhrase(text) &&
-  /(^|\s)\+?([\w.@-]+:)?\p{L}[\p{L}\p{N}_.-]*$/u.test(text) &&
-  !/(^|[\s:])(AND|OR|NOT|TO|true|false)$|NOT\s+\S+$|\s-\S+$|^-\S+$|[[{][^\]}]*$/.test(text);
-
-function withClosingParentheses(query: string): string {
-  const bare = query.replace(/\\.|"(\\.|[^"\\])*"/g, "");
-  return query + ")".repeat(Math.max(bare.split("(").length - bare.split(")").length, 0));
-}
-
-/** Makes a valid query of what the user has typed so far. */
-function completed(text: string): string {
-  if (inPhrase(text)) return /(^|[\s:])"$/.test(text) ? completed(text.slice(0, -1)) : `${text}"`;
-  if (endsInPrefix(text)) return `${text.replace(/[.-]+$/, "")}*`;
-  return text.replace(/((^|\s+)(AND|OR|NOT|[+-]|[+-]?[\w.@-]+:[<>=]*))+\s*$/, "").trim();
-}
-
 /** As the bucket of a facet has it, whatever form the records use. */
 const date = /^\d{4}-\d\d-\d\dT[\d:]{8}\.\d{3}Z$/;
 
@@ -103,9 +83,9 @@ function selections(filters: Filter[]): Filter[][] {
   return [...new Set(selected.map((f) => f.field))].map((field) => selected.filter((f) => f.field === field));
 }
 
-export function queryOf({ text, filters, from, to, timeField }: Search): object {
+export async function queryOf({ text, filters, from, to, timeField }: Search): Promise<object> {
   const filter: object[] = selections(filters).map((values) => ({ bool: { should: values.map(termOf) } }));
-  const query = withClosingParentheses(completed(text));
+  const { query } = await readingOf(text);
   if (query) filter.push(orKey(text, { query_string: { query, default_operator: "AND" } }));
   const [gte, lt] = [timeOf(from), timeOf(to)];
   if (gte !== undefined || lt !== undefined)
@@ -121,7 +101,7 @@ const escaped = (text: string, special: RegExp) =>
  * The text and the filters as one query string that finds what `queryOf` finds. FIELD:VALUE is not taken for a key: if it
  * is one, the saved search warns of the unknown field.
  */
-export function queryStringOf({ text, filters }: Search): string {
+export async function queryStringOf({ text, filters }: Search): Promise<string> {
   const clause = ({ field, value }: Filter) =>
     `${escaped(wholeField(field, value), /[^\p{L}\p{N}_.@]/gu)}:"${escaped(String(value), /["\\\r\n]/g)}"`;
   const clauses = [
@@ -130,7 +110,7 @@ export function queryStringOf({ text, filters }: Search): string {
     ),
     ...filters.filter((f) => f.exclude).map((f) => `NOT ${clause(f)}`),
   ];
-  const [query, key] = [withClosingParentheses(completed(text)), pastedKey(text)];
+  const [query, key] = [(await readingOf(text)).query, pastedKey(text)];
   const typed = query && key !== undefined && !/^[^"]*:/.test(text) ? `(${query}) OR _key:"${key}"` : query;
   return [typed && (clauses.length > 0 ? `(${typed})` : typed), ...clauses].filter(Boolean).join(" AND ");
 }
@@ -141,9 +121,3 @@ export function keyOf({ text, filters }: Search): string | undefined {
   const filter = filters.find((f) => f.field === "_key" && !f.exclude);
   return filter ? String(filter.value) : (word ?? phrase);
 }
-
-/** The words to mark in the results. */
-export const wordsOf = (text: string): string[] =>
-  (
-    text.replace(/(^|\s)(-|NOT\s+)\S+|[\w.@-]+:|\b(AND|OR|TO)\b/g, " ").match(/[\p{L}\p{N}][\p{L}\p{N}_.-]*/gu) ?? []
-  ).slice(0, 20);
