@@ -154,7 +154,8 @@ func TestFifteenNodes(t *testing.T) {
 	s.awaitHealthy(asked)
 	must(t, s.try(asked, "", "topic", "create", "logs", "-p", "30", "-r", "5", "-c", "min.insync.replicas=3", "-c", "search.enable=true"))
 
-	client, err := kgo.NewClient(kgo.SeedBrokers(s.Bootstrap()...), kgo.DefaultProduceTopic("logs"))
+	client, err := kgo.NewClient(kgo.SeedBrokers(s.Bootstrap()...), kgo.DefaultProduceTopic("logs"),
+		kgo.AlwaysRetryEOF()) // a broker that is killed during a connection's first request does not mean that SASL is missing
 	must(t, err)
 	defer client.Close()
 	written := 0
