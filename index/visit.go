@@ -177,6 +177,10 @@ func (v *visit) addShard(shard *indexer.Shard, plan *exec.Plan, m *mapping.Mappi
 			if cover != nil && cover.Err != nil {
 				f.fail("the index of offsets %d to %d is in tiered storage: %v", gap.From, gap.End-1, cover.Err)
 			}
+			if cover != nil && gap.From < cover.Kept {
+				f.fail("offsets %d to %d are in tiered storage with the index of an earlier release; run `chronik cluster upgrade` "+
+					"to index them again", gap.From, gap.End-1)
+			}
 			f.fail("offsets %d to %d are being indexed again", gap.From, gap.End-1)
 		}
 	}

@@ -21,6 +21,8 @@ type Cover struct {
 	Stored  []CoveredBy
 	Missing []chunk.Gap
 	Err     error // why the list of stored chunks may be out of date
+	// Kept is the end of the stored chunks of another layout, while the feature level keeps them from being replaced.
+	Kept int64
 }
 
 // CoveredBy is a stored chunk that serves searches from an offset on.
@@ -42,6 +44,11 @@ func (s *Shard) Cover(view *chunk.View) *Cover {
 	c := cover(view, a.chunks, set.Current(), set.Gap, chunk.Range{From: s.origin(set, a, p), End: set.Start()})
 	for i := range c.Stored {
 		c.Stored[i].StaleSchemas = set.StaleSchemas(&c.Stored[i].Summary)
+	}
+	for i := range a.chunks {
+		if stored := &a.chunks[i].Summary; !stored.Readable() && !s.keeper.opt.Upgraded() {
+			c.Kept = max(c.Kept, stored.End)
+		}
 	}
 	c.Err = err
 	return c
