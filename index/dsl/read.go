@@ -184,7 +184,8 @@ func (r *repairs) reading(text string, typing bool, literal []string) Reading {
 		reading.Query, reading.Prefix = strings.TrimRight(text, ".-")+"*", true
 	}
 	if r.negative != "" {
-		reading.Notices = append(reading.Notices, fmt.Sprintf("The minus sign in %.40s excludes records. To find that number, put it in quotes.", r.negative))
+		const format = "The minus sign in %.40s excludes records. To find that number, put it in quotes."
+		reading.Notices = append(reading.Notices, fmt.Sprintf(format, r.negative))
 	}
 	if len(literal) > 0 {
 		shown := strings.Map(func(r rune) rune {

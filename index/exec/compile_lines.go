@@ -1,6 +1,8 @@
 package exec
 
 import (
+	"slices"
+
 	"github.com/chronik-stream/chronik/index/dsl"
 	"github.com/chronik-stream/chronik/index/mapping"
 	"github.com/chronik-stream/chronik/internal/base/mutant"
@@ -24,24 +26,33 @@ func (c *compiler) named(q dsl.Named) (node, error) {
 	if err != nil {
 		return nil, err
 	}
-	var inText []node
-	for _, path := range c.mapping.mapping.Expand(dsl.AllFields) {
-		if text, _ := c.mapping.mapping.Resolve(path); text.Kind == mapping.Text {
-			inText = append(inText, containing(text, run))
-		}
-	}
-	if _, dropped := n.(droppedNode); dropped || len(inText) == 0 {
+	if _, dropped := n.(droppedNode); dropped {
 		return n, nil
 	}
 	has, err := c.node(dsl.ExpandFields(dsl.Exists{Field: q.Name}, c.mapping.Expand))
-	return anyOf(n, boolNode{must: []node{anyOf(inText...)}, mustNot: []node{has}}), err
+	nodes := []node{n}
+	for _, path := range c.mapping.mapping.Expand(dsl.AllFields) {
+		// With another analyzer, the index could not narrow down the records to read.
+		if f, _ := c.mapping.mapping.Resolve(path); f.Kind == mapping.Text && f.Analyzer == mapping.DefaultAnalyzer {
+			text := containing(f, run)
+			text.candidates = boolNode{filter: []node{text.candidates}, mustNot: []node{has}} // so that no other record is read
+			nodes = append(nodes, boolNode{must: []node{text}, mustNot: []node{has}})
+		}
+	}
+	return anyOf(nodes...), err
 }
 
 // containing matches the documents with a value of a Text that has a run.
 func containing(f mapping.Field, run runPattern) valueNode {
 	n := valueNode{field: f, pattern: run, candidates: allNode{}}
-	if f.Analyzer == mapping.DefaultAnalyzer {
+	switch {
+	case f.Analyzer != mapping.DefaultAnalyzer:
+	case slices.Contains(run.runes, anyText) || slices.Contains(run.runes, anyRune):
 		n.candidates = wordsOfWildcard(f, run.runes)
+	default:
+		if words := allWords(string(run.runes), f); words != nil {
+			n.candidates = words
+		}
 	}
 	return n
 }

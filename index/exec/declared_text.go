@@ -7,7 +7,7 @@ import (
 	"github.com/chronik-stream/chronik/index/mapping"
 )
 
-// A text in search.mapping, or PATH.text, is indexed as a Dynamic field if at all. That has no words for a number, a date or a
+// A text in search.mapping, or PATH.text, is indexed as a Dynamic field if at all. That has no words for a number or a
 // boolean, but in a text they are words like any other. So a query on it has two parts: the index decides it for the strings, and
 // the records with another value are read. Most chunks have no such record. In a chunk without the field, the second part does all.
 
@@ -45,6 +45,6 @@ func (o *opener) withoutWords(text mapping.Field) (cursor, error) {
 	numbers, _, _ := mapping.NumberRanges(nil, nil)
 	no, _ := mapping.ScalarTerm("false")
 	yes, _ := mapping.ScalarTerm("true")
-	dates := f.DateRange(math.MinInt64, math.MaxInt64)
+	dates := f.DateRange(math.MinInt64, math.MaxInt64) // the index has their words, but not their text
 	return o.open(anyOf(rangeNode{f, numbers}, rangeNode{f, dates}, anyTermOf(f, []string{no, yes})), false, maybe)
 }

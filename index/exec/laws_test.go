@@ -312,6 +312,7 @@ func TestPastedTextFindsItsRecord(t *testing.T) {
 		`copy C:\temp\new\a.txt`:              {`C:\temp\*`, `C:\temp\new\*.txt`},
 		"IP 10.0.0.2.51234 [2001:db8::1]:443": {"10.0.0.2", `"10.0.0.0/8"`, "2001:db8::/32"},
 		"用户登录失败 Error: (null) level:error":    {"*登录*", "用户*失败", "Error: (null)", "level:error~1", `level:"error"`},
+		"größe:Ärger 名前:値 nginx:1.25.3":       {"größe:Ärger", "名前:値", "nginx:1.25.3", "nginx:1.*"},
 	} {
 		m, chunks := layouts[0].open(t, []string{record, `{"other":"x"}`})
 		for _, text := range texts {

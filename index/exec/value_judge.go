@@ -165,8 +165,7 @@ func (j *valueJudge) verdictOf(term []byte) verdict {
 	}
 	text, is := mapping.StringOf(term)
 	if j.values.field.Kind == mapping.Keyword {
-		// ValueField has no boolean, and a long term is not the whole value.
-		text, is = term, len(term) < mapping.MaxKeyword/2 && string(term) != "true" && string(term) != "false"
+		text, is = term, len(term) < mapping.MaxKeyword/2 // a long term is not the whole value
 	}
 	if !is {
 		return fails

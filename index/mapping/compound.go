@@ -29,7 +29,8 @@ func (compoundAnalyzer) Analyze(text []byte) analysis.TokenStream {
 	for _, t := range tokens[:parts] {
 		for _, r := range innerWords(text, t.Start, t.End) {
 			if r.end > 0 && t.End-t.Start == len(t.Term) { // its bytes are in their places
-				tokens = append(tokens, &analysis.Token{Term: t.Term[r.start-t.Start : r.end-t.Start], Start: r.start, End: r.end, Position: t.Position, Type: t.Type})
+				term := t.Term[r.start-t.Start : r.end-t.Start]
+				tokens = append(tokens, &analysis.Token{Term: term, Start: r.start, End: r.end, Position: t.Position, Type: t.Type})
 			}
 		}
 	}

@@ -73,7 +73,7 @@ func (t Time) End(zone *time.Location) time.Time {
 	return t.Start(zone)
 }
 
-// Parse reads a date in any spelling that the query reference lists. It does not allocate for a text that is no date.
+// Parse reads a date in any spelling that the query reference lists. It does not allocate for a text that is not a date.
 func Parse(text string) (Time, bool) {
 	r := reader{rest: text, Time: Epoch}
 	switch {
@@ -195,7 +195,8 @@ func (r *reader) zone() {
 	}
 	r.rest, _, _ = strings.Cut(r.rest, " m=") // Go's monotonic clock
 	isRegion := strings.HasPrefix(r.rest, "[") && strings.IndexByte(r.rest, ']') == len(r.rest)-1
-	isAbbreviation := len(r.rest) > 2 && len(r.rest) < 7 && r.rest[0] == ' ' && strings.Trim(r.rest[1:], "ABCDEFGHIJKLMNOPQRSTUVWXYZ+-0123456789") == ""
+	const inAbbreviation = "ABCDEFGHIJKLMNOPQRSTUVWXYZ+-0123456789"
+	isAbbreviation := len(r.rest) > 2 && len(r.rest) < 7 && r.rest[0] == ' ' && strings.Trim(r.rest[1:], inAbbreviation) == ""
 	if isRegion || isAbbreviation {
 		r.rest = ""
 	}

@@ -272,7 +272,7 @@ func (d *Definition) request(who index.Principal) index.Request {
 }
 
 // undatedRequest returns the search that counts the matches that arrived in the window, and have no plausible date in the time
-// field. No window counts those. The bounds rule out numbers that are no times, and no keyword lies between them.
+// field. No window counts those. The bounds rule out numbers that are not times, and no keyword lies between them.
 func (d *Definition) undatedRequest(who index.Principal) index.Request {
 	dated := object{"range": object{d.TimeField: object{"gte": "now-20y", "lte": "now+20y"}}}
 	return d.requestWith(who, append(d.inWindow(mapping.TimestampField), object{"bool": object{"must_not": dated}}))
