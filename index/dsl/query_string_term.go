@@ -199,7 +199,7 @@ func (s *stringParser) beginsRegexp() bool {
 		case '\\':
 			i++
 		case '/':
-			return i > s.pos+1 && !s.inWord(i+1) && strings.IndexAny(s.text[i+1:min(i+2, len(s.text))], "*?/") < 0
+			return i > s.pos+1 && !s.inWord(i+1) && !strings.ContainsAny(s.text[i+1:min(i+2, len(s.text))], "*?/")
 		}
 	}
 	return false
