@@ -44,15 +44,36 @@ func checkPrinted(t interface {
 	Fatalf(string, ...any)
 }, q Query) {
 	t.Helper()
+	q = firstReading(q)
 	printed := queryText(q)
 	again, err := ParseQueryString(printed, QueryStringOptions{Fields: []string{"msg"}}, DefaultLimits())
 	if err != nil {
 		t.Fatalf("%s\nprinted as %q: %v", dump(q), printed, err)
 	}
-	was, is := withoutOperators(dump(q)), dump(again) // not cmp on the trees, which takes 2^depth
+	was, is := withoutOperators(dump(q)), dump(firstReading(again)) // not cmp on the trees, which takes 2^depth
 	if was != is {
 		t.Fatalf("printed as %q, it reads differently (-was +is):\n%s", printed, cmp.Diff(was, is))
 	}
+}
+
+// firstReading leaves out the second meaning that a term may have as pasted text. No syntax can express it alone.
+func firstReading(q Query) Query {
+	switch q := q.(type) {
+	case DisMax:
+		return firstReading(q.Queries[0])
+	case Named:
+		return firstReading(q.Query)
+	case Boosted:
+		q.Query = firstReading(q.Query)
+		return q
+	case Bool:
+		for _, clauses := range [][]Query{q.Must, q.Should, q.MustNot} {
+			for i := range clauses {
+				clauses[i] = firstReading(clauses[i])
+			}
+		}
+	}
+	return q
 }
 
 var operatorLine = regexp.MustCompile(`\n *Operator: 1`)

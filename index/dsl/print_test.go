@@ -90,8 +90,6 @@ func clauseText(q Query) string {
 			inner = "(" + inner + ")"
 		}
 		return inner + "^" + strconv.FormatFloat(q.Boost, 'f', -1, 64)
-	case Named:
-		return clauseText(q.Query)
 	case MatchAll:
 		return "*:*"
 	case MatchNone:

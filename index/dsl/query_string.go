@@ -275,8 +275,8 @@ func (s *stringParser) clause(in scope, together bool) Query {
 	s.typed.setInTerm(false)
 	text := s.text[start:s.pos]
 	if strings.Contains(text, "*") && !strings.ContainsAny(text, spaces+`"`) {
-		pattern := withStars(text)
-		return s.named(in, s.folded(in, func(field string) Query { return Wildcard{Field: field, Pattern: pattern, Folded: true} }), pattern)
+		w := word{raw: text, text: text, pattern: withStars(text), wild: true}
+		return s.named(in, s.wildTerm(in, w), w.pattern)
 	}
 	return s.named(in, s.phrase(in, text, 0), quoteWildcards(text))
 }

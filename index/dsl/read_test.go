@@ -1,11 +1,15 @@
 package dsl
 
 import (
+	"errors"
 	"slices"
 	"strings"
 	"testing"
+	"unicode/utf8"
 
 	"pgregory.net/rapid"
+
+	"github.com/chronik-stream/chronik/internal/testkit/testutil"
 )
 
 func read(t rapid.TB, text string, typing bool) Reading {
@@ -66,6 +70,27 @@ func TestAnyTextIsReadAsAValidQuery(t *testing.T) {
 		}
 		if err != nil {
 			t.Fatalf("%q: %v", text, err)
+		}
+		if _, err := ParseQueryString(r.Query, QueryStringOptions{}, DefaultLimits()); err != nil {
+			t.Fatalf("%q is read as %q: %v", text, r.Query, err)
+		}
+	})
+}
+
+// FuzzRead checks that any text is read as a valid query string, unless it exceeds a limit.
+func FuzzRead(f *testing.F) {
+	for _, seed := range append([]string{`{"a":{"b":[1,"c"]}}`, `"a":1,`, "a:>= 1", "(-1)"}, queryStringSeeds...) {
+		f.Add(seed, false)
+		f.Add(seed, true)
+	}
+	testutil.Fuzz(f, func(t *testing.T, text string, typing bool) {
+		r, err := Read(text, typing, DefaultLimits(), testNow)
+		if err != nil {
+			checkError(t, err)
+			if e, _ := errors.AsType[*Error](err); e.Type == ParsingException && utf8.ValidString(text) {
+				t.Fatalf("%q: %v", text, err)
+			}
+			return
 		}
 		if _, err := ParseQueryString(r.Query, QueryStringOptions{}, DefaultLimits()); err != nil {
 			t.Fatalf("%q is read as %q: %v", text, r.Query, err)
