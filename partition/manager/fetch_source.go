@@ -52,11 +52,12 @@ func (s *leaderSource) Fetch(life context.Context, wants []partition.Want, wait 
 		return nil, err
 	}
 	c := s.settings.Broker()
+	wait = min(wait, c.ReplicaFetchWait) // also while all replicas are throttled, because the rate may be raised
 	pause := s.pause(time.Now())
 	if pause > 0 {
 		wait = min(wait, pause) // return in time to include the throttled replicas again
 	}
-	req := s.request(wants, min(wait, c.ReplicaFetchWait), pause > 0)
+	req := s.request(wants, wait, pause > 0)
 	if len(s.index) == 0 {
 		sleep(life, wait)
 		return nil, nil
