@@ -31,8 +31,11 @@ type Answer struct {
 	// Next is the search_after of the following page: the sort values and the position of this page's last hit, even if
 	// its record is gone. It is nil without a sort order, and after the last hit.
 	Next []any
+	// Removed counts the hits that the page lacks, because retention or compaction has removed their records.
+	Removed int
 
 	Shards   []Shard               // one for each partition that was asked for, by topic and partition
+	TopicIDs map[string]string     // by name; offsets belong to an id, because a topic can be deleted and created again
 	Snapshot []dsl.PartitionOffset // sent back as max_offset, it lets later pages see the same records
 
 	gone []dsl.ID // hits of the page whose records were no longer in the log

@@ -32,7 +32,11 @@ func (g *gathering) show(ctx context.Context, found *exec.Partial) (*Answer, err
 		id := dsl.ID{Partition: last.Partition, Offset: last.Offset}
 		a.Next = append(a.Next, dsl.Place{Topic: last.Topic, ID: id}.String())
 	}
-	found.Total = max(found.Total-int64(len(a.gone)), 0)
+	a.Removed, a.TopicIDs = len(a.gone), map[string]string{}
+	for _, t := range g.topics {
+		a.TopicIDs[t.Name] = t.ID.String()
+	}
+	found.Total = max(found.Total-int64(a.Removed), 0)
 	a.Total, a.AtLeast, a.Counted = found.Tracked(g.search)
 	a.Aggs, err = exec.Aggregations(g.search, g.settings.Chunk, found)
 	if err != nil {

@@ -227,6 +227,13 @@ func (w *writer) chronik(a *index.Answer) {
 	w.close(']')
 	w.key("snapshot")
 	w.snapshot(a.Snapshot)
+	if len(a.TopicIDs) > 0 {
+		w.key("topic_ids").marshal(a.TopicIDs)
+	}
+	if a.Removed > 0 && a.Next != nil { // the page is short, but may not be the last
+		w.key("removed").int(int64(a.Removed))
+		w.key("search_after").list(a.Next)
+	}
 	if a.Search != nil && a.Search.Reading != "" {
 		w.key("reading").string(a.Search.Reading)
 	}

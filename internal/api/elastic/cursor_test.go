@@ -26,6 +26,10 @@ type pageOf struct {
 		}
 	}
 	Aggregations json.RawMessage
+	Chronik      struct {
+		Removed     int
+		SearchAfter json.RawMessage `json:"search_after"`
+	} `json:"_chronik"`
 }
 
 func readPage(t *testing.T, h http.Handler, request string) (page pageOf) {
@@ -124,6 +128,20 @@ func TestScrollSkipsPagesOfRemovedRecords(t *testing.T) {
 	}
 	if got := scrollAll(t, New(testOptions(m)), `{"size":2}`, func() {}); !slices.Equal(got, []int{0, 10, 180, 190}) {
 		t.Errorf("hits: %v", got)
+	}
+}
+
+func TestAPageOfRemovedRecordsLeadsToTheNext(t *testing.T) {
+	m := testMemory(t)
+	for _, records := range m.topic("logs").records {
+		records[0].Key = removedKey
+	}
+	h := New(testOptions(m))
+	const request = "POST /logs/_search\n" + `{"size":2,"sort":"ms"`
+	empty := readPage(t, h, request+"}")
+	next := readPage(t, h, request+`,"search_after":`+string(empty.Chronik.SearchAfter)+"}")
+	if empty.Chronik.Removed != 2 || next.Chronik.Removed != 0 || len(next.Hits.Hits) != 2 || next.Hits.Hits[0].Source.MS != 20 {
+		t.Errorf("%+v, then %+v", empty, next)
 	}
 }
 

@@ -30,7 +30,7 @@ func (h *handler) search(ctx context.Context, q *request) (reply, error) {
 func (h *handler) answer(ctx context.Context, q *request, raw dsl.Raw, w *writer, room *quota, status int) error {
 	memory := w.memory.Fork()
 	defer memory.Release()
-	found, err := h.Searcher.Search(ctx, index.Request{Who: q.who, Topics: q.topics, Raw: raw, Memory: memory})
+	found, err := h.Searcher.Search(ctx, index.Request{Who: q.who, Topics: q.topics, Raw: raw, Memory: memory, Now: q.now})
 	if err == nil && isGrafana(q.agent, raw.Form, found.Search.Options) {
 		err = checkForGrafana(found)
 		keysAsText(found.Aggs)

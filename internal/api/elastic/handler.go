@@ -121,7 +121,7 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	e, to, err := find(r)
 	form, formErr := formOf(to.values)
 	q := &request{
-		settings: h.settings(), now: began, accept: r.Header.Get("Accept"), method: r.Method, host: r.Host, target: to,
+		settings: h.settings(), now: nowOf(r, began), accept: r.Header.Get("Accept"), method: r.Method, host: r.Host, target: to,
 		agent: r.UserAgent(),
 	}
 	defer func() { q.memory.Release() }()
@@ -148,6 +148,14 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	h.send(w, r, form, answer)
 	h.metrics.requests.WithLabelValues(e.name, strconv.Itoa(answer.status)).Inc()
 	h.metrics.seconds.WithLabelValues(e.name).Observe(h.Now().Sub(began).Seconds())
+}
+
+// nowOf returns what now means in the dates of a search. The console gives the same time to all requests for one result.
+func nowOf(r *http.Request, clock time.Time) time.Time {
+	if ms, err := strconv.ParseUint(r.Header.Get("Chronik-Now"), 10, 42); err == nil {
+		return time.UnixMilli(int64(ms))
+	}
+	return clock
 }
 
 func (h *handler) serve(w http.ResponseWriter, r *http.Request, e endpoint, q *request) (reply, error) {

@@ -148,9 +148,11 @@ func (m *memory) Search(ctx context.Context, r index.Request) (*index.Answer, er
 		if place := (dsl.Place{Topic: hit.Topic, ID: dsl.ID{Partition: hit.Partition, Offset: hit.Offset}}); len(s.Sort) > 0 {
 			a.Next = append(slices.Clone(hit.Sort), place.String())
 		}
-		if !bytes.Equal(hit.Key, removedKey) {
-			a.Hits = append(a.Hits, hit)
+		if bytes.Equal(hit.Key, removedKey) {
+			a.Removed++
+			continue
 		}
+		a.Hits = append(a.Hits, hit)
 	}
 	return a, nil
 }
