@@ -69,7 +69,7 @@ func (b *Broker) openHTTP(life context.Context, gate *httpserver.Gate, apiKeys *
 		Call: func(ctx context.Context, address string, body []byte) ([]byte, error) {
 			return b.cluster.Call(ctx, address, cluster.MethodConsole, body)
 		},
-		Meta: b.meta, Host: b.host, Rights: b.rights, Settings: b.settings, Isolated: b.cluster.Isolated,
+		Meta: b.meta, Host: b.host, Rights: b.rights, Settings: b.settings, Isolated: b.cluster.Isolated, Cluster: b.status.Cluster,
 		Mirrors: b.mirrors.Describe, Schemas: b.schemas.Of, Budget: b.budget, Tasks: &b.tasks, Now: b.now, Logger: b.logger, Audit: b.audit,
 	})
 	b.searchAPI = b.newSearchAPI(apiKeys)

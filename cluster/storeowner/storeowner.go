@@ -171,6 +171,9 @@ func (g *Guard) role(img *raftmeta.Image) string {
 	}
 }
 
+// IsPrivate reports whether the store is inside this node's data directory.
+func (g *Guard) IsPrivate() bool { return g.o.Private }
+
 // IsClaimed reports whether the cluster has ever used the store.
 func (g *Guard) IsClaimed() bool { return len(state.Of(g.o.Meta.Image(), g.o.Name)) > 0 }
 

@@ -33,6 +33,9 @@ const (
 	warnInterval  = time.Minute
 )
 
+// GroupHeader names the share group in a dead letter.
+const GroupHeader = "__dlq.errors.group"
+
 var causeMessages = map[raftmeta.DeadLetterCause]string{
 	raftmeta.Rejected:           "Offset rejected by client.",
 	raftmeta.DeliveriesExceeded: "Offset delivery count exceeded the threshold.",
@@ -242,7 +245,7 @@ func (l *letters) letter(r *record.Record, omitted string) *record.Record {
 	letter := &record.Record{Offset: int64(len(l.done)), Timestamp: l.now, Key: r.Key, Value: r.Value}
 	added := [...][2]string{
 		{"__dlq.errors.topic", l.topic}, {"__dlq.errors.partition", strconv.Itoa(int(l.id.Partition))},
-		{"__dlq.errors.offset", strconv.FormatInt(s.first, 10)}, {"__dlq.errors.group", l.group.ID},
+		{"__dlq.errors.offset", strconv.FormatInt(s.first, 10)}, {GroupHeader, l.group.ID},
 		{"__dlq.errors.delivery.count", strconv.Itoa(int(s.failures))}, {"__dlq.errors.message", causeMessages[s.owed]},
 		{"chronik-dlq-omitted", omitted}, // the others are those of KIP-1191
 	}

@@ -170,3 +170,17 @@ func (c *Console) why(ctx context.Context, q *request) (any, error) {
 	}
 	return d, nil
 }
+
+// listSuperUsers returns the users with a password whom no ACL restricts. That is a config, so it needs the same permission.
+func (c *Console) listSuperUsers(_ context.Context, q *request) (any, error) {
+	if err := q.require(acl.DescribeConfigs, acl.Cluster, acl.TheCluster); err != nil {
+		return nil, err
+	}
+	names := []string{}
+	for user := range q.image.Users(q.login.Tenant) {
+		if c.o.Rights.Enforced(authz.Caller{Tenant: q.login.Tenant, Principal: "User:" + user.Name}).Super() {
+			names = append(names, user.Name)
+		}
+	}
+	return names, nil
+}

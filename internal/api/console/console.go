@@ -27,6 +27,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/security/audit"
 	"github.com/chronik-stream/chronik/internal/security/authn"
 	"github.com/chronik-stream/chronik/internal/security/authz"
+	"github.com/chronik-stream/chronik/internal/service/apitypes"
 	"github.com/chronik-stream/chronik/internal/service/leaderstats"
 	"github.com/chronik-stream/chronik/internal/service/mirror"
 	"github.com/chronik-stream/chronik/partition/lag"
@@ -69,6 +70,8 @@ type Options struct {
 	Port http.Handler
 	// Call invokes ServePeer on the node at a peer address.
 	Call func(ctx context.Context, address string, body []byte) ([]byte, error)
+	// Cluster returns what GET /v1/cluster does.
+	Cluster func() apitypes.Cluster
 	// Mirrors returns the status of mirror topics.
 	Mirrors func(context.Context, []*raftmeta.Topic) []mirror.Topic
 

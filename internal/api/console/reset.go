@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"reflect"
 	"slices"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -34,7 +35,8 @@ type move struct {
 	Partition int32 `json:"partition"`
 	From      int64 `json:"from,string"` // -1 if nothing is committed
 	To        int64 `json:"to"`
-	// Records is how many offsets the group skips; if negative, how many it reads again. Null if From is -1.
+	// Records is how many offsets the group skips; if negative, how many it reads again. It is null where a share group has not
+	// started, because it has no lag there.
 	Records *int64 `json:"records"`
 }
 
@@ -46,6 +48,9 @@ func (c *Console) previewReset(ctx context.Context, q *request) (any, error) {
 	}
 	if !slices.Contains([]string{"earliest", "latest", "time", "offset", "shift"}, asked.To) {
 		return nil, invalid("to must be earliest, latest, time, offset or shift")
+	}
+	if asked.To == "time" && offsetreset.InFuture(time.UnixMilli(asked.Value), c.o.Now()) {
+		return nil, invalid("that time is in the future: for the end of the topic, choose Latest")
 	}
 	g, t, err := c.groupAndTopic(ctx, q, asked.Group, asked.Topic)
 	if err != nil {
@@ -70,16 +75,27 @@ func (c *Console) previewReset(ctx context.Context, q *request) (any, error) {
 			return nil, err
 		}
 	}
-	plan := resetPlan{Group: g.ID, Topic: t.Name}
+	plan, furthest := resetPlan{Group: g.ID, Topic: t.Name}, int64(0)
 	for _, p := range partitions {
 		f := found[leaderstats.PartitionKey(t.Name, p)]
 		if f.Partitions != 1 {
 			return nil, refuse(http.StatusServiceUnavailable, "partition %d has no leader that responds", p)
 		}
+		furthest = max(furthest, f.End)
 		if asked.To == "shift" && current[p] < 0 {
-			return nil, invalid("partition %d has no committed offset to shift: choose one that has", p)
+			continue
 		}
-		plan.Moves = append(plan.Moves, asked.move(p, current[p], atTime[p], f))
+		m := asked.move(p, current[p], atTime[p], f)
+		if g.IsShare() && m.From < 0 {
+			m.Records = nil
+		}
+		plan.Moves = append(plan.Moves, m)
+	}
+	switch {
+	case asked.To == "offset" && (asked.Value < 0 || asked.Value > furthest):
+		return nil, invalid("the offset must be from 0 to the end of %s, which is %d", t.Name, furthest)
+	case len(plan.Moves) == 0:
+		return nil, invalid("the group has no committed offset there to shift")
 	}
 	return plan, nil
 }
@@ -100,9 +116,7 @@ func (r *resetQuestion) move(partition int32, from, atTime int64, f leaderstats.
 	case r.To == "time":
 		m.To = f.Stable // an open transaction may yet commit records from that time on
 	}
-	if from >= 0 {
-		m.Records = new(m.To - log.Nearest(from))
-	}
+	m.Records = new(log.Skipped(from, m.To))
 	return m
 }
 

@@ -45,12 +45,17 @@ var routes = []route{
 	{pattern: "POST topics/{topic}/scan", access: reads, serve: (*Console).scan},
 	{pattern: "POST topics/{topic}/records", access: changes, serve: (*Console).produce, maxBody: largeBody},
 
+	{pattern: "GET topics/{topic}/deletion", access: reads, serve: (*Console).previewDeletion},
+	{pattern: "POST config/preview", access: reads, serve: (*Console).previewConfig},
+	{pattern: "GET drains", access: monitors, serve: (*Console).listDrains},
+
 	{pattern: "GET groups", access: reads, serve: (*Console).listGroups},
 	{pattern: "GET group", access: reads, serve: (*Console).describeGroup},
 	{pattern: "POST group/preview", access: reads, serve: (*Console).previewReset},
 	{pattern: "POST group/reset", access: changes, serve: (*Console).reset, maxBody: largeBody},
 
 	{pattern: "POST kafka/{name}", access: reads, serve: (*Console).adminRequest}, // adminAPIs says which are changes
+	{pattern: "GET users/super", access: reads, serve: (*Console).listSuperUsers},
 	{pattern: "POST users", access: changes, serve: (*Console).setPassword},
 	{pattern: "GET why", access: reads, serve: (*Console).why},
 

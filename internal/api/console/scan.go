@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/chronik-stream/chronik/groups/share"
 	"github.com/chronik-stream/chronik/internal/security/acl"
 	"github.com/chronik-stream/chronik/internal/service/leaderstats"
 	"github.com/chronik-stream/chronik/raftmeta"
@@ -37,10 +38,13 @@ type scanRequest struct {
 	Time   *int64          `json:"time"`
 	// Words must all occur in the key or the value of a record, in any case.
 	Words []string `json:"words"`
-	Limit int      `json:"limit"`
+	// FailedIn limits the scan to the dead letters of a share group, unless it is empty.
+	FailedIn string `json:"failed_in"`
+	Limit    int    `json:"limit"`
 }
 
 type scanResult struct {
+	TopicID   string          `json:"topic_id"` // changes if the topic is deleted and created again, which makes the cursor void
 	Records   []rawRecord     `json:"records"`
 	Cursor    map[int32]int64 `json:"cursor"`
 	Ends      map[int32]int64 `json:"ends"`      // the cursor from which a forward scan reads only newer records
@@ -72,7 +76,7 @@ func (c *Console) scan(ctx context.Context, q *request) (any, error) {
 	}
 	s := &scanner{result: scanResult{
 		Records: []rawRecord{}, Cursor: map[int32]int64{}, Ends: map[int32]int64{}, Failures: []string{},
-		Lost: []string{},
+		Lost: []string{}, TopicID: t.ID.String(),
 	}}
 	if err := q.decode(&s.scanRequest); err != nil {
 		return nil, err
@@ -89,8 +93,8 @@ func (c *Console) scan(ctx context.Context, q *request) (any, error) {
 	}
 	for _, sp := range spans {
 		r := &reader{c: c, q: q, topic: t, partition: sp.partition, skip: func(err error) { s.lose(sp.partition, err) }}
-		until, share := time.Now().Add(scanTime/time.Duration(len(spans))), scanBytes/len(spans)
-		s.read(ctx, r, sp, func() bool { return r.bytes >= share || time.Now().After(until) })
+		until, part := time.Now().Add(scanTime/time.Duration(len(spans))), scanBytes/len(spans)
+		s.read(ctx, r, sp, func() bool { return r.bytes >= part || time.Now().After(until) })
 		if err := q.memory.Err(); err != nil {
 			return nil, err
 		}
@@ -262,6 +266,10 @@ var errUnsureMiss = errors.New("the scan may miss records whose schema is missin
 
 // keep appends a record to list if it matches.
 func (s *scanner) keep(ctx context.Context, r *reader, list []rawRecord, rec *record.Record) ([]rawRecord, error) {
+	ofGroup := func(h record.Header) bool { return string(h.Key) == share.GroupHeader && string(h.Value) == s.FailedIn }
+	if s.FailedIn != "" && !slices.ContainsFunc(rec.Headers, ofGroup) {
+		return list, nil
+	}
 	text, err := r.decode(ctx, rec)
 	if err != nil {
 		s.fail(r.partition, fmt.Errorf("some records are not decoded: %w", err))

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/chronik-stream/chronik/internal/service/apitypes"
+	"github.com/chronik-stream/chronik/internal/service/preview"
 )
 
 var update = flag.Bool("update", false, "write the TypeScript types from the Go types")
@@ -70,7 +71,7 @@ func TestTypeScriptHasTheGoTypes(t *testing.T) {
 	w := typeWriter{seen: map[reflect.Type]bool{}}
 	for _, v := range []any{
 		sessionInfo{}, topicList{}, topicDetail{}, scanRequest{}, scanResult{}, produceRequest{}, produced{},
-		groupList{}, groupDetail{}, resetQuestion{}, resetPlan{}, decision{},
+		groupList{}, groupDetail{}, resetQuestion{}, resetPlan{}, decision{}, configChange{}, configPreview{}, preview.Drain{},
 		apitypes.Cluster{}, apitypes.Raft{}, apitypes.Transaction{}, apitypes.Tenant{},
 	} {
 		w.nameOf(reflect.TypeOf(v))

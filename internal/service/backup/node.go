@@ -119,6 +119,7 @@ type Status struct {
 	StoreError   string       `json:"object_store_error,omitempty"` // why Points is empty
 	Verification Verification `json:"verification"`
 	Versioned    bool         `json:"object_store_versioned,omitempty"` // the bucket keeps the objects that are deleted
+	Unshared     string       `json:"object_store_unshared,omitempty"`  // why the other nodes cannot use the store
 	Problems     []string     `json:"problems,omitempty"`               // see Node.Health
 	Warnings     []string     `json:"warnings,omitempty"`
 }
@@ -356,6 +357,12 @@ func (n *Node) Status(ctx context.Context) (s Status, err error) {
 	s.Runs, err = n.Runs(ctx)
 	if err != nil {
 		return s, err
+	}
+	for b := range n.o.Meta.Image().Brokers() {
+		if b.ID != n.o.NodeID && n.o.Store.IsPrivate() {
+			s.Unshared = "the object store is inside this node's data directory, where the other nodes cannot write. " +
+				"Start all nodes with the same `--object-store`"
+		}
 	}
 	s.Verification, _ = n.Verification(ctx, false) // the rest is still useful without a controller
 	found := n.Health()

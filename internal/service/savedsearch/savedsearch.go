@@ -28,6 +28,7 @@ import (
 	"github.com/chronik-stream/chronik/index"
 	"github.com/chronik-stream/chronik/index/dsl"
 	"github.com/chronik-stream/chronik/index/mapping"
+	"github.com/chronik-stream/chronik/internal/base/units"
 	"github.com/chronik-stream/chronik/internal/security/acl"
 	"github.com/chronik-stream/chronik/internal/security/audit"
 	"github.com/chronik-stream/chronik/internal/security/authz"
@@ -51,6 +52,9 @@ type Definition struct {
 	// Window is a duration such as 5m. If it is set, the matches of that period are counted every minute.
 	Window    string `json:"window,omitempty"`
 	TimeField string `json:"time_field"`
+	// From and To are the time range that the console opens the search with: ms since the epoch, or a time before now such as -1h.
+	From string `json:"from,omitempty"`
+	To   string `json:"to,omitempty"`
 }
 
 // stored is a search as the metadata has it. See docs/internals/format/metadata.md.
@@ -179,11 +183,27 @@ func (s *Service) List(ctx context.Context, who index.Principal, only string) ([
 	return list, nil
 }
 
-var validName = regexp.MustCompile(`^\w([\w. -]{0,98}[\w.-])?$`)
+var (
+	validName = regexp.MustCompile(`^\w([\w. -]{0,98}[\w.-])?$`)
+	validTime = regexp.MustCompile(`^(-?\d{1,16}|-\d{1,9}(ms|[smhd]))?$`)
+)
+
+// inOneUnit rewrites a duration such as 1h30m as the search API takes it.
+func inOneUnit(text string) string {
+	d, err := units.Duration(text)
+	if _, valid := dsl.ParseDuration(text); valid || err != nil || d%time.Second != 0 {
+		return text
+	}
+	if d%time.Minute == 0 {
+		return fmt.Sprintf("%dm", d/time.Minute)
+	}
+	return fmt.Sprintf("%ds", d/time.Second)
+}
 
 // Save creates or replaces a search, whose owner the user becomes.
 func (s *Service) Save(ctx context.Context, who index.Principal, name string, d Definition) (err error) {
 	d.TimeField, d.Columns = cmp.Or(d.TimeField, "@timestamp"), append([]string{}, d.Columns...)
+	d.Window = inOneUnit(d.Window)
 	_, hasPassword := s.o.Meta.Image().User(who.Tenant, strings.TrimPrefix(who.Name, "User:"))
 	saved := stored{d, who.Name, who.Address, hasPassword}
 	text, _ := json.Marshal(saved) // strings cannot fail
@@ -196,6 +216,8 @@ func (s *Service) Save(ctx context.Context, who index.Principal, name string, d 
 		return reject(dsl.IllegalArgument, "a saved search needs [topics], and may have %d bytes", maxBytes)
 	case d.Window != "" && (window < minWindow || window > maxWindow):
 		return reject(dsl.IllegalArgument, "[window] must be a duration from 1m to 24h, found [%s]", d.Window)
+	case !validTime.MatchString(d.From) || !validTime.MatchString(d.To):
+		return reject(dsl.IllegalArgument, "[from] and [to] must be milliseconds since the epoch, or a time before now such as -1h")
 	}
 	check := d.request(who)
 	check.Raw.Values.Set("partition", strconv.Itoa(math.MaxInt32)) // no topic has it, so the search ends after planning

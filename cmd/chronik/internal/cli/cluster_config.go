@@ -13,6 +13,7 @@ import (
 
 	"github.com/chronik-stream/chronik/cmd/chronik/internal/cmdline"
 	"github.com/chronik-stream/chronik/internal/base/config"
+	"github.com/chronik-stream/chronik/internal/base/units"
 )
 
 type clusterConfigCmd struct {
@@ -173,11 +174,11 @@ func alterBrokerConfigs(ctx context.Context, adm *kadm.Client, changes []kadm.Al
 	return err
 }
 
-// configNumbers applies cmdline.ConfigNumber to all configs, and prints each conversion.
+// configNumbers applies units.ConfigNumber to all configs, and prints each conversion.
 func (a *app) configNumbers(configs map[string]string) map[string]string {
 	numbers := map[string]string{}
 	for _, key := range slices.Sorted(maps.Keys(configs)) {
-		numbers[key] = cmdline.ConfigNumber(key, configs[key])
+		numbers[key] = units.ConfigNumber(key, configs[key])
 		if numbers[key] != configs[key] {
 			a.note(key, configs[key]+" is "+numbers[key])
 		}

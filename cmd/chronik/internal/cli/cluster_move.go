@@ -16,6 +16,7 @@ import (
 	"github.com/chronik-stream/chronik/broker"
 	"github.com/chronik-stream/chronik/internal/base/config"
 	"github.com/chronik-stream/chronik/internal/base/deadline"
+	"github.com/chronik-stream/chronik/internal/service/preview"
 )
 
 type clusterDrainCmd struct {
@@ -33,19 +34,18 @@ func (c *clusterDrainCmd) Run(a *app) error {
 		if err := c.set(ctx, client); err != nil {
 			return err
 		}
-		staying := 0
+		var drain preview.Drain
 		if c.Wait && !c.Undo {
 			err := c.until(a, func(ctx context.Context) (left string, done bool, err error) {
-				left, staying, done, err = c.look(ctx, client)
-				return left, done, err
+				drain, err = c.look(ctx, client)
+				return fmt.Sprintf("broker %d: %s", c.ID, drain.Left), drain.Done, err
 			})
 			if err != nil {
 				return err
 			}
 		}
-		if staying > 0 {
-			return fmt.Errorf("broker %d leads nothing, but still has %s that no other broker can take\n"+
-				"Add a broker, or lower the replication factor with `chronik topic alter`. The drain then continues", c.ID, counted(staying, "replica"))
+		if drain.Stuck != "" {
+			return errors.New(drain.Stuck)
 		}
 		if c.Undo {
 			a.note("note", "reassignments that have started go on; `chronik cluster reassign --cancel` cancels them")
@@ -83,42 +83,29 @@ func (c *clusterDrainCmd) set(ctx context.Context, client *kgo.Client) error {
 	return detailed(kerr.ErrorForCode(altered[0].ErrorCode), said(altered[0].ErrorMessage))
 }
 
-// look reports what is still on the broker. The wait ends when the only replicas left cannot move, because every
-// other broker already has a replica of that partition.
-func (c *clusterDrainCmd) look(ctx context.Context, client *kgo.Client) (left string, staying int, done bool, err error) {
+// look reports what is still on the broker.
+func (c *clusterDrainCmd) look(ctx context.Context, client *kgo.Client) (none preview.Drain, _ error) {
 	state, err := c.cluster(ctx, c.Timeout)
 	if err != nil {
-		return "", 0, false, err
+		return none, err
 	}
 	b, ok := state.broker(c.ID)
 	switch {
 	case !ok:
-		return "", 0, false, fmt.Errorf("broker %d is not registered any more", c.ID)
+		return none, fmt.Errorf("broker %d is not registered any more", c.ID)
 	case !b.Draining && c.seen:
-		return "", 0, false, fmt.Errorf("the drain of broker %d was undone", c.ID)
+		return none, fmt.Errorf("the drain of broker %d was undone", c.ID)
 	}
 	c.seen = b.Draining
 	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
 	defer cancel()
 	moves, err := listMoves(ctx, client, nil) // after the count, which includes the partitions whose move has just begun
 	if err != nil {
-		return "", 0, false, err
+		return none, err
 	}
-	moves = slices.DeleteFunc(moves, func(m partitionMove) bool { return !slices.Contains(m.Removing, c.ID) })
-	left = fmt.Sprintf("broker %d: %d leaders, %d coordinators, %d replicas left%s",
-		c.ID, b.Leaders, b.Coordinators, b.Replicas, copyProgress(ctx, client, moves))
-	if b.DrainBlocked != "" {
-		left += "; waiting: " + b.DrainBlocked
-	}
-	votes := state.Votes != nil && slices.Contains(state.Votes.Leaving, c.ID)
-	if votes {
-		left += "; its vote has yet to move, which needs all other voters up"
-	}
-	if state.Controller < 0 {
-		left += "; the cluster has no controller, so this may be out of date"
-	}
-	emptied := b.Draining && b.Leaders+b.Coordinators+len(moves) == 0 && b.Replicas <= b.Immovable
-	return left, min(b.Immovable, b.Replicas), emptied && !votes && state.Controller >= 0, nil
+	moves = slices.DeleteFunc(moves, func(m preview.Move) bool { return !slices.Contains(m.Removing, c.ID) })
+	measureMoves(ctx, client, moves)
+	return preview.DrainOf(&state.Cluster, &b, moves), nil
 }
 
 type clusterTransferCmd struct {

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-stream/chronik/cmd/chronik/internal/cmdline"
+	"github.com/chronik-stream/chronik/internal/service/preview"
 )
 
 type clusterReassignCmd struct {
@@ -199,7 +200,7 @@ func (c *clusterReassignCmd) list(ctx context.Context, a *app, client *kgo.Clien
 	}
 	t := newTable("TOPIC", "PARTITION", "REPLICAS", "ADDING", "REMOVING", "COPIED")
 	for _, m := range moves {
-		copied := m.percent()
+		copied := m.Percent()
 		if m.Waiting != "" {
 			copied += " (" + m.Waiting + ")"
 		}
@@ -209,7 +210,7 @@ func (c *clusterReassignCmd) list(ctx context.Context, a *app, client *kgo.Clien
 }
 
 // inProgress lists the reassignments of the named topic or partition, or all.
-func (c *clusterReassignCmd) inProgress(ctx context.Context, client *kgo.Client) ([]partitionMove, error) {
+func (c *clusterReassignCmd) inProgress(ctx context.Context, client *kgo.Client) ([]preview.Move, error) {
 	if c.Partition == "" {
 		return listMoves(ctx, client, nil)
 	}

@@ -18,6 +18,7 @@ import (
 
 	"github.com/chronik-stream/chronik/cluster/placement"
 	"github.com/chronik-stream/chronik/cmd/chronik/internal/cmdline"
+	"github.com/chronik-stream/chronik/internal/base/units"
 )
 
 // clusterRebalanceCmd gets its plan from a node, which sees the topics of all tenants, and carries it out with
@@ -34,7 +35,7 @@ type clusterRebalanceCmd struct {
 const throttleConfig = "follower.replication.throttled.rate"
 
 func (c *clusterRebalanceCmd) Run(a *app) error {
-	rate, err := strconv.ParseInt(cmdline.ConfigNumber("throttle.bytes", c.Throttle), 10, 64)
+	rate, err := strconv.ParseInt(units.ConfigNumber("throttle.bytes", c.Throttle), 10, 64)
 	switch {
 	case c.Throttle != "" && (err != nil || rate < 1):
 		return cmdline.WrongUse("--throttle %s: want bytes per second, such as 50MB", c.Throttle)

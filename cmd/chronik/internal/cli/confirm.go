@@ -26,10 +26,30 @@ type destructive interface {
 	question() string
 }
 
+// previewed is a destructive command whose effects depend on the state of the cluster.
+type previewed interface {
+	// warn prints what package preview says, as far as the user may describe it.
+	warn(a *app) error
+}
+
+func (f *clientFlags) warnOf(a *app, effects func(context.Context, *kgo.Client) []string) error {
+	return f.onCluster(a, func(ctx context.Context, client *kgo.Client) error {
+		ctx, cancel := context.WithTimeout(ctx, f.Timeout/4) // the command itself reports a cluster that does not respond
+		defer cancel()
+		a.warnAll(effects(ctx, client))
+		return nil
+	})
+}
+
 var errNotConfirmed = errors.New("not confirmed; nothing was changed")
 
-// confirm names the cluster and asks the user, if there is one at a terminal.
+// confirm warns of a command's effects. It then names the cluster and asks the user, if there is one at a terminal.
 func (f *clientFlags) confirm(a *app, cmd destructive) error {
+	if p, ok := cmd.(previewed); ok {
+		if err := p.warn(a); err != nil {
+			return err
+		}
+	}
 	if cmd.confirmed() || cmd.question() == "" || !a.attended || !cmdline.HasTerminal(a.stdin) {
 		return nil
 	}

@@ -15,6 +15,7 @@ import (
 
 	"github.com/chronik-stream/chronik/cmd/chronik/internal/cmdline"
 	"github.com/chronik-stream/chronik/groups/offsetreset"
+	"github.com/chronik-stream/chronik/partition/lag"
 )
 
 type groupResetCmd struct {
@@ -64,6 +65,7 @@ func (c *groupResetCmd) Run(a *app) error {
 		case err != nil:
 			return err
 		case share != nil || isMissingGroup(ctx, adm, c.Name) && (c.Share || hasShareConfigs(ctx, client, c.Name)):
+			c.Share = true
 			return c.resetShare(ctx, a, client, share == nil)
 		case c.Share:
 			return fmt.Errorf("group %s is not a share group: leave out --share, or choose another name", c.Name)
@@ -100,25 +102,29 @@ func isMissingGroup(ctx context.Context, adm *kadm.Client, name string) bool {
 func (c *groupResetCmd) print(ctx context.Context, a *app, adm *kadm.Client, old kadm.OffsetResponses, offsets kadm.Offsets, creates bool) error {
 	type line struct {
 		groupPosition
-		Old int64 `json:"old_offset"` // -1: none committed
+		Old     int64  `json:"old_offset"` // -1: none committed
+		Skipped *int64 `json:"skipped"`    // see offsetreset.Log.Skipped; null if it is unknown
 	}
-	lines := []line{}
+	topics := slices.Collect(maps.Keys(offsets))
+	starts, _ := adm.ListStartOffsets(ctx, topics...) // the offsets are moved already, so a failure only leaves -1
+	ends, _ := adm.ListEndOffsets(ctx, topics...)
+	lines, skipped, repeated := []line{}, int64(0), int64(0)
 	for _, o := range offsets.Sorted() {
-		lines = append(lines, line{groupPosition{Topic: o.Topic, Partition: o.Partition, Offset: o.At, End: -1, Lag: -1}, committedAt(old, o)})
+		l := line{groupPosition: groupPosition{Topic: o.Topic, Partition: o.Partition, Offset: o.At, End: -1, Lag: -1}, Old: committedAt(old, o)}
+		log := offsetreset.Log{Start: offsetOf(starts, o.Topic, o.Partition), End: offsetOf(ends, o.Topic, o.Partition)}
+		if log.Start < 0 || log.End < 0 {
+			a.note("warning", fmt.Sprintf("the end and the lag of %s:%d are unknown", l.Topic, l.Partition))
+			lines = append(lines, l)
+			continue
+		}
+		l.End, l.Lag = log.End, lag.Records(o.At, log.Start, log.End)
+		if l.Old >= 0 || !c.Share { // a share group has no lag before it has started
+			l.Skipped = new(log.Skipped(l.Old, o.At))
+			skipped, repeated = skipped+max(*l.Skipped, 0), repeated+max(-*l.Skipped, 0)
+		}
+		lines = append(lines, l)
 	}
 	if a.json {
-		topics := slices.Collect(maps.Keys(offsets))
-		starts, _ := adm.ListStartOffsets(ctx, topics...) // the offsets are moved already, so a failure only leaves -1
-		ends, _ := adm.ListEndOffsets(ctx, topics...)
-		for i, l := range lines {
-			end, listed := ends.Lookup(l.Topic, l.Partition)
-			if !listed || end.Err != nil {
-				a.note("warning", fmt.Sprintf("the end and the lag of %s:%d are unknown", l.Topic, l.Partition))
-				continue
-			}
-			known := kadm.GroupMemberLag{Commit: offsets[l.Topic][l.Partition], Start: starts[l.Topic][l.Partition], End: end}
-			lines[i].End, lines[i].Lag = end.Offset, lagOf(known)
-		}
 		return a.printJSON(map[string]any{"group": c.Name, "dry_run": c.DryRun, "new_group": creates, "offsets": lines})
 	}
 	if creates && c.DryRun {
@@ -128,7 +134,7 @@ func (c *groupResetCmd) print(ctx context.Context, a *app, adm *kadm.Client, old
 			"remove it with `chronik group delete`", c.Name))
 	}
 	if c.DryRun {
-		a.note("dry run", "no offset was changed")
+		a.note("dry run", fmt.Sprintf("no offset was changed; the group would skip %s, and read %d again", counted(int(skipped), "record"), repeated))
 	}
 	t := newTable("TOPIC", "PARTITION", "NEW OFFSET", "OLD OFFSET") // scripts read the new offset from the third column
 	for _, l := range lines {

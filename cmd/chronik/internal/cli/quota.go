@@ -15,6 +15,7 @@ import (
 
 	"github.com/chronik-stream/chronik/cmd/chronik/internal/cmdline"
 	"github.com/chronik-stream/chronik/internal/base/principal"
+	"github.com/chronik-stream/chronik/internal/base/units"
 )
 
 type quotaCmd struct {
@@ -85,7 +86,7 @@ func quotaOp(key, text string) (op kmsg.AlterClientQuotasRequestEntryOp, err err
 		op.Remove = true
 		return op, nil
 	}
-	if size, ok := cmdline.ReadSize(text); ok && strings.HasSuffix(key, "byte_rate") {
+	if size, ok := units.Size(text); ok && strings.HasSuffix(key, "byte_rate") {
 		op.Value = float64(size)
 		return op, nil
 	}

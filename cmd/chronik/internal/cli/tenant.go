@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/chronik-stream/chronik/cmd/chronik/internal/cmdline"
+	"github.com/chronik-stream/chronik/internal/base/units"
 )
 
 type tenantCmd struct {
@@ -74,7 +75,7 @@ func limitsOf(given []string) (map[string]*int64, error) {
 			continue
 		}
 		// 1m means a minute for a limit in milliseconds, and a MiB for a limit in bytes.
-		number := cmdline.ConfigNumber(strings.ReplaceAll(name, "_", "."), text)
+		number := units.ConfigNumber(strings.ReplaceAll(name, "_", "."), text)
 		limit, err := strconv.ParseInt(number, 10, 64)
 		if err != nil {
 			return nil, cmdline.WrongUse("%q: write a whole number, or a size such as 10GiB for bytes, or a duration such as 500ms", one)

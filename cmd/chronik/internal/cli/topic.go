@@ -18,7 +18,9 @@ import (
 	"github.com/chronik-stream/chronik/cmd/chronik/internal/cmdline"
 	"github.com/chronik-stream/chronik/internal/base/config"
 	"github.com/chronik-stream/chronik/internal/base/deadline"
+	"github.com/chronik-stream/chronik/internal/base/units"
 	"github.com/chronik-stream/chronik/internal/base/uuid"
+	"github.com/chronik-stream/chronik/internal/service/preview"
 )
 
 type topicCmd struct {
@@ -381,6 +383,23 @@ func (c *topicAlterCmd) question() string {
 	return "Change topic " + c.Name + " to " + strings.Join(changes, " and ")
 }
 
+func (c *topicAlterCmd) warn(a *app) error {
+	changes := map[string]*string{}
+	for _, key := range c.Delete {
+		changes[key] = nil
+	}
+	for key, text := range c.Config {
+		changes[key] = new(units.ConfigNumber(key, text))
+	}
+	if len(changes) == 0 {
+		return nil
+	}
+	return c.warnOf(a, func(ctx context.Context, client *kgo.Client) []string {
+		effects, _ := preview.TopicChange(ctx, client, c.Name, changes) // a user may alter without DescribeConfigs
+		return effects
+	})
+}
+
 // mayDeleteRecords reports whether a topic config decides which records are kept.
 func mayDeleteRecords(key string) bool {
 	return slices.Contains([]string{"retention.ms", "retention.bytes", "cleanup.policy"}, key)
@@ -452,6 +471,16 @@ type topicDeleteCmd struct {
 
 func (c *topicDeleteCmd) question() string {
 	return "Delete " + named("topic", c.Names) + " with all records"
+}
+
+func (c *topicDeleteCmd) warn(a *app) error {
+	return c.warnOf(a, func(ctx context.Context, client *kgo.Client) (all []string) {
+		for _, name := range c.Names {
+			effects, _ := preview.TopicDeletion(ctx, client, name) // a user may delete without DescribeConfigs
+			all = append(all, effects...)
+		}
+		return all
+	})
 }
 
 func (c *topicDeleteCmd) Run(a *app) error {

@@ -83,7 +83,7 @@ func resolvePlace(ctx context.Context, a *app, adm *kadm.Client, q placeRequest)
 	if err != nil {
 		return nil, cmdline.WrongUse("%s %w", q.flag, err)
 	}
-	if to.at.After(q.now.Add(time.Minute)) { // clocks differ a little
+	if offsetreset.InFuture(to.at, q.now) {
 		return nil, fmt.Errorf("%s %s is in the future. For the end of the topic, write %[1]s latest", q.flag, q.text)
 	}
 	starts, err := ofAll(ctx, adm.ListStartOffsets, q.topic)

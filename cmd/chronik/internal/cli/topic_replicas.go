@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/chronik-stream/chronik/cluster/placement"
+	"github.com/chronik-stream/chronik/internal/service/preview"
 )
 
 // setReplicationFactor starts the reassignments that give each partition of a topic the given number of replicas.
@@ -64,7 +65,7 @@ func placerFor(ctx context.Context, adm *kadm.Client, brokers kadm.BrokerDetails
 	placer := placement.New(sites)
 	for _, b := range brokers {
 		dirs, _ := adm.DescribeBrokerLogDirs(ctx, b.NodeID, nil) // without an answer, everything fits
-		room, disk := roomIn(dirs)
+		room, disk := preview.RoomIn(dirs)
 		placer.SetDisk(b.NodeID, room, disk)
 	}
 	return placer

@@ -14,10 +14,10 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/chronik-stream/chronik/cmd/chronik/internal/cmdline"
 	"github.com/chronik-stream/chronik/internal/base/config"
 	"github.com/chronik-stream/chronik/internal/base/platform"
 	"github.com/chronik-stream/chronik/internal/base/trailer"
+	"github.com/chronik-stream/chronik/internal/base/units"
 	"github.com/chronik-stream/chronik/internal/base/vfs"
 )
 
@@ -200,7 +200,7 @@ func (r *resolution) remember(dataDir string) error {
 			}
 		}
 		if s.flag.IsMap() {
-			value = cmdline.ConfigNumber(s.key, value)
+			value = units.ConfigNumber(s.key, value)
 		}
 		values[s.name()] = value
 	}

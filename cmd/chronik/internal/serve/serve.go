@@ -22,6 +22,7 @@ import (
 	"github.com/chronik-stream/chronik/cmd/chronik/internal/cmdline"
 	"github.com/chronik-stream/chronik/internal/base/config"
 	"github.com/chronik-stream/chronik/internal/base/objstore"
+	"github.com/chronik-stream/chronik/internal/base/units"
 	"github.com/chronik-stream/chronik/partition/log"
 )
 
@@ -162,7 +163,7 @@ func (c *Command) options(ctx context.Context, p Process) (o broker.Options, err
 	registry := prometheus.NewRegistry()
 	registry.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	for key, text := range c.Set {
-		c.Set[key] = cmdline.ConfigNumber(key, text)
+		c.Set[key] = units.ConfigNumber(key, text)
 		if c.Set[key] != text {
 			logger.Info("config read", "name", key, "given", text, "value", c.Set[key])
 		}

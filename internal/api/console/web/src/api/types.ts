@@ -32,10 +32,12 @@ export interface ScanRequest {
   offset: number | null;
   time: number | null;
   words: string[];
+  failed_in: string;
   limit: number;
 }
 
 export interface ScanResult {
+  topic_id: string;
   records: RawRecord[];
   cursor: Record<string, number>;
   ends: Record<string, number>;
@@ -95,6 +97,24 @@ export interface Decision {
   allowed: boolean;
   because: string;
   acls: Binding[];
+}
+
+export interface ConfigChange {
+  topic: string;
+  name: string;
+  value: string | null;
+}
+
+export interface ConfigPreview {
+  value: string | null;
+  effects: string[];
+}
+
+export interface Drain {
+  broker: number;
+  left: string;
+  done: boolean;
+  stuck: string;
 }
 
 export interface Cluster {
