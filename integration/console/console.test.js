@@ -77,9 +77,9 @@ browserTest("topics are created, changed and deleted", "root", async (page) => {
   await page.goto("topics/doomed?tab=configs");
   await press(page, "Edit retention.ms");
   await fill(page, "Value", "3d");
-  await see(page, "Records older than 3 d will be deleted");
+  await see(page, "Records older than 3 days will be deleted");
   assert.ok(await page.locator("form [type=submit]").isDisabled());
-  await page.getByLabel("Delete this data").check();
+  await page.getByLabel("I understand").check();
   await submit(page);
   await page.getByRole("button", { name: "Reset retention.ms" }).waitFor();
   await press(page, "Delete");
@@ -190,6 +190,8 @@ browserTest("a key finds its record, and a search without results says why", "ro
   await type("nothing");
   await see(page, "No records match");
   await type("cents:[1 TO");
+  await see(page, "Searched as text, because it is not valid query syntax");
+  await type("paid~3");
   await page.getByRole("alert").waitFor();
   assert.doesNotMatch(await page.innerText(".hits"), /Retry|No records match/);
   await press(page, "Time range: All time");

@@ -1,4 +1,4 @@
-// Package console tests the web console in Chromium, against three real nodes. This file starts the nodes; the tests
+// Package console tests the web console in Chromium, against real nodes. This file starts the nodes; the tests
 // themselves are the JavaScript files beside it, which integration/setup.sh installs the tools for.
 package console
 
@@ -43,12 +43,14 @@ func must(t *testing.T, err error) {
 }
 
 // start returns three nodes with the super user root. They do not enforce ACLs yet.
-func start(t *testing.T, flags ...string) *cluster {
+func start(t *testing.T, flags ...string) *cluster { return startNodes(t, 3, flags...) }
+
+func startNodes(t *testing.T, nodes int, flags ...string) *cluster {
 	binary, err := fleet.Build(t.Context(), "../..", t.TempDir())
 	must(t, err)
 	f, err := fleet.New(fleet.Options{
-		Binary: binary, Dir: t.TempDir(), Direct: true, Flags: flags,
-		Settings: []string{"super.users=User:root", "group.initial.rebalance.delay.ms=0"},
+		Binary: binary, Dir: t.TempDir(), Nodes: nodes, Direct: true, Flags: flags,
+		Settings: []string{"super.users=User:root", "group.initial.rebalance.delay.ms=0", "leader.imbalance.check.interval.seconds=2"},
 	})
 	must(t, err)
 	t.Cleanup(func() { must(t, f.Close()) })
@@ -126,6 +128,24 @@ func TestInBrowser(t *testing.T) {
 	c.run("console.test.js")
 }
 
+func TestSnapshotsInBrowser(t *testing.T) {
+	c := startNodes(t, 1)
+	c.enforce()
+	c.run("snapshot.test.js")
+}
+
+func TestFailoverInBrowser(t *testing.T) {
+	c := start(t)
+	c.enforce()
+	c.run("failover.test.js")
+}
+
+func TestActionsInBrowser(t *testing.T) {
+	c := start(t)
+	c.enforce()
+	c.run("actions.test.js")
+}
+
 func TestMirrorInBrowser(t *testing.T) {
 	sources := t.TempDir()
 	c := start(t, "--mirror-sources", sources)
@@ -157,7 +177,30 @@ func TestShareGroupsInBrowser(t *testing.T) {
 	worker, err := kgo.NewClient(append(root, kgo.ShareGroup("workers"), kgo.ConsumeTopics("jobs"))...)
 	must(t, err)
 	defer worker.Close()
+	failThreeJobs(c, client, root)
 	c.run("share.test.js")
+}
+
+// failThreeJobs has the share group "resizers" reject three jobs, whose dead letters go to dlq.shared without a copy.
+func failThreeJobs(c *cluster, client *kgo.Client, root []kgo.Opt) {
+	c.create(client, 1, nil, "images")
+	c.create(client, 1, map[string]*string{"errors.deadletterqueue.group.enable": new("true"), "search.enable": new("true")}, "dlq.shared")
+	socket := filepath.Join(c.Node(1).DataDir, "admin.sock")
+	must(c.t, exec.CommandContext(c.patience(), c.binary, "group", "alter", "resizers", "-b", socket,
+		"--set", "errors.deadletterqueue.topic.name=dlq.shared", "--set", "share.auto.offset.reset=earliest").Run())
+	for range 3 {
+		must(c.t, client.ProduceSync(c.patience(), &kgo.Record{Topic: "images", Value: []byte("broken.png")}).FirstErr())
+	}
+	worker, err := kgo.NewClient(append(root, kgo.ShareGroup("resizers"), kgo.ConsumeTopics("images"))...)
+	must(c.t, err)
+	defer worker.Close()
+	for ctx, rejected := c.patience(), 0; rejected < 3; must(c.t, ctx.Err()) {
+		worker.PollFetches(ctx).EachRecord(func(r *kgo.Record) {
+			r.Ack(kgo.AckReject)
+			rejected++
+		})
+	}
+	must(c.t, worker.FlushAcks(c.patience()))
 }
 
 func TestPictures(t *testing.T) {

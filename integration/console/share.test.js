@@ -1,6 +1,6 @@
 // The topic jobs has three records in its only partition, and the share group "workers" has a member.
 const assert = require("node:assert/strict");
-const { api, base64, browserTest, cli, eventually, press, produce, see, submit } = require("./helpers");
+const { api, base64, browserTest, cli, eventually, press, produce, rows, see, submit } = require("./helpers");
 
 const cells = (page, table) => page.getByLabel(table, { exact: true }).locator("tbody td").allInnerTexts();
 
@@ -23,7 +23,7 @@ browserTest("a share group shows its members, start offsets and lag, and can be 
   await see(page, "failed jobs are discarded");
   cli("group", "alter", "idle", "--set", "errors.deadletterqueue.topic.name=dlq.idle");
   await page.reload();
-  await page.getByRole("link", { name: "Dead letters in dlq.idle" }).waitFor();
+  await see(page, "No such topic: dlq.idle");
   const shows = (...want) =>
     eventually(async () =>
       assert.deepEqual(
@@ -70,8 +70,34 @@ browserTest("Replay sends a dead letter back to its source, unless it has no cop
     await see(page, "has no copy of the record");
     assert.ok(await page.locator("form [type=submit]").isDisabled());
   }
-  await page.getByRole("link", { name: "mail/2/0" }).click();
+  await page.getByRole("dialog").getByRole("link", { name: "mail/2/0" }).click();
   await page.waitForURL(/topics\/mail/);
   await press(page, "Replay");
   assert.ok(await page.locator("form [type=submit]").isEnabled());
+});
+
+browserTest("a queue counts its own failed jobs, and links to them with their reasons", "root", async (page) => {
+  const facts = { topic: "mail", partition: "0", offset: "0", group: "other", "delivery.count": "5", message: "no" };
+  const headers = Object.entries(facts).map(([name, value]) => ({
+    name: base64(`__dlq.errors.${name}`),
+    value: base64(value),
+  }));
+  await produce("dlq.shared", 0, [{ headers }]);
+  await page.goto("groups/detail?name=resizers");
+  await page.getByRole("link", { name: "3 failed jobs in dlq.shared", exact: true }).click();
+  await rows(page, 3);
+  for (const text of await page.locator("td.value").allInnerTexts())
+    assert.match(text, /Offset rejected by client.*images\/0\/\d, delivered 1 time.*no copy/s);
+  await page.locator("tr.record").first().click();
+  await see(page, "has no copy of the job's value");
+  assert.doesNotMatch(await page.innerText(".detail"), /tombstone/i);
+  for (const name of await page.locator(".headers dt").all())
+    assert.ok((await name.boundingBox()).height < 24, `${await name.innerText()} is broken across lines`);
+  await page.goto("search?topic=dlq.shared");
+  await rows(page, 4);
+  assert.doesNotMatch(await page.innerText(".records"), /tombstone/);
+
+  await page.goto("topics/dlq.shared");
+  await press(page, "Delete");
+  await see(page, "A share group that uses it (resizers) will hold its failed jobs");
 });

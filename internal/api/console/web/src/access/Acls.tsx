@@ -105,7 +105,12 @@ const confirmDelete = (acl: Binding) =>
   confirm({
     title: "Delete ACL",
     submit: "Delete",
-    body: <Table label="ACL" rows={[acl]} columns={aclColumns.slice(0, 4)} />,
+    body: (
+      <>
+        <Table label="ACL" rows={[acl]} columns={aclColumns.slice(0, 4)} />
+        <p>It stops applying at once, also to clients that are connected.</p>
+      </>
+    ),
     run: () => kafka("DeleteACLs", { Filters: [entryOf(acl)] }),
     done: "Deleted the ACL",
   });

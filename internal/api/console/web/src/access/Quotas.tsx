@@ -62,7 +62,7 @@ const SetQuota = () => (
 
 const confirmDelete = (quota: Quota) =>
   confirm({
-    title: "Delete quota",
+    title: `Delete a quota of ${nameOf(quota.Entity)}`,
     submit: "Delete",
     body: `This removes ${quota.Key} from ${nameOf(quota.Entity)}.`,
     run: () => alter(quota, true),

@@ -54,7 +54,7 @@ function Edit({ tenant }: { tenant?: Tenant }) {
 
 const confirmDelete = ({ name }: Tenant) =>
   confirm({
-    title: "Delete tenant",
+    title: `Delete tenant ${name}`,
     submit: "Delete",
     body: "This deletes all of the tenant's topics, records, groups and users. It cannot be undone.",
     retype: name,

@@ -1,4 +1,4 @@
-import { post } from "../api/client";
+import { get, post } from "../api/client";
 import { kafka } from "../api/kafka";
 import { exact } from "../lib/format";
 import { useResource } from "../lib/resource";
@@ -73,6 +73,10 @@ export function Users() {
       (await kafka<{ Results: User[] | null }>("DescribeUserSCRAMCredentials", {}, undefined, signal)).Results ?? [],
     [],
   );
+  const supers = useResource<string[]>(
+    async (signal) => (can.see_configs ? get<string[]>("users/super", signal) : []),
+    [],
+  );
   const actions = (user: User) => (
     <>
       <Button kind="quiet" onClick={() => openDialog(<Password user={user.User} />)}>
@@ -107,9 +111,12 @@ export function Users() {
               {
                 title: "Name",
                 cell: (u) => (
-                  <a href={href("access", { tab: "acls", match: `User:${u.User}` })} title="Show the user's ACLs">
-                    {exact(u.User)}
-                  </a>
+                  <>
+                    <a href={href("access", { tab: "acls", match: `User:${u.User}` })} title="Show the user's ACLs">
+                      {exact(u.User)}
+                    </a>{" "}
+                    {supers.data?.includes(u.User) && <Badge tone="accent">Super user</Badge>}
+                  </>
                 ),
               },
               {

@@ -1,6 +1,7 @@
 // Kafka's admin requests, with the field names of the Go package kmsg. The node turns an error code into a status.
 import { query } from "../lib/router";
 import { post } from "./client";
+import type { ConfigChange, ConfigPreview } from "./types";
 
 const TimeoutMillis = 15_000;
 
@@ -57,3 +58,7 @@ export const setConfig = (resource: ConfigResource, Name: string, Value: string 
   kafka("IncrementalAlterConfigs", {
     Resources: [{ ...resource, Configs: [{ Name, Value, Op: Value === null ? "DELETE" : "SET" }] }],
   });
+
+/** Has the node read a value with its unit, and say what the change would delete. */
+export const previewConfig = (change: ConfigChange, signal?: AbortSignal) =>
+  post<ConfigPreview>("config/preview", change, signal);

@@ -2,9 +2,6 @@
 import type { JsonObject, Scalar } from "../lib/json";
 import { call } from "./client";
 
-/** How far each partition was searched, by topic and partition. */
-export type Snapshot = Record<string, Record<string, number>>;
-
 /** What a source holds in its field value or value_base64, if the record's value is not a JSON object. */
 export type Wrapped = "text" | "binary" | "json" | "tombstone";
 
@@ -18,6 +15,7 @@ export interface Hit {
     _key?: [string];
     _wrapped?: [Wrapped];
     _undecoded?: [string];
+    _headers?: { name: string; value: string | null }[];
   };
   sort: Scalar[];
 }
@@ -45,7 +43,12 @@ export interface SearchResponse {
   hits: { total?: { value: number }; hits: Hit[] };
   aggregations?: Record<string, Filtered<Terms | Timeline>>;
   _chronik: {
-    snapshot: Snapshot;
+    /** How far each partition was searched, by topic and partition. */
+    snapshot: Record<string, Record<string, number>>;
+    topic_ids?: Record<string, string>;
+    /** Hits that the page lacks because their records are gone, and where the next page then begins. */
+    removed?: number;
+    search_after?: Scalar[];
     unknown_fields?: string[];
     reading?: string;
     warnings?: string[];
@@ -57,12 +60,13 @@ export interface SearchResponse {
 export const targetOf = (topics: string) =>
   encodeURIComponent(/^(_all|-[\w.-]*)$/.test(topics) ? `"${topics}"` : topics);
 
-/** The console says when a result is incomplete, so it accepts one that has run out of time. */
-export const search = (topics: string, body: object, signal?: AbortSignal) =>
+/** The console says when a result is incomplete, so it accepts one that has run out of time. now is for the query's dates. */
+export const search = (topics: string, body: object, signal?: AbortSignal, now?: number) =>
   call<SearchResponse>("POST", `search/${targetOf(topics)}?allow_partial_search_results=true`, {
     body,
     signal,
     exact: true,
+    headers: now === undefined ? undefined : { "Chronik-Now": String(now) },
   });
 
 /** How the server understands what a user has typed. */
@@ -76,7 +80,7 @@ export interface Reading {
   prefix: boolean;
 }
 
-/** The rows, the counts and the histogram of one search share a request. */
+/** A change of the filters or the time range needs no new request. */
 let lastRead: { text: string; reading: Promise<Reading> } | undefined;
 
 /** A text that ends in a space is complete. Otherwise the user is still typing. */

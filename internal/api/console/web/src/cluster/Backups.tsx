@@ -3,7 +3,7 @@ import { bytes, count, duration, label, plural, toSecond } from "../lib/format";
 import { useResource } from "../lib/resource";
 import { useSession } from "../session";
 import { Badge, Button, Card, Loaded, Notice } from "../ui/basics";
-import { confirm, openDialog } from "../ui/Dialog";
+import { FormDialog, openDialog } from "../ui/Dialog";
 import { Table } from "../ui/Table";
 import { Command } from "../ui/toast";
 import { Runbook } from "./Runbook";
@@ -27,6 +27,7 @@ interface Run {
 interface Status {
   object_store: string;
   object_store_error?: string;
+  object_store_unshared?: string;
   interval_ms: number;
   runs: Run[];
   points: Point[];
@@ -36,20 +37,21 @@ interface Status {
 
 const shownPoints = 5;
 
-const confirmBackup = (store: string) =>
-  confirm({
-    title: "Back up now",
-    submit: "Back up",
-    harmless: true,
-    body: (
-      <>
-        <p>This uploads the metadata and all new records to {store}.</p>
-        <Command text="chronik backup now" />
-      </>
-    ),
-    run: () => post("backups", {}),
-    done: "Started a backup",
-  });
+function BackUp({ status: { object_store, object_store_unshared: unshared } }: { status: Status }) {
+  const start = () => post("backups", {}).then(() => "Started a backup");
+  return (
+    <FormDialog title="Back up now" submit="Back up" disabled={unshared !== undefined} onSubmit={start}>
+      {unshared ? (
+        <Notice tone="warn">A backup would be partial, because {unshared}.</Notice>
+      ) : (
+        <>
+          <p>This uploads the metadata and all new records to {object_store}.</p>
+          <Command text="chronik backup now" />
+        </>
+      )}
+    </FormDialog>
+  );
+}
 
 function Progress({ status }: { status: Status }) {
   const running = status.runs.find((run) => run.state === "running");
@@ -103,7 +105,7 @@ export function Backups() {
                   {plural(data.points.length, "point")} ·{" "}
                   {data.interval_ms > 0 ? `every ${duration(data.interval_ms)}` : "not scheduled"} · {verified(data)}
                 </span>
-                {can.alter_tenants && <Button onClick={() => confirmBackup(data.object_store)}>Back up now</Button>}
+                {can.alter_tenants && <Button onClick={() => openDialog(<BackUp status={data} />)}>Back up now</Button>}
               </>
             }
           >

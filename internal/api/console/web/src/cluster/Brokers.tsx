@@ -1,12 +1,13 @@
-import { electPreferredLeaders, kafka, setConfig } from "../api/kafka";
-import type { Broker, Cluster } from "../api/types";
+import { electPreferredLeaders, kafka } from "../api/kafka";
+import type { Broker, Cluster, Drain } from "../api/types";
 import { bytes, count, label, unknown } from "../lib/format";
 import { useResource } from "../lib/resource";
 import { useSession } from "../session";
-import { Badge, Button, Card, Meter } from "../ui/basics";
+import { Badge, Button, Card, Meter, WithCommands } from "../ui/basics";
 import { confirm } from "../ui/Dialog";
 import { Table } from "../ui/Table";
 import { Command } from "../ui/toast";
+import { confirmDrain, confirmUndo } from "./drains";
 
 function Disk({ broker }: { broker: number }) {
   type Dirs = { Dirs: { TotalBytes: number; UsableBytes: number }[] };
@@ -29,25 +30,6 @@ function Disk({ broker }: { broker: number }) {
   );
 }
 
-const confirmDrain = ({ id, draining }: Broker) =>
-  confirm({
-    title: draining ? `Stop draining broker ${id}` : `Drain broker ${id}`,
-    submit: draining ? "Stop draining" : "Drain",
-    harmless: draining,
-    body: (
-      <>
-        <p>
-          {draining
-            ? "Replicas that have moved stay where they are."
-            : "This moves its leaders, coordinators and replicas to other brokers, to decommission it."}
-        </p>
-        <Command text={`chronik cluster drain ${id}${draining ? " --undo" : ""}`} />
-      </>
-    ),
-    run: () => setConfig({ ResourceType: "BROKER", ResourceName: String(id) }, "chronik.draining", String(!draining)),
-    done: draining ? `Broker ${id} takes part again` : `Broker ${id} is draining`,
-  });
-
 const confirmElection = () =>
   confirm({
     title: "Elect preferred leaders",
@@ -63,15 +45,19 @@ const confirmElection = () =>
     done: "Elected the preferred leaders",
   });
 
-export function Brokers({ cluster: { brokers, controller } }: { cluster: Cluster }) {
+export function Brokers({ cluster: { brokers, controller }, drains }: { cluster: Cluster; drains: Drain[] }) {
   const { can } = useSession();
   const state = (b: Broker) => (
     <>
       <Badge tone={b.state === "active" ? "good" : b.state === "fenced" || b.state === "unreachable" ? "bad" : "warn"}>
-        {label(b.state)}
+        {b.state === "fenced" ? "Down" : label(b.state)}
       </Badge>
       {b.id === controller && <Badge tone="accent">Controller</Badge>}
-      {b.draining && <Badge tone="warn">Draining</Badge>}
+      {b.draining && (
+        <Badge tone="warn">
+          {drains.some((d) => d.broker === b.id && d.done && !d.stuck) ? "Drained" : "Draining"}
+        </Badge>
+      )}
     </>
   );
   const several = brokers.length > 1;
@@ -104,7 +90,10 @@ export function Brokers({ cluster: { brokers, controller } }: { cluster: Cluster
             cell: (b) =>
               b.needed || b.outage ? (
                 <>
-                  No<small>{b.needed || b.outage}</small>
+                  No
+                  <small>
+                    <WithCommands>{b.needed || b.outage}</WithCommands>
+                  </small>
                 </>
               ) : (
                 "Yes"
@@ -123,7 +112,7 @@ export function Brokers({ cluster: { brokers, controller } }: { cluster: Cluster
               title: "Actions",
               kind: "actions",
               cell: (b) => (
-                <Button kind="quiet" onClick={() => confirmDrain(b)}>
+                <Button kind="quiet" onClick={() => (b.draining ? confirmUndo(b) : confirmDrain(b))}>
                   {b.draining ? "Undo drain" : "Drain"}
                 </Button>
               ),

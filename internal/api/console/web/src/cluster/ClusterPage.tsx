@@ -1,25 +1,15 @@
 import { get } from "../api/client";
-import { reassign } from "../api/kafka";
-import type { Cluster, ClusterPartition, Raft, Transaction } from "../api/types";
+import type { Cluster, Drain, Raft, Transaction } from "../api/types";
 import { count, duration, label, shellWord, unknown } from "../lib/format";
 import { live, useResource } from "../lib/resource";
 import { useSession } from "../session";
 import { Badge, Button, Card, Loaded, Page, Stats } from "../ui/basics";
-import { confirm } from "../ui/Dialog";
 import { Table } from "../ui/Table";
 import { Command } from "../ui/toast";
 import { Backups } from "./Backups";
 import { Brokers } from "./Brokers";
+import { confirmCancel, DrainProgress } from "./drains";
 import { nameOf, Problems } from "./Problems";
-
-const confirmCancel = (p: ClusterPartition) =>
-  confirm({
-    title: "Cancel the reassignment",
-    submit: "Cancel reassignment",
-    body: `${nameOf(p)} returns to the replicas that it had.`,
-    run: () => reassign(p.tenant ? `${p.tenant}/${p.topic}` : p.topic, p.partition, null),
-    done: "Canceled the reassignment",
-  });
 
 function Reassignments({ cluster }: { cluster: Cluster }) {
   const { can } = useSession();
@@ -38,7 +28,7 @@ function Reassignments({ cluster }: { cluster: Cluster }) {
             title: "Actions",
             kind: "actions",
             cell: (p) => (
-              <Button kind="quiet" onClick={() => confirmCancel(p)}>
+              <Button kind="quiet" onClick={() => confirmCancel(p, cluster)}>
                 Cancel
               </Button>
             ),
@@ -118,12 +108,15 @@ const Quorum = ({ raft }: { raft: Raft }) => (
   </Card>
 );
 
-const load = (signal: AbortSignal) =>
-  Promise.all([
+async function load(signal: AbortSignal) {
+  const [cluster, raft, { transactions }] = await Promise.all([
     get<Cluster>("cluster", signal),
     get<Raft>("raft", signal),
     get<{ transactions: Transaction[] }>("transactions", signal),
   ]);
+  const drains = cluster.brokers.some((b) => b.draining) ? await get<Drain[]>("drains", signal) : [];
+  return { cluster, raft, transactions, drains };
+}
 
 /**
  * Only a controller can mark a broker as fenced, and it takes some seconds to. So the metadata still calls a dead broker
@@ -148,13 +141,13 @@ export function ClusterPage() {
       actions={
         state.data && (
           <span class="muted minor">
-            ID {state.data[0].cluster_id} · Chronik {version}
+            ID {state.data.cluster.cluster_id} · Chronik {version}
           </span>
         )
       }
     >
       <Loaded from={state}>
-        {([reported, raft, { transactions }]) => {
+        {({ cluster: reported, raft, transactions, drains }) => {
           const cluster = withKnownStates(reported, state.error !== undefined);
           return (
             <>
@@ -168,7 +161,10 @@ export function ClusterPage() {
                   Offline: count(cluster.counts.offline),
                 }}
               />
-              <Brokers cluster={cluster} />
+              {drains.map((drain) => (
+                <DrainProgress key={drain.broker} drain={drain} />
+              ))}
+              <Brokers cluster={cluster} drains={drains} />
               <Quorum raft={raft} />
               <Reassignments cluster={cluster} />
               <Transactions open={transactions} />

@@ -1,19 +1,19 @@
 import { get } from "../api/client";
-import { kafka } from "../api/kafka";
+import { describeConfigs, kafka } from "../api/kafka";
 import type { GroupDetail, OffsetLine } from "../api/types";
-import { count, plural, toSecond, unknown } from "../lib/format";
+import { count, exact, plural, toSecond, unknown } from "../lib/format";
 import { live, useResource } from "../lib/resource";
 import { href, navigate, query, replaceParams, topicHref, useParams } from "../lib/router";
 import { Badge, Button, Card, Loaded, Meter, Notice, Page, Segments, Stats } from "../ui/basics";
 import { LagChart } from "../ui/charts";
 import { confirm, openDialog } from "../ui/Dialog";
 import { type Column, Table } from "../ui/Table";
-import { QueueConfigs } from "./Queue";
+import { deadLetterTopicOf, FailedJobs, QueueConfigs } from "./Queue";
 import { ResetDialog } from "./ResetDialog";
 
 const confirmDelete = ({ name, share, coordinator }: GroupDetail) =>
   confirm({
-    title: share ? "Delete share group" : "Delete consumer group",
+    title: `Delete ${share ? "share" : "consumer"} group ${exact(name)}`,
     submit: "Delete",
     body: share
       ? `This deletes the progress of ${name}. Its consumers will start where its share.auto.offset.reset says.`
@@ -99,6 +99,12 @@ function Offsets({ group: { share, offsets, members, omitted } }: { group: Group
 
 function Content({ group }: { group: GroupDetail }) {
   const { offsets, members, failure } = group;
+  const configs = useResource(
+    async (signal) =>
+      group.share ? describeConfigs({ ResourceType: "GROUP_CONFIG", ResourceName: group.name }, signal) : [],
+    [group.name, group.share],
+  );
+  const target = deadLetterTopicOf(configs.data);
   // A partition in which a share group has not started has an end, but no lag.
   const known = group.omitted === 0 && offsets.every((o) => o.end !== null);
   const owed = offsets.reduce((sum, o) => sum + o.owed, 0);
@@ -129,9 +135,10 @@ function Content({ group }: { group: GroupDetail }) {
           Coordinator: coordinator,
         }}
       />
+      {target && <FailedJobs group={group.name} topic={target} />}
       <History group={group} />
       <Offsets group={group} />
-      {group.share && <QueueConfigs name={group.name} />}
+      {group.share && <QueueConfigs configs={configs} />}
       <Card title="Members" actions={group.protocol && <span class="muted">Assignor: {group.protocol}</span>}>
         <Table
           label="Members"

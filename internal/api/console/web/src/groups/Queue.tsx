@@ -1,26 +1,46 @@
-import { describeConfigs } from "../api/kafka";
-import { label } from "../lib/format";
-import { useResource } from "../lib/resource";
+import { post, topicPath } from "../api/client";
+import type { ScanResult } from "../api/types";
+import { Incomplete } from "../records/feed";
+import type { Config } from "../api/kafka";
+import { label, plural } from "../lib/format";
+import { type Resource, useResource } from "../lib/resource";
 import { topicHref } from "../lib/router";
-import { Badge, Card, Loaded } from "../ui/basics";
+import { Badge, Card, Loaded, Notice } from "../ui/basics";
 import { Table } from "../ui/Table";
 
-const deadLetterTopic = "errors.deadletterqueue.topic.name";
+export const deadLetterTopicOf = (configs: Config[] = []) =>
+  configs.find((c) => c.Name === "errors.deadletterqueue.topic.name")?.Value;
 
-/** The configs of a share group, and where its failed jobs go. */
-export function QueueConfigs({ name }: { name: string }) {
-  const configs = useResource(
-    (signal) => describeConfigs({ ResourceType: "GROUP_CONFIG", ResourceName: name }, signal),
-    [name],
-  );
-  const target = configs.data?.find((c) => c.Name === deadLetterTopic)?.Value;
-  const deadLetters = target ? (
-    <a href={topicHref(target)}>Dead letters in {target}</a>
-  ) : (
-    <Badge tone="warn">No dead letter topic: failed jobs are discarded</Badge>
-  );
+/** The most that one scan returns. */
+const maxCounted = 200;
+
+/** Counts by a scan, because the topic may have no index, and may take the dead letters of other groups too. */
+export function FailedJobs({ group, topic }: { group: string; topic: string }) {
+  const request = { failed_in: group, backward: true, limit: maxCounted };
+  const scan = useResource((signal) => post<ScanResult>(`${topicPath(topic)}/scan`, request, signal), [group, topic], {
+    every: 10_000,
+  });
   return (
-    <Card title="Configs" actions={configs.data && deadLetters}>
+    <Loaded from={scan}>
+      {({ records, remaining, failures }) => (
+        <>
+          <Incomplete failures={failures} />
+          <Notice tone={records.length > 0 ? "warn" : "plain"}>
+            <a href={topicHref(topic, { failed_in: group })}>
+              {remaining > 0 || failures.length > 0 ? "At least " : ""}
+              {plural(records.length, "failed job")} in {topic}
+            </a>
+          </Notice>
+        </>
+      )}
+    </Loaded>
+  );
+}
+
+export function QueueConfigs({ configs }: { configs: Resource<Config[]> }) {
+  const discards = <Badge tone="warn">No dead letter topic: failed jobs are discarded</Badge>;
+  return (
+    <Card title="Configs" actions={configs.data && !deadLetterTopicOf(configs.data) && discards}>
       <Loaded from={configs}>
         {(all) => (
           <Table

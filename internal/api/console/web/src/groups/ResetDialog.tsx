@@ -1,7 +1,7 @@
 import { useState } from "preact/hooks";
 import { post } from "../api/client";
 import type { GroupDetail, Move, ResetPlan, ResetQuestion } from "../api/types";
-import { count, plural, sentence } from "../lib/format";
+import { count, exact, plural, sentence } from "../lib/format";
 import { reloadAll, useResource } from "../lib/resource";
 import { Badge, Card, Notice } from "../ui/basics";
 import { FormDialog, Input, Select } from "../ui/Dialog";
@@ -17,8 +17,9 @@ const targets: [string, string][] = [
 ];
 
 function Effect({ from, to, records }: Move) {
-  if (records === null) return <Badge>First commit</Badge>;
-  if (records === 0) return <Badge>{from === String(to) ? "No change" : "Back within the log"}</Badge>;
+  if (records === null) return <Badge>Starts here</Badge>;
+  if (records === 0)
+    return <Badge>{from === String(to) ? "No change" : from === "-1" ? "First commit" : "Back within the log"}</Badge>;
   return records > 0 ? (
     <Badge tone="warn">Skips {count(records)}</Badge>
   ) : (
@@ -78,7 +79,14 @@ export function ResetDialog({ group }: { group: GroupDetail }) {
     return `Reset the offsets of ${group.name}`;
   };
   return (
-    <FormDialog wide danger title="Reset offsets" submit="Reset" disabled={!plan} onSubmit={reset}>
+    <FormDialog
+      wide
+      danger
+      title={`Reset the offsets of ${exact(group.name)}`}
+      submit="Reset"
+      disabled={!plan}
+      onSubmit={reset}
+    >
       {group.members.length > 0 && (
         <Notice tone="warn">
           The group has {plural(group.members.length, "active member")}. Stop its consumers first.

@@ -37,18 +37,6 @@ export function bytes(n: number | null | undefined): string {
 
 export const units = { d: 86_400_000, h: 3_600_000, m: 60_000, s: 1000 };
 
-const sizes = { kb: 1e3, mb: 1e6, gb: 1e9, tb: 1e12, kib: 2 ** 10, mib: 2 ** 20, gib: 2 ** 30, tib: 2 ** 40 };
-
-/** Returns the value of a config as Kafka takes it: 3d in ms, or 1GiB in bytes. Other text stays as it is. */
-export function withoutUnit(config: string, text: string): string {
-  const [, amount, unit = ""] = text.match(/^(\d+(?:\.\d+)?) ?([a-z]+)$/i) ?? [];
-  const times: Record<string, number> = { ...units, w: 7 * units.d, min: units.m, ms: 1 };
-  const size = config.endsWith(".ms")
-    ? times[unit]
-    : config.endsWith(".bytes") && sizes[unit.toLowerCase() as keyof typeof sizes];
-  return typeof size === "number" ? String(Math.round(Number(amount) * size)) : text;
-}
-
 export function duration(ms: number): string {
   const [name, size] = Object.entries(units).find(([, size]) => ms >= size) ?? ["ms", 1];
   return `${Number((ms / size).toFixed(1))} ${name === "m" ? "min" : name}`;

@@ -1,12 +1,12 @@
 import { post, topicPath } from "../api/client";
 import type { ScanRequest, ScanResult, TopicLine } from "../api/types";
-import { count, inputTime, plural } from "../lib/format";
+import { count, exact, inputTime, plural } from "../lib/format";
 import { sleep } from "../lib/resource";
-import { replaceParams, setParams, useParams } from "../lib/router";
-import { Card, Empty, Failure, FilterInput, Notice, Skeleton } from "../ui/basics";
+import { groupHref, replaceParams, setParams, useParams } from "../lib/router";
+import { Button, Card, Empty, Failure, FilterInput, Notice, Skeleton } from "../ui/basics";
 import { toast } from "../ui/toast";
 import { ExportButton } from "./export";
-import { type Batch, Incomplete, More, Skipped, type Source, TailButton, tailRows, useFeed } from "./feed";
+import { Incomplete, More, Replaced, Skipped, type Source, TailButton, tailRows, useFeed } from "./feed";
 import { readRecord } from "./RecordDetail";
 import { RecordTable } from "./RecordTable";
 import { type Row, rowOfRecord } from "./row";
@@ -16,6 +16,7 @@ class Scan implements Source {
   scanned = 0;
   remaining = 0;
   slowed = false;
+  private topicId?: string;
   private waitMs = 0;
   private cursor: ScanResult["cursor"] = {};
   private ends?: ScanResult["ends"];
@@ -27,11 +28,13 @@ class Scan implements Source {
 
   private async scan(changes: Partial<ScanRequest>, signal: AbortSignal) {
     const result = await post<ScanResult>(`${topicPath(this.topic)}/scan`, { ...this.request, ...changes }, signal);
+    this.topicId ??= result.topic_id;
+    if (result.topic_id !== this.topicId) throw new Replaced();
     return { ...result, rows: result.records.map((record) => rowOfRecord(this.topic, record)) };
   }
 
   /** A consumer quota slows the scan down. A page that it has left empty is asked for again. */
-  async page(signal: AbortSignal): Promise<Batch & { more: boolean }> {
+  async page(signal: AbortSignal): ReturnType<Source["page"]> {
     if (this.waitMs > 0) {
       toast(`The consumer quota pauses the scan for ${plural(Math.ceil(this.waitMs / 1000), "second")}`);
       await sleep(this.waitMs, signal);
@@ -47,7 +50,7 @@ class Scan implements Source {
     this.waitMs = wait_ms;
     this.slowed = slowed;
     if (wait_ms > 0 && scanned === 0 && failures.length === 0) return this.page(signal);
-    return { rows, failures, more: remaining > 0 };
+    return { rows, failures, lost: failures, more: remaining > 0 };
   }
 
   async news(signal: AbortSignal) {
@@ -129,16 +132,22 @@ export function Browser({ topic, withFilter }: { topic: TopicLine; withFilter?: 
     backward: start === "newest",
     offset: start === "offset" ? at : null,
     time: start === "time" ? at : null,
+    failed_in: params.get("failed_in") ?? "",
     words: (text.match(/"[^"]+"|[^\s"]+/g) ?? []).map((word) => word.replaceAll('"', "")),
   };
   const feed = useFeed(() => new Scan(topic.name, request), JSON.stringify([topic.name, request]), tailing);
   const scan = feed.source;
-  const filtered = request.words.length > 0;
+  const filtered = request.words.length > 0 || request.failed_in !== "";
   return (
     <>
       <Failure error={feed.error} stale={feed.rows.length > 0} />
       <Incomplete failures={feed.failures} />
       <Skipped records={feed.skipped} />
+      {request.failed_in && (
+        <Notice tone="accent" action={<Button onClick={() => setParams({ failed_in: null })}>Show all records</Button>}>
+          These are the failed jobs of <a href={groupHref(request.failed_in)}>{exact(request.failed_in)}</a>.
+        </Notice>
+      )}
       {scan?.slowed && <Notice tone="accent">A consumer quota slows this scan down.</Notice>}
       <Card
         actions={

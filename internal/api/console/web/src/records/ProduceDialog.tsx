@@ -3,6 +3,7 @@ import { get, post, topicPath } from "../api/client";
 import type { Base64, Header, Produced, ProduceRequest, RawRecord, SchemaRef } from "../api/types";
 import { decodeText, encodeText, fromBase64, fromHex, isPrintable, toBase64, toHex } from "../lib/bytes";
 import { label as labelOf } from "../lib/format";
+import { tryParse } from "../lib/json";
 import { useResource } from "../lib/resource";
 import { topicHref } from "../lib/router";
 import { Button, Notice } from "../ui/basics";
@@ -106,6 +107,8 @@ function useSchema(subject: string, original: RawRecord | undefined, own?: Schem
   return own?.id ? own : latest.data;
 }
 
+const isJson = (text: string) => typeof tryParse(text) === "object";
+
 const encodedWith = (draft: Draft, schema?: SchemaRef) =>
   draft.as === "schema" && !draft.unedited ? schema : undefined;
 
@@ -160,9 +163,17 @@ export function ProduceDialog({ topic, original }: { topic: string; original?: R
     });
     return `Produced to ${values("topic")}, partition ${partition}, offset ${offset}`;
   };
+  const wasJson = isJson(draftOf(original?.value ?? null).text);
+  const broken = wasJson && value.as === "text" && !isJson(value.text);
   if (dead?.missing !== undefined) return <WithoutCopy {...dead} />;
   return (
-    <FormDialog wide title={original ? "Replay record" : "Produce record"} submit="Produce" onSubmit={send}>
+    <FormDialog
+      wide
+      title={original ? "Replay record" : "Produce record"}
+      submit={broken ? "Produce anyway" : "Produce"}
+      danger={broken}
+      onSubmit={send}
+    >
       {dead && (
         <Notice tone="warn">
           Every group that reads {dead.source.topic} sees the copy, not only {dead.group}. The copy has no __dlq.errors
@@ -175,6 +186,9 @@ export function ProduceDialog({ topic, original }: { topic: string; original?: R
       </div>
       <DraftInput label="Key" rows={1} draft={key} schema={keySchema} onChange={setKey} />
       <DraftInput label="Value" rows={8} focus={!original} draft={value} schema={valueSchema} onChange={setValue} />
+      {broken && (
+        <Notice tone="warn">The original is JSON, but this value is not valid JSON. Consumers may fail on it.</Notice>
+      )}
       {headers.map((header, index) => (
         <div class="columns" key={index}>
           <DraftInput

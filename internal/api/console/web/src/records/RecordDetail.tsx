@@ -5,13 +5,14 @@ import { decodeText, fromBase64, isPrintable, keyText, shownKey, toHex } from ".
 import { bytes, clip, dateTime, label } from "../lib/format";
 import { tryParse } from "../lib/json";
 import { useResource } from "../lib/resource";
-import { href, isReturning, topicHref } from "../lib/router";
+import { href, isReturning, topicHref, useParams } from "../lib/router";
 import { encodeFilter } from "../search/state";
 import { useSession } from "../session";
 import { Badge, Button, Loaded, Notice } from "../ui/basics";
 import { openDialog } from "../ui/Dialog";
 import { Icon } from "../ui/Icon";
 import { copy } from "../ui/toast";
+import { deadLetterOf } from "./deadLetter";
 import { save } from "./export";
 import { ProduceDialog } from "./ProduceDialog";
 import { idOf, type Position } from "./row";
@@ -40,7 +41,8 @@ function Facts({ at, record }: { at: Position; record: RawRecord }) {
     Timestamp: record.timestamp < 0 ? "None" : dateTime(record.timestamp),
     Key: shown(record.decoded?.key ?? record.key),
     ...(record.decoded?.key_schema && { "Key format": formatOf(record.key, record.decoded.key_schema) }),
-    Format: formatOf(record.value, record.decoded?.value_schema),
+    Format:
+      record.value === null && deadLetterOf(record) ? "No copy" : formatOf(record.value, record.decoded?.value_schema),
     Size: bytes(record.value === null ? 0 : atob(record.value).length),
   };
   return (
@@ -56,7 +58,7 @@ function Facts({ at, record }: { at: Position; record: RawRecord }) {
       {record.headers.length > 0 && (
         <>
           <b>Headers{record.headers.length > maxHeaders && ` (the first ${maxHeaders} of ${record.headers.length})`}</b>
-          <dl>
+          <dl class="headers">
             {record.headers.slice(0, maxHeaders).map((header, index) => (
               <div key={index}>
                 <dt>{shown(header.name ?? "")}</dt>
@@ -73,8 +75,9 @@ function Facts({ at, record }: { at: Position; record: RawRecord }) {
 function Tools({ at, record, timeField }: { at: Position; record: RawRecord; timeField?: string }) {
   const { can } = useSession();
   const value = () => fromBase64(record.value ?? "");
+  const column = useParams().getAll("column");
   const around = timeField
-    ? href("search", { topic: at.topic, time: timeField, around: idOf(at), mark: idOf(at) })
+    ? href("search", { topic: at.topic, time: timeField, column, around: idOf(at), mark: idOf(at) })
     : topicHref(at.topic, { partition: at.partition, start: "offset", at: Math.max(at.offset - 8, 0), mark: idOf(at) });
   const key = record.decoded?.key ?? record.key;
   const text = () => decodeText(fromBase64(record.decoded?.value ?? record.value ?? ""));
@@ -114,6 +117,17 @@ function Tools({ at, record, timeField }: { at: Position; record: RawRecord; tim
   );
 }
 
+function NoValue({ record }: { record: RawRecord }) {
+  const source = deadLetterOf(record)?.source;
+  if (!source) return <p class="muted">The value is null. In a compacted topic, this tombstone deletes the key.</p>;
+  return (
+    <p class="muted">
+      This dead letter has no copy of the job's value. The job is at{" "}
+      <a href={topicHref(source.topic, { r: idOf(source) })}>{idOf(source)}</a>.
+    </p>
+  );
+}
+
 /** Reads the record from the log, because a hit does not have its exact bytes. With a timeField, its topic is searchable. */
 export function RecordDetail({ at, actions, timeField }: { at: Position; actions?: FieldActions; timeField?: string }) {
   const record = useResource((signal) => readRecord(at, signal), [idOf(at)]);
@@ -131,7 +145,7 @@ export function RecordDetail({ at, actions, timeField }: { at: Position; actions
                 <div class="detail-bar">
                   <Tools at={at} record={found} timeField={timeField} />
                 </div>
-                <p class="muted">The value is null. In a compacted topic, this tombstone deletes the key.</p>
+                <NoValue record={found} />
               </>
             ) : (
               <ValueView

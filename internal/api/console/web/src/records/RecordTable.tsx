@@ -1,5 +1,5 @@
 import { Fragment } from "preact";
-import { useMemo } from "preact/hooks";
+import { useLayoutEffect, useMemo } from "preact/hooks";
 import { shownKey } from "../lib/bytes";
 import { dateTime, unknown } from "../lib/format";
 import { fieldOf, textOf } from "../lib/json";
@@ -9,7 +9,7 @@ import { Badge } from "../ui/basics";
 import { Icon } from "../ui/Icon";
 import { RecordDetail } from "./RecordDetail";
 import { idOf, positionOf, type Row } from "./row";
-import { Marked, Summary } from "./Summary";
+import { JobFailure, Marked, Summary } from "./Summary";
 import type { FieldActions } from "./ValueView";
 
 interface Layout {
@@ -43,6 +43,7 @@ function Cells({ row, words, columns, withTopic, withKey, latest }: Layout & { r
             <Badge tone="warn">decoding problem</Badge>{" "}
           </span>
         )}
+        {row.job && <JobFailure job={row.job} />}
         <Summary row={row} words={words} without={columns} />
       </td>
     </>
@@ -76,6 +77,16 @@ function moveFocus(by: number) {
   openers[at < 0 ? 0 : at + by]?.focus();
 }
 
+/** Scrolls by as much as new rows push down the record that is open, if that is in view. */
+function useOpenRecordInPlace(firstRow: Row | undefined) {
+  const box = () => document.querySelector(".detail-cell")?.getBoundingClientRect();
+  const before = useMemo(box, [firstRow]);
+  useLayoutEffect(() => {
+    const after = box();
+    if (before && after && before.bottom > 0 && before.top < innerHeight) scrollBy(0, after.top - before.top);
+  }, [firstRow]);
+}
+
 interface Props {
   rows: Row[];
   words: string[];
@@ -97,6 +108,7 @@ export function RecordTable({ rows, words, columns = [], withTopic = false, acti
     () => ({ words, columns, withTopic, withKey, latest }),
     [JSON.stringify([words, columns, withTopic, withKey, latest])],
   );
+  useOpenRecordInPlace(rows[0]);
   useKeys({ j: () => moveFocus(1), k: () => moveFocus(-1), Escape: () => replaceParams({ r: null }) });
 
   const detail = open && (

@@ -1,10 +1,11 @@
 import { fromBase64, isPrintable, toHex } from "../lib/bytes";
-import { clip } from "../lib/format";
+import { clip, plural } from "../lib/format";
 import { flatten, stringify, textOf } from "../lib/json";
 import { Badge, type Tone } from "../ui/basics";
 
 import { Ansi } from "./Ansi";
-import type { Row } from "./row";
+import type { FailedJob } from "./deadLetter";
+import { idOf, type Row } from "./row";
 
 export const levelFields = ["level", "severity", "severity_text", "log.level", "status"];
 const messageFields = ["message", "msg", "body"];
@@ -31,9 +32,18 @@ const Binary = ({ bytes }: { bytes: Uint8Array }) => (
   </>
 );
 
+export const JobFailure = ({ job: { source, deliveries, reason } }: { job: FailedJob }) => (
+  <span class="pair">
+    <Badge tone="warn">failed job</Badge> {clip(reason, 80)}{" "}
+    <span class="muted">
+      {idOf(source)}, delivered {plural(deliveries, "time")}
+    </span>{" "}
+  </span>
+);
+
 /** A value in one line: the level and the message first, if it has them. */
 export function Summary({
-  row: { source, wrapped },
+  row: { source, wrapped, job },
   words,
   without,
 }: {
@@ -43,7 +53,7 @@ export function Summary({
 }) {
   const fields = flatten(source);
   const { value, value_base64 } = source;
-  if (wrapped === "tombstone") return <Badge>tombstone</Badge>;
+  if (wrapped === "tombstone") return <Badge>{job ? "no copy" : "tombstone"}</Badge>;
   if (wrapped === "json") return <Marked text={stringify(value)} words={words} />;
   if (wrapped === "text" && typeof value === "string") {
     return isPrintable(value) ? (

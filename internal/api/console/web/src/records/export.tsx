@@ -83,7 +83,7 @@ function ExportDialog({ what, columns = [], pages }: Props) {
       : `Exported ${plural(lines.length, "record")}${problems}`;
   };
   return (
-    <FormDialog title="Export records" submit="Export" onSubmit={run}>
+    <FormDialog title="Export records" submit="Export" keepsPage onSubmit={run}>
       <p>{what}</p>
       <Select
         label="Format"

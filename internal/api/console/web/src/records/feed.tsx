@@ -2,7 +2,7 @@
 import { useRef, useState } from "preact/hooks";
 import { count, plural } from "../lib/format";
 import { useKeys } from "../lib/keys";
-import { sleep, useReloads, useTask } from "../lib/resource";
+import { reloadAll, sleep, useReloads, useTask } from "../lib/resource";
 import { isReturning } from "../lib/router";
 import { Button, Notice } from "../ui/basics";
 import { idOf, maxRows, type Row } from "./row";
@@ -13,14 +13,21 @@ export interface Batch {
   failures: string[];
 }
 
+/** lost has those of the failures that a later round of the tail will not make up for. */
+type Fetched = Batch & { lost: string[] };
+
 /** Keeps its own position. A call that throws has not moved it. */
 export interface Source {
-  page(signal: AbortSignal): Promise<Batch & { more: boolean }>;
-  /**
-   * Returns what has arrived since the first page or the last call, newest first. lost has the failures that a later
-   * call will not make up for.
-   */
-  news(signal: AbortSignal): Promise<Batch & { skipped: number; lost: string[] }>;
+  page(signal: AbortSignal): Promise<Fetched & { more: boolean }>;
+  /** Returns what has arrived since the first page or the last call, newest first. */
+  news(signal: AbortSignal): Promise<Fetched & { skipped: number }>;
+}
+
+/** A source throws this if its position is in a topic that no longer exists. */
+export class Replaced extends Error {
+  constructor() {
+    super("The topic was deleted and created again");
+  }
 }
 
 export interface Feed<S> extends Batch {
@@ -28,7 +35,7 @@ export interface Feed<S> extends Batch {
   source?: S;
   more: boolean;
   skipped: number;
-  /** The failures of the tail's last round. */
+  /** The failures of the first page, or of the tail's last round. */
   behind?: string[];
   error?: Error;
   /** The tail has pushed rows out, so the next page would leave a gap. */
@@ -72,7 +79,7 @@ export function useFeed<S extends Source>(open: () => S, key: string, tailing: b
         const source = open();
         current.current = source;
         const page = await source.page(signal);
-        if (!signal.aborted) setFeed({ ...page, source, key, skipped: 0 });
+        if (!signal.aborted) setFeed({ ...page, failures: page.lost, behind: page.failures, source, key, skipped: 0 });
       } catch (error) {
         failed(signal, error);
       }
@@ -104,7 +111,8 @@ export function useFeed<S extends Source>(open: () => S, key: string, tailing: b
             };
           });
         } catch (error) {
-          failed(signal, error);
+          if (error instanceof Replaced) reloadAll();
+          else failed(signal, error);
         }
         await sleep(tailPause, signal);
       }

@@ -2,6 +2,7 @@ import type { Hit, Wrapped } from "../api/search";
 import type { RawRecord } from "../api/types";
 import { decodeText, fromBase64, keyText } from "../lib/bytes";
 import { isObject, type JsonObject, tryParse } from "../lib/json";
+import { deadLetterOf, type FailedJob, failedJobOf } from "./deadLetter";
 
 export interface Position {
   topic: string;
@@ -20,6 +21,8 @@ export interface Row extends Position {
   wrapped?: Wrapped;
   /** Why the key or the value is not decoded, or may be decoded wrongly. */
   undecoded?: string;
+  /** Of a dead letter. */
+  job?: FailedJob;
   /** A scan has left out a part of it. */
   cut?: boolean;
 }
@@ -50,6 +53,7 @@ export const rowOfHit = ({ _index, _source, fields, sort }: Hit): Row => ({
   source: _source,
   wrapped: fields._wrapped?.[0],
   undecoded: fields._undecoded?.[0],
+  job: failedJobOf(new Map(fields._headers?.map(({ name, value }) => [name, value ?? ""]))),
 });
 
 function sourceOf({ value: raw, decoded, cut }: RawRecord): Pick<Row, "source" | "wrapped"> {
@@ -69,5 +73,6 @@ export const rowOfRecord = (topic: string, record: RawRecord): Row => ({
   key: record.key === null ? undefined : keyText(record.decoded?.key ?? record.key),
   ...sourceOf(record),
   undecoded: record.decoded?.problem || undefined,
+  job: deadLetterOf(record),
   cut: record.cut,
 });

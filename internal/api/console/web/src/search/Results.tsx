@@ -2,7 +2,7 @@ import { clip, count, neutral, plural } from "../lib/format";
 import { stringify } from "../lib/json";
 import { focusOn, useKeys } from "../lib/keys";
 import { useResource } from "../lib/resource";
-import { hrefWith, isReturning, setParams, useParams } from "../lib/router";
+import { isReturning, setParams, useParams } from "../lib/router";
 import { ExportButton, maxExported } from "../records/export";
 import { Incomplete, More, Skipped, useFeed } from "../records/feed";
 import { RecordTable } from "../records/RecordTable";
@@ -12,29 +12,26 @@ import { IndexHeaders } from "../topics/dialogs";
 import { Badge, Button, Card, Empty, Failure, Notice, Skeleton } from "../ui/basics";
 import { copy } from "../ui/toast";
 import { isPattern, setFilters } from "./controls";
-import { exactField, type Fields, isNumeric } from "./fields";
+import { type Fields, isNumeric } from "./fields";
 import { Histogram } from "./Histogram";
 import { type Hint, hintOf } from "./hints";
 import { allHits, Hits } from "./hits";
 import { useLatest } from "./latest";
-import { loadOverview } from "./overview";
+import { useOverview } from "./overview";
 import { maxFacets, Sidebar, toggled } from "./Sidebar";
-import { keyOf, type Search, timeOf } from "./state";
+import { linkTo, type Snapshot } from "./snapshot";
+import { keyOf, type Search } from "./state";
 
-/** Longer than this, chat programs and proxies cut a link. */
-const maxSnapshotChars = 2000;
+/** Longer than this, a proxy may reject a link. */
+const maxLinkChars = 32_000;
 
-/** The link has absolute times and the offsets that were searched, so that its reader sees the same records. */
-function copyLink(search: Search, hits: Hits | undefined, tailed: boolean) {
-  const snapshot = stringify(search.snapshot ?? hits?.first?._chronik.snapshot);
-  const pinned = hits && !tailed && snapshot.length <= maxSnapshotChars;
-  const link = hrefWith({
-    topic: search.topic,
-    from: hits?.from,
-    to: timeOf(search.to),
-    snapshot: pinned ? snapshot : null,
-  });
-  void copy(location.origin + link, pinned ? "a link to these records" : "a link to this search");
+/** The link shows the records of the snapshot. Where it cannot, the user is told why it leads only to the search. */
+function copyLink(snapshot: Snapshot | undefined, complete: boolean) {
+  if (!snapshot) return copy(location.href, "a link to this search");
+  const pinned = linkTo(snapshot, snapshot.offsets);
+  if (complete && pinned.length <= maxLinkChars) return copy(pinned, "a link to these records");
+  const reason = complete ? "it covers too many partitions" : "this result is incomplete";
+  return copy(linkTo(snapshot), `a link to this search. It may show other records, because ${reason}`);
 }
 
 /** Uses the fields of the topic. */
@@ -94,33 +91,22 @@ export function Results({ search, fields, tailing }: { search: Search; fields?: 
   );
   const by = params.get("by") === "-" ? undefined : (params.get("by") ?? (many ? "_index" : fields?.level));
 
-  const key = stringify(search);
-  const feed = useFeed(() => new Hits(search), key, tailing);
-  const rows = useVisibleFirst(feed.rows, feed.source?.asked.text, params.has("r"));
-  // The delay lets the rows come first, and saves a count of all records for each letter that a user types.
-  const aggregated = [facets.map((name) => exactField(fields, name)), by && exactField(fields, by)];
-  const overview = useResource((signal) => loadOverview(search, fields, facets, by, signal), [key, aggregated], {
-    delay: 100,
-    every: tailing ? 3000 : undefined,
-  });
-  const share = () =>
-    copyLink(
-      search,
-      feed.source,
-      tailing || feed.rows[0]?.offset !== feed.source?.first?.hits.hits[0]?.fields._offset[0],
-    );
+  const feed = useFeed(() => new Hits(search), stringify(search), tailing);
+  const { first, snapshot, removed = 0 } = feed.source ?? {};
+  const rows = useVisibleFirst(feed.rows, snapshot?.text, params.has("r"));
+  const overview = useOverview(feed.source, tailing, fields, facets, by);
+  const failures = [...new Set([...feed.failures, ...(overview.data?.failures ?? [])])];
+  const share = () => copyLink(feed.loading || feed.error ? undefined : snapshot, failures.length === 0);
   useKeys({ y: share, f: () => focusOn(".facet-value") });
 
   const actions: FieldActions = {
     filter: (field, value, exclude) => setFilters([...search.filters, { field, value, exclude }]),
     toggleColumn: (field) => setParams({ column: toggled(columns, field) }),
   };
-  const first = feed.source?.first;
-  const reading = feed.source?.reading;
-  const failures = [...new Set([...feed.failures, ...(overview.data?.failures ?? [])])];
+  const reading = snapshot?.reading;
   const warnings = tailing && overview.data ? overview.data.warnings : first?._chronik.warnings; // only it is loaded again
   const unindexed = first?._chronik.partitions.reduce((sum, partition) => sum + partition.lag, 0) ?? 0;
-  const answered = feed.source?.asked ?? search; // the rows belong to it while the next search loads
+  const answered = snapshot ?? search; // the rows belong to it while the next search loads
   // The console adds _key to a query by itself, and a topic may not index its keys.
   const unknown = (first?._chronik.unknown_fields ?? []).filter(
     (name) => name !== "_key" || answered.text.includes("_key:") || answered.filters.some((f) => f.field === name),
@@ -128,12 +114,11 @@ export function Results({ search, fields, tailing }: { search: Search; fields?: 
   const needsHeaders = unknown.some((name) => name.startsWith("_header."));
   const latest = useLatest(keyOf(answered), feed.rows);
   const error = feed.error ?? (overview.loading ? undefined : overview.error);
-  const empty = first !== undefined && feed.rows.length === 0 && !error && failures.length === 0;
+  const empty = first !== undefined && feed.rows.length === 0 && !feed.more && !error && failures.length === 0;
   const hint = empty ? hintOf(answered.text, fields?.types ?? new Map(), unknown) : undefined;
-  // The count and the rows come from two requests. Show the count only if both are for this search.
-  const counted = overview.data?.total;
-  const outdated = overview.loading || feed.loading || (counted === 0 && feed.rows.length > 0);
-  const total = error || outdated ? undefined : counted;
+  // The tail moves on between two counts, and knows how many matches it has added since the last.
+  const counted = overview.data && snapshot && overview.data.total + snapshot.tailed - overview.data.tailed - removed;
+  const total = error || overview.loading || feed.loading ? undefined : counted;
   return (
     <div class="results">
       <div class="hits">
@@ -170,7 +155,7 @@ export function Results({ search, fields, tailing }: { search: Search; fields?: 
                 </b>
                 {first && !feed.error && <span>{first.took} ms</span>}
                 {tailing && <Badge tone="good">Live</Badge>}
-                {!tailing && !search.snapshot && unindexed > 0 && <span>{count(unindexed)} not indexed yet</span>}
+                {!tailing && !search.pinned && unindexed > 0 && <span>{count(unindexed)} not indexed yet</span>}
                 {reading?.prefix && <span class="minor">last word as prefix; Enter for exact</span>}
               </p>
               <Button
@@ -183,11 +168,13 @@ export function Results({ search, fields, tailing }: { search: Search; fields?: 
               <Button kind="quiet" icon="link" onClick={share}>
                 Copy link
               </Button>
-              <ExportButton
-                what={`The records that match this search, up to ${count(maxExported)}.`}
-                columns={columns}
-                pages={(signal) => allHits(search, signal)}
-              />
+              {snapshot && (
+                <ExportButton
+                  what={`The records of this result${tailing ? " so far" : ""}, up to ${count(maxExported)}. Newer ones are left out.`}
+                  columns={columns}
+                  pages={(signal) => allHits(snapshot, feed.failures, signal)}
+                />
+              )}
             </>
           }
         >
@@ -198,6 +185,13 @@ export function Results({ search, fields, tailing }: { search: Search; fields?: 
                 onChoose={(from, to) => setParams({ from, to, tail: null })}
               />
             </div>
+          )}
+          {total !== undefined && overview.data?.unplotted && <p class="status">{overview.data.unplotted}</p>}
+          {removed > 0 && (
+            <p class="status">
+              The histogram and the facets still count {plural(removed, "record")} that retention or compaction has
+              removed.
+            </p>
           )}
           <div class="rows" aria-busy={feed.loading}>
             {feed.rows.length > 0 && (

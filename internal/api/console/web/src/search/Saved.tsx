@@ -6,7 +6,9 @@ import { Badge, Button, Loaded } from "../ui/basics";
 import { closeDialog, confirm, Dialog, FormDialog, Input, openDialog, type Values } from "../ui/Dialog";
 import { Table } from "../ui/Table";
 import { copy } from "../ui/toast";
-import { eventTime, queryStringOf, type Search } from "./state";
+import { useSession } from "../session";
+import { rangeLabel } from "./controls";
+import { eventTime, queryStringOf, type Search, typedFor } from "./state";
 
 interface SavedSearch {
   name: string;
@@ -15,6 +17,8 @@ interface SavedSearch {
   columns: string[];
   window?: string;
   time_field: string;
+  from?: string;
+  to?: string;
   owner: string;
   can_change: boolean;
   last_evaluation?: { count: number | null; error?: string; warning?: string };
@@ -23,15 +27,22 @@ interface SavedSearch {
 
 const pathOf = (name: string) => `searches/${encodeURIComponent(name)}`;
 
-/** The space after the query ends its last word, so that it is not a prefix. */
-const linkOf = (saved: SavedSearch) =>
-  href("search", {
+/** Without a time range of its own, a search opens with the one that its alert counts. */
+const rangeOf = ({ from = "", to = "", window }: SavedSearch): [string, string] =>
+  from || to || !window ? [from, to] : [`-${window}`, ""];
+
+function linkOf(saved: SavedSearch) {
+  const [from, to] = rangeOf(saved);
+  const time = saved.time_field === eventTime ? null : saved.time_field;
+  return href("search", {
     topic: saved.topics.join(","),
-    q: saved.query && `${saved.query} `,
+    q: typedFor(saved.query),
     column: saved.columns,
-    from: saved.window && `-${saved.window}`,
-    time: saved.time_field === eventTime ? null : saved.time_field,
+    from,
+    to,
+    time,
   });
+}
 
 function SaveDialog({ search, query, existing }: { search: Search; query: string; existing: string[] }) {
   const columns = useParams().getAll("column");
@@ -43,14 +54,21 @@ function SaveDialog({ search, query, existing }: { search: Search; query: string
       columns,
       window: values("window").trim(),
       time_field: search.timeField,
+      from: search.from,
+      to: search.to,
     };
     await call("PUT", pathOf(name), { body });
     return `${existing.includes(name) ? "Replaced" : "Saved"} the search ${name}`;
   };
   return (
-    <FormDialog title="Save this search" submit="Save" onSubmit={save}>
+    <FormDialog title="Save this search" submit="Save" keepsPage onSubmit={save}>
       <Input label="Name" name="name" required maxLength={100} hint="A saved search with the same name is replaced." />
-      <Input label="Query" name="query" defaultValue={query} />
+      <Input
+        label="Query"
+        name="query"
+        defaultValue={query}
+        hint={`It opens with this time range: ${search.from || search.to ? rangeLabel(search.from, search.to) : "the window, or else all time"}.`}
+      />
       <Input
         label="Window"
         name="window"
@@ -131,6 +149,7 @@ function Actions({ name, alert_rule, can_change }: SavedSearch) {
 }
 
 function SavedDialog({ search }: { search: Search }) {
+  const { read_only } = useSession();
   const list = useResource(
     async (signal) => (await get<{ searches: SavedSearch[] }>("searches", signal)).searches,
     [],
@@ -158,19 +177,28 @@ function SavedDialog({ search }: { search: Search }) {
                       {s.name}
                     </a>
                     <small class="mono">{clip(`${s.topics.join(",")}: ${s.query}`, 120)}</small>
+                    <small>{rangeLabel(...rangeOf(s))}</small>
                   </>
                 ),
               },
               { title: "Matches", cell: (s) => <Matches {...s} /> },
-              { title: "Actions", kind: "actions", cell: (s) => <Actions {...s} /> },
+              {
+                title: "Actions",
+                kind: "actions",
+                cell: (s) => <Actions {...s} can_change={s.can_change && !read_only} />,
+              },
             ]}
           />
         )}
       </Loaded>
       <div class="card-foot center">
-        <Button icon="plus" onClick={save}>
-          Save this search
-        </Button>
+        {read_only ? (
+          <span class="muted">You cannot save a search, because {read_only}.</span>
+        ) : (
+          <Button icon="plus" onClick={save}>
+            Save this search
+          </Button>
+        )}
       </div>
     </Dialog>
   );

@@ -52,7 +52,7 @@ function Workspace({ search, tail }: { search: Search; tail: boolean }) {
     [topic, searchable],
     { every: 30_000 },
   );
-  const tailing = tail && !search.to && !search.snapshot && !search.oldestFirst;
+  const tailing = tail && !search.to && !search.pinned && !search.oldestFirst;
   useLayoutEffect(() => {
     if (!matchMedia("(pointer: coarse)").matches) focusOn("[data-search]"); // a phone would open its keyboard
   }, []);
@@ -60,7 +60,7 @@ function Workspace({ search, tail }: { search: Search; tail: boolean }) {
     <>
       <div class="search-bar">
         <TopicButton search={search} />
-        <QueryInput text={search.text} topic={topic} fields={fields.data} scans={scanned !== undefined} />
+        <QueryInput search={search} fields={fields.data} scans={scanned !== undefined} />
         {!scanned && <TimeButton search={search} fields={fields.data} />}
         {!scanned && <SavedButton search={search} />}
         {!scanned && (

@@ -11,7 +11,7 @@ import type { FieldActions } from "../records/ValueView";
 import { Button, Card, Loaded, Page } from "../ui/basics";
 import { Filters, setFilters } from "./controls";
 import { toggled } from "./Sidebar";
-import { queryOf, type Search } from "./state";
+import { queryOf, resolve, type Search } from "./state";
 
 const step = 25;
 
@@ -28,7 +28,7 @@ async function load(at: Position, search: Search, sizes: number[], signal: Abort
     throw new Error(
       failuresOf(own)[0] ?? "The record is not in the index. Retention or compaction may have removed it",
     );
-  const query = await queryOf(search);
+  const query = queryOf(await resolve(search));
   const sides = await Promise.all(
     ["desc", "asc"].map((order, side) =>
       find(at.topic, { query, sort: sort(order), search_after: hit.sort.slice(0, 3), size: sizes[side] }, signal),

@@ -10,7 +10,7 @@ import { Icon } from "../ui/Icon";
 import { Picker } from "../ui/Picker";
 import type { Fields } from "./fields";
 import { usersStart } from "./firstRange";
-import { encodeFilter, eventTime, type Filter, type Search, timeOf } from "./state";
+import { encodeFilter, eventTime, type Filter, isRelative, type Search, timeOf } from "./state";
 
 export const allTopics = "*";
 export const isPattern = (topic: string) => /[*,]/.test(topic);
@@ -40,10 +40,10 @@ export function TopicButton({ search: { topic, text, from, to } }: { search: Sea
 }
 
 export function rangeLabel(from: string, to: string): string {
-  const [start, end] = [timeOf(from), timeOf(to)];
+  const now = Date.now();
+  const [start, end] = [timeOf(from, now), timeOf(to, now)];
   if (start === undefined) return end === undefined ? "All time" : `Until ${toSecond(end)}`;
-  if (end === undefined)
-    return from.startsWith("-") ? `Last ${duration(Date.now() - start)}` : `Since ${toSecond(start)}`;
+  if (end === undefined) return isRelative(from) ? `Last ${duration(now - start)}` : `Since ${toSecond(start)}`;
   const [a, b] = [toSecond(start), toSecond(end)];
   return `${a.slice(5)} – ${b.slice(a.slice(0, 10) === b.slice(0, 10) ? 11 : 5)}`;
 }
@@ -117,8 +117,8 @@ export const TimeButton = ({ search, fields }: { search: Search; fields?: Fields
 
 export const setFilters = (filters: Filter[]) => setParams({ f: [...new Set(filters.map(encodeFilter))], r: null });
 
-export function Filters({ search: { filters, snapshot } }: { search: Search }) {
-  if (filters.length === 0 && !snapshot) return null;
+export function Filters({ search: { filters, pinned } }: { search: Search }) {
+  if (filters.length === 0 && !pinned) return null;
   return (
     <ul class="pills" aria-label="Filters">
       {filters.map((filter, at) => {
@@ -137,7 +137,7 @@ export function Filters({ search: { filters, snapshot } }: { search: Search }) {
           </li>
         );
       })}
-      {snapshot && (
+      {pinned && (
         <li class="plain">
           As of when the link was copied
           <Button

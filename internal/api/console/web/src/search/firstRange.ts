@@ -6,7 +6,7 @@ import { units } from "../lib/format";
 import { useTask } from "../lib/resource";
 import { replaceParams } from "../lib/router";
 import { sortedTime } from "../records/row";
-import { queryOf, type Search, timeOf } from "./state";
+import { queryOf, resolve, type Search, timeOf } from "./state";
 
 /** Two cores search this many records for a substring in about half a second. */
 export const manyRecords = 5_000_000;
@@ -16,13 +16,13 @@ const windows = ["-7d", "-1d", "-6h", "-1h", "-15m", "-5m"];
 /** Returns the start of the longest range that has at most manyRecords, which is empty for all time. */
 async function firstRange(asked: Search, signal: AbortSignal): Promise<string> {
   const fits = async (from: string) => {
-    const body = { query: await queryOf({ ...asked, from }), size: 0, track_total_hits: manyRecords + 1 };
+    const body = { query: queryOf(await resolve({ ...asked, from })), size: 0, track_total_hits: manyRecords + 1 };
     const response = await search(asked.topic, body, signal);
     return !response.timed_out && (response.hits.total?.value ?? 0) <= manyRecords;
   };
   if (await fits("")) return "";
   // A record with a wrong time in the future must not hide the others.
-  const past = await queryOf({ ...asked, to: String(Date.now()) });
+  const past = queryOf(await resolve({ ...asked, to: String(Date.now()) }));
   const body = { query: past, size: 1, _source: false, sort: [{ [asked.timeField]: "desc" }] };
   const newest = sortedTime((await search(asked.topic, body, signal)).hits.hits[0]?.sort);
   const idle = newest === undefined ? 0 : Date.now() - newest;
@@ -44,7 +44,7 @@ export const usersStart = (from: string) => (from === lastChosen ? "" : from);
  * empty if it chose none, and undefined until it has decided.
  */
 export function useFirstRange(asked: Search): string | undefined {
-  const open = !asked.text && !asked.from && !asked.to && !asked.snapshot && asked.filters.length === 0;
+  const open = !asked.text && !asked.from && !asked.to && !asked.pinned && asked.filters.length === 0;
   const [chosen, setChosen] = useState(open ? undefined : "");
   useTask(async (signal) => {
     if (!open) return;

@@ -1,5 +1,5 @@
 // A search as the URL has it, and the query that it stands for.
-import { readingOf, type Snapshot } from "../api/search";
+import { type Reading, readingOf } from "../api/search";
 import { units } from "../lib/format";
 import { isObject, type Scalar, stringify, tryParse } from "../lib/json";
 
@@ -21,8 +21,16 @@ export interface Search {
   /** The field that from and to apply to, and that orders the records. */
   timeField: string;
   oldestFirst: boolean;
-  /** Of a shared link: it leaves out the records that came later. */
-  snapshot?: Snapshot;
+  /** Of a copied link, which leaves out the records that came later. See snapshot.ts. */
+  pinned?: { offsets: string; now?: number };
+}
+
+/** A search whose meaning no longer depends on the clock. */
+export interface Resolved extends Search {
+  reading: Reading;
+  now: number;
+  start?: number;
+  end?: number;
 }
 
 /** The time of the event. For a record without this field, it is the record's timestamp. */
@@ -38,7 +46,7 @@ function decodeFilter(text: string): Filter[] {
 }
 
 export function searchOf(params: URLSearchParams, topic: string): Search {
-  const snapshot = tryParse(params.get("snapshot") ?? "");
+  const offsets = params.get("snapshot");
   return {
     topic,
     text: params.get("q") ?? "",
@@ -47,14 +55,22 @@ export function searchOf(params: URLSearchParams, topic: string): Search {
     to: params.get("to") ?? "",
     timeField: params.get("time") ?? eventTime,
     oldestFirst: params.get("order") === "oldest",
-    snapshot: isObject(snapshot) ? (snapshot as Snapshot) : undefined,
+    pinned: offsets ? { offsets, now: timeOf(params.get("now") ?? "") } : undefined,
   };
 }
 
-export function timeOf(text: string): number | undefined {
-  const [, amount, unit] = text.match(/^-(\d+)([dhms])$/) ?? [];
-  if (unit) return Date.now() - Number(amount) * units[unit as keyof typeof units];
-  return /^\d+$/.test(text) ? Number(text) : undefined;
+export const isRelative = (time: string) => /^-\d+(ms|[dhms])$/.test(time);
+
+export function timeOf(text: string, now = Date.now()): number | undefined {
+  if (!isRelative(text)) return /^-?\d+$/.test(text) ? Number(text) : undefined;
+  const unit = text.replace(/^-\d+/, "") as keyof typeof units | "ms";
+  return now + Number.parseInt(text, 10) * (unit === "ms" ? 1 : units[unit]);
+}
+
+export async function resolve(search: Search): Promise<Resolved> {
+  const now = search.pinned?.now ?? Date.now();
+  const [start, end] = [timeOf(search.from, now), timeOf(search.to, now)];
+  return { ...search, reading: await readingOf(search.text), now, start, end };
 }
 
 /** As the bucket of a facet has it, whatever form the records use. */
@@ -83,14 +99,16 @@ function selections(filters: Filter[]): Filter[][] {
   return [...new Set(selected.map((f) => f.field))].map((field) => selected.filter((f) => f.field === field));
 }
 
-export async function queryOf({ text, filters, from, to, timeField }: Search): Promise<object> {
-  const filter: object[] = selections(filters).map((values) => ({ bool: { should: values.map(termOf) } }));
-  const { query } = await readingOf(text);
-  if (query) filter.push(orKey(text, { query_string: { query, default_operator: "AND" } }));
-  const [gte, lt] = [timeOf(from), timeOf(to)];
-  if (gte !== undefined || lt !== undefined)
-    filter.push({ range: { [timeField]: { gte, lt, format: "epoch_millis" } } });
-  return { bool: { filter, must_not: filters.filter((f) => f.exclude).map(termOf) } };
+export function filterQuery(filters: Filter[], others: object[] = []): object {
+  const selected = selections(filters).map((values) => ({ bool: { should: values.map(termOf) } }));
+  return { bool: { filter: [...selected, ...others], must_not: filters.filter((f) => f.exclude).map(termOf) } };
+}
+
+export function queryOf({ text, reading: { query }, filters, start, end, timeField }: Resolved): object {
+  const others: object[] = query ? [orKey(text, { query_string: { query, default_operator: "AND" } })] : [];
+  if (start !== undefined || end !== undefined)
+    others.push({ range: { [timeField]: { gte: start, lt: end, format: "epoch_millis" } } });
+  return filterQuery(filters, others);
 }
 
 /** A line break gets its code, because the input field of a query would drop it. */
@@ -113,6 +131,17 @@ export async function queryStringOf({ text, filters }: Search): Promise<string> 
   const [query, key] = [(await readingOf(text)).query, pastedKey(text)];
   const typed = query && key !== undefined && !/^[^"]*:/.test(text) ? `(${query}) OR _key:"${key}"` : query;
   return [typed && (clauses.length > 0 ? `(${typed})` : typed), ...clauses].filter(Boolean).join(" AND ");
+}
+
+/**
+ * Returns what to put into the search field for a query string. It undoes the key that `queryStringOf` adds, which would
+ * change the meaning of any further word. A space at the end completes the last word, so that it is not a prefix.
+ */
+export function typedFor(query: string): string {
+  const [, words, key] = query.match(/^\((.+)\) OR _key:"([^"\\]+)"$/) ?? [];
+  if (key === undefined) return query && `${query} `;
+  if (words === `${key}*`) return key;
+  return words === key || words === `"${key}"` ? `${words} ` : `(${query}) `;
 }
 
 /** The key that a search may be for: that of its filter, of _key:KEY, or its only word. */

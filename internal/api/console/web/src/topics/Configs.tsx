@@ -1,10 +1,10 @@
 import { useState } from "preact/hooks";
-import { type Config, type ConfigResource, describeConfigs, setConfig } from "../api/kafka";
-import { bytes, duration, label, withoutUnit } from "../lib/format";
+import { type Config, describeConfigs, previewConfig, setConfig, topicResource } from "../api/kafka";
+import { bytes, duration, label } from "../lib/format";
 import { useResource } from "../lib/resource";
 import { replaceParams, useParams } from "../lib/router";
-import { Badge, Button, Card, FilterInput, Loaded, Notice } from "../ui/basics";
-import { confirm, FormDialog, Input, openDialog } from "../ui/Dialog";
+import { Badge, Button, Card, Failure, FilterInput, Loaded, Notice } from "../ui/basics";
+import { FormDialog, Input, openDialog } from "../ui/Dialog";
 import { Table } from "../ui/Table";
 
 const isOverride = (config: Config) => config.Source === "DYNAMIC_TOPIC_CONFIG";
@@ -17,85 +17,82 @@ function readable(name: string, value: string | null): string {
   return n <= 0 ? "" : name.endsWith(".ms") ? duration(n) : bytes(n);
 }
 
-/** Says what a change deletes, if anything. */
-function lossOf({ Name, Value }: Config, next: string): string | undefined {
-  const limit = (text: string | null) => (Number(text) < 0 ? Infinity : Number(text));
-  const lower = next !== "" && limit(next) < limit(Value);
-  const adds = (policy: string) => Name === "cleanup.policy" && next.includes(policy) && !Value?.includes(policy);
-  if (Name === "delete.retention.ms" && lower)
-    return `Tombstones older than ${duration(Number(next))} will be deleted.`;
-  if (Name === "remote.storage.enable" && Value === "true" && next === "false")
-    return "Records that are only in tiered storage may be deleted.";
-  if (Name === "retention.ms" && lower) return `Records older than ${duration(Number(next))} will be deleted.`;
-  if (Name === "retention.bytes" && lower)
-    return `The oldest records beyond ${bytes(Number(next))} in each partition will be deleted.`;
-  if (adds("compact")) return "Compaction will delete all but the latest record of each key.";
-  if (adds("delete")) return "Records older than retention.ms will be deleted, even the latest of a key.";
-  if (Name === "search.enable" && Value === "true" && next === "false")
-    return "The search index will be deleted. The records stay.";
-  return undefined;
-}
-
-function Edit({ resource, config }: { resource: ConfigResource; config: Config }) {
-  const [value, setValue] = useState(config.Value ?? "");
+/** Sets a config, or resets it. The node says what that deletes, and the user must agree to it. */
+function Change({
+  topic,
+  config: { Name, Value, Documentation },
+  reset,
+}: {
+  topic: string;
+  config: Config;
+  reset?: boolean;
+}) {
+  const [typed, setTyped] = useState(Value ?? "");
   const [agreedTo, setAgreedTo] = useState<string>();
-  const next = withoutUnit(config.Name, value.trim());
-  const loss = lossOf(config, next);
-  const save = () => setConfig(resource, config.Name, next).then(() => `Changed ${config.Name}`);
+  const preview = useResource(
+    (signal) => previewConfig({ topic, name: Name, value: reset ? null : typed }, signal),
+    [typed],
+  );
+  const { value = null, effects = [] } = preview.error ? {} : (preview.data ?? {});
+  const warning = effects.join(" ");
+  const save = async () => {
+    await setConfig(topicResource(topic), Name, value);
+    return `${reset ? "Reset" : "Changed"} ${Name} of ${topic}`;
+  };
   return (
     <FormDialog
-      title={config.Name}
-      submit="Save"
-      danger={loss !== undefined}
-      disabled={loss !== undefined && agreedTo !== next}
+      title={`${reset ? "Reset" : "Change"} ${Name} of ${topic}`}
+      submit={reset ? "Reset" : "Save"}
+      danger={warning !== ""}
+      disabled={preview.loading || preview.error !== undefined || (warning !== "" && agreedTo !== warning)}
       onSubmit={save}
     >
-      <p class="muted">{config.Documentation}</p>
-      <Input
-        label="Value"
-        value={value}
-        hint={readable(config.Name, next)}
-        onInput={(event) => setValue(event.currentTarget.value)}
-      />
-      {loss && <Notice tone="warn">{loss}</Notice>}
-      {loss && (
+      <p class="muted">{Documentation}</p>
+      {reset ? (
+        <p>The topic will use the cluster's default.</p>
+      ) : (
+        <Input
+          label="Value"
+          value={typed}
+          hint={readable(Name, value)}
+          onInput={(event) => setTyped(event.currentTarget.value)}
+        />
+      )}
+      <Failure error={preview.error} />
+      {warning && <Notice tone="warn">{warning}</Notice>}
+      {warning && (
         <label class="checkbox">
           <input
             type="checkbox"
-            checked={agreedTo === next}
-            onChange={(event) => setAgreedTo(event.currentTarget.checked ? next : undefined)}
+            checked={agreedTo === warning}
+            onChange={(event) => setAgreedTo(event.currentTarget.checked ? warning : undefined)}
           />
-          <span>Delete this data. It cannot be undone.</span>
+          <span>I understand. Deleted data cannot be brought back.</span>
         </label>
       )}
     </FormDialog>
   );
 }
 
-const confirmReset = (resource: ConfigResource, { Name }: Config) =>
-  confirm({
-    title: `Reset ${Name}`,
-    submit: "Reset",
-    body: `The topic will use the cluster's default.${/^(retention|cleanup)\./.test(Name) ? " If that keeps less, records will be deleted." : ""}`,
-    run: () => setConfig(resource, Name, null),
-    done: `Reset ${Name}`,
-  });
-
-export function Configs({ resource, editable }: { resource: ConfigResource; editable: boolean }) {
+export function Configs({ topic, editable }: { topic: string; editable: boolean }) {
   const match = useParams().get("match") ?? "";
-  const configs = useResource((signal) => describeConfigs(resource, signal), [resource]);
+  const configs = useResource((signal) => describeConfigs(topicResource(topic), signal), [topic]);
   const actions = (config: Config) =>
     !config.ReadOnly && (
       <>
         {isOverride(config) && (
-          <Button kind="quiet" label={`Reset ${config.Name}`} onClick={() => confirmReset(resource, config)}>
+          <Button
+            kind="quiet"
+            label={`Reset ${config.Name}`}
+            onClick={() => openDialog(<Change topic={topic} config={config} reset />)}
+          >
             Reset
           </Button>
         )}
         <Button
           kind="quiet"
           label={`Edit ${config.Name}`}
-          onClick={() => openDialog(<Edit resource={resource} config={config} />)}
+          onClick={() => openDialog(<Change topic={topic} config={config} />)}
         >
           Edit
         </Button>

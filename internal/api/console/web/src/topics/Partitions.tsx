@@ -29,14 +29,14 @@ function Reassign({ topic, of: { partition, replicas } }: { topic: string; of: P
     return "Started the reassignment. The cluster page shows it until it completes";
   };
   return (
-    <FormDialog title={`Reassign partition ${partition}`} submit="Reassign" onSubmit={start}>
+    <FormDialog title={`Reassign partition ${partition} of ${topic}`} submit="Reassign" onSubmit={start}>
       <Input
         label="Replicas"
         name="replicas"
         required
         pattern=" *\d+( *, *\d+)* *"
         defaultValue={replicas.join(", ")}
-        hint="Broker ids. The first is the preferred leader."
+        hint="Broker ids. The first is the preferred leader. A broker that you leave out deletes its copy."
       />
     </FormDialog>
   );

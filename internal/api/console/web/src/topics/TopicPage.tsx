@@ -1,5 +1,4 @@
 import { ApiError, get, topicPath } from "../api/client";
-import { topicResource } from "../api/kafka";
 import type { TopicDetail, TopicLine } from "../api/types";
 import { GroupTable } from "../groups/GroupsPage";
 import { bytes, count } from "../lib/format";
@@ -65,7 +64,7 @@ function Content({ detail }: { detail: TopicDetail }) {
       {tab === "records" && <Browser topic={topic} withFilter />}
       {tab === "partitions" && <Partitions {...detail} />}
       {tab === "consumers" && <GroupTable topic={topic.name} />}
-      {tab === "configs" && <Configs resource={topicResource(topic.name)} editable={topic.can.alter_configs} />}
+      {tab === "configs" && <Configs topic={topic.name} editable={topic.can.alter_configs} />}
     </>
   );
 }

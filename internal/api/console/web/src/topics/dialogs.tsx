@@ -1,9 +1,19 @@
-import { createTopic, deleteTopic, setConfig, setPartitions, topicResource } from "../api/kafka";
+import { get, topicPath } from "../api/client";
+import { useResource } from "../lib/resource";
+import { createTopic, deleteTopic, previewConfig, setConfig, setPartitions, topicResource } from "../api/kafka";
 import type { TopicLine } from "../api/types";
-import { bytes, count, plural, withoutUnit } from "../lib/format";
+import { bytes, count, plural } from "../lib/format";
 import { href, navigate, topicHref } from "../lib/router";
-import { Button } from "../ui/basics";
+import { Button, Failure, Notice } from "../ui/basics";
 import { Checkbox, confirm, FormDialog, Input, Select, type Values } from "../ui/Dialog";
+
+async function retentionMs(typed: string): Promise<string> {
+  const { value } = await previewConfig({ topic: "", name: "retention.ms", value: typed });
+  if (value === "0")
+    throw new Error("A retention of 0 deletes records soon after they arrive. To keep them forever, use -1");
+  if (/^\d+$/.test(typed)) throw new Error("Give the retention a unit, such as 12h or 3d");
+  return value ?? typed;
+}
 
 async function create(values: Values) {
   const name = values("name");
@@ -12,8 +22,7 @@ async function create(values: Values) {
     "cleanup.policy": values("policy"),
   };
   const retention = values("retention").trim();
-  if (/^\d+$/.test(retention)) throw new Error("Give the retention a unit, such as 12h or 3d");
-  if (retention) configs["retention.ms"] = withoutUnit("retention.ms", retention);
+  if (retention) configs["retention.ms"] = await retentionMs(retention);
   await createTopic(name, Number(values("partitions") || -1), Number(values("replicas") || -1), configs);
   navigate(topicHref(name));
   return `Created topic ${name}`;
@@ -52,7 +61,7 @@ export function AddPartitions({ topic }: { topic: TopicLine }) {
     return `${topic.name} has ${values("count")} partitions`;
   };
   return (
-    <FormDialog title="Add partitions" submit="Add" onSubmit={add}>
+    <FormDialog title={`Add partitions to ${topic.name}`} submit="Add" onSubmit={add}>
       <p>Partitions cannot be removed. New records of a key may go to another partition than its earlier ones.</p>
       <Input
         label="New total"
@@ -67,14 +76,33 @@ export function AddPartitions({ topic }: { topic: TopicLine }) {
   );
 }
 
-export const confirmDelete = ({ name, records, partitions }: TopicLine) =>
+function Deletion({ topic: { name, records, partitions, searchable } }: { topic: TopicLine }) {
+  const effects = useResource((signal) => get<string[]>(`${topicPath(name)}/deletion`, signal), [name]);
+  return (
+    <>
+      <p>
+        This deletes {plural(partitions, "partition")} with {records === null ? "all" : `up to ${count(records)}`}{" "}
+        records
+        {searchable && ", the search index,"} and the offsets that groups have committed in them. It cannot be undone.
+      </p>
+      <Failure error={effects.error} />
+      {effects.data?.map((effect) => (
+        <Notice key={effect} tone="warn">
+          {effect}
+        </Notice>
+      ))}
+    </>
+  );
+}
+
+export const confirmDelete = (topic: TopicLine) =>
   confirm({
-    title: "Delete topic",
+    title: `Delete topic ${topic.name}`,
     submit: "Delete",
-    body: `This deletes ${plural(partitions, "partition")} with ${records === null ? "all" : `up to ${count(records)}`} records. It cannot be undone.`,
-    retype: name,
-    run: () => deleteTopic(name).then(() => navigate(href("topics"))),
-    done: `Deleted topic ${name}`,
+    body: <Deletion topic={topic} />,
+    retype: topic.name,
+    run: () => deleteTopic(topic.name).then(() => navigate(href("topics"))),
+    done: `Deleted topic ${topic.name}`,
   });
 
 export function IndexHeaders({ topic }: { topic: string }) {

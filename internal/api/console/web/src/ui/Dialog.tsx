@@ -2,6 +2,7 @@ import type { ComponentChildren, InputHTMLAttributes, VNode } from "preact";
 import { useId, useLayoutEffect, useRef, useState } from "preact/hooks";
 import { sentence } from "../lib/format";
 import { reloadAll } from "../lib/resource";
+import { useUrl } from "../lib/router";
 import { store } from "../lib/store";
 import { Button, Notice, type Parent } from "./basics";
 import { toast } from "./toast";
@@ -10,7 +11,19 @@ import { toast } from "./toast";
 const shown = store<VNode | undefined>(undefined);
 
 export const openDialog = (dialog: VNode) => shown.set(dialog);
-export const DialogHost = () => shown.use() ?? null;
+
+/** No dialog outlives its page: it would act on something that is no longer on the screen. */
+export function DialogHost() {
+  const url = useUrl();
+  useLayoutEffect(() => {
+    addEventListener("popstate", closeDialog);
+    return () => {
+      removeEventListener("popstate", closeDialog);
+      closeDialog();
+    };
+  }, [url.pathname, url.searchParams.get("name")]);
+  return shown.use() ?? null;
+}
 
 /** Closes through the element, which returns the focus to where it was. */
 export function closeDialog() {
@@ -85,16 +98,19 @@ export function Form({ submit, danger, disabled, beside, onSubmit, children }: F
 interface FormDialogProps extends Omit<FormProps, "onSubmit" | "beside"> {
   title: string;
   wide?: boolean;
+  /** The page shows nothing that the dialog changes, so it does not load again. */
+  keepsPage?: boolean;
   /** Makes the change, and returns what to tell the user. */
   onSubmit: (values: Values, data: FormData) => Promise<string>;
 }
 
-export function FormDialog({ title, wide, onSubmit, ...form }: FormDialogProps) {
+export function FormDialog({ title, wide, keepsPage, onSubmit, ...form }: FormDialogProps) {
   const change = async (values: Values, data: FormData) => {
+    const own = shown.get();
     const done = await onSubmit(values, data);
-    closeDialog();
+    if (shown.get() === own) closeDialog(); // the user may have opened another meanwhile
     toast(done);
-    reloadAll();
+    if (!keepsPage) reloadAll();
   };
   return (
     <Dialog title={title} wide={wide}>
@@ -107,7 +123,7 @@ interface Confirmation {
   title: string;
   submit: string;
   body: ComponentChildren;
-  run: () => Promise<unknown>;
+  run: (values: Values) => Promise<unknown>;
   done: string;
   harmless?: boolean;
   /** A name that the user must type, before data is lost. */
@@ -117,7 +133,7 @@ interface Confirmation {
 export function confirm({ title, submit, body, run, done, harmless, retype }: Confirmation) {
   const onSubmit = async (values: Values) => {
     if (retype !== undefined && values("name") !== retype) throw new Error("The name does not match");
-    await run();
+    await run(values);
     return done;
   };
   openDialog(

@@ -1,4 +1,4 @@
-import type { ComponentChildren } from "preact";
+import { type ComponentChildren, toChildArray } from "preact";
 import { useLayoutEffect } from "preact/hooks";
 import { isPermanent } from "../api/client";
 import { sentence } from "../lib/format";
@@ -40,10 +40,23 @@ export const Badge = ({ tone = "plain", children }: Parent & { tone?: Tone }) =>
   <span class={`badge ${tone}`}>{children}</span>
 );
 
+/** The node writes commands and flags in backticks. Other backticks may be a user's text, and stay. */
+export const WithCommands = ({ children }: Parent) => (
+  <>
+    {toChildArray(children).map((child) =>
+      typeof child === "string"
+        ? child.split(/`((?:chronik |--)[^`]+)`/).map((part, at) => (at % 2 ? <code key={at}>{part}</code> : part))
+        : child,
+    )}
+  </>
+);
+
 export const Notice = ({ tone, action, children }: Parent & { tone: Tone; action?: ComponentChildren }) => (
   <div class={`notice ${tone}`} role={tone === "bad" ? "alert" : "status"}>
     <Icon name={tone === "good" ? "ok" : tone === "warn" || tone === "bad" ? "warning" : "info"} />
-    <div>{children}</div>
+    <div>
+      <WithCommands>{children}</WithCommands>
+    </div>
     {action}
   </div>
 );
