@@ -75,6 +75,16 @@ func TestSavedSearchesFollowThePermissionsOfTheirOwner(t *testing.T) {
 	n.expectWeb(basic("root"), "DELETE /logs", "", http.StatusOK, "acknowledged")
 }
 
+func TestASavedSearchHasItsOwnerBeforeACLsAreEnforced(t *testing.T) {
+	t.Parallel()
+	n := startNode(t, nil)
+	n.addUser("alice", "right")
+	n.createTopic("logs", 1, "search.enable", "true")
+	for login, owner := range map[string]string{basic("alice"): "alice", basic("nobody"): "ANONYMOUS", "": "ANONYMOUS"} {
+		n.expectWeb(login, "PUT /v1/searches/all", `{"topics":["logs"]}`, http.StatusOK, `"owner":"User:`+owner)
+	}
+}
+
 func TestLagCountsPartitionsWithoutACommittedOffset(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, nil)

@@ -3,6 +3,7 @@ package httpserver
 import (
 	"errors"
 	"net/http"
+	"strings"
 
 	"github.com/chronik-stream/chronik/cluster/liveconfig"
 	"github.com/chronik-stream/chronik/internal/api/elastic"
@@ -67,7 +68,8 @@ func (g *Gate) identify(r *http.Request, strict bool) (authz.Caller, error) {
 	}
 	anonymous, mode := authn.Anonymous(r), g.Settings.Broker().Security
 	strict = strict || mode == config.SecurityEnforcing || g.Authn.IsRestricted(r)
-	if mode == config.SecurityOpen && !strict || r.Header.Get("Authorization") == "" {
+	owned := strings.HasPrefix(r.URL.Path, "/v1/searches/") // a saved search needs its owner once ACLs are enforced
+	if mode == config.SecurityOpen && !strict && !owned || r.Header.Get("Authorization") == "" {
 		return anonymous, nil
 	}
 	login, wait, err := g.Authn.CheckRequest(r)
