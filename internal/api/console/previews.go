@@ -15,9 +15,11 @@ import (
 	"github.com/chronik-stream/chronik/cluster/fanout"
 	"github.com/chronik-stream/chronik/internal/base/config"
 	"github.com/chronik-stream/chronik/internal/base/units"
+	"github.com/chronik-stream/chronik/internal/security/acl"
 	"github.com/chronik-stream/chronik/internal/service/apitypes"
 	"github.com/chronik-stream/chronik/internal/service/leaderstats"
 	"github.com/chronik-stream/chronik/internal/service/preview"
+	"github.com/chronik-stream/chronik/partition/lag"
 )
 
 // requestor sends the requests of package preview to this node, in the user's name.
@@ -32,6 +34,24 @@ var previewVersions = map[kmsg.Key]int16{kmsg.DescribeConfigs: 4, kmsg.ListConfi
 func (r requestor) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
 	req.SetVersion(previewVersions[kmsg.Key(req.Key())])
 	return ask[kmsg.Response](ctx, r.c, r.q, r.c.o.NodeID, req)
+}
+
+// Queues implements preview.Cluster.
+func (r requestor) Queues(ctx context.Context, topic string) preview.Queues {
+	q, queues := r.q, preview.Queues{}
+	found, _ := r.c.leaders.Ask(ctx, leaderstats.Request{Tenant: q.login.Tenant, By: leaderstats.ByPartition, Topics: []string{topic}}, q.memory)
+	for g := range q.image.Groups(q.login.Tenant) {
+		if !g.IsShare() || !q.may.Sees(acl.Group, g.ID) {
+			continue
+		}
+		for t, o := range lag.Partitions(q.image, g) {
+			if t.Name == topic {
+				line := offsetLineOf(t, o, found)
+				queues.Add(g.ID, orLowest(line.Lag), line.Owed)
+			}
+		}
+	}
+	return queues
 }
 
 type configChange struct {
@@ -78,7 +98,11 @@ func checkValue(name, value string) error {
 }
 
 func (c *Console) previewDeletion(ctx context.Context, q *request) (any, error) {
-	effects, err := preview.TopicDeletion(ctx, requestor{c, q}, q.PathValue("topic"))
+	t, err := c.topic(ctx, q, acl.Describe, q.PathValue("topic"))
+	if err != nil {
+		return nil, err
+	}
+	effects, err := preview.TopicDeletion(ctx, requestor{c, q}, t.Name)
 	if errors.Is(err, kerr.TopicAuthorizationFailed) { // a user may delete without DescribeConfigs
 		err = nil
 	}

@@ -227,6 +227,9 @@ func (c *Console) topic(ctx context.Context, q *request, o acl.Operation, name s
 	if !ok {
 		return nil, refuse(http.StatusNotFound, "no such topic: %.255s", name)
 	}
+	if !strings.HasPrefix(t.ID.String(), q.URL.Query().Get("topic_id")) { // of the topic that is on the screen
+		return nil, refuse(http.StatusNotFound, "topic %s has been deleted and created again; reload the page to see the new one", name)
+	}
 	return t, nil
 }
 

@@ -13,6 +13,7 @@ import (
 // topicLine has null for a figure unless the leaders of all partitions have responded.
 type topicLine struct {
 	Name            string `json:"name"`
+	ID              string `json:"id"`
 	Partitions      int    `json:"partitions"`
 	Replicas        int    `json:"replicas"`
 	UnderReplicated int    `json:"under_replicated"`
@@ -115,7 +116,7 @@ func (c *Console) topicLine(q *request, t *raftmeta.Topic, f leaderstats.Figures
 	can := func(o acl.Operation) bool { return q.can(o, acl.Topic, t.Name) }
 	isMirror := config.IsMirror(t.Config)
 	line := topicLine{
-		Name: t.Name, Partitions: len(t.Partitions), Replicas: len(t.Partitions[0].Replicas) - len(t.Partitions[0].Adding),
+		Name: t.Name, ID: t.ID.String(), Partitions: len(t.Partitions), Replicas: len(t.Partitions[0].Replicas) - len(t.Partitions[0].Adding),
 		Searchable: config.Searchable(t.Config), IsMirror: isMirror, Mirror: status,
 		Can: topicPermissions{
 			Read: q.has(acl.Read, acl.Topic, t.Name), Write: can(acl.Write) && c.acceptsRecords() && !isMirror,

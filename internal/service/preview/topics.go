@@ -1,12 +1,11 @@
 // Package preview says what an operator's action will do, and how far a running one is. The CLI and the console both use it,
-// so that they agree. It learns about the cluster only through Kafka requests, so it sees what the user may see.
+// so that they agree. It learns about the cluster in the user's name, so it sees what the user may see.
 package preview
 
 import (
 	"context"
 	"fmt"
 	"maps"
-	"strings"
 	"time"
 
 	"github.com/dustin/go-humanize"
@@ -17,8 +16,15 @@ import (
 	"github.com/chronik-stream/chronik/internal/base/config"
 )
 
+// Cluster answers the questions of a preview.
+type Cluster interface {
+	kmsg.Requestor
+	// Queues returns the progress of share groups in a topic. It leaves out what it cannot find in time.
+	Queues(ctx context.Context, topic string) Queues
+}
+
 // TopicChange returns what changing the configs of a topic deletes or stops, as sentences. A nil value resets a config.
-func TopicChange(ctx context.Context, r kmsg.Requestor, topic string, changes map[string]*string) ([]string, error) {
+func TopicChange(ctx context.Context, r Cluster, topic string, changes map[string]*string) ([]string, error) {
 	overrides, defaults, err := describeTopic(ctx, r, topic)
 	if err != nil {
 		return nil, err
@@ -36,6 +42,9 @@ func TopicChange(ctx context.Context, r kmsg.Requestor, topic string, changes ma
 	}
 	before, after := config.ResolveTopic(overrides, defaults).Topic(), config.ResolveTopic(next, defaults).Topic()
 	effects := deletions(&before, &after)
+	if len(effects) > 0 {
+		effects = append(effects, r.Queues(ctx, topic).atRisk()...)
+	}
 	if config.Tiered(overrides) && !config.Tiered(next) {
 		effects = append(effects, "Records that are only in tiered storage may be deleted.")
 	}
@@ -86,47 +95,13 @@ func age(d time.Duration) string {
 }
 
 // TopicDeletion returns what deleting a topic does besides deleting its records, as sentences.
-func TopicDeletion(ctx context.Context, r kmsg.Requestor, topic string) ([]string, error) {
+func TopicDeletion(ctx context.Context, r Cluster, topic string) ([]string, error) {
+	effects := r.Queues(ctx, topic).lost()
 	overrides, defaults, err := describeTopic(ctx, r, topic)
-	if err != nil || !config.ResolveTopic(overrides, defaults).Topic().TakesDeadLetters {
-		return nil, err
+	if err == nil && config.ResolveTopic(overrides, defaults).Topic().TakesDeadLetters {
+		effects = append(effects, topic+" is a dead letter topic, so its failed jobs can no longer be replayed. "+queuesWait(ctx, r, topic))
 	}
-	return []string{topic + " is a dead letter topic, so its failed jobs can no longer be replayed. " + queuesWait(ctx, r, topic)}, nil
-}
-
-// queuesWait says what happens to the share groups whose dead letter topic takes no records.
-func queuesWait(ctx context.Context, r kmsg.Requestor, topic string) string {
-	groups := "A share group that uses it"
-	if names := groupsWritingTo(ctx, r, topic); len(names) > 0 {
-		groups += " (" + strings.Join(names, ", ") + ")"
-	}
-	return groups + " will hold its failed jobs until it has a dead letter topic again, and cannot be reset or deleted meanwhile."
-}
-
-// groupsWritingTo names the first few groups with a dead letter topic, among those that the user may see.
-func groupsWritingTo(ctx context.Context, r kmsg.Requestor, topic string) (names []string) {
-	const named = 10
-	list := &kmsg.ListConfigResourcesRequest{ResourceTypes: []int8{int8(kmsg.ConfigResourceTypeGroupConfig)}}
-	listed, err := list.RequestWith(ctx, r)
-	if err != nil || len(listed.ConfigResources) == 0 {
-		return nil
-	}
-	req := &kmsg.DescribeConfigsRequest{}
-	for _, group := range listed.ConfigResources {
-		req.Resources = append(req.Resources, kmsg.DescribeConfigsRequestResource{
-			ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: group.Name, ConfigNames: []string{config.DeadLetterTopic},
-		})
-	}
-	described, err := req.RequestWith(ctx, r)
-	if err != nil {
-		return nil
-	}
-	for _, group := range described.Resources {
-		if len(names) < named && len(group.Configs) == 1 && group.Configs[0].Value != nil && *group.Configs[0].Value == topic {
-			names = append(names, group.ResourceName)
-		}
-	}
-	return names
+	return effects, err
 }
 
 // describeTopic returns the configs that are set on a topic, and the settings of the broker that would apply without them.

@@ -6,9 +6,11 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/chronik-stream/chronik/cmd/chronik/internal/cmdline"
+	"github.com/chronik-stream/chronik/internal/service/preview"
 )
 
 // confirmFlags are those of destructive commands.
@@ -32,13 +34,35 @@ type previewed interface {
 	warn(a *app) error
 }
 
-func (f *clientFlags) warnOf(a *app, effects func(context.Context, *kgo.Client) []string) error {
+func (f *clientFlags) warnOf(a *app, effects func(context.Context, preview.Cluster) []string) error {
 	return f.onCluster(a, func(ctx context.Context, client *kgo.Client) error {
 		ctx, cancel := context.WithTimeout(ctx, f.Timeout/4) // the command itself reports a cluster that does not respond
 		defer cancel()
-		a.warnAll(effects(ctx, client))
+		a.warnAll(effects(ctx, previewClient{client}))
 		return nil
 	})
+}
+
+// previewClient implements preview.Cluster.
+type previewClient struct{ *kgo.Client }
+
+func (c previewClient) Queues(ctx context.Context, topic string) preview.Queues {
+	ctx, cancel := context.WithTimeout(ctx, lagWait)
+	defer cancel()
+	queues := preview.Queues{}
+	groups, _ := kadm.NewClient(c.Client).ListGroupsByType(ctx, []string{shareType})
+	if len(groups) == 0 {
+		return queues
+	}
+	found, _ := sharePositions(ctx, c.Client, groups.Groups()...)
+	for group, positions := range found {
+		for _, p := range positions {
+			if p.Topic == topic {
+				queues.Add(group, p.Lag, p.Owed)
+			}
+		}
+	}
+	return queues
 }
 
 var errNotConfirmed = errors.New("not confirmed; nothing was changed")

@@ -6,6 +6,7 @@ import (
 	"math"
 	"net/http"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -131,6 +132,42 @@ func TestConsoleAndCLIWarnAlike(t *testing.T) {
 		warned, _, _ = strings.Cut(warned, "\n")
 		if r.code != 0 || warned != strings.Join(console.Effects, " ") || !strings.Contains(warned, c.want) || c.want == "" && warned != "" {
 			t.Errorf("%+v: the CLI has %+v, the console %q", c, r, console.Effects)
+		}
+	}
+}
+
+func TestConsoleAndCLINameTheQueuesOfATopic(t *testing.T) {
+	_, flags := node(t)
+	with := func(line string) []string { return append(strings.Fields(line), flags...) }
+	ok(t, "a\nb\nc\nd\n", with("produce jobs")...)
+	ok(t, "", with("group reset workers --share --topic jobs --to 1")...)
+	ok(t, "", with("group reset done --share --topic jobs --to latest")...)
+	var change struct{ Effects []string }
+	var deletion []string
+	askConsole(t, http.MethodPost, "config/preview", `{"topic": "jobs", "name": "retention.ms", "value": "1h"}`, &change)
+	askConsole(t, http.MethodGet, "topics/jobs/deletion", "", &deletion)
+	for _, c := range []struct {
+		line, want string
+		console    []string
+	}{
+		{"topic alter jobs -c retention.ms=1h", "Share group workers may lose some of its 3 unfinished jobs.", change.Effects},
+		{"topic delete jobs", "Share group workers will lose 3 unfinished jobs.", deletion},
+	} {
+		r := command(t, "", with(c.line)...)
+		if !strings.Contains(r.stderr, c.want) || strings.Contains(r.stderr, "group done") || !slices.Contains(c.console, c.want) {
+			t.Errorf("%s: the CLI has %+v, the console %q", c.line, r, c.console)
+		}
+	}
+}
+
+func TestSavingWarnsThatAnAlertStops(t *testing.T) {
+	_, flags := node(t)
+	with := func(line string) []string { return append(strings.Fields(line), flags...) }
+	ok(t, "", with("topic create logs -c search.enable=true")...)
+	for i, window := range []string{"", "--window 5m", "--window 1h", "", ""} {
+		r := command(t, "", with("saved-search save errors logs "+window)...)
+		if r.code != 0 || strings.Contains(r.stderr, "--window 1h") != (i == 3) {
+			t.Errorf("save %d: %+v", i, r)
 		}
 	}
 }

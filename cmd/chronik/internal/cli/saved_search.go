@@ -75,10 +75,18 @@ func (c *savedSaveCmd) Run(a *app) error {
 	body := map[string]any{
 		"topics": strings.Split(literalTopic(c.Topic), ","), "query": c.Query, "columns": c.Column, "window": c.Window, "time_field": c.TimeField,
 	}
-	if done, err := c.ask(a, http.MethodPut, c.Name, body, new(savedSearch)); done {
+	var old savedSearch
+	if c.Window == "" {
+		_ = c.send(a.ctx, c.Timeout/4, http.MethodGet, "/v1/searches/"+url.PathEscape(c.Name), nil, &old) // there may be none
+	}
+	done, err := c.ask(a, http.MethodPut, c.Name, body, new(savedSearch))
+	if err == nil && old.Window != "" {
+		a.note("warning", fmt.Sprintf("the search had a window, and its alert has now stopped; to keep it, save it again with --window %s", old.Window))
+	}
+	if done {
 		return err
 	}
-	_, err := fmt.Fprintf(a.stdout, "Saved search %s.\n", c.Name)
+	_, err = fmt.Fprintf(a.stdout, "Saved search %s.\n", c.Name)
 	return err
 }
 

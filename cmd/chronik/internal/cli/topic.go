@@ -394,8 +394,8 @@ func (c *topicAlterCmd) warn(a *app) error {
 	if len(changes) == 0 {
 		return nil
 	}
-	return c.warnOf(a, func(ctx context.Context, client *kgo.Client) []string {
-		effects, _ := preview.TopicChange(ctx, client, c.Name, changes) // a user may alter without DescribeConfigs
+	return c.warnOf(a, func(ctx context.Context, cluster preview.Cluster) []string {
+		effects, _ := preview.TopicChange(ctx, cluster, c.Name, changes) // a user may alter without DescribeConfigs
 		return effects
 	})
 }
@@ -474,9 +474,9 @@ func (c *topicDeleteCmd) question() string {
 }
 
 func (c *topicDeleteCmd) warn(a *app) error {
-	return c.warnOf(a, func(ctx context.Context, client *kgo.Client) (all []string) {
+	return c.warnOf(a, func(ctx context.Context, cluster preview.Cluster) (all []string) {
 		for _, name := range c.Names {
-			effects, _ := preview.TopicDeletion(ctx, client, name) // a user may delete without DescribeConfigs
+			effects, _ := preview.TopicDeletion(ctx, cluster, name) // a user may delete without DescribeConfigs
 			all = append(all, effects...)
 		}
 		return all

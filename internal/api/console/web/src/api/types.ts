@@ -189,6 +189,7 @@ export interface ClusterPermissions {
 
 export interface TopicLine {
   name: string;
+  id: string;
   partitions: number;
   replicas: number;
   under_replicated: number;
