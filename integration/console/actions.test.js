@@ -80,6 +80,17 @@ browserTest("super users are marked, and a backup that would be partial is not o
   assert.ok(await page.locator("form [type=submit]").isDisabled());
 });
 
+browserTest("editing a tenant's limit does not undo its suspension", "root", async (page) => {
+  cli("tenant", "create", "late");
+  await page.goto("access?tab=tenants");
+  await inRow(page, "late", "Edit");
+  await fill(page, "Partitions", "200");
+  cli("tenant", "suspend", "late");
+  await submit(page);
+  await see(page, "Saved tenant late");
+  await page.locator("tr", { hasText: "of 200" }).getByText("Suspended").waitFor();
+});
+
 browserTest("a drain shows its progress and its end, and stops when it is told to", "root", async (page) => {
   const Topics = [
     { Topic: "heavy", NumPartitions: -1, ReplicationFactor: -1, ReplicaAssignment: [{ Partition: 0, Replicas: [3] }] },

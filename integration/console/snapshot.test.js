@@ -2,7 +2,7 @@
 const assert = require("node:assert/strict");
 const { setTimeout: sleep } = require("node:timers/promises");
 const { agreedCount, copiedLink, countOf, listed, withLinesArriving } = require("./agreement");
-const { browserTest, cli, eventually, fill, indexed, press, produce, rows, see, submit } = require("./helpers");
+const { browserTest, cli, eventually, fill, indexed, open, press, produce, rows, see, submit } = require("./helpers");
 
 const create = (topic, partitions = 1, ...flags) =>
   cli("topic", "create", topic, "-p", String(partitions), "-c", "search.enable=true", ...flags);
@@ -201,13 +201,15 @@ browserTest("a tail starts over when its topic is created again", "root", async 
 browserTest("a suggestion finds as many records as it says", "root", async (page) => {
   await load(
     "services",
-    lines(8, (n) => ({ service: n < 3 ? "api" : "search-api" })),
+    lines(8, (n) => ({ service: n < 3 ? "api" : "search-api", mixed: n < 3 ? "api" : n < 5 ? "search api" : 504 })),
   );
-  await page.goto("search?topic=services");
-  await page.locator(".facet .share").first().waitFor();
-  await page.keyboard.type("service:");
-  await page.getByRole("option", { name: /^api\s*3$/ }).click();
-  await counts(page, 3);
+  for (const field of ["service", "mixed"]) {
+    await page.goto("search?topic=services");
+    await page.locator(".facet .share").first().waitFor();
+    await page.keyboard.type(`${field}:`);
+    await page.getByRole("option", { name: /^api\s*3$/ }).click();
+    await counts(page, 3);
+  }
 });
 
 browserTest(
@@ -266,4 +268,94 @@ browserTest("paging goes on past records that compaction has removed", "root", a
   await page.goto("search?topic=sparse");
   assert.deepEqual([await countOf(page), (await listed(page)).length], [110, 110]);
   await page.unrouteAll({ behavior: "ignoreErrors" });
+});
+
+browserTest("the rows, the export and a link say when records have been deleted since", "root", async (page) => {
+  await load(
+    "trimmed",
+    lines(200, (n) => ({ n })),
+  );
+  await page.goto("search?topic=trimmed");
+  await counts(page, 200);
+  const link = await copiedLink(page);
+  cli("topic", "delete-records", "trimmed", "--before", "80");
+  await indexed("trimmed", 120);
+  const said = "Only 120 of the 200 records that were counted are left";
+  await press(page, "Export");
+  const download = page.waitForEvent("download");
+  await submit(page);
+  assert.equal((await download).suggestedFilename(), "records-120-of-200.jsonl");
+  await page.getByRole("dialog").getByText(said).waitFor();
+  await press(page, "Cancel");
+  assert.equal((await listed(page)).length, 120);
+  await see(page, said);
+  await page.goto(link);
+  await see(page, said);
+  await page.getByRole("combobox", { name: "Search" }).fill("n:199 ");
+  await counts(page, 1);
+  assert.doesNotMatch(await page.innerText(".hits"), /incomplete/);
+});
+
+browserTest("old rows and dialogs do not act on a topic that was created again", "root", async (page) => {
+  const again = async () => {
+    cli("topic", "delete", "twice");
+    await load(
+      "twice",
+      lines(3, () => ({ life: "next" })),
+    );
+  };
+  await load(
+    "twice",
+    lines(3, () => ({ life: "first" })),
+  );
+  for (const path of ["search?topic=twice", "topics/twice"]) {
+    await page.goto(path);
+    await rows(page, 3);
+    await again();
+    await page.locator("tr.record").first().click();
+    await see(page, "twice has been deleted and created again");
+  }
+  await page.reload();
+  await press(page, "Delete");
+  await again();
+  await fill(page, "Type twice to confirm", "twice");
+  await submit(page);
+  await page.getByRole("dialog").getByText("has been deleted and created again").first().waitFor();
+  await indexed("twice", 3);
+});
+
+browserTest("saving an alert's search again keeps the alert, or says that it stops", "root", async (page) => {
+  cli("saved-search", "save", "alert", "saved", "timeout", "--window", "5m");
+  await page.goto("search?topic=saved&q=payment+");
+  await press(page, "Saved");
+  await press(page, "Save this search");
+  await fill(page, "Name", "alert");
+  await see(page, "This replaces the search saved: timeout");
+  const window = page.getByLabel("Window", { exact: true });
+  assert.equal(await window.inputValue(), "5m");
+  await submit(page);
+  await see(page, "Replaced the search alert");
+  assert.match(cli("saved-search", "describe", "alert", "--json"), /"window": "5m"/);
+  await press(page, "Saved");
+  await press(page, "Save this search");
+  await fill(page, "Name", "alert");
+  await window.fill("");
+  await see(page, "Without a window, its alert stops");
+});
+
+browserTest("outside UTC, the screen says how it reads a time in the query", "root", async () => {
+  const { page } = await open("root", { timezoneId: "America/New_York" });
+  try {
+    for (const [q, says] of [
+      ['@timestamp:["2020-01-05 10:00:00" TO *] ', true],
+      ["@timestamp:>=2020-01-05 ", true],
+      ['@timestamp:["2020-01-05T10:00:00-05:00" TO *] ', false],
+    ]) {
+      await page.goto(`search?${new URLSearchParams({ topic: "saved", q })}`);
+      await counts(page, 40);
+      assert.equal(await page.getByText("a time without a zone is UTC").isVisible(), says, q);
+    }
+  } finally {
+    await page.context().close();
+  }
 });

@@ -108,7 +108,10 @@ const confirmDelete = (acl: Binding) =>
     body: (
       <>
         <Table label="ACL" rows={[acl]} columns={aclColumns.slice(0, 4)} />
-        <p>It stops applying at once, also to clients that are connected.</p>
+        <p>
+          This ACL for {acl.host === "*" ? "all hosts" : `the host ${acl.host}`} stops applying at once, also to clients
+          that are connected.
+        </p>
       </>
     ),
     run: () => kafka("DeleteACLs", { Filters: [entryOf(acl)] }),

@@ -71,7 +71,7 @@ const confirmRevoke = (key: Key) =>
   confirm({
     title: isSession(key) ? `End a session of ${key.username}` : `Revoke the key ${key.name}`,
     submit: "Revoke",
-    body: "It stops working at once, on all nodes.",
+    body: `It belongs to ${key.username}, and has the id ${key.id}. It stops working at once, on all nodes.`,
     run: () => call("DELETE", "keys", { body: { ids: [key.id] } }),
     done: "Revoked the key",
   });

@@ -19,9 +19,11 @@ const limits = {
 function Edit({ tenant }: { tenant?: Tenant }) {
   const save = async (values: Values) => {
     const changed = Object.keys(limits).filter((name) => values(name) !== String(tenant?.limits[name] ?? ""));
+    const state = values("suspended") ? "suspended" : "active";
+    // It has only what the user has changed, so that it undoes nobody else's change.
     const body = {
       name: tenant?.name ?? values("name"),
-      state: values("suspended") ? "suspended" : "active",
+      state: state === tenant?.state ? undefined : state,
       limits: Object.fromEntries(changed.map((name) => [name, values(name) === "" ? null : Number(values(name))])),
     };
     await (tenant ? call("PATCH", `tenants/${tenant.name}`, { body }) : post("tenants", body));

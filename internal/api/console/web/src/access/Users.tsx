@@ -48,7 +48,10 @@ const confirmDelete = ({ User, CredentialInfos }: User, own: boolean) =>
     submit: "Delete",
     body: (
       <>
-        <p>The user's connections, sessions and API keys stop working. ACLs that name the user stay.</p>
+        <p>
+          The user's connections, sessions and API keys stop working, and the alerts of the user's saved searches fail
+          until someone else saves them. ACLs that name the user stay.
+        </p>
         {own && (
           <Notice tone="warn">
             This is your own account. If you are the only super user, a new one can then be created only through a

@@ -30,7 +30,10 @@ class Scan implements Source {
     const result = await post<ScanResult>(`${topicPath(this.topic)}/scan`, { ...this.request, ...changes }, signal);
     this.topicId ??= result.topic_id;
     if (result.topic_id !== this.topicId) throw new Replaced();
-    return { ...result, rows: result.records.map((record) => rowOfRecord(this.topic, record)) };
+    return {
+      ...result,
+      rows: result.records.map((record) => ({ ...rowOfRecord(this.topic, record), topicId: this.topicId })),
+    };
   }
 
   /** A consumer quota slows the scan down. A page that it has left empty is asked for again. */

@@ -5,7 +5,7 @@ import { decodeText, fromBase64, isPrintable, keyText, shownKey, toHex } from ".
 import { bytes, clip, dateTime, label } from "../lib/format";
 import { tryParse } from "../lib/json";
 import { useResource } from "../lib/resource";
-import { href, isReturning, topicHref, useParams } from "../lib/router";
+import { href, isReturning, query, topicHref, useParams } from "../lib/router";
 import { encodeFilter } from "../search/state";
 import { useSession } from "../session";
 import { Badge, Button, Loaded, Notice } from "../ui/basics";
@@ -19,7 +19,10 @@ import { idOf, type Position } from "./row";
 import { type FieldActions, ValueView } from "./ValueView";
 
 export const readRecord = (at: Position, signal?: AbortSignal) =>
-  get<RawRecord>(`${topicPath(at.topic)}/records/${at.partition}-${at.offset}`, signal);
+  get<RawRecord>(
+    `${topicPath(at.topic)}/records/${at.partition}-${at.offset}${query({ topic_id: at.topicId })}`,
+    signal,
+  );
 
 const shown = (data: string | null) => (data === null ? <Badge>null</Badge> : clip(shownKey(keyText(data)), 2000));
 const maxHeaders = 100;
@@ -130,7 +133,7 @@ function NoValue({ record }: { record: RawRecord }) {
 
 /** Reads the record from the log, because a hit does not have its exact bytes. With a timeField, its topic is searchable. */
 export function RecordDetail({ at, actions, timeField }: { at: Position; actions?: FieldActions; timeField?: string }) {
-  const record = useResource((signal) => readRecord(at, signal), [idOf(at)]);
+  const record = useResource((signal) => readRecord(at, signal), [idOf(at), at.topicId]);
   useEffect(() => {
     if (!isReturning()) document.querySelector(".detail")?.scrollIntoView({ block: "nearest" });
   }, [record.loading]);

@@ -111,14 +111,14 @@ export function RecordTable({ rows, words, columns = [], withTopic = false, acti
   useOpenRecordInPlace(rows[0]);
   useKeys({ j: () => moveFocus(1), k: () => moveFocus(-1), Escape: () => replaceParams({ r: null }) });
 
+  const isOpen = (row: Row) => open !== undefined && idOf(row) === idOf(open);
   const detail = open && (
     <tr key={`open ${idOf(open)}`}>
       <td class="detail-cell" colSpan={3 + columns.length + Number(withTopic) + Number(withKey)}>
-        <RecordDetail at={open} actions={actions} timeField={timeField} />
+        <RecordDetail at={rows.find(isOpen) ?? open} actions={actions} timeField={timeField} />
       </td>
     </tr>
   );
-  const isOpen = (row: Row) => open !== undefined && idOf(row) === idOf(open);
   return (
     <table class="records">
       <thead>

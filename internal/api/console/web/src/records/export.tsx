@@ -3,6 +3,7 @@ import { count, isoTime, plural } from "../lib/format";
 import { Exact, fieldOf, type Json, stringify, textOf } from "../lib/json";
 import { Button } from "../ui/basics";
 import { FormDialog, openDialog, Select, type Values } from "../ui/Dialog";
+import { removedSince } from "./feed";
 import type { Row } from "./row";
 
 export const maxExported = 10_000;
@@ -51,11 +52,13 @@ interface Props {
   /** Says which records these are. */
   what: string;
   columns?: string[];
+  /** How many records the screen has counted. */
+  expected?: number;
   /** Throws if a page would lack records. */
   pages: (signal: AbortSignal) => AsyncIterable<Row[]>;
 }
 
-function ExportDialog({ what, columns = [], pages }: Props) {
+function ExportDialog({ what, columns = [], expected = 0, pages }: Props) {
   const control = useRef(new AbortController());
   useEffect(() => () => control.current.abort(), []);
   const run = async (values: Values) => {
@@ -76,7 +79,10 @@ function ExportDialog({ what, columns = [], pages }: Props) {
       if (cut) break;
     }
     const head = csv ? [csvLine(csvNames(columns))] : [];
-    save(`records${cut ? `-first-${lines.length}` : ""}.${values("format")}`, [...head, ...lines]);
+    const short = !cut && lines.length < expected;
+    const part = cut ? `-first-${lines.length}` : short ? `-${lines.length}-of-${expected}` : "";
+    save(`records${part}.${values("format")}`, [...head, ...lines]);
+    if (short) throw new Error(`The file is incomplete. ${removedSince(lines.length, expected)}`);
     const problems = undecoded > 0 ? `, ${count(undecoded)} with a decoding problem` : "";
     return cut
       ? `Exported only the first ${count(lines.length)} records${problems}. Narrow the search for the rest`

@@ -144,6 +144,9 @@ export function useFeed<S extends Source>(open: () => S, key: string, tailing: b
   return { ...feed, failures, loading: feed.key !== key, paging, loadMore };
 }
 
+export const removedSince = (left: number, counted: number) =>
+  `Only ${count(left)} of the ${count(counted)} records that were counted are left. The others have been deleted since, for example by retention or compaction.`;
+
 export const Incomplete = ({ failures }: { failures: string[] }) =>
   failures.length > 0 ? (
     <Notice tone="warn">

@@ -1,4 +1,4 @@
-import type { Hit, Wrapped } from "../api/search";
+import type { Hit, SearchResponse, Wrapped } from "../api/search";
 import type { RawRecord } from "../api/types";
 import { decodeText, fromBase64, keyText } from "../lib/bytes";
 import { isObject, type JsonObject, tryParse } from "../lib/json";
@@ -8,6 +8,8 @@ export interface Position {
   topic: string;
   partition: number;
   offset: number;
+  /** With it, the node does not take a topic that was created again for this one. */
+  topicId?: string;
 }
 
 /** A record in a list, from a search or from a scan. */
@@ -55,6 +57,9 @@ export const rowOfHit = ({ _index, _source, fields, sort }: Hit): Row => ({
   undecoded: fields._undecoded?.[0],
   job: failedJobOf(new Map(fields._headers?.map(({ name, value }) => [name, value ?? ""]))),
 });
+
+export const rowsOf = ({ hits, _chronik }: SearchResponse): Row[] =>
+  hits.hits.map((hit) => ({ ...rowOfHit(hit), topicId: _chronik.topic_ids?.[hit._index] }));
 
 function sourceOf({ value: raw, decoded, cut }: RawRecord): Pick<Row, "source" | "wrapped"> {
   const value = decoded?.value ?? raw;

@@ -9,7 +9,7 @@ import { Icon } from "../ui/Icon";
 import { exactField, type Fields } from "./fields";
 import { bucketValue } from "./overview";
 import { find, snapshotOf } from "./snapshot";
-import { queryOf, type Search } from "./state";
+import { queryOf, type Search, wholeField } from "./state";
 
 const suggested = 8;
 
@@ -24,7 +24,10 @@ async function topValues(asked: Search, fields: Fields | undefined, field: strin
   const body = { query: queryOf(snapshot), size: 0, aggs: { top: { terms } } };
   const { aggregations } = (await find(snapshot, body, signal)).response;
   const buckets = (aggregations?.top as Terms | undefined)?.buckets ?? [];
-  return buckets.map((bucket) => ({ field, value: String(bucketValue(bucket)), count: bucket.doc_count }));
+  return buckets.map((bucket) => {
+    const value = bucketValue(bucket);
+    return { field, whole: wholeField(field, value), value: String(value), count: bucket.doc_count };
+  });
 }
 
 /** Completes the last word: to a field, or after a field's colon to one of its frequent values. */
@@ -43,10 +46,10 @@ function useSuggestions(text: string, search: Search, fields?: Fields): Choice[]
     return (values.data ?? [])
       .filter((one) => one.field === field && one.value.length < 100 && one.value !== word && begins(one.value))
       .slice(0, suggested)
-      .map(({ value, count }) => ({
+      .map(({ whole, value, count }) => ({
         label: value,
         note: before.trim() === "" ? compact(count) : undefined,
-        choose: insert(`${escapeField(exactField(fields, field))}:${quoteValue(value)} `),
+        choose: insert(`${escapeField(whole)}:${quoteValue(value)} `),
       }));
   }
   if (word === "") return [];

@@ -1,10 +1,11 @@
+import { useMemo } from "preact/hooks";
 import { clip, count, neutral, plural } from "../lib/format";
 import { stringify } from "../lib/json";
 import { focusOn, useKeys } from "../lib/keys";
 import { useResource } from "../lib/resource";
 import { isReturning, setParams, useParams } from "../lib/router";
 import { ExportButton, maxExported } from "../records/export";
-import { Incomplete, More, Skipped, useFeed } from "../records/feed";
+import { Incomplete, More, removedSince, Skipped, useFeed } from "../records/feed";
 import { RecordTable } from "../records/RecordTable";
 import type { Row } from "../records/row";
 import type { FieldActions } from "../records/ValueView";
@@ -14,21 +15,21 @@ import { copy } from "../ui/toast";
 import { isPattern, setFilters } from "./controls";
 import { type Fields, isNumeric } from "./fields";
 import { Histogram } from "./Histogram";
-import { type Hint, hintOf } from "./hints";
+import { type Hint, hasTimeInUtc, hintOf } from "./hints";
 import { allHits, Hits } from "./hits";
 import { useLatest } from "./latest";
 import { useOverview } from "./overview";
 import { maxFacets, Sidebar, toggled } from "./Sidebar";
-import { linkTo, type Snapshot } from "./snapshot";
+import { linkTo, type Snapshot, totalInLink } from "./snapshot";
 import { keyOf, type Search } from "./state";
 
 /** Longer than this, a proxy may reject a link. */
 const maxLinkChars = 32_000;
 
 /** The link shows the records of the snapshot. Where it cannot, the user is told why it leads only to the search. */
-function copyLink(snapshot: Snapshot | undefined, complete: boolean) {
+function copyLink(snapshot: Snapshot | undefined, complete: boolean, total?: number) {
   if (!snapshot) return copy(location.href, "a link to this search");
-  const pinned = linkTo(snapshot, snapshot.offsets);
+  const pinned = linkTo(snapshot, snapshot.offsets, total);
   if (complete && pinned.length <= maxLinkChars) return copy(pinned, "a link to these records");
   const reason = complete ? "it covers too many partitions" : "this result is incomplete";
   return copy(linkTo(snapshot), `a link to this search. It may show other records, because ${reason}`);
@@ -96,8 +97,6 @@ export function Results({ search, fields, tailing }: { search: Search; fields?: 
   const rows = useVisibleFirst(feed.rows, snapshot?.text, params.has("r"));
   const overview = useOverview(feed.source, tailing, fields, facets, by);
   const failures = [...new Set([...feed.failures, ...(overview.data?.failures ?? [])])];
-  const share = () => copyLink(feed.loading || feed.error ? undefined : snapshot, failures.length === 0);
-  useKeys({ y: share, f: () => focusOn(".facet-value") });
 
   const actions: FieldActions = {
     filter: (field, value, exclude) => setFilters([...search.filters, { field, value, exclude }]),
@@ -119,11 +118,17 @@ export function Results({ search, fields, tailing }: { search: Search; fields?: 
   // The tail moves on between two counts, and knows how many matches it has added since the last.
   const counted = overview.data && snapshot && overview.data.total + snapshot.tailed - overview.data.tailed - removed;
   const total = error || overview.loading || feed.loading ? undefined : counted;
+  // Offsets keep new records out of a snapshot, but cannot keep old ones in it.
+  const promised = Math.max(useMemo(totalInLink, [stringify(search)]), total ?? 0);
+  const left = feed.more || feed.trimmed ? total : feed.rows.length + feed.skipped;
+  const shrunk = total !== undefined && left !== undefined && left < promised && failures.length === 0;
+  const share = () => copyLink(feed.loading || feed.error ? undefined : snapshot, failures.length === 0, total);
+  useKeys({ y: share, f: () => focusOn(".facet-value") });
   return (
     <div class="results">
       <div class="hits">
         <Failure error={error} stale={feed.error && feed.rows.length > 0} />
-        <Incomplete failures={failures} />
+        <Incomplete failures={shrunk ? [removedSince(left, promised)] : failures} />
         <Skipped records={feed.skipped} />
         {first?._chronik.reading && !feed.error && <Notice tone="warn">{neutral(first._chronik.reading)}</Notice>}
         {reading?.notices.map((notice) => (
@@ -131,6 +136,9 @@ export function Results({ search, fields, tailing }: { search: Search; fields?: 
             {neutral(notice)}
           </Notice>
         ))}
+        {reading && hasTimeInUtc(reading.query) && (
+          <Notice tone="accent">In a query, a time without a zone is UTC. The rows show your own time zone.</Notice>
+        )}
         {warnings?.map((warning) => (
           <Notice key={warning} tone="warn">
             {neutral(warning)}
@@ -172,6 +180,7 @@ export function Results({ search, fields, tailing }: { search: Search; fields?: 
                 <ExportButton
                   what={`The records of this result${tailing ? " so far" : ""}, up to ${count(maxExported)}. Newer ones are left out.`}
                   columns={columns}
+                  expected={total}
                   pages={(signal) => allHits(snapshot, feed.failures, signal)}
                 />
               )}

@@ -1,8 +1,9 @@
+import { useState } from "preact/hooks";
 import { call, get } from "../api/client";
 import { clip, count } from "../lib/format";
 import { live, useResource } from "../lib/resource";
 import { href, useParams } from "../lib/router";
-import { Badge, Button, Loaded } from "../ui/basics";
+import { Badge, Button, Loaded, Notice } from "../ui/basics";
 import { closeDialog, confirm, Dialog, FormDialog, Input, openDialog, type Values } from "../ui/Dialog";
 import { Table } from "../ui/Table";
 import { copy } from "../ui/toast";
@@ -26,6 +27,7 @@ interface SavedSearch {
 }
 
 const pathOf = (name: string) => `searches/${encodeURIComponent(name)}`;
+const summaryOf = ({ topics, query }: SavedSearch) => clip(`${topics.join(",")}: ${query}`, 120);
 
 /** Without a time range of its own, a search opens with the one that its alert counts. */
 const rangeOf = ({ from = "", to = "", window }: SavedSearch): [string, string] =>
@@ -44,25 +46,34 @@ function linkOf(saved: SavedSearch) {
   });
 }
 
-function SaveDialog({ search, query, existing }: { search: Search; query: string; existing: string[] }) {
+function SaveDialog({ search, query, existing }: { search: Search; query: string; existing: SavedSearch[] }) {
   const columns = useParams().getAll("column");
+  const [name, setName] = useState("");
+  const [typedWindow, setWindow] = useState<string>();
+  const replaced = existing.find((one) => one.name === name);
+  const window = typedWindow ?? replaced?.window ?? "";
   const save = async (values: Values) => {
-    const name = values("name").trim();
     const body = {
       topics: search.topic.split(","),
       query: values("query"),
       columns,
-      window: values("window").trim(),
+      window: window.trim(),
       time_field: search.timeField,
       from: search.from,
       to: search.to,
     };
     await call("PUT", pathOf(name), { body });
-    return `${existing.includes(name) ? "Replaced" : "Saved"} the search ${name}`;
+    return `${replaced ? "Replaced" : "Saved"} the search ${name}`;
   };
   return (
     <FormDialog title="Save this search" submit="Save" keepsPage onSubmit={save}>
-      <Input label="Name" name="name" required maxLength={100} hint="A saved search with the same name is replaced." />
+      <Input label="Name" required maxLength={100} onInput={(event) => setName(event.currentTarget.value.trim())} />
+      {replaced && (
+        <Notice tone="warn">
+          This replaces the search <code>{summaryOf(replaced)}</code>
+          {replaced.window && !window.trim() && ". Without a window, its alert stops."}
+        </Notice>
+      )}
       <Input
         label="Query"
         name="query"
@@ -71,7 +82,8 @@ function SaveDialog({ search, query, existing }: { search: Search; query: string
       />
       <Input
         label="Window"
-        name="window"
+        value={window}
+        onInput={(event) => setWindow(event.currentTarget.value)}
         placeholder="None"
         hint="With a window such as 5m, the cluster counts the matches every minute, so that Prometheus can alert on them."
       />
@@ -155,10 +167,9 @@ function SavedDialog({ search }: { search: Search }) {
     [],
     live,
   );
-  const existing = list.data?.map((one) => one.name) ?? [];
   const save = async () => {
     const query = await queryStringOf(search).catch(() => search.text); // saving it shows the error
-    openDialog(<SaveDialog search={search} query={query} existing={existing} />);
+    openDialog(<SaveDialog search={search} query={query} existing={list.data ?? []} />);
   };
   return (
     <Dialog wide title="Saved searches">
@@ -176,7 +187,7 @@ function SavedDialog({ search }: { search: Search }) {
                     <a href={linkOf(s)} onClick={closeDialog}>
                       {s.name}
                     </a>
-                    <small class="mono">{clip(`${s.topics.join(",")}: ${s.query}`, 120)}</small>
+                    <small class="mono">{summaryOf(s)}</small>
                     <small>{rangeLabel(...rangeOf(s))}</small>
                   </>
                 ),
@@ -195,7 +206,7 @@ function SavedDialog({ search }: { search: Search }) {
         {read_only ? (
           <span class="muted">You cannot save a search, because {read_only}.</span>
         ) : (
-          <Button icon="plus" onClick={save}>
+          <Button icon="plus" disabled={!list.data} onClick={save}>
             Save this search
           </Button>
         )}

@@ -52,3 +52,8 @@ export function hintOf(typed: string, types: Map<string, string>, unknown: strin
     number()
   );
 }
+
+/** Reports whether a query has a bound such as 2027-01-05T10:00, which differs from the same time on the screen. */
+export const hasTimeInUtc = (query: string) =>
+  new Date().getTimezoneOffset() !== 0 &&
+  /(?:[[{<>=]|\bTO )"?\d{4}-\d\d-\d\d(?:[T ]\d[\d:.\\]*)?(?:["\]})]| (?!\d)|$)/.test(query);

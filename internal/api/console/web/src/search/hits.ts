@@ -2,7 +2,7 @@ import { ApiError } from "../api/client";
 import type { SearchResponse } from "../api/search";
 import type { Scalar } from "../lib/json";
 import { Replaced, type Source, tailRows } from "../records/feed";
-import { rowOfHit } from "../records/row";
+import { rowsOf } from "../records/row";
 import { type Found, find, goneTopics, type Offsets, type Snapshot, snapshotOf } from "./snapshot";
 import { queryOf, type Search } from "./state";
 
@@ -48,7 +48,7 @@ export class Hits implements Source {
     this.size = size;
     this.removed += removed;
     this.after = search_after ?? hits.at(-1)?.sort;
-    return { rows: hits.map(rowOfHit), failures, lost: lasting(failures), more: hits.length + removed === size };
+    return { rows: rowsOf(response), failures, lost: lasting(failures), more: hits.length + removed === size };
   }
 
   /** Goes by offsets, not by time, so that a record with an old timestamp shows too, and none shows twice. */
@@ -85,7 +85,7 @@ export class Hits implements Source {
     }
     const { hits, total: { value: found } = { value: 0 } } = response.hits;
     this.snapshot = { ...latest, offsets, tailed: before.tailed + found };
-    return { rows: hits.map(rowOfHit), failures, lost: lasting(failures), skipped: found - hits.length };
+    return { rows: rowsOf(response), failures, lost: lasting(failures), skipped: found - hits.length };
   }
 }
 

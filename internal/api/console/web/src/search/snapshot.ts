@@ -95,7 +95,11 @@ function decode(text: string): Offsets {
 }
 
 /** Returns a link to the records of a snapshot, or without its offsets to the same search in the same time range. */
-export function linkTo({ topic, start, end, now }: Snapshot, offsets?: Offsets): string {
+export function linkTo({ topic, start, end, now }: Snapshot, offsets?: Offsets, total?: number): string {
   const pinned = { now: offsets && now, snapshot: offsets && encode(offsets) }; // last, so that any cut is noticed
-  return location.origin + hrefWith({ topic, from: start, to: end, tail: null, ...pinned }).replaceAll("%2C", ",");
+  const path = hrefWith({ topic, from: start, to: end, tail: null, ...pinned }).replaceAll("%2C", ",");
+  return location.origin + path + (total ? `#records=${total}` : "");
 }
+
+/** Returns how many records a link had when it was copied. That is in the fragment, which any change of the search drops. */
+export const totalInLink = () => Number(location.hash.match(/^#records=(\d+)$/)?.[1] ?? 0);

@@ -77,7 +77,7 @@ export async function resolve(search: Search): Promise<Resolved> {
 const date = /^\d{4}-\d\d-\d\dT[\d:]{8}\.\d{3}Z$/;
 
 /** A string is compared as a whole, not by its words. */
-const wholeField = (field: string, value: Scalar) =>
+export const wholeField = (field: string, value: Scalar) =>
   typeof value === "string" && !date.test(value) && !["_key", "_index"].includes(field) ? `${field}.keyword` : field;
 
 /** A single word or phrase may be a pasted key, which the words of a query do not cover. */

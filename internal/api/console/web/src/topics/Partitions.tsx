@@ -1,9 +1,10 @@
+import { useState } from "preact/hooks";
 import { reassign } from "../api/kafka";
 import type { PartitionLine, TopicDetail } from "../api/types";
-import { bytes, count } from "../lib/format";
+import { bytes, count, plural } from "../lib/format";
 import { useSession } from "../session";
-import { Badge, Button, Card, Meter } from "../ui/basics";
-import { FormDialog, Input, openDialog, type Values } from "../ui/Dialog";
+import { Badge, Button, Card, Meter, Notice } from "../ui/basics";
+import { FormDialog, Input, openDialog } from "../ui/Dialog";
 import { Table } from "../ui/Table";
 import { AddPartitions } from "./dialogs";
 
@@ -24,20 +25,27 @@ export const Replicas = ({ replicas, isr }: { replicas: number[]; isr: number[] 
 );
 
 function Reassign({ topic, of: { partition, replicas } }: { topic: string; of: PartitionLine }) {
-  const start = async (values: Values) => {
-    await reassign(topic, partition, values("replicas").split(",").map(Number));
+  const [typed, setTyped] = useState(replicas.join(", "));
+  const brokers = typed.match(/\d+/g)?.map(Number) ?? [];
+  const start = async () => {
+    await reassign(topic, partition, brokers);
     return "Started the reassignment. The cluster page shows it until it completes";
   };
   return (
     <FormDialog title={`Reassign partition ${partition} of ${topic}`} submit="Reassign" onSubmit={start}>
       <Input
         label="Replicas"
-        name="replicas"
         required
         pattern=" *\d+( *, *\d+)* *"
-        defaultValue={replicas.join(", ")}
+        value={typed}
+        onInput={(event) => setTyped(event.currentTarget.value)}
         hint="Broker ids. The first is the preferred leader. A broker that you leave out deletes its copy."
       />
+      {brokers.length < replicas.length && (
+        <Notice tone="warn">
+          The partition will have {plural(brokers.length, "replica")} instead of {replicas.length}.
+        </Notice>
+      )}
     </FormDialog>
   );
 }

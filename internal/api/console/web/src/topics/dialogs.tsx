@@ -3,7 +3,7 @@ import { useResource } from "../lib/resource";
 import { createTopic, deleteTopic, previewConfig, setConfig, setPartitions, topicResource } from "../api/kafka";
 import type { TopicLine } from "../api/types";
 import { bytes, count, plural } from "../lib/format";
-import { href, navigate, topicHref } from "../lib/router";
+import { href, navigate, query, topicHref } from "../lib/router";
 import { Button, Failure, Notice } from "../ui/basics";
 import { Checkbox, confirm, FormDialog, Input, Select, type Values } from "../ui/Dialog";
 
@@ -76,14 +76,20 @@ export function AddPartitions({ topic }: { topic: TopicLine }) {
   );
 }
 
-function Deletion({ topic: { name, records, partitions, searchable } }: { topic: TopicLine }) {
-  const effects = useResource((signal) => get<string[]>(`${topicPath(name)}/deletion`, signal), [name]);
+/** Fails if the name belongs to another topic by now. */
+const previewDeletion = ({ name, id }: TopicLine, signal?: AbortSignal) =>
+  get<string[]>(`${topicPath(name)}/deletion${query({ topic_id: id })}`, signal);
+
+function Deletion({ topic }: { topic: TopicLine }) {
+  const { records, partitions, searchable } = topic;
+  const effects = useResource((signal) => previewDeletion(topic, signal), [topic.id]);
   return (
     <>
       <p>
         This deletes {plural(partitions, "partition")} with {records === null ? "all" : `up to ${count(records)}`}{" "}
         records
         {searchable && ", the search index,"} and the offsets that groups have committed in them. It cannot be undone.
+        {searchable && " Saved searches and alerts that name the topic will fail."}
       </p>
       <Failure error={effects.error} />
       {effects.data?.map((effect) => (
@@ -101,7 +107,11 @@ export const confirmDelete = (topic: TopicLine) =>
     submit: "Delete",
     body: <Deletion topic={topic} />,
     retype: topic.name,
-    run: () => deleteTopic(topic.name).then(() => navigate(href("topics"))),
+    run: async () => {
+      await previewDeletion(topic);
+      await deleteTopic(topic.name);
+      navigate(href("topics"));
+    },
     done: `Deleted topic ${topic.name}`,
   });
 
