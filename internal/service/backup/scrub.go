@@ -34,10 +34,10 @@ type Verification struct {
 var errNotController = errors.New("this node is no longer the controller")
 
 func (n *Node) verification() Verification {
-	s := state.Of(n.o.Meta.Image(), state.Backups)
 	n.mu.Lock()
-	defer n.mu.Unlock()
 	v := n.verifying
+	n.mu.Unlock()
+	s := state.Of(n.o.Meta.Image(), state.Backups) // second, so that it has the result of a verification that has ended
 	v.Finished, v.CheckedBytes = timeOf(s[state.KeyVerified]), n.verified.Load()
 	v.LostObjects, _ = strconv.Atoi(s[keyVerifiedLost]) // 0 if there is none
 	return v

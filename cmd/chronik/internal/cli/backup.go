@@ -343,10 +343,13 @@ func (c *backupVerifyCmd) repair(a *app) error {
 		}
 	}
 	meter, v := progressMeter{a: a, shown: time.Now()}, backup.Verification{Running: true}
+	var before time.Time // when the previous verification finished
 	for method := http.MethodPost; v.Running; method = http.MethodGet {
-		before := v.Finished
 		v = backup.Verification{}
 		err := c.send(a.ctx, c.Timeout, method, "/v1/backups/verification", nil, &v)
+		if method == http.MethodPost {
+			before = v.Finished
+		}
 		switch {
 		case err != nil:
 			return err
