@@ -62,7 +62,8 @@ func TestZeroMeansNone(t *testing.T) {
 		step{"POST /wide/_doc?refresh", `{"level":"error","err":{"type":"timeout"}}`, nil, 201, ""},
 		grafana("narrow", query("timeout"), "searches only the fields in search.fields"),
 		grafana("narrow", query("message:timeout"), `"message":"timeout"`),
-		grafana("wide", query(`err.\\*:timeout`), "matches no indexed field"),
+		grafana("narrow", query(`err.\\*:timeout`), "matches no indexed field"),
+		grafana("wide", query(`err.\\*:timeout`), "cannot be expanded"),
 		step{"GET /_count?q=level:fatal", "", nil, 200, "were left out: logs-billing"},
 		grafana("*", query("level:fatal"), `"status":200}]}`),
 	)
