@@ -145,7 +145,8 @@ func worstOfConsole() map[string][]worstRequest {
 		"GET raft", "GET transactions", "GET tenants", "POST tenants", "PATCH tenants/{tenant}",
 		"DELETE tenants/{tenant}", "GET keys", "POST keys", "DELETE keys", "GET backups", "POST backups",
 		"GET subjects", "GET subjects/{subject}/config", "GET subjects/{subject}/versions",
-		"GET subjects/{subject}/versions/{version}",
+		"GET subjects/{subject}/versions/{version}", "GET topics/{topic}/deletion", "POST config/preview", "GET drains",
+		"GET users/super", "POST query",
 	} {
 		byRoute[strings.Replace(route, " ", " "+consoleAPI, 1)] = nil
 	}
@@ -176,6 +177,10 @@ func worstByRoute() map[string][]worstRequest {
 		"GET /_mget":         {{"sources", "", `{"docs":[` + list(1000, `{"_index":"t","_id":"0-2","_source":["#"]}`) + `]}`}},
 
 		"GET /{topics}/_validate/query": worstQueries()[:2], "GET /_validate/query": nil,
+		"GET /_chronik/query": {
+			{"most repairs", "", `{"text":"` + strings.Repeat("[a] ", 60_000) + `"}`},
+			{"longest words", "", `{"text":"` + strings.Repeat(strings.Repeat("a", 250)+" ", 1000) + `","typing":true}`},
+		},
 		"DELETE /_search/point_in_time": {{"most ids", "", `{"pit_id":[` + list(1<<20, `""`) + `]}`}},
 	}
 	maps.Copy(byRoute, worstWrites())
