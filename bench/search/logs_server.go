@@ -9,6 +9,8 @@ import (
 	"net/http"
 	"time"
 
+	"golang.org/x/sys/unix"
+
 	"github.com/chronik-stream/chronik/bench/host"
 )
 
@@ -23,7 +25,7 @@ const (
 
 var patientClient = &http.Client{Timeout: logsTimeout, Transport: &http.Transport{DisableCompression: true}}
 
-// logServer is Chronik or OpenSearch, with an empty index.
+// logServer is Chronik or a peer, with an empty index.
 type logServer struct {
 	url, dataDir string
 	pid          int
@@ -142,16 +144,24 @@ func (s *logServer) call(ctx context.Context, method, path string, body []byte) 
 	return s.response.Bytes(), nil
 }
 
+// cpu returns the server's CPU time so far. This clock is finer than the 10 ms of host.ProcessCPU.
+func (s *logServer) cpu() (time.Duration, error) {
+	var clock unix.Timespec
+	const schedulerClock = 2
+	err := unix.ClockGettime(int32(^s.pid<<3|schedulerClock), &clock)
+	return time.Duration(clock.Nano()), err
+}
+
 // cpuOf returns the CPU time that the server uses during work.
 func (s *logServer) cpuOf(work func() error) (time.Duration, error) {
-	before, err := host.ProcessCPU(s.pid)
+	before, err := s.cpu()
 	if err != nil {
 		return 0, err
 	}
 	if err := work(); err != nil {
 		return 0, err
 	}
-	after, err := host.ProcessCPU(s.pid)
+	after, err := s.cpu()
 	return after - before, err
 }
 

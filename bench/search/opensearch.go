@@ -63,7 +63,7 @@ func (b *bench) compareCosts(to string, ours, other logCosts, bars costBars) {
 }
 
 func (b *bench) chronikCosts(ctx context.Context, lines int) (_ logCosts, err error) {
-	l, s, err := b.newLogLab(ctx)
+	l, s, err := b.newLogLab(ctx, 1)
 	if err != nil {
 		return logCosts{}, err
 	}
@@ -72,13 +72,13 @@ func (b *bench) chronikCosts(ctx context.Context, lines int) (_ logCosts, err er
 }
 
 // newLogLab starts a node with an empty topic for log lines.
-func (b *bench) newLogLab(ctx context.Context) (*lab, *logServer, error) {
+func (b *bench) newLogLab(ctx context.Context, partitions int) (*lab, *logServer, error) {
 	l, err := b.newLab(ctx, 1, wholeMachine, "search.yield.ms=10000") // like OpenSearch, it does not back off
 	if err != nil {
 		return nil, nil, err
 	}
 	config := map[string]string{"search.enable": "true", "flush.mode": "sync"}
-	if err := l.createTopic(ctx, logsIndex, 1, config); err != nil {
+	if err := l.createTopic(ctx, logsIndex, partitions, config); err != nil {
 		return nil, nil, errors.Join(err, l.close())
 	}
 	node := l.fleet.Node(1)
@@ -88,17 +88,26 @@ func (b *bench) newLogLab(ctx context.Context) (*lab, *logServer, error) {
 }
 
 func (b *bench) openSearchCosts(ctx context.Context) (_ logCosts, err error) {
-	prefix, err := opensearch.Install(ctx, ".")
+	s, stop, err := b.startOpenSearch(ctx, 1)
 	if err != nil {
 		return logCosts{}, err
+	}
+	defer func() { err = errors.Join(err, stop()) }()
+	return s.measure(ctx, b.Lines)
+}
+
+// startOpenSearch starts a server with an empty index for log lines.
+func (b *bench) startOpenSearch(ctx context.Context, shards int) (_ *logServer, stop func() error, _ error) {
+	prefix, err := opensearch.Install(ctx, ".")
+	if err != nil {
+		return nil, nil, err
 	}
 	starting, cancel := context.WithTimeout(ctx, 5*time.Minute)
 	defer cancel()
 	server, err := opensearch.Start(starting, prefix, opensearch.Options{Parent: b.Dir, HeapMiB: 1024}) // its default
 	if err != nil {
-		return logCosts{}, err
+		return nil, nil, err
 	}
-	defer func() { err = errors.Join(err, server.Stop()) }()
 	s := &logServer{url: server.URL, dataDir: server.DataDir, pid: server.PID()}
 	do := func(method, path, body string) error {
 		_, err := s.call(ctx, method, path, []byte(body))
@@ -107,13 +116,11 @@ func (b *bench) openSearchCosts(ctx context.Context) (_ logCosts, err error) {
 	s.settle = func(context.Context, int) error { // the flush empties the translog, which would count as disk
 		return errors.Join(do(http.MethodPost, "/_refresh", ""), do(http.MethodPost, "/_flush", ""))
 	}
-	const settings = `{"settings":{"number_of_shards":1,"number_of_replicas":0,"requests.cache.enable":false}}`
-	if _, err := s.load(ctx, "warmup", min(warmupLines, b.Lines)); err != nil {
-		return logCosts{}, err
-	}
-	err = errors.Join(do(http.MethodDelete, "/warmup", ""), do(http.MethodPut, "/"+logsIndex, settings))
+	settings := fmt.Sprintf(`{"settings":{"number_of_shards":%d,"number_of_replicas":0,"requests.cache.enable":false}}`, shards)
+	_, err = s.load(ctx, "warmup", min(warmupLines, b.Lines))
+	err = errors.Join(err, do(http.MethodDelete, "/warmup", ""), do(http.MethodPut, "/"+logsIndex, settings))
 	if err := errors.Join(err, s.awaitIdle(ctx)); err != nil {
-		return logCosts{}, err
+		return nil, nil, errors.Join(err, server.Stop())
 	}
-	return s.measure(ctx, b.Lines)
+	return s, server.Stop, nil
 }

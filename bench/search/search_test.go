@@ -25,7 +25,8 @@ func TestSmoke(t *testing.T) {
 	}
 	jsonFile := filepath.Join(t.TempDir(), "report.json")
 	args := []string{"--bin", bin, "--dir", t.TempDir(), "--json", jsonFile, "--window", "1s", "--docs", "12000", "--rate", "200", "--large", "12000",
-		"--workload", "10000", "--rounds", "1", "--beside", bin, "--only", "fresh,sealing,cost,latency,relevance,storm,logs"}
+		"--workload", "10000", "--rounds", "1", "--beside", bin, "--peers-lines", "10000", "--peers-steady", "1s", "--peers-kind", "kubernetes",
+		"--only", "fresh,sealing,cost,latency,relevance,storm,logs,peers"}
 	if testing.Short() {
 		args[len(args)-1] = "fresh"
 	}

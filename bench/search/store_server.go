@@ -190,14 +190,12 @@ func (s *storeServer) visit(ctx context.Context, sc screen) (v visit, err error)
 	return v, err
 }
 
-// used returns the totals of the process so far. Its CPU clock is finer than the 10 ms of host.ProcessCPU.
+// used returns the totals of the process so far.
 func (s *storeServer) used() (v visit, err error) {
-	var clock unix.Timespec
-	const schedulerClock = 2
-	clockErr := unix.ClockGettime(int32(^s.pid<<3|schedulerClock), &clock)
+	cpu, clockErr := s.cpu()
 	read, readErr := s.counter("io", "read_bytes")
 	anonymous, anonymousErr := s.counter("status", "RssAnon")
-	v = visit{cpu: time.Duration(clock.Nano()), read: read, anonymous: anonymous << 10}
+	v = visit{cpu: cpu, read: read, anonymous: anonymous << 10}
 	return v, errors.Join(clockErr, readErr, anonymousErr)
 }
 

@@ -29,6 +29,10 @@ var workloadClasses = []queryClass{
 		return `"size":0,"aggs":{"a":{` + overTime + `,"aggs":{"s":{"terms":{"field":"service.keyword"}}}}}`
 	}},
 	{"the top paths", 30, func(*rand.Rand) string { return `"size":0,"aggs":{"a":{"terms":{"field":"path.keyword"}}}` }},
+	{"the top messages", 1, func(*rand.Rand) string { return `"size":0,"aggs":{"a":{"terms":{"field":"message.keyword","size":3}}}` }},
+	{"counting a phrase with a number", 2, func(*rand.Rand) string {
+		return `"size":0,` + queryString(`"threshold is 250 ms"`)
+	}},
 	{"distinct span ids", 4, func(*rand.Rand) string {
 		return `"size":0,"aggs":{"a":{"cardinality":{"field":"span_id.keyword"}}}`
 	}},
@@ -75,31 +79,33 @@ func measureWorkload(ctx context.Context, b *bench) error {
 			}
 		}
 	}
-	median := func(of func(round int) float64) float64 {
-		values := make([]float64, b.Rounds)
-		for round := range values {
-			values[round] = of(round)
-		}
-		slices.Sort(values)
-		return values[len(values)/2]
-	}
 	for i, c := range runs[0][0].costs {
 		ours := func(round int) float64 { return runs[0][round].costs[i].value }
 		if b.Beside == "" {
-			b.report.add(c.name, median(ours), c.unit, 0, nil)
+			b.report.add(c.name, b.median(ours), c.unit, 0, nil)
 			continue
 		}
 		theirs := func(round int) float64 { return runs[1][round].costs[i].value }
-		name := fmt.Sprintf("%s, to the other binary (%s and %s %s)", c.name, bar.Number(median(ours)), bar.Number(median(theirs)), c.unit)
-		b.report.add(name, median(func(round int) float64 { return ours(round) / max(theirs(round), leastCost) }), "", 0, nil)
+		name := fmt.Sprintf("%s, to the other binary (%s and %s %s)", c.name, bar.Number(b.median(ours)), bar.Number(b.median(theirs)), c.unit)
+		b.report.add(name, b.median(func(round int) float64 { return ours(round) / max(theirs(round), leastCost) }), "", 0, nil)
 	}
 	return nil
+}
+
+// median returns the median of the rounds.
+func (b *bench) median(of func(round int) float64) float64 {
+	values := make([]float64, b.Rounds)
+	for round := range values {
+		values[round] = of(round)
+	}
+	slices.Sort(values)
+	return values[len(values)/2]
 }
 
 func (b *bench) runWorkload(ctx context.Context, binary string, lines [][]byte) (run workloadRun, err error) {
 	other := *b
 	other.Bin = binary
-	l, s, err := other.newLogLab(ctx)
+	l, s, err := other.newLogLab(ctx, 1)
 	if err != nil {
 		return run, err
 	}

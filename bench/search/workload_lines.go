@@ -81,7 +81,10 @@ type tracer struct {
 func newTracer() *tracer { return &tracer{rng: rand.New(rand.NewPCG(6, 6))} }
 
 // next returns the next line, which is logged up to 40 ms after a time.
-func (g *tracer) next(after time.Time) []byte {
+func (g *tracer) next(after time.Time) []byte { return g.nextTrace().line(g.rng, after) }
+
+// nextTrace returns the trace that logs the next line.
+func (g *tracer) nextTrace() *trace {
 	rng := g.rng
 	rare := func(n float64) int { return int(math.Pow(n, rng.Float64())) - 1 }
 	if len(g.open) < 20 {
@@ -100,7 +103,7 @@ func (g *tracer) next(after time.Time) []byte {
 	if t.left == 0 {
 		g.open = slices.Delete(g.open, at, at+1)
 	}
-	return t.line(rng, after)
+	return t
 }
 
 // tracedLines returns the lines of six hours.
@@ -118,10 +121,11 @@ func podName(service string, number int) string {
 	return fmt.Sprintf("%s-%08x-%05x", service, pod>>32, pod&0xfffff)
 }
 
-func (t *trace) line(rng *rand.Rand, at time.Time) []byte {
-	s, service := statements.pick(rng), traceServices.pick(rng)
-	ms := 1 + int(math.Exp(3.3+1.1*rng.NormFloat64()))
-	pod := podName(service, rng.IntN(6))
+// latency returns the milliseconds of a request.
+func latency(rng *rand.Rand) int { return 1 + int(math.Exp(3.3+1.1*rng.NormFloat64())) }
+
+// message fills in the placeholders of a statement.
+func (t *trace) message(rng *rand.Rand, s statement, ms int) string {
 	message := s.text
 	for pair := range slices.Chunk([]any{
 		"{ip}", t.ip, "{ms}", ms, "{n}", 1000 + rng.IntN(999_000), "{small}", 1 + rng.IntN(49), "{user}", t.user,
@@ -131,6 +135,13 @@ func (t *trace) line(rng *rand.Rand, at time.Time) []byte {
 			message = strings.ReplaceAll(message, name, fmt.Sprint(pair[1]))
 		}
 	}
+	return message
+}
+
+func (t *trace) line(rng *rand.Rand, at time.Time) []byte {
+	s, service, ms := statements.pick(rng), traceServices.pick(rng), latency(rng)
+	pod := podName(service, rng.IntN(6))
+	message := t.message(rng, s, ms)
 	return fmt.Appendf(nil, `{"@timestamp":%q,"level":%q,"service":%q,"pod":%q,"region":%q,"trace_id":%q,`+
 		`"span_id":"%016x","method":%q,"path":%q,"status":%d,"duration_ms":%d,"client_ip":%q,"user_id":%d,"message":%q}`,
 		at.Add(time.Duration(rng.IntN(40e6))).Format("2006-01-02T15:04:05.000Z"), s.level, service, pod,
