@@ -18,8 +18,9 @@ import (
 
 const (
 	// batchBytes is the size of a batch before compression. A search decompresses a whole batch to show one hit, which
-	// is the largest cost of a search for a word. Larger ones compress little better.
-	batchBytes = 32 << 10
+	// is the largest cost of a search for a word. An eighth of it would make the log up to half larger. Consumers fetch 1 MiB
+	// by default.
+	batchBytes = 256 << 10
 	// worthCompressing is the size below which a batch stays as it is.
 	worthCompressing = 512
 	// worthGzip is the size above which Chronik, like other readers, distrusts the ratios that only zstd can reach.
