@@ -3,6 +3,7 @@ package chunk
 import (
 	"errors"
 	"fmt"
+	"path/filepath"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -27,6 +28,26 @@ func TestIdleChunkIsClosedAndGoesOn(t *testing.T) {
 		}
 		l.check(t, s) // opens it read-only; the next batch opens it for writing
 	}
+}
+
+func TestLargeIdleChunkKeepsOneSegmentFile(t *testing.T) {
+	o := testOptions(t, t.TempDir())
+	o.RollDocs, o.RollBytes, o.MaxDocs = 4*largeDocs, 1<<30, 4*largeDocs
+	s, l := open(t, o), &modelLog{}
+	defer closeSet(t, s)
+	for l.end < 3*largeDocs/2 {
+		l.end += largeDocs / 10
+		l.catchUp(t, s)
+		if err := s.Flush(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+	}
+	s.CloseIdle(time.Now().Add(time.Hour))
+	files, err := filepath.Glob(filepath.Join(s.row[0].dir, indexName, "*"+segmentSuffix))
+	if err != nil || len(files) != 1 {
+		t.Errorf("the chunk has the segments %v, %v", files, err)
+	}
+	l.check(t, s)
 }
 
 func TestUnsealedChunksShareTheirLimit(t *testing.T) {

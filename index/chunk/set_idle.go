@@ -33,7 +33,11 @@ func (s *Set) CloseIdle(now time.Time) (found bool) {
 	}
 	s.mu.Unlock()
 	for _, c := range idle {
-		c.closeIdle()
+		if c.gate.tryEnter() {
+			c.mergeIdle()
+			c.park()
+			c.gate.leave()
+		}
 	}
 	return len(idle) > 0
 }
@@ -47,6 +51,31 @@ func (c *chunk) closeIdle() {
 	}
 }
 
+// mergeIdle merges all segments of a large chunk that is about to be parked, because Bleve's own merges end then, and each
+// segment repeats the common terms. It waits until a third of the bytes are outside the largest segment, so that a document is
+// merged at most three times on average. A failure only leaves the chunk larger. The caller holds the gate.
+func (c *chunk) mergeIdle() {
+	s := c.set
+	s.mu.Lock()
+	h, docs := c.handle, c.state.Docs
+	s.mu.Unlock()
+	if h == nil || h.readOnly || docs < largeDocs || c.flush(s.life, h) != nil {
+		return
+	}
+	found, err := h.content()
+	var all, largest int64
+	for _, name := range found.segments {
+		size := fileSize(filepath.Join(h.dir, name))
+		all, largest = all+size, max(largest, size)
+	}
+	if err != nil || 3*largest >= 2*all || s.opt.Pool.roomToMerge(h, found.segments) != nil {
+		return
+	}
+	if h.merge(s.life, s.opt.SealTimeout) == nil {
+		_ = c.flush(s.life, h) // so that root.bolt no longer names the old segments
+	}
+}
+
 // park closes the index without losing a document. The caller holds the gate.
 func (c *chunk) park() {
 	s := c.set
@@ -54,12 +83,18 @@ func (c *chunk) park() {
 		return // heal or Close closes it
 	}
 	s.mu.Lock()
-	open, sealed := c.handle != nil, c.sealedLocked()
+	h, sealed := c.handle, c.sealedLocked()
 	c.seen = nil
 	s.mu.Unlock()
-	if open {
-		c.parked = c.closeHandle() == nil && !sealed
-		c.dropBuilder()
+	if h == nil {
+		return
+	}
+	c.parked = c.closeHandle() == nil && !sealed
+	c.dropBuilder()
+	if c.parked && !h.readOnly { // Bleve removes the inputs of a merge only with its next write
+		if list, err := checkBolt(h.dir); err == nil {
+			_ = removeStrays(h.dir, list.segments) // or the next time
+		}
 	}
 }
 
