@@ -219,6 +219,8 @@ func (p *presenter) values(r *mapping.Record, all map[string][]any) map[string][
 				}
 			}
 			switch ms := v.(type) {
+			case time.Time:
+				values[i] = dsl.FormatTime(ms.UTC(), f.Format)
 			case mapping.DateValue:
 				values[i] = dsl.FormatDate(int64(ms), f.Format, time.UTC)
 			case int64:

@@ -170,8 +170,11 @@ func checkDocuments(t testing.TB, snapshot *segment.Snapshot) {
 	for n := 1; n > 0 && err == nil; found += int64(n) {
 		n, err = postings.Next()
 	}
-	if err != nil || found != int64(postings.Count) {
-		t.Errorf("%d documents, not %d, %v", found, postings.Count, err)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if count, err := snapshot.Count("level", []byte("warn")); err != nil || found != int64(count) {
+		t.Errorf("%d documents, not %d, %v", found, count, err)
 	}
 	times := snapshot.Column("_timestamp")
 	for doc := range snapshot.Docs() {

@@ -43,18 +43,42 @@ func (r Range) Dates(now time.Time) (low, high int64, err error) {
 // ParseDate parses a date or date math into Unix milliseconds. format and zone must be empty or have been validated by
 // the parser. With up, it returns the end of the named period instead of its start.
 func ParseDate(v Value, format, zone string, up bool, now time.Time) (int64, error) {
-	location, ok := timetext.Zone(zone)
-	if !ok {
-		return 0, refusef(IllegalArgument, "unknown time zone [%s]", zone)
-	}
-	t, err := parseDateMath(v.Text, format, location, up, now)
+	t, err := ParseTime(v, format, zone, up, now)
 	if err != nil {
 		return 0, err
 	}
-	if year := t.Year(); year < -290_000 || year > 290_000 {
-		return 0, refusef(IllegalArgument, "date [%s] is out of range", v.Text)
-	}
 	return t.UnixMilli(), nil
+}
+
+// ParseTime is like ParseDate, but keeps the nanoseconds.
+func ParseTime(v Value, format, zone string, up bool, now time.Time) (time.Time, error) {
+	location, ok := timetext.Zone(zone)
+	if !ok {
+		return time.Time{}, refusef(IllegalArgument, "unknown time zone [%s]", zone)
+	}
+	t, err := parseDateMath(v.Text, format, location, up, now)
+	if year := t.Year(); err == nil && (year < -maxYear || year > maxYear) {
+		err = refusef(IllegalArgument, "date [%s] is out of range", v.Text)
+	}
+	return t, err
+}
+
+const maxYear = 290_000
+
+// Times is like Dates, in nanoseconds. A missing bound lies beyond all valid times.
+func (r Range) Times(now time.Time) (low, high time.Time, err error) {
+	low, high = time.Date(-maxYear-1, 1, 1, 0, 0, 0, 0, time.UTC), time.Date(maxYear+1, 1, 1, 0, 0, 0, 0, time.UTC)
+	read := func(v Value, up bool, to *time.Time, shift time.Duration) {
+		if v.Kind != None && err == nil {
+			*to, err = ParseTime(v, r.Format, r.TimeZone, up, now)
+			*to = to.Add(shift)
+		}
+	}
+	read(r.GT, true, &low, 1)
+	read(r.GTE, false, &low, 0)
+	read(r.LT, false, &high, -1)
+	read(r.LTE, true, &high, 0)
+	return low, high, err
 }
 
 // parseDateMath reads now or DATE||, followed by steps, or a plain date.
@@ -146,7 +170,7 @@ func onDay(t time.Time, year int, month time.Month, day int) time.Time {
 	return localtime.Date(year, month, day, t.Hour(), t.Minute(), t.Second(), t.Nanosecond(), t.Location())
 }
 
-// roundDate is the start of t's unit, or with up its last millisecond.
+// roundDate is the start of t's unit, or with up its last moment.
 func roundDate(t time.Time, unit byte, up bool) time.Time {
 	year, month, day := t.Date()
 	months, days := 0, 0 // the length of the unit
@@ -165,7 +189,7 @@ func roundDate(t time.Time, unit byte, up bool) time.Time {
 	if !up {
 		return localtime.Midnight(year, month, day, t.Location())
 	}
-	return localtime.Midnight(year, month+time.Month(months), day+days, t.Location()).Add(-time.Millisecond)
+	return localtime.Midnight(year, month+time.Month(months), day+days, t.Location()).Add(-time.Nanosecond)
 }
 
 // roundClock is roundDate for hours, minutes and seconds. It keeps t's offset in an hour that occurs twice.
@@ -180,5 +204,5 @@ func roundClock(t time.Time, unit byte, up bool) time.Time {
 	if !up {
 		return start
 	}
-	return addDate(start, unit, 1).Add(-time.Millisecond)
+	return addDate(start, unit, 1).Add(-time.Nanosecond)
 }

@@ -1,6 +1,7 @@
 package dsl
 
 import (
+	"fmt"
 	"strconv"
 	"strings"
 	"time"
@@ -63,11 +64,16 @@ func parseDateFormat(text string) ([]dateFormat, bool) {
 
 // FormatDate formats Unix milliseconds with a format that the parser has validated.
 func FormatDate(millis int64, format string, zone *time.Location) string {
+	return FormatTime(time.UnixMilli(millis).In(zone), format)
+}
+
+// FormatTime is like FormatDate. ISO 8601 and epoch_millis keep the digits below a millisecond, if there are any.
+func FormatTime(t time.Time, format string) string {
 	formats, ok := parseDateFormat(format)
 	if !ok {
 		formats = []dateFormat{isoFormat{}}
 	}
-	return formats[0].format(time.UnixMilli(millis).In(zone))
+	return formats[0].format(t)
 }
 
 func parseFormats(text, format string, zone *time.Location, up bool) (time.Time, error) {
@@ -108,7 +114,12 @@ func (p *parser) timeZone(o option) string {
 	return text
 }
 
-func (isoFormat) format(t time.Time) string { return t.Format(isoMillis) }
+func (isoFormat) format(t time.Time) string {
+	if t.Nanosecond()%int(time.Millisecond) != 0 {
+		return t.Format(time.RFC3339Nano)
+	}
+	return t.Format(isoMillis)
+}
 
 func (isoFormat) parse(text string, zone *time.Location, up bool) (time.Time, bool) {
 	t, ok := timetext.Parse(text)
@@ -124,11 +135,11 @@ func edge(t timetext.Time, zone *time.Location, up bool) time.Time {
 }
 
 func (unixFormat) parse(text string, _ *time.Location, up bool) (time.Time, bool) {
-	first, last, ok := timetext.Unix(text)
-	if up {
-		first = last
+	t, ok := timetext.UnixTime(text)
+	if _, last, _ := timetext.Unix(text); up && len(text) < len("100000000000000") { // seconds or milliseconds
+		t = time.UnixMilli(last).Add(time.Millisecond - 1)
 	}
-	return time.UnixMilli(first).UTC(), ok
+	return t.UTC(), ok
 }
 
 // parse takes a number of units since 1970, with up to nine decimals.
@@ -156,6 +167,9 @@ func (f epochFormat) parse(text string, _ *time.Location, up bool) (time.Time, b
 }
 
 func (f epochFormat) format(t time.Time) string {
+	if nanos := t.Nanosecond() % int(time.Millisecond); nanos != 0 && f.unit == time.Millisecond && t.Unix() >= 0 {
+		return fmt.Sprintf("%d.%06d", t.UnixMilli(), nanos)
+	}
 	return strconv.FormatInt(t.UnixMilli()/int64(f.unit/time.Millisecond), 10)
 }
 

@@ -131,7 +131,7 @@ func TestRoundingFindsTheUnitThatHoldsADate(t *testing.T) {
 		if got := roundDate(date, unit, false); !got.Equal(first) {
 			t.Fatalf("%s/%c = %s, want %s", date, unit, got, first)
 		}
-		if got, want := roundDate(date, unit, true), next.Add(-time.Millisecond); !got.Equal(want) {
+		if got, want := roundDate(date, unit, true), next.Add(-time.Nanosecond); !got.Equal(want) {
 			t.Fatalf("%s/%c up = %s, want %s", date, unit, got, want)
 		}
 	})

@@ -241,7 +241,7 @@ func (o *opener) dictionaryHasAll(f mapping.Field) (bool, error) {
 		return false, nil
 	}
 	for _, i := range f.InRecords() {
-		if some, err := o.snapshot.Range(f.IndexName(), []byte(i.Lo), []byte(i.End)); err != nil || some.Terms > 0 {
+		if terms, err := o.snapshot.CountTerms(f.IndexName(), []byte(i.Lo), []byte(i.End)); err != nil || terms > 0 {
 			return false, err
 		}
 	}
@@ -254,9 +254,9 @@ func (o *opener) mayHaveTwins(f mapping.Field) (bool, error) {
 		return false, nil
 	}
 	for _, pair := range mapping.Twins() {
-		plain, plainErr := o.snapshot.Range(f.IndexName(), []byte(pair[0].Lo), []byte(pair[0].End))
-		quoted, quotedErr := o.snapshot.Range(f.IndexName(), []byte(pair[1].Lo), []byte(pair[1].End))
-		if err := cmp.Or(plainErr, quotedErr); err != nil || plain.Terms > 0 && quoted.Terms > 0 {
+		plain, plainErr := o.snapshot.CountTerms(f.IndexName(), []byte(pair[0].Lo), []byte(pair[0].End))
+		quoted, quotedErr := o.snapshot.CountTerms(f.IndexName(), []byte(pair[1].Lo), []byte(pair[1].End))
+		if err := cmp.Or(plainErr, quotedErr); err != nil || plain > 0 && quoted > 0 {
 			return true, err
 		}
 	}

@@ -18,7 +18,7 @@ import (
 //
 // A mapped keyword has no words, so it cannot have the witness, but a document passes if one of its keywords does.
 //
-// Only the other documents, and those with a string too long for the index, need their records.
+// Only the other documents need their records, and those with a string that neither the index nor a template can decide.
 
 // maxWitnessLists bounds the paths that are asked, and the words that a witness with wildcards may stand for.
 const maxWitnessLists = 32
@@ -27,10 +27,10 @@ const maxWitnessLists = 32
 type anyPath struct {
 	o       *opener
 	witness node // a termNode or a patternNode on ValueField
-	plain   *plainPhrase
-	test    func(text []byte) bool
+	test    *textTest
 
-	opened bool // the fields below are set; a chunk without candidates does not pay for them
+	opened bool           // the fields below are set; a chunk without candidates does not pay for them
+	lines  *templateJudge // of the records that are not JSON
 	paths  []witnessPath
 	words  []witnessWord
 	partly bool // words lacks some, so no document is known to fail
@@ -53,7 +53,7 @@ type witnessWord struct {
 
 // newAnyPath returns nil if the index cannot help with a test on the values of f. Every value that passes matches all
 // implied nodes.
-func (o *opener) newAnyPath(f mapping.Field, implied []node, plain *plainPhrase, test func([]byte) bool) (*anyPath, error) {
+func (o *opener) newAnyPath(f mapping.Field, implied []node, test textTest) (*anyPath, error) {
 	if f.Path != mapping.ValueField || f.Analyzer != mapping.DefaultAnalyzer || !o.made.SharesIDs(f) {
 		return nil, nil
 	}
@@ -61,7 +61,7 @@ func (o *opener) newAnyPath(f mapping.Field, implied []node, plain *plainPhrase,
 	if witness == nil || err != nil {
 		return nil, err
 	}
-	return &anyPath{o: o, witness: witness, plain: plain, test: test}, nil
+	return &anyPath{o: o, witness: witness, test: &test}, nil
 }
 
 // witnessAmong returns the rarest word, and else a pattern, or nil. A word with a digit comes after the others, because it
@@ -75,8 +75,8 @@ func (o *opener) witnessAmong(nodes []node) (best node, err error) {
 		case patternNode:
 			cost = 3 * digitCost
 		case termNode:
-			cost, err = o.countTerm(fieldTerm{n.field.IndexName(), n.term})
-			if mapping.IsID([]byte(n.term)) { // the count is of one of its fields only
+			cost, err = o.estimate(fieldTerm{n.field.IndexName(), n.term})
+			if mapping.IsID([]byte(n.term)) { // the count lacks the strings that are this id
 				cost = 2 * digitCost
 			} else if strings.ContainsAny(n.term, "0123456789") {
 				cost += digitCost
@@ -102,6 +102,9 @@ func (a *anyPath) decide(doc uint64) (verdict, error) {
 		if err := a.open(); err != nil {
 			return notJudged, err
 		}
+	}
+	if v, err := a.lines.decide(doc); err != nil || v != inRecord {
+		return v, err
 	}
 	unsure := a.partly
 	for _, p := range a.paths {
@@ -139,7 +142,7 @@ func (a *anyPath) decideByKeywords(doc uint64) (verdict, error) {
 			if f.Kind != mapping.Keyword || f.IsLearnedString() || !inValue(f) || a.o.chunk.Fields[f.Path].Docs == 0 {
 				continue
 			}
-			a.keywords = append(a.keywords, newValueJudge(a.o.indexColumn(f), &plainPhrase{}, a.test))
+			a.keywords = append(a.keywords, a.o.newValueJudge(f, &textTest{plainPhrase: &plainPhrase{}, test: a.test.test}))
 		}
 	}
 	for i, judge := range a.keywords {
@@ -179,6 +182,7 @@ func (w *witnessWord) isElsewhere(doc uint64) (bool, error) {
 func (a *anyPath) open() error {
 	o := a.o
 	defer func(leaves int) { o.leaves = leaves }(o.leaves) // the search does not name these terms
+	a.lines = o.newTemplateJudge(mapping.Field{Path: mapping.ValueField}, a.test)
 	if err := a.openWords(); err != nil {
 		return err
 	}
@@ -230,13 +234,13 @@ func (a *anyPath) openPath(words mapping.Field) error {
 		return nil
 	}
 	f, _ := words.ValuesField()
-	a.paths = append(a.paths, witnessPath{docs, newValueJudge(a.o.indexColumn(f), a.plain, a.test)})
+	a.paths = append(a.paths, witnessPath{docs, a.o.newValueJudge(f, a.test)})
 	for i := range a.words {
 		w := &a.words[i]
 		t := fieldTerm{words.IndexName(), w.term}
-		count, countErr := a.o.countTerm(t)
+		count, countErr := a.o.estimate(t)
 		err = cmp.Or(err, countErr)
-		if err == nil && count > 0 && !mapping.IsID([]byte(w.term)) { // ValueField does not repeat the ids of a path
+		if err == nil && count > 0 {
 			var c *termCursor
 			c, err = a.o.storedTerm(t, nil)
 			w.paths = append(w.paths, c)
@@ -251,7 +255,7 @@ func (a *anyPath) witnessIn(words mapping.Field) (cursor, error) {
 		return a.o.termsIn(words, beginningWith(n.pattern), matcherOf(n.pattern), exactLiteral(n.pattern))
 	}
 	term := a.witness.(termNode).term
-	if count, err := a.o.countTerm(fieldTerm{words.IndexName(), term}); err != nil || count == 0 && !a.o.isSharedID(words, term) {
+	if count, err := a.o.estimate(fieldTerm{words.IndexName(), term}); err != nil || count == 0 && !a.o.isSharedID(words, term) {
 		return emptyCursor{}, err // an open list takes memory, and there may be hundreds of paths
 	}
 	return a.o.term(termNode{words, term}, false)

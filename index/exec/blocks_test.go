@@ -129,7 +129,7 @@ func TestIDsAmongMessages(t *testing.T) {
 	}
 }
 
-// A phrase or a pattern without a field reads only the records whose values the index does not have.
+// A phrase or a pattern without a field reads only the records whose values the index has neither whole nor as templates.
 func TestValuesDecideWithoutRecords(t *testing.T) {
 	long := strings.Repeat("filler ", 200)
 	docs := []struct {
@@ -144,9 +144,11 @@ func TestValuesDecideWithoutRecords(t *testing.T) {
 		{`{"msg":"reset connection","named":"the connection reset it"}`, true, false},
 		{`{"msg":"reset connection","named":"reset the connection"}`, false, true},
 		{`{"msg":"reset connection","_id":"the connection reset it"}`, true, true},
-		{`{"msg":"` + long + `connection reset it"}`, true, true},
-		{`{"msg":"` + long + `reset connection"}`, false, true},
-		{`a connection reset in plain text`, true, true},
+		{`{"msg":"` + long + `connection reset it"}`, true, false},
+		{`{"msg":["` + long + `connection reset it","twice"]}`, true, true},
+		{`{"msg":"` + long + `reset connection"}`, false, false},
+		{`{"msg":"` + strings.Repeat(long, 20) + `reset connection"}`, false, true},
+		{`a connection reset in plain text`, true, false},
 	}
 	var records []mapping.Record
 	for i, doc := range docs {

@@ -17,7 +17,7 @@ func (r *run) chooserOf(c cursor) chooser {
 // isConstant reports whether all documents of c have the same score. Then score does not depend on the position of c.
 func isConstant(c cursor) bool {
 	switch c := c.(type) {
-	case scored, *setCursor, *wholeCursor, *rangeCursor:
+	case scored, *setCursor, *wholeCursor:
 		return true
 	case *termCursor:
 		return c.weigh == nil
@@ -43,40 +43,25 @@ func (c constantChooser) choose(target uint64, least float64, left *leftOut) (ui
 	if c.run.counted {
 		return end, nil
 	}
-	values, scans := documentsOf(c.cursor).(*rangeCursor) // it reads the value of every document; the others are cheap to count in full
-	if scans {
-		if done, err := c.countByTerms(values, left); done || err != nil {
-			return end, err
-		}
+	term, _ := documentsOf(c.cursor).(*termCursor)
+	if term != nil && term.postings.Exact && c.run.sure == nil {
+		left.docs = int64(term.postings.Count) - c.run.found.Total
+		return end, nil
 	}
+	wide := term != nil && term.wide // the others are cheap to count in full
 	var buffer block
 	for target != end {
 		docs, next, err := c.fill(target, &buffer)
 		if err := cmp.Or(err, c.run.ctx.Err()); err != nil {
 			return end, err
 		}
-		if scans && len(docs) > 0 && left.docs > left.exactly {
+		if wide && len(docs) > 0 && left.docs > left.exactly {
 			left.more = true
 			break
 		}
 		left.docs, target = left.docs+int64(len(docs)), next
 	}
 	return end, nil
-}
-
-// countByTerms counts the rest of a range in the dictionary, if that is faster than reading values.
-func (c constantChooser) countByTerms(values *rangeCursor, left *leftOut) (done bool, err error) {
-	const valuesPerTerm = 8 // reading this many values takes as long as reading one term
-	seen, wanted := c.run.found.Total, max(left.exactly, 0)
-	if c.run.sure != nil || valuesPerTerm*min(values.docs.Terms, uint64(wanted)) > c.run.docs {
-		return false, nil
-	}
-	most := seen + min(wanted, int64(c.run.docs))
-	docs, err := values.docs.Count(most)
-	if docs > 0 {
-		left.docs, left.more = docs-seen, docs > most
-	}
-	return docs > 0, err
 }
 
 // shareEvery is the number of checked hits after which the count is shared with other chunks.

@@ -2,6 +2,7 @@ package exec
 
 import (
 	"context"
+	"time"
 
 	"github.com/chronik-stream/chronik/index/mapping"
 	"github.com/chronik-stream/chronik/index/segment"
@@ -73,13 +74,21 @@ func timeTerm(f mapping.Field, ms int64) []byte {
 	return []byte(mapping.DateTerm(ms))
 }
 
+// lastTimeTerm returns the greatest term of a millisecond in f.
+func lastTimeTerm(f mapping.Field, ms int64) []byte {
+	if f.Nanos {
+		return []byte(f.TimeTerm(time.UnixMilli(ms).Add(time.Millisecond - 1)))
+	}
+	return timeTerm(f, ms)
+}
+
 // times classifies how many records match n, based only on the chunk's time span.
 func (c *Info) times(n rangeNode) share {
 	earliest, latest, ok := c.span(n.field)
 	if !ok {
 		return someOfThem
 	}
-	first, last, i := timeTerm(n.field, earliest), timeTerm(n.field, latest), n.interval
+	first, last, i := timeTerm(n.field, earliest), lastTimeTerm(n.field, latest), n.interval
 	switch {
 	case earliest > latest || string(last) < i.Lo || i.End != "" && string(first) >= i.End:
 		return noneOfThem

@@ -476,19 +476,14 @@ func (c *compiler) terms(f mapping.Field, q dsl.Terms) (node, error) {
 
 func (c *compiler) rangeOf(f mapping.Field, q dsl.Range) (node, error) {
 	var interval mapping.Interval
-	if f.Kind == mapping.Date || f.Kind == mapping.Timestamp {
-		low, high, err := c.times(f, q)
-		if err != nil {
-			return nil, misfit(err)
-		}
-		interval = f.DateRange(low, high)
+	var err error
+	if isDate(f.Kind) {
+		interval, err = c.timeTerms(f, q)
 	} else {
-		var err error
-		low, high := rangeBound(f, q.GT, q.GTE, q.Folded), rangeBound(f, q.LT, q.LTE, q.Folded)
-		interval, err = f.Range(low, high)
-		if err != nil {
-			return nil, misfit(err)
-		}
+		interval, err = f.Range(rangeBound(f, q.GT, q.GTE, q.Folded), rangeBound(f, q.LT, q.LTE, q.Folded))
+	}
+	if err != nil {
+		return nil, misfit(err)
 	}
 	if interval.Empty() {
 		return noneNode{}, nil

@@ -257,7 +257,7 @@ func matchesInOneWord(p pattern) bool {
 			}
 		}
 	case fuzzyPattern:
-		return len(p.text) < 32 // no long value is within two edits
+		return len(p.text) < 32 && !strings.Contains(p.text, " ") // no long value and no message is within two edits
 	}
 	return literal != "" && len(literal) < 32 && strings.Trim(literal, "abcdefghijklmnopqrstuvwxyz0123456789_") == ""
 }

@@ -50,20 +50,24 @@ func zoneOf(q dsl.Leaf) string {
 	return ""
 }
 
+// timeTerms returns the terms of f, a Date or a Timestamp, that lie in a range.
+func (c *compiler) timeTerms(f mapping.Field, q dsl.Range) (mapping.Interval, error) {
+	if f.Nanos {
+		q.Format = timeFormat(f, q.Format)
+		first, last, err := q.Times(c.search.Now)
+		return f.TimeRange(first, last), err
+	}
+	first, last, err := c.times(f, q)
+	return f.DateRange(first, last), err
+}
+
 // date matches the documents with a time in the period that text names.
 func (c *compiler) date(f mapping.Field, text string) (node, error) {
-	first, last, err := c.period(f, text)
-	if err != nil {
-		return nil, misfit(err)
-	}
-	if first == last && f.Kind == mapping.Date {
+	if first, last, err := c.period(f, text); err == nil && first == last && f.Kind == mapping.Date && !f.Nanos {
 		return termNode{f, mapping.DateTerm(first)}, nil
 	}
-	interval := f.DateRange(first, last)
-	if interval.Empty() {
-		return noneNode{}, nil
-	}
-	return rangeNode{f, interval}, nil
+	v := dsl.Value{Kind: dsl.String, Text: text}
+	return c.rangeOf(f, dsl.Range{GTE: v, LTE: v, TimeZone: c.zone})
 }
 
 // timesBetween matches the values of a Dynamic field that are times from first to last: dates, and Unix times in any unit.

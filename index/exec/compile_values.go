@@ -39,7 +39,7 @@ func (o *opener) values(n valueNode) (cursor, error) {
 		return emptyCursor{}, err
 	}
 	records := o.newDecider(n)
-	paths, err := o.newAnyPath(n.field, required(n.candidates), &plainPhrase{}, matcherOf(n.pattern))
+	paths, err := o.newAnyPath(n.field, required(n.candidates), patternTest(n.pattern))
 	return scored{newChecked(candidates, func(doc uint64) (bool, error) { return paths.holds(doc, records, n) }), 1}, err
 }
 
@@ -119,11 +119,8 @@ func (c *compiler) wholeValue(f mapping.Field, q dsl.Query, words node) (node, e
 			return nil, err
 		}
 		others := boolNode{filter: []node{allNode{}}, mustNot: []node{words}}
-		if w, is := n.pattern.(runPattern); is && standard {
-			others.filter[0] = wordsOfWildcard(f, w.runes)
-		}
-		if e, is := n.pattern.(expression); is && standard {
-			others.filter[0] = wordsOfWildcard(f, slices.Concat([]rune{anyText}, []rune(e.literal.text), []rune{anyText}))
+		if standard {
+			others.filter[0] = wordsOfPattern(f, n.pattern)
 		}
 		n.candidates = others
 	default:
@@ -182,6 +179,19 @@ func (c *compiler) valuePattern(q dsl.Query) (pattern, error) {
 		return newRegexp(r.Pattern, true, c.limits.Memory)
 	}
 	return newRun(q.(dsl.Wildcard).Pattern, true)
+}
+
+// wordsOfPattern returns a query on the words of f. Any value that matches p also matches that query.
+func wordsOfPattern(f mapping.Field, p pattern) node {
+	switch p := p.(type) {
+	case runPattern:
+		return wordsOfWildcard(f, p.runes)
+	case wildcard:
+		return wordsOfWildcard(f, p.runes)
+	case expression:
+		return wordsOfWildcard(f, slices.Concat([]rune{anyText}, []rune(p.literal.text), []rune{anyText}))
+	}
+	return wordsOfWildcard(f, append([]rune(p.start()), anyText))
 }
 
 // wordsOfWildcard returns a query on the words of f. Any value that matches the runes of a wildcard also matches that

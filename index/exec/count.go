@@ -39,6 +39,10 @@ func (r *run) countAll(remember bool) error {
 		r.found.Total = int64(r.docs)
 		return err
 	}
+	if term, is := documentsOf(r.query).(*termCursor); is && term.postings.Exact && len(aggs) == 0 && r.post == nil && !scores {
+		r.found.Total = int64(term.postings.Count)
+		return nil
+	}
 	if remember && !all {
 		r.matches, err = r.newSet()
 	}

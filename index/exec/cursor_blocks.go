@@ -84,17 +84,8 @@ func (u *union) fill(from uint64, to *block) ([]uint32, uint64, error) {
 	return fillBySeek(u, from, to[:])
 }
 
-func (c *someOf) keep(docs []uint32) ([]uint32, error)      { return keepBySeek(c, docs) }
-func (u *union) keep(docs []uint32) ([]uint32, error)       { return keepBySeek(u, docs) }
-func (c *rangeCursor) keep(docs []uint32) ([]uint32, error) { return keepBySeek(c, docs) }
-
-func (c *rangeCursor) fill(from uint64, to *block) ([]uint32, uint64, error) {
-	n := c.docs.Fill(from, to)
-	if n == 0 {
-		return nil, end, nil
-	}
-	return to[:n], uint64(to[n-1]) + 1, nil
-}
+func (c *someOf) keep(docs []uint32) ([]uint32, error) { return keepBySeek(c, docs) }
+func (u *union) keep(docs []uint32) ([]uint32, error)  { return keepBySeek(u, docs) }
 
 func (c *wholeCursor) fill(from uint64, to *block) ([]uint32, uint64, error) {
 	if from >= c.count {

@@ -7,18 +7,8 @@ import (
 
 	"github.com/chronik-stream/chronik/index/dsl"
 	"github.com/chronik-stream/chronik/index/mapping"
+	"github.com/chronik-stream/chronik/index/segment"
 )
-
-// anyTerm opens the documents that have any of the terms, which score 1.
-func (o *opener) anyTerm(field string, terms []string) (cursor, error) {
-	switch len(terms) {
-	case 0:
-		return emptyCursor{}, nil
-	case 1:
-		return o.term(termNode{mapping.Field{Path: field}, terms[0]}, false)
-	}
-	return o.anyOf(field, terms, false)
-}
 
 // errTooMany stops an expansion.
 var errTooMany = errors.New("too many terms")
@@ -66,8 +56,8 @@ func (o *opener) checkDictionary(f mapping.Field, p pattern) error {
 	if p.anchored() {
 		return nil
 	}
-	all, err := o.snapshot.Range(f.IndexName(), nil, nil)
-	if err == nil && all.Terms >= uint64(o.limits.MaxDictionary) {
+	terms, err := o.snapshot.CountTerms(f.IndexName(), nil, nil)
+	if err == nil && terms >= uint64(o.limits.MaxDictionary) {
 		return refusef(dsl.TooManyClauses, "a pattern on field [%s] without a fixed beginning would look at more than "+
 			"%d terms [search.max.leading.wildcard.terms]", f.Path, o.limits.MaxDictionary)
 	}
@@ -94,37 +84,38 @@ func beginningWith(p pattern) mapping.Interval {
 // termsIn opens the documents with a term in an interval that passes accept, which may be nil. They score 1.
 // Every term that passes contains text.
 func (o *opener) termsIn(f mapping.Field, i mapping.Interval, accept func(term []byte) bool, text []byte) (cursor, error) {
-	var c *setCursor
+	var spans []termSpan
 	for _, s := range o.termSpans(f, i, accept) {
-		some, err := o.snapshot.Range(s.field, []byte(s.Lo), []byte(s.End))
-		if err == nil && some.Terms > 0 && c == nil {
-			c, err = o.newSet()
-		}
-		if err == nil && some.Terms > 0 {
-			err = o.mark(s, text, c)
-		}
+		terms, err := o.snapshot.CountTerms(s.field, []byte(s.Lo), []byte(s.End))
 		if err != nil {
 			return nil, err
 		}
+		if terms > 0 {
+			spans = append(spans, s)
+		}
 	}
-	if c == nil {
+	if len(spans) == 0 {
 		return emptyCursor{}, nil
 	}
-	return c, nil
+	return o.marked(func(m *segment.Marker) (err error) {
+		for i := 0; i < len(spans) && err == nil; i++ {
+			err = m.AddAll(spans[i].field, o.selection(spans[i], text))
+		}
+		return err
+	})
 }
 
-// mark adds the documents of some terms to c.
-func (o *opener) mark(s termSpan, text []byte, c *setCursor) error {
+// selection returns the terms of a span, all of which contain text. Walking them ends with the search.
+func (o *opener) selection(s termSpan, text []byte) segment.Selection {
 	seen := 0
-	docs, err := o.snapshot.MarkWithout(s.field, []byte(s.Lo), []byte(s.End), text, s.separators, func(term []byte) (bool, error) {
+	accept := func(term []byte) (bool, error) {
 		seen++
 		if seen%checkEvery == 0 && o.ctx.Err() != nil {
 			return false, o.ctx.Err()
 		}
 		return s.accept == nil || s.accept(term), nil
-	}, c.marks)
-	c.count += docs
-	return err
+	}
+	return segment.Selection{Lo: []byte(s.Lo), End: []byte(s.End), Accept: accept, Text: text, Separators: s.separators}
 }
 
 // pattern opens the documents with a matching term. Each scores as its best term.
@@ -147,81 +138,24 @@ func (o *opener) pattern(n patternNode, scores bool) (cursor, error) {
 	return newBestOf(cursors, 0), nil
 }
 
-// rangeOf opens the documents with a value in an interval. Whole prefixes cover all documents except those at the two
-// ends, which are checked individually. If that would take too many terms, every value is checked.
+// manyRangeTerms is the number of terms above which a search by score does not count all documents of a range.
+const manyRangeTerms = 1024
+
+// rangeOf opens the documents with a value in an interval.
 func (o *opener) rangeOf(n rangeNode) (cursor, error) {
-	f := n.field
 	switch some := o.chunk.times(n); {
 	case some == allOfThem:
 		return o.every()
 	case some == noneOfThem || n.interval.Empty():
 		return emptyCursor{}, nil
+	case !n.field.DocValues():
+		return o.termsIn(n.field, n.interval, nil, nil)
 	}
-	open := o.termRange
-	if f.Ranged() && f.Kind != mapping.Timestamp { // timestamps follow the log, which suits ordinals
-		open = o.cover
-	}
-	c, err := open(n)
-	if err == errTooMany && f.DocValues() {
-		c, err = o.scan(n)
-	}
-	return c, o.tooMany(err, f, "a range")
-}
-
-// cover opens n by the prefixes of its field's terms.
-func (o *opener) cover(n rangeNode) (cursor, error) {
-	defer func(leaves int) { o.leaves = leaves + 1 }(o.leaves) // how many prefixes there are depends on the chunk's size
-	cover := n.field.Cover(n.interval)
-	var spans []termSpan
-	for _, span := range cover.Whole {
-		spans = append(spans, termSpan{field: n.field.RangeName(), Interval: mapping.Interval{Lo: span.First, End: span.Last + "\x00"}})
-	}
-	terms, err := o.expand(spans)
+	postings, terms, err := o.snapshot.Between(n.field.IndexName(), []byte(n.interval.Lo), []byte(n.interval.End))
 	if err != nil {
 		return nil, err
 	}
-	whole, err := o.anyTerm(n.field.RangeName(), terms)
-	if err != nil || len(cover.Edges) == 0 {
-		return whole, err
-	}
-	edges, err := o.anyTerm(n.field.RangeName(), cover.Edges)
-	if err != nil {
-		return nil, err
-	}
-	return scored{newSomeOf([]cursor{whole, o.inside(edges, n)}, 1), 1}, nil
-}
-
-// inside filters c to the documents with a value in the interval of n.
-func (o *opener) inside(c cursor, n rangeNode) cursor {
-	values := o.indexColumn(n.field)
-	return &checked{cursor: c, accept: func(doc uint64) (bool, error) {
-		terms, err := values.terms(doc)
-		return slices.ContainsFunc(terms, n.interval.Contains), err
-	}}
-}
-
-// manyRangeTerms is the number of terms above which reading the column is faster than reading their posting lists.
-const manyRangeTerms = 1024
-
-// termRange opens n by the terms themselves, or by their ordinals.
-func (o *opener) termRange(n rangeNode) (cursor, error) {
-	if n.field.DocValues() {
-		docs, err := o.snapshot.Range(n.field.IndexName(), []byte(n.interval.Lo), []byte(n.interval.End))
-		if err != nil || docs.Terms > manyRangeTerms {
-			return &rangeCursor{docs: docs}, err
-		}
-	}
-	return o.termsIn(n.field, n.interval, nil, nil)
-}
-
-// scan opens n by looking at the values of all documents that have the field.
-func (o *opener) scan(n rangeNode) (cursor, error) {
-	every, err := o.every()
-	if err == nil && n.field.Kind != mapping.Timestamp && !mayBeUnindexed(n.field) {
-		every, err = o.having(n.field.Path)
-	}
-	if err != nil {
-		return nil, err
-	}
-	return o.inside(every, n), nil
+	c, err := o.newTermCursor(postings, nil)
+	c.wide = terms > manyRangeTerms
+	return c, err
 }

@@ -4,9 +4,10 @@ import (
 	"cmp"
 
 	"github.com/chronik-stream/chronik/index/mapping"
+	"github.com/chronik-stream/chronik/index/segment"
 )
 
-// A chunk indexes a word that looks like an id in one field only, so a search for words also looks for ids in the
+// A chunk indexes a string that is one id only as a whole, so a search for words also looks for ids in the
 // fields that mapping.Mapping.IDSources lists. An id scores like a keyword, whichever of them has it.
 
 // isSharedID reports whether a term of f may be indexed under other fields.
@@ -18,8 +19,8 @@ func (o *opener) isSharedID(f mapping.Field, term string) bool {
 func (o *opener) homesOf(f mapping.Field, term string) []fieldTerm {
 	homes := []fieldTerm{{f.IndexName(), term}}
 	if o.isSharedID(f, term) {
-		for _, source := range o.made.IDSources(f) {
-			homes = append(homes, fieldTerm{source.Name, source.Prefix + term})
+		for _, name := range o.made.IDSources(f) {
+			homes = append(homes, fieldTerm{name, mapping.IDPrefix + term})
 		}
 	}
 	return homes
@@ -29,14 +30,14 @@ func (o *opener) homesOf(f mapping.Field, term string) []fieldTerm {
 func (o *opener) sharedID(n termNode, weigh *bm25) (cursor, error) {
 	var cursors []cursor
 	for _, home := range o.homesOf(n.field, n.term) {
-		docs, err := o.countTerm(home)
+		postings, err := o.snapshot.Postings(home.field, []byte(home.term))
 		if err != nil {
 			return nil, err
 		}
-		if docs == 0 {
+		if postings.Count == 0 {
 			continue
 		}
-		c, err := o.storedTerm(home, nil)
+		c, err := o.newTermCursor(postings, nil)
 		if err != nil {
 			return nil, err
 		}
@@ -53,35 +54,35 @@ func (o *opener) sharedID(n termNode, weigh *bm25) (cursor, error) {
 	return scored{newSomeOf(cursors, 1), weigh.score(1, 0)}, nil
 }
 
-// anyTermIn is like anyTerm, for a field of the mapping.
+// anyTermIn opens the documents that have any of the terms of a field, which score 1.
 func (o *opener) anyTermIn(f mapping.Field, terms []string) (cursor, error) {
-	var own []string
-	var cursors []cursor
-	for _, term := range terms {
-		if !o.isSharedID(f, term) {
-			own = append(own, term)
-			continue
-		}
-		c, err := o.sharedID(termNode{f, term}, nil)
-		if err == nil && !isEmpty(c) {
-			cursors, err = append(cursors, c), o.leaf()
-		}
-		err = cmp.Or(err, o.ctx.Err())
-		if err != nil {
-			return nil, err
-		}
+	if len(terms) == 0 {
+		return emptyCursor{}, nil
 	}
-	var c cursor
-	var err error
-	if _, words := f.ValuesField(); words || f.Kind == mapping.Dynamic {
-		c, err = o.anyOf(f.IndexName(), own, true) // each value of the query is there in several forms
-	} else {
-		c, err = o.anyTerm(f.IndexName(), own)
+	if len(terms) == 1 {
+		return o.term(termNode{f, terms[0]}, false)
 	}
-	if err != nil || len(cursors) == 0 {
-		return c, err
-	}
-	return scored{newSomeOf(append(cursors, c), 1), 1}, nil
+	_, words := f.ValuesField()
+	sparse := words || f.Kind == mapping.Dynamic // each value of the query is there in several forms, so only those count that exist
+	return o.marked(func(m *segment.Marker) error {
+		for _, term := range terms {
+			read := !sparse && !o.isSharedID(f, term)
+			for _, home := range o.homesOf(f, term) {
+				found, err := m.Add(home.field, []byte(home.term))
+				if err := cmp.Or(err, o.ctx.Err()); err != nil {
+					return err
+				}
+				read = read || found
+			}
+			if !read {
+				continue
+			}
+			if err := o.leaf(); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
 }
 
 // termSpan is the terms of an index field that lie in an interval and pass accept, which may be nil.
@@ -101,15 +102,15 @@ const notInIDs = " /-:"
 // own.
 func (o *opener) termSpans(f mapping.Field, i mapping.Interval, accept func(term []byte) bool) []termSpan {
 	all := []termSpan{{field: f.IndexName(), Interval: i, accept: accept}}
-	for _, source := range o.made.IDSources(f) {
-		skip, within := len(source.Prefix), mapping.Interval{Lo: source.Prefix + i.Lo, End: source.Prefix + i.End}
+	for _, name := range o.made.IDSources(f) {
+		within := mapping.Interval{Lo: mapping.IDPrefix + i.Lo, End: mapping.IDPrefix + i.End}
 		if i.End == "" {
 			within.End += "\xff"
 		}
-		all = append(all, termSpan{source.Name, within, func(term []byte) bool {
-			word := term[skip:] // every term in the interval has the prefix
+		all = append(all, termSpan{name, within, func(term []byte) bool {
+			word := term[len(mapping.IDPrefix):] // every term in the interval has the prefix
 			return (accept == nil || accept(word)) && mapping.IsID(word)
-		}, source.Prefix, notInIDs})
+		}, mapping.IDPrefix, notInIDs})
 	}
 	return all
 }

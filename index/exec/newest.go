@@ -88,12 +88,12 @@ func narrowed(n node, f mapping.Field, first, last int64) (int64, int64) {
 	case rangeNode:
 		if n.field == f && first <= last && last-first+1 > 0 {
 			least, count := first, int(last-first+1)
-			from := func(term string) int64 { // the first time that does not sort before term
-				return least + int64(sort.Search(count, func(i int) bool { return string(timeTerm(f, least+int64(i))) >= term }))
+			from := func(termOf func(mapping.Field, int64) []byte, term string) int64 { // the first time that does not sort before term
+				return least + int64(sort.Search(count, func(i int) bool { return string(termOf(f, least+int64(i))) >= term }))
 			}
-			first = from(n.interval.Lo)
+			first = from(lastTimeTerm, n.interval.Lo)
 			if n.interval.End != "" {
-				last = from(n.interval.End) - 1
+				last = from(timeTerm, n.interval.End) - 1
 			}
 		}
 	case fieldNode:

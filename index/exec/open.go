@@ -148,16 +148,20 @@ func (o *opener) term(n termNode, scores bool) (cursor, error) {
 
 // storedTerm opens one list of the index.
 func (o *opener) storedTerm(t fieldTerm, weigh *bm25) (*termCursor, error) {
-	if err := o.limits.Memory.Add(leafCost); err != nil {
+	postings, err := o.snapshot.Postings(t.field, []byte(t.term))
+	if err != nil {
 		return nil, err
 	}
-	postings, err := o.snapshot.Postings(t.field, []byte(t.term))
-	return &termCursor{postings: postings, weigh: weigh}, err
+	return o.newTermCursor(postings, weigh)
 }
 
-// countTerm returns how many documents one list of the index has.
-func (o *opener) countTerm(t fieldTerm) (uint64, error) {
-	return o.snapshot.Count(t.field, []byte(t.term))
+// estimate returns about how many documents have a term. It is 0 only if none has.
+func (o *opener) estimate(t fieldTerm) (uint64, error) {
+	postings, err := o.snapshot.Postings(t.field, []byte(t.term))
+	if err != nil {
+		return 0, err
+	}
+	return postings.Count, nil
 }
 
 func (o *opener) exists(n existsNode) (cursor, error) {
@@ -187,7 +191,7 @@ func (o *opener) having(paths ...string) (cursor, error) {
 	if err != nil {
 		return nil, err
 	}
-	return o.anyTerm(mapping.FieldsField, sets)
+	return o.anyTermIn(mapping.Field{Path: mapping.FieldsField}, sets)
 }
 
 // fieldSets returns the terms of FieldsField that include one of the fields. A document has one such term for a given
@@ -219,7 +223,7 @@ func (o *opener) ids(n idsNode) (cursor, error) {
 			terms = append(terms, mapping.OffsetTerm(offset))
 		}
 	}
-	return o.anyTerm(mapping.IDField, terms)
+	return o.anyTermIn(mapping.Field{Path: mapping.IDField}, terms)
 }
 
 func (o *opener) boolean(n boolNode, scores bool, how certainty) (cursor, error) {

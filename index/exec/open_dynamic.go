@@ -1,6 +1,7 @@
 package exec
 
 import (
+	"errors"
 	"slices"
 	"strings"
 
@@ -213,26 +214,45 @@ func (o *opener) textInRecords(n textNode, unspelled node) (cursor, error) {
 	if isEmpty(candidates) {
 		return candidates, nil
 	}
-	records := o.newDecider(n)
-	return newChecked(candidates, func(doc uint64) (bool, error) { return records.holds(doc, n) }), nil
+	test := patternTest(n.pattern)
+	templates, records := o.newTemplateJudge(n.field, &test), o.newDecider(n)
+	return newChecked(candidates, func(doc uint64) (bool, error) {
+		if v, err := templates.decide(doc); err != nil || v == passes && !n.noStrings && n.equal == "" {
+			return true, err
+		}
+		return records.holds(doc, n)
+	}), nil
 }
 
-// longCandidates opens the documents with a long string that can match: it has the words that the pattern starts with.
+// longCandidates opens the documents with a string that the index lacks, and that has the words of all matches.
 func (o *opener) longCandidates(n textNode) (cursor, error) {
-	long, err := o.term(termNode{n.field, mapping.LongValue}, false)
-	if err != nil || isEmpty(long) {
-		return long, err
-	}
-	whole := n.equal
+	f, whole := n.field.WordField(), n.equal
 	if start := n.pattern.start(); whole == "" {
 		whole = start[:max(0, strings.LastIndexAny(start, " /-=\"[("))] // the rest may be a part of a word
 	}
-	words := allWords(whole, n.field.WordField())
-	if words == nil {
-		return long, nil
+	words := allWords(whole, f)
+	long, err := o.narrowed(termNode{n.field, mapping.LongValue}, words)
+	if err != nil {
+		return nil, err
+	}
+	if n.equal == "" {
+		words = wordsOfPattern(f, n.pattern)
+	}
+	plain, err := o.narrowed(termNode{n.field, mapping.PlainValue}, words)
+	return newSomeOf([]cursor{long, plain}, 1), err
+}
+
+// narrowed opens the documents of a term, without those that words does not match. words may be nil.
+func (o *opener) narrowed(n termNode, words node) (cursor, error) {
+	all, err := o.term(n, false)
+	if err != nil || isEmpty(all) || words == nil {
+		return all, err
 	}
 	narrow, err := o.open(words, false, maybe)
-	return newAllOf([]cursor{long}, []cursor{narrow}), err
+	if _, tooMany := errors.AsType[*dsl.Error](err); tooMany {
+		return all, nil
+	}
+	return newAllOf([]cursor{all}, []cursor{narrow}), err
 }
 
 // phraseInValues opens the candidates that have a phrase in a value of f, which is Dynamic.
@@ -240,9 +260,9 @@ func (o *opener) phraseInValues(candidates cursor, n phraseNode, f mapping.Field
 	if isEmpty(candidates) {
 		return emptyCursor{}, nil
 	}
-	values := o.indexColumn(f)
-	judge, records := newValueJudge(values, newPlainPhrase(n), n.occursIn), o.newDecider(n)
-	judge.noDates = n.isDate
+	test := phraseTest(n)
+	test.noDates = n.isDate
+	judge, records := o.newValueJudge(f, &test), o.newDecider(n)
 	c := &checked{cursor: candidates, accept: func(doc uint64) (bool, error) {
 		v, err := judge.decide(doc)
 		if err != nil || v != inRecord || o.chunk.Record == nil {

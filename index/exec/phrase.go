@@ -71,7 +71,7 @@ func (o *opener) phraseInRecords(candidates cursor, n phraseNode, scores bool) (
 	for _, t := range n.terms {
 		words = append(words, termNode{n.field, t.term})
 	}
-	paths, err := o.newAnyPath(n.field, words, newPlainPhrase(n), n.occursIn)
+	paths, err := o.newAnyPath(n.field, words, phraseTest(n))
 	switch {
 	case o.decide != nil:
 		o.inOrder = o.inOrder || paths == nil // all phrases share the record that was read last

@@ -223,10 +223,10 @@ func (p *Plan) pagedPast(c Info) bool {
 	if !timed || c.Untimed || first > last {
 		return false
 	}
+	worst := k.appendTerm(nil, lastTimeTerm(k.field, last))
 	if k.desc {
-		last = first
+		worst = k.appendTerm(nil, timeTerm(k.field, first))
 	}
-	worst := k.appendTerm(nil, timeTerm(k.field, last))
 	return compareKeys(worst, after[:min(len(worst), len(after))]) < 0
 }
 
@@ -325,7 +325,7 @@ func (p *Plan) bestKey(c Info) (key []byte, ok bool) {
 	case first > last:
 		return s.appendMissing(nil), true
 	case s.desc:
-		return s.appendTerm(nil, timeTerm(s.field, last)), true
+		return s.appendTerm(nil, lastTimeTerm(s.field, last)), true
 	}
 	return s.appendTerm(nil, timeTerm(s.field, first)), true
 }

@@ -7,16 +7,21 @@ import (
 	"github.com/chronik-stream/chronik/index/segment"
 )
 
-// termCursor walks the documents of one term in blocks.
+// termCursor walks the documents of one term, or of a range of values, in blocks.
 type termCursor struct {
 	place
 	postings *segment.Postings
 	at, n    int   // in its block
 	weigh    *bm25 // nil: every document scores 1
+	wide     bool  // it is a range of more than manyRangeTerms
 
 	counts  *segment.Counts // for the current block, if they have been read
 	counted bool
 	scored  int // how many documents of the block were scored individually
+}
+
+func (o *opener) newTermCursor(postings *segment.Postings, weigh *bm25) (*termCursor, error) {
+	return &termCursor{postings: postings, weigh: weigh}, o.limits.Memory.Add(leafCost + postings.Bytes)
 }
 
 func (c *termCursor) cost() uint64 { return c.postings.Count }
@@ -160,29 +165,18 @@ func (o *opener) newSet() (*setCursor, error) {
 	return &setCursor{marks: make([]uint64, o.snapshot.Docs()/64+1)}, nil
 }
 
-// anyOf opens the documents that have any of the terms. If sparse is true, only the terms that exist count as read.
-func (o *opener) anyOf(field string, terms []string, sparse bool) (cursor, error) {
+// marked opens the documents of the terms that add gives to a Marker.
+func (o *opener) marked(add func(*segment.Marker) error) (cursor, error) {
 	c, err := o.newSet()
 	if err != nil {
 		return nil, err
 	}
-	for _, term := range terms {
-		postings, err := o.snapshot.Postings(field, []byte(term))
-		if err == nil && (!sparse || postings.Count > 0) {
-			err = o.leaf()
-		}
-		if err != nil {
-			return nil, err
-		}
-		for n := 1; n > 0; {
-			n, err = postings.Next()
-			if err != nil {
-				return nil, err
-			}
-			c.add(postings.Docs[:n])
-		}
+	m := o.snapshot.NewMarker(c.marks)
+	if err := add(m); err != nil {
+		return nil, err
 	}
-	return c, nil
+	c.count, err = m.Finish()
+	return c, err
 }
 
 func (c *setCursor) add(docs []uint32) {
@@ -212,24 +206,4 @@ func (c *setCursor) seek(target uint64) (uint64, error) {
 			return c.stand(end), nil
 		}
 	}
-}
-
-// rangeCursor walks the documents of a range of ordinals, which score 1.
-type rangeCursor struct {
-	place
-	docs *segment.Range
-}
-
-func (c *rangeCursor) cost() uint64   { return c.docs.Docs }
-func (c *rangeCursor) score() float64 { return 1 }
-
-func (c *rangeCursor) seek(target uint64) (uint64, error) {
-	if c.reached(target) {
-		return c.doc, nil
-	}
-	doc, ok := c.docs.Next(target)
-	if !ok {
-		doc = end
-	}
-	return c.stand(doc), nil
 }

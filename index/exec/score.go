@@ -142,7 +142,7 @@ func (o *opener) statistics(n node, fields map[string]mapping.FieldCount) (*Stat
 			continue
 		}
 		for _, home := range o.homesOf(t.field, t.term) {
-			docs, err := o.countTerm(home)
+			docs, err := o.snapshot.Count(home.field, []byte(home.term))
 			err = cmp.Or(err, o.ctx.Err())
 			if err != nil {
 				return nil, err

@@ -50,6 +50,10 @@ const (
 
 	offsetKind = 0xf0 // distinct from the kinds of fields
 	scoreKind  = 0xf1
+	nanosKind  = 0xf2
+
+	// The float64 of a date_nanos has its milliseconds, with a fraction in steps of this many nanoseconds. The rest fits in two bytes.
+	nanosStep = 31250
 )
 
 // sorts compiles a sort order. The default is by score.
@@ -125,6 +129,8 @@ func (k *sortKey) kind() byte {
 		return scoreKind
 	case k.offset:
 		return offsetKind
+	case k.field.Nanos:
+		return nanosKind
 	case k.eventTime, k.field.Kind == mapping.Dynamic && k.format != "":
 		return byte(mapping.Date)
 	case k.field.Kind == mapping.Dynamic: // an integer or a date, which search_after cannot distinguish
@@ -166,6 +172,19 @@ func (k *sortKey) appendWhole(dst []byte, v int64, kind byte) []byte {
 		return k.appendNumber(dst, near, int(v-math.MaxInt64)-1, kind)
 	}
 	return k.appendNumber(dst, near, int(v-int64(near)), kind)
+}
+
+// appendTime appends a time from its millisecond and the nanoseconds after that.
+func (k *sortKey) appendTime(dst []byte, ms int64, nanos int) []byte {
+	if nanos == 0 {
+		return k.appendWhole(dst, ms, k.kind())
+	}
+	return k.appendNumber(dst, float64(ms)+float64(nanos/nanosStep*nanosStep)/1e6, nanos%nanosStep, k.kind())
+}
+
+func (k *sortKey) appendUnsigned(dst []byte, v uint64) []byte {
+	near := min(float64(v), 1<<64-2048) // the greatest float64 that a uint64 holds
+	return k.appendNumber(dst, near, int(v-uint64(near)), byte(mapping.Long))
 }
 
 func (k *sortKey) appendText(dst []byte, text []byte, kind byte) []byte {
@@ -211,8 +230,7 @@ func (k *sortKey) appendDynamic(dst []byte, term []byte) []byte {
 	case int64:
 		return k.appendWhole(dst, v, k.kind())
 	case uint64:
-		near := min(float64(v), 1<<64-2048) // the greatest float64 that a uint64 holds
-		return k.appendNumber(dst, near, int(v-uint64(near)), byte(mapping.Long))
+		return k.appendUnsigned(dst, v)
 	case float64:
 		return k.appendNumber(dst, v, 0, byte(mapping.Double))
 	case bool:
@@ -238,7 +256,12 @@ func (k *sortKey) appendTerm(dst []byte, term []byte) []byte {
 	case mapping.Dynamic:
 		return k.appendDynamic(dst, term)
 	case mapping.Long, mapping.Date, mapping.Timestamp:
-		return k.appendWhole(dst, wholeOf(k.field.Kind, term, 0), k.kind())
+		if k.field.Unsigned {
+			if v, is := k.field.Value(term).(uint64); is {
+				return k.appendUnsigned(dst, v)
+			}
+		}
+		return k.appendTime(dst, wholeOf(k.field.Kind, term, 0), mapping.NanosOf(term))
 	case mapping.Double:
 		v, _ := mapping.ParseDouble(term)
 		return k.appendNumber(dst, v, 0, k.kind())
@@ -282,6 +305,9 @@ func (k *sortKey) appendFitting(dst []byte, v dsl.Value, now time.Time) ([]byte,
 		}
 		return k.appendNumber(dst, number+0, 0, kind), nil
 	case k.offset || k.field.Kind == mapping.Long:
+		if large, notUnsigned := strconv.ParseUint(v.Text, 10, 64); err != nil && notUnsigned == nil {
+			return k.appendUnsigned(dst, large), nil
+		}
 		if err != nil && numberErr == nil && !math.IsNaN(number) {
 			return k.appendNumber(dst, number, 0, kind), nil
 		}
@@ -289,12 +315,8 @@ func (k *sortKey) appendFitting(dst []byte, v dsl.Value, now time.Time) ([]byte,
 			return nil, k.misfit(v)
 		}
 		return k.appendWhole(dst, whole, kind), nil
-	case k.field.Kind == mapping.Date || k.field.Kind == mapping.Timestamp:
-		if err == nil && (k.format == "" || v.Kind == dsl.Number) {
-			return k.appendWhole(dst, whole, kind), nil
-		}
-		ms, err := dsl.ParseDate(v, k.format, "", false, now)
-		return k.appendWhole(dst, ms, kind), err
+	case isDate(k.field.Kind):
+		return k.appendDate(dst, v, now)
 	case !k.known:
 		return k.appendText(dst, []byte(v.Text), kind), nil
 	}
@@ -303,6 +325,22 @@ func (k *sortKey) appendFitting(dst []byte, v dsl.Value, now time.Time) ([]byte,
 		return nil, k.misfit(v)
 	}
 	return k.appendText(dst, []byte(term), kind), nil
+}
+
+// leastNanos is the number from which a sort value is the nanoseconds of a date_nanos. As milliseconds, it would be in the year 5138.
+const leastNanos = 1e14
+
+// appendDate is appendFitting for a date. It keeps the nanoseconds if the value may be that of a hit in a field with Nanos.
+func (k *sortKey) appendDate(dst []byte, v dsl.Value, now time.Time) ([]byte, error) {
+	exact := k.field.Nanos || k.foreign
+	if whole, err := strconv.ParseInt(v.Text, 10, 64); err == nil && (k.format == "" || v.Kind == dsl.Number) {
+		if exact && whole >= leastNanos {
+			return k.appendTime(dst, whole/1e6, int(whole%1e6)), nil
+		}
+		return k.appendTime(dst, whole, 0), nil
+	}
+	t, err := dsl.ParseTime(v, k.format, "", false, now)
+	return k.appendTime(dst, t.UnixMilli(), t.Nanosecond()%1e6*int(oneIf(exact))), err
 }
 
 func (k *sortKey) misfit(v dsl.Value) error {
@@ -336,8 +374,11 @@ func (k *sortKey) inMillis(v dsl.Value) dsl.Value {
 	if v.Kind != dsl.Number || !k.field.IsEventTime() && !k.field.Seconds {
 		return v
 	}
-	if ms, _, ok := timetext.Unix(v.Text); ok {
-		v.Text = strconv.FormatInt(ms, 10)
+	if t, ok := timetext.UnixTime(v.Text); ok {
+		v.Text = strconv.FormatInt(t.UnixMilli(), 10)
+		if k.field.Nanos && t.Nanosecond()%1e6 != 0 {
+			v.Text = strconv.FormatInt(t.UnixNano(), 10)
+		}
 	}
 	return v
 }
@@ -355,7 +396,7 @@ func (k *sortKey) number(key []byte) (v float64, ok bool) {
 // wholeNumber is like number, but returns an integer, and only if that is exact.
 func (k *sortKey) wholeNumber(key []byte) (v int64, ok bool) {
 	near, ok := k.number(key)
-	return int64(near), ok && math.Abs(near) < 1<<53
+	return int64(math.Floor(near)), ok && math.Abs(near) < 1<<53
 }
 
 // sortableBits returns bits that sort in the same order as v.

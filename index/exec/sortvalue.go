@@ -64,6 +64,16 @@ func numberValue(v float64, rest int64, kind byte, s dsl.Sort) any {
 	switch k := mapping.Kind(kind); {
 	case kind == scoreKind || k == mapping.Double:
 		return v
+	case kind == nanosKind:
+		ms := math.Floor(v)
+		t := time.UnixMilli(int64(ms)).Add(time.Duration((v-ms)*1e6) + time.Duration(rest)).UTC()
+		switch nanos := t.UnixNano(); {
+		case s.Format != "":
+			return dsl.FormatTime(t, s.Format)
+		case nanos >= leastNanos && t.Year() < 2262:
+			return nanos
+		}
+		return dsl.FormatTime(t, "") // a number would not be read as that time
 	case v > 1<<63 || v == 1<<63 && rest >= 0:
 		return uint64(v) + uint64(rest)
 	case v == 1<<63:

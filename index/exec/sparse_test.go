@@ -8,6 +8,7 @@ import (
 	"reflect"
 	"testing"
 
+	"github.com/chronik-stream/chronik/index/dsl"
 	"github.com/chronik-stream/chronik/index/mapping"
 	"github.com/chronik-stream/chronik/index/segment"
 )
@@ -119,9 +120,13 @@ func TestSparseAgreesWithWhole(t *testing.T) {
 				}
 			}
 		}
-		origin, rare := remoteSegments[remote], parse(t, `{"query":{"match":{"msg":"u42"}}}`)
-		if _, found := search(t, rare, m, remote); found.Total == 0 || origin.loaded > len(origin.data)/20 {
-			t.Errorf("%d hits for a rare term take %d of %d bytes", found.Total, origin.loaded, len(origin.data))
+		// The first messages are templates as a whole, so a word of theirs also loads the column of templates.
+		origin, rare := remoteSegments[remote], (*dsl.Search)(nil)
+		for word, share := range map[string]int{"4242": 20, "u42": 10} {
+			rare = parse(t, `{"query":{"match":{"msg":"`+word+`"}}}`)
+			if _, found := search(t, rare, m, remote); found.Total == 0 || origin.loaded > len(origin.data)/share {
+				t.Errorf("%d hits for %s take %d of %d bytes", found.Total, word, origin.loaded, len(origin.data))
+			}
 		}
 		origin.err = errors.New("the store is down")
 		if _, _, err := trySearch(rare, m, remote); err != origin.err {

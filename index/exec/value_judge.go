@@ -34,10 +34,9 @@ func (all verdicts) set(ordinal uint64, v verdict) {
 
 // valueJudge tests the strings of a Dynamic field or a keyword, each once.
 type valueJudge struct {
-	*plainPhrase // a faster form of test, unless it is the zero value
-	test         func(text []byte) bool
-	values       *column
-	noDates      bool // a date fails; otherwise only its record has its text
+	*textTest
+	values    *column
+	templates *templateJudge // for the strings that the column lacks
 
 	verdicts verdicts // nil until it is worth its memory
 	reads    []uint8  // by group of adjacent ordinals
@@ -46,14 +45,18 @@ type valueJudge struct {
 	asked, walks int // how often a verdict was needed, and how often the dictionary was read for one
 }
 
-func newValueJudge(values *column, plain *plainPhrase, test func(text []byte) bool) *valueJudge {
-	return &valueJudge{plainPhrase: plain, test: test, values: values}
+func (o *opener) newValueJudge(f mapping.Field, test *textTest) *valueJudge {
+	return &valueJudge{textTest: test, values: o.indexColumn(f), templates: o.newTemplateJudge(f, test)}
 }
 
 // decide returns passes if a string of a document does, and else fails or inRecord.
 func (j *valueJudge) decide(doc uint64) (verdict, error) {
 	if ordinal, _ := j.values.indexed.Ordinal(doc); ordinal > 0 {
-		return j.judge(ordinal)
+		v, err := j.judge(ordinal)
+		if err == nil && v == inRecord {
+			return j.templates.decide(doc)
+		}
+		return v, err
 	}
 	terms, err := j.values.terms(doc)
 	all := fails
@@ -170,9 +173,5 @@ func (j *valueJudge) verdictOf(term []byte) verdict {
 	if !is {
 		return fails
 	}
-	has, known := j.occursIn(text)
-	if has || !known && j.test(text) {
-		return passes
-	}
-	return fails
+	return j.verdictOn(text)
 }

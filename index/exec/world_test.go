@@ -66,6 +66,7 @@ func openRecords(t cleanTB, m *mapping.Mapping, info Info, records []mapping.Rec
 	c := &Chunk{Info: info, Fields: map[string]mapping.FieldCount{}}
 	c.MinTimestamp, c.MaxTimestamp = 1<<62, -1
 	builder := m.NewBuilder()
+	builder.Eager = len(records)%4 >= 2
 	var segments []*segment.Segment
 	for piece := range slices.Chunk(records, max(5, len(records)/8)) {
 		segments = append(segments, indextest.Segment(t, func(b *writer.Batch) { addRecords(t, b, builder, c, piece) }).Segment)

@@ -3,12 +3,15 @@ package mapping
 import (
 	"slices"
 
+	"github.com/blevesearch/bleve/v2/analysis"
 	"github.com/blevesearch/bleve/v2/document"
 	index "github.com/blevesearch/bleve_index_api"
+
+	"github.com/chronik-stream/chronik/index/segment"
 )
 
-// This file is the reference for AddTo. It builds a plain Bleve document of each record, which Bleve's own segment builder
-// can index: see TestSegmentIsTheOneThatBleveBuilds.
+// This file is the reference for AddTo. It builds a plain Bleve document of each record, without templates and with all words
+// of ValueField in that field. Bleve's own segment builder can index it: see TestSegmentIsTheOneThatBleveBuilds.
 
 // Build returns the document for r, and reports what it omitted.
 func (b *Builder) Build(r *Record) (*document.Document, Skipped) {
@@ -16,10 +19,16 @@ func (b *Builder) Build(r *Record) (*document.Document, Skipped) {
 	return b.assemble(r.Offset), b.skipped
 }
 
-// placedPlan is a plan with the slots of its values in the current document.
-type placedPlan struct {
-	*plan
-	start, placed int
+func (f *field) Options() index.FieldIndexingOptions {
+	switch {
+	case f.flags&segment.HasPlaces != 0:
+		return index.IndexField | index.IncludeTermVectors
+	case f.flags&segment.HasLengths != 0:
+		return index.IndexField
+	case f.flags&segment.HasValues != 0:
+		return index.IndexField | index.DocValues
+	}
+	return index.IndexField | index.SkipFreqNorm
 }
 
 func (f *field) AnalyzedLength() int       { return len(f.terms) }
@@ -29,18 +38,22 @@ func (f *field) EncodedFieldType() byte    { return 't' }
 func (f *field) NumPlainTextBytes() uint64 { return 0 }
 func (f *field) Size() int                 { return 0 }
 
-// sharingField is ValueField with the texts of learned paths, whose ids other fields have.
+// sharingField is ValueField with the texts of learned paths, whose ids do not count toward its length.
 type sharingField struct {
 	*field
 	shared [][]byte
+	ids    int
 }
+
+func (f *sharingField) AnalyzedLength() int { return len(f.terms) - f.ids }
 
 func (f *sharingField) Analyze() {
 	f.field.Analyze()
 	for _, text := range f.shared {
 		for _, token := range f.analyzer.Analyze(text) {
-			if !IsID(token.Term) {
-				f.terms = append(f.terms, string(token.Term))
+			f.terms = append(f.terms, string(token.Term))
+			if IsID(token.Term) {
+				f.ids++
 			}
 		}
 	}
@@ -57,8 +70,8 @@ func (f *field) AnalyzedTokenFrequencies() index.TokenFrequencies {
 			freqs[term] = freq
 		}
 		switch {
-		case f.options.SkipFreqNorm():
-		case f.options.IncludeDocValues():
+		case f.Options().SkipFreqNorm():
+		case f.Options().IncludeDocValues():
 			freq.SetFrequency(1)
 		default:
 			freq.SetFrequency(freq.Frequency() + 1)
@@ -70,119 +83,69 @@ func (f *field) AnalyzedTokenFrequencies() index.TokenFrequencies {
 	return freqs
 }
 
-// assemble builds the document from the collected values. All its fields share one array, and so do their terms:
-//
-//	terms of n   prefixes of n   terms of level   …   those of FieldsField
+// assemble builds the document from the collected values.
 func (b *Builder) assemble(offset int64) *document.Document {
-	terms, texts, fields := 0, 0, 1
-	plans := map[int]*placedPlan{}
-	for _, at := range b.touched {
-		p := &placedPlan{plan: &b.plans[at]}
-		plans[at] = p
-		fields++
+	var fields []*field
+	of := func(f Field) *field {
+		at := slices.IndexFunc(fields, func(other *field) bool { return other.name == f.IndexName() })
+		if at < 0 {
+			at, fields = len(fields), append(fields, &field{name: f.IndexName(), flags: f.flags()})
+		}
+		return fields[at]
+	}
+	addText := func(f Field, analyzer analysis.Analyzer, text []byte) {
+		to := of(f)
+		to.analyzer, to.texts = analyzer, append(to.texts, slices.Clone(text))
+	}
+	var shared [][]byte
+	all := map[int][]string{} // the terms of each plan, before any is replaced
+	b.made = nil
+	for i, v := range b.values {
+		p, text := &b.plans[v.plan], b.buf[v.start:v.end]
+		inValue := b.shares(p) && v.plan != b.value
 		switch {
 		case p.analyzer != nil:
-			p.start = texts
-			texts += b.count[at]
-			continue
-		case p.levels != nil:
-			fields++
+			addText(p.Field, p.analyzer, text)
+		case p.Kind != Dynamic:
+			of(p.Field).terms = append(of(p.Field).terms, string(text))
+			all[v.plan] = append(all[v.plan], string(text))
+		default:
+			r := reading{value: &b.values[i]}
+			kind := b.readTerm(&r)
+			term := string(b.made[r.term.start:r.term.end])
+			if term == LongValue && !IsID(text) && new(wordList).add(text) {
+				term = PlainValue
+			}
+			of(p.Field).terms, all[v.plan] = append(of(p.Field).terms, term), append(all[v.plan], term)
+			if kind == Keyword && IsID(text) {
+				text = nil
+			}
+			if hasWords(kind) {
+				addText(p.WordField(), compoundAnalyzer{}, text)
+			}
+			if hasWords(kind) && inValue {
+				shared, text = append(shared, slices.Clone(text)), nil
+			}
 		}
-		if p.repeatName != "" && b.count[at] > 1 {
-			fields++
+		if inValue {
+			addText(b.plans[b.value].Field, compoundAnalyzer{}, text)
 		}
-		p.start = terms
-		terms += b.count[at] * (1 + len(p.levels))
 	}
-	a := assembly{
-		data:   slices.Clone(b.buf),
-		text:   string(b.buf),
-		fields: make([]field, 0, fields),
-		terms:  make([]string, terms, terms+1),
-		texts:  make([][]byte, texts),
+	for at, terms := range all {
+		if p := &b.plans[at]; p.repeatName != "" && p.repeated(terms) != nil {
+			fields = append(fields, &field{name: p.repeatName, flags: segment.HasValues, terms: p.repeated(terms)})
+		}
 	}
-	for _, v := range b.values {
-		a.place(v, plans[v.plan], b.count[v.plan])
+	if sets := b.appendFieldSets(nil); sets != nil {
+		fields = append(fields, &field{name: FieldsField, terms: sets})
 	}
-	for _, at := range b.touched {
-		a.addFields(plans[at], b.count[at])
-	}
-	a.addFieldSets(b)
 	doc := document.NewDocument(OffsetTerm(offset))
-	doc.Fields = make([]document.Field, len(a.fields), len(a.fields)+1) // Bleve adds _id
-	for i := range a.fields {
-		doc.Fields[i] = &a.fields[i]
-		if a.fields[i].name == ValueField {
-			doc.Fields[i] = &sharingField{&a.fields[i], a.sharedTexts(b.values)}
+	for _, f := range fields {
+		if f.name == ValueField {
+			doc.Fields = append(doc.Fields, &sharingField{field: f, shared: shared})
+		} else {
+			doc.Fields = append(doc.Fields, f)
 		}
 	}
 	return doc
-}
-
-// assembly is the memory of one document.
-type assembly struct {
-	data   []byte // a copy of the collected bytes for texts, which analysis may overwrite
-	text   string // another copy for terms, which must not change
-	fields []field
-	terms  []string
-	texts  [][]byte
-}
-
-// place stores v in the next slot of its plan, which has count values.
-func (a *assembly) place(v value, p *placedPlan, count int) {
-	at := p.start + p.placed
-	p.placed++
-	if p.analyzer != nil {
-		a.texts[at] = a.data[v.start:v.end:v.end]
-		return
-	}
-	a.terms[at] = a.text[v.start:v.end]
-	at = p.start + count + (p.placed-1)*len(p.levels)
-	start := v.end
-	for _, drop := range p.levels {
-		end := start + 1 + (v.end - v.start) - drop
-		a.terms[at] = a.text[start:end]
-		start, at = end, at+1
-	}
-}
-
-// addFields creates the field of a plan, and a second field if the plan is Ranged.
-func (a *assembly) addFields(p *placedPlan, count int) {
-	f := field{name: p.name, options: p.options, analyzer: p.analyzer}
-	end := p.start + count
-	if p.analyzer != nil {
-		f.texts = a.texts[p.start:end]
-	} else {
-		f.terms = a.terms[p.start:end]
-	}
-	a.fields = append(a.fields, f)
-	if p.levels != nil {
-		prefixes := a.terms[end : end+count*len(p.levels)]
-		a.fields = append(a.fields, field{name: p.rangeName, options: sharedOptions, terms: prefixes})
-	}
-	if p.repeatName == "" || count < 2 {
-		return
-	}
-	if again := p.repeated(f.terms); again != nil {
-		a.fields = append(a.fields, field{name: p.repeatName, options: valueOptions, terms: again})
-	}
-}
-
-// sharedTexts returns the texts of learned paths that are part of ValueField.
-func (a *assembly) sharedTexts(values []value) (texts [][]byte) {
-	for _, v := range values {
-		if v.inValue {
-			texts = append(texts, a.data[v.start:v.end:v.end])
-		}
-	}
-	return texts
-}
-
-// addFieldSets builds the field that lists a document's other fields.
-func (a *assembly) addFieldSets(b *Builder) {
-	sets := len(a.terms)
-	a.terms = b.appendFieldSets(a.terms)
-	if len(a.terms) > sets {
-		a.fields = append(a.fields, field{name: FieldsField, options: sharedOptions, terms: a.terms[sets:]})
-	}
 }

@@ -43,7 +43,7 @@ func BenchmarkSegment(b *testing.B) {
 func TestBenchRecordsAreWhatTheySay(t *testing.T) {
 	m := newMapping(t, map[string]string{KeyFields: benchFields})
 	for _, r := range benchRecords(1000) {
-		if doc, skipped := m.NewBuilder().Build(&r); len(r.Value) != 284 || skipped != (Skipped{}) || len(doc.Fields) != 15 {
+		if doc, skipped := m.NewBuilder().Build(&r); len(r.Value) != 284 || skipped != (Skipped{}) || len(doc.Fields) != 11 {
 			t.Fatalf("%d bytes, skipped %v, %d fields: %s", len(r.Value), skipped, len(doc.Fields), r.Value)
 		}
 	}

@@ -4,11 +4,13 @@ import (
 	"bytes"
 	"hash/crc32"
 	"slices"
+	"strings"
+	"time"
 	"unicode/utf8"
 
 	"github.com/blevesearch/bleve/v2/analysis"
-	index "github.com/blevesearch/bleve_index_api"
 
+	"github.com/chronik-stream/chronik/index/segment"
 	"github.com/chronik-stream/chronik/index/segment/writer"
 	"github.com/chronik-stream/chronik/internal/base/budget"
 )
@@ -62,6 +64,10 @@ type Skipped [reasons]int
 // Builder converts records to documents. It learns fields under search.dynamic and search.headers, and remembers them
 // for later records. It is not safe for concurrent use. The documents do not reference it.
 type Builder struct {
+	// Eager makes it give every text a template with variables, as it does after thousands of different messages. Tests set it
+	// before the first record.
+	Eager bool
+
 	mapping   *Mapping
 	plans     []plan
 	byPath    map[string]int // the learned ones among plans
@@ -80,6 +86,11 @@ type Builder struct {
 	ignored   int // plan of IgnoredField
 	long      int // how many strings above maxKept its plans keep
 
+	sharing bool // ValueField does not repeat the words of other fields; see segment.InValue
+	seen    sightings
+	records uint64 // that AddTo has read
+	latest  int    // the plan of the learned path that was read last, or none
+
 	whole bool // nothing is truncated, because the values are for display and not for the index
 
 	memory *budget.Meter // accounts for collected data; collection stops after its error
@@ -95,6 +106,8 @@ type Builder struct {
 	scanner   scanner
 	sets      fieldSets
 	words     wordList
+	readings  []reading
+	made      []byte // the terms and templates of readings
 	setTerms  []string
 	setColumn writer.Ref
 }
@@ -103,31 +116,30 @@ type Builder struct {
 type plan struct {
 	Field
 	name       string // Field.IndexName
-	rangeName  string
 	repeatName string // empty: equal values count once
 	set        string // its term in FieldsField; empty if FieldsField omits it
-	levels     []int
-	options    index.FieldIndexingOptions
+	flags      segment.Flags
 	analyzer   analysis.Analyzer
 	direct     bool // see Field.plain
+	ofKey      bool // it may be a field of the key, whose words ValueField does not have
 
-	column, rangeColumn, repeatColumn writer.Ref
+	column, repeatColumn writer.Ref
+	texts, echoes        *textSource // see sourceOf; nil until it is needed
 
-	// For a learned field. The plan of a Dynamic field is followed by that of its WordField.
+	// For a learned field.
 	summary Field
+	next    int                 // the learned path that followed it last time, or none
 	long    map[uint32]struct{} // CRCs of the strings above maxKept that the index keeps
 
 	firstValue int  // in the current record, if it has any
 	ignored    bool // the current document already records that a value was omitted
 }
 
-// value is buf[start:end] as a value of a plan. The prefixes of its term follow after end.
+// value is buf[start:end] as a value of a plan. If that is a text or a Dynamic field, the tag of its leaf comes before start.
 type value struct {
-	plan, start, end   int
-	firstWord, endWord int      // of a plain text, once it is analyzed
-	leaf               leafKind // of a Dynamic field that an Extractor reads
-	kind               Kind     // of a learned path; see appendLeafTerm
-	inValue            bool     // it holds the words of a learned path, which also belong to ValueField
+	plan, start, end int
+	leaf             leafKind
+	echoes           int // for a text of ValueField: the plan that has the leaf too, or none
 }
 
 const none = -1
@@ -141,11 +153,12 @@ func (m *Mapping) NewBuilder() *Builder {
 		}
 	}
 	b.dynamic = m.config.Dynamic
+	b.sharing = b.value != none && b.plans[b.value].direct
 	b.keyFields = m.config.Key && m.config.readsJSON()
 	b.addMapped(Line)
 	b.overflow = b.plan(Field{Path: OverflowField, Kind: Keyword})
-	if m.byPath[eventTimePath] == eventTime {
-		b.addMapped(eventTime)
+	if f := m.byPath[eventTimePath]; f.IsEventTime() {
+		b.addMapped(f)
 	}
 	return b
 }
@@ -154,7 +167,7 @@ func (m *Mapping) NewBuilder() *Builder {
 func newBuilder(m *Mapping) *Builder {
 	b := &Builder{
 		mapping: m, byPath: map[string]int{}, sets: fieldSets{terms: map[string]string{}},
-		key: none, value: none, event: none, overflow: none, line: none,
+		key: none, value: none, event: none, overflow: none, line: none, latest: none,
 	}
 	b.time = b.plan(Field{Path: TimestampField, Kind: Timestamp})
 	b.ignored = b.plan(Field{Path: IgnoredField, Kind: Keyword})
@@ -180,18 +193,15 @@ func (b *Builder) addMapped(f Field) {
 		b.root.add(f.Path+keywordSuffix, at) // a chunk that did not learn this path cannot distinguish the two
 	default:
 		b.root.add(f.Path, at)
-		if f == eventTime {
+		if f.IsEventTime() {
 			b.event = at
 		}
 	}
 }
 
 func (b *Builder) plan(f Field) int {
-	p := plan{Field: f, name: f.IndexName(), levels: f.levels(), options: f.options(), repeatName: f.repeats()}
-	p.direct = f.plain()
-	if p.levels != nil {
-		p.rangeName = f.RangeName()
-	}
+	p := plan{Field: f, name: f.IndexName(), flags: f.flags(), repeatName: f.repeats(), next: none}
+	p.direct, p.ofKey = f.plain(), strings.HasPrefix(f.Path, KeyField+".")
 	if f.Kind != Timestamp && f.Kind != Dynamic && (f.View == 0 || f.View == declaredView) && f.Path != OverflowField {
 		p.set = setEnd + f.Path + setEnd
 	}
@@ -235,7 +245,7 @@ func (b *Builder) collect(r *Record) {
 		return
 	}
 	if r.Timestamp != NoTimestamp {
-		b.addDate(b.time, r.Timestamp)
+		b.addDigits(b.time, timestampBits(r.Timestamp), timestampDigits)
 	}
 	if b.key != none && r.Key != nil {
 		b.addKey(b.key, r.Key)
@@ -248,7 +258,7 @@ func (b *Builder) collect(r *Record) {
 	}
 	b.addKeyFields(r.Key)
 	if b.event != none && b.count[b.event] == 0 && r.Timestamp != NoTimestamp {
-		b.addEventTime(r.Timestamp)
+		b.addEventTime(time.UnixMilli(r.Timestamp))
 	}
 	if b.overflow != none && b.skipped[TooManyFields]+b.skipped[BadName] > 0 {
 		b.addText(b.overflow, []byte(OverflowTerm))
@@ -295,9 +305,7 @@ func (b *Builder) addLearned(summary Field) (at int) {
 	} else if f, is := summary.Declared(); is {
 		at = b.plan(f)
 	} else {
-		f := Field{Path: summary.Path, Kind: Dynamic}
-		at = b.plan(f)
-		b.plan(f.WordField())
+		at = b.plan(Field{Path: summary.Path, Kind: Dynamic})
 	}
 	b.plans[at].summary, b.byPath[summary.Path] = summary, at
 	b.learned, b.sorted = append(b.learned, at), nil
@@ -322,6 +330,7 @@ func (b *Builder) addValue(v []byte) {
 		b.addText(b.line, []byte(LineTerm))
 	}
 	if b.value != none {
+		b.buf = append(b.buf, byte(stringLeaf))
 		start := len(b.buf)
 		b.buf = appendValid(b.buf, v)
 		b.addRange(b.value, start)
@@ -345,7 +354,7 @@ func (b *Builder) addRange(plan, start int) (added bool) {
 	if b.count[plan] == 1 {
 		b.touched, p.firstValue = append(b.touched, plan), len(b.values)
 	}
-	b.values = append(b.values, value{plan: plan, start: start, end: len(b.buf)})
+	b.values = append(b.values, value{plan: plan, start: start, end: len(b.buf), leaf: stringLeaf, echoes: none})
 	return true
 }
 
@@ -406,27 +415,19 @@ func (b *Builder) addKey(plan int, key []byte) {
 	b.addRange(plan, start)
 }
 
-func (b *Builder) addEventTime(ms int64) {
-	b.eventTime = ms
-	b.addDate(b.event, ms)
+func (b *Builder) addEventTime(t time.Time) {
+	b.eventTime = t.UnixMilli()
+	b.addDate(b.event, t)
 }
 
-func (b *Builder) addDate(plan int, ms int64) {
-	if b.plans[plan].Kind == Timestamp {
-		b.addDigits(plan, timestampBits(ms), timestampDigits)
-		return
-	}
-	b.addDigits(plan, uint64(ms)^signBit, wideDigits)
+func (b *Builder) addDate(plan int, t time.Time) {
+	start := len(b.buf)
+	b.buf = b.plans[plan].appendTime(b.buf, t)
+	b.addRange(plan, start)
 }
 
-// addDigits adds u as a value, followed by its prefixes.
 func (b *Builder) addDigits(plan int, u uint64, digits int) {
 	start := len(b.buf)
 	b.buf = appendHex(b.buf, u, digits)
-	if !b.addRange(plan, start) {
-		return
-	}
-	for _, drop := range b.plans[plan].levels {
-		b.buf = appendPrefix(b.buf, u>>(4*drop), digits-drop)
-	}
+	b.addRange(plan, start)
 }

@@ -75,23 +75,71 @@ func isAlphabetic(r rune) bool {
 // wordList collects the terms of texts under DefaultAnalyzer in memory that it reuses.
 type wordList struct {
 	buf   []byte
-	words []wordRange
+	words []listedWord
+
+	// Of the last text.
+	variables []wordRange // its ASCII words with a digit, without the compounds and the words inside others
+	constants int         // its other words, likewise
 }
 
 type wordRange struct{ start, end int }
 
-// add appends the terms that compoundAnalyzer returns, in any order.
-func (l *wordList) add(text []byte) {
-	bytes, words := len(l.buf), len(l.words)
-	if l.addASCII(text) {
-		return
-	}
-	l.buf, l.words = l.buf[:bytes], l.words[:words]
-	for _, t := range (compoundAnalyzer{}).Analyze(text) {
-		l.words = append(l.words, wordRange{len(l.buf), len(l.buf) + len(t.Term)})
-		l.buf = append(l.buf, t.Term...)
-	}
+// listedWord is a word in wordList.buf.
+type listedWord struct {
+	wordRange
+	digit bool // see HasDigit
 }
+
+func (l *wordList) addRange(start, end int) {
+	l.words = append(l.words, listedWord{wordRange{start, end}, HasDigit(l.buf[start:end])})
+}
+
+// add appends the terms that compoundAnalyzer returns, in any order. plain reports whether PlainValue can stand for text.
+func (l *wordList) add(text []byte) (plain bool) {
+	bytes, listed := len(l.buf), len(l.words)
+	l.variables, l.constants = l.variables[:0], 0
+	if l.addASCII(text) {
+		return true
+	}
+	l.buf, l.words, l.variables, l.constants = l.buf[:bytes], l.words[:listed], l.variables[:0], 0
+	for w := (words{input: text}); w.next(); {
+		if w.ascii && w.end-w.start <= maxToken && HasDigit(text[w.start:w.end]) {
+			l.variables = append(l.variables, wordRange{w.start, w.end})
+		} else {
+			l.constants++
+		}
+	}
+	for _, t := range (compoundAnalyzer{}).Analyze(text) {
+		l.buf = append(l.buf, t.Term...)
+		l.addRange(len(l.buf)-len(t.Term), len(l.buf))
+	}
+	return false
+}
+
+// asciiWords has the lower case of each byte that is not a separator, and which of these kinds it is.
+var asciiWords = func() (table [256]struct{ lower, kind uint8 }) {
+	for c := range table {
+		t := &table[c]
+		t.lower = byte(c)
+		switch {
+		case class[c] == upper:
+			t.lower, t.kind = byte(c)+'a'-'A', foundLetter
+		case class[c] == notASCII:
+			t.kind = foundOther
+		case isDigit(byte(c)):
+			t.kind = foundDigit
+		case class[c] == letter:
+			t.kind = foundLetter
+		}
+	}
+	return table
+}()
+
+const (
+	foundLetter = 1 << iota
+	foundDigit
+	foundOther
+)
 
 // addASCII is a fast path of add for most log text, without allocation. It returns false if text needs the general
 // rules.
@@ -107,36 +155,42 @@ func (l *wordList) addASCII(text []byte) bool {
 			}
 			continue
 		}
-		start := i
-	word:
-		for ; i < len(text); i++ {
-			switch class[text[i]] {
-			case upper:
-				lowered[i] += 'a' - 'A'
-			case notASCII:
-				return false
-			case separator:
-				if text[i] != '.' || i+1 == len(text) || !isDigit(text[i-1]) || !isDigit(text[i+1]) {
-					break word
-				}
+		start, found := i, uint8(0)
+		for {
+			for ; i < len(text) && asciiWords[text[i]].kind != 0; i++ {
+				found |= asciiWords[text[i]].kind
+				lowered[i] = asciiWords[text[i]].lower
 			}
+			if found&foundOther != 0 {
+				return false
+			}
+			if i+1 >= len(text) || text[i] != '.' || !isDigit(text[i-1]) || !isDigit(text[i+1]) {
+				break
+			}
+			i++
 		}
 		if i-start > maxToken || i < len(text) && mayBeginCode[text[i]] && colorCodeLength(text[i:]) > 0 {
 			return false
 		}
-		l.words = append(l.words, wordRange{base + start, base + i})
-		if parts := innerWords(text, start, i); parts[0].end > 0 {
-			l.words = append(l.words, wordRange{base + parts[0].start, base + parts[0].end})
-			if parts[1].end > 0 {
-				l.words = append(l.words, wordRange{base + parts[1].start, base + parts[1].end})
+		l.words = append(l.words, listedWord{wordRange{base + start, base + i}, found&foundDigit != 0})
+		if found&foundDigit != 0 {
+			l.variables = append(l.variables, wordRange{start, i})
+		} else {
+			l.constants++
+		}
+		if isDigit(text[start]) || start > 0 && mayBeginCode[text[start-1]] {
+			for _, part := range innerWords(text, start, i) {
+				if part.end > 0 {
+					l.addRange(base+part.start, base+part.end)
+				}
 			}
 		}
-		switch continues := i+1 < len(text) && joins(text, i); {
+		switch continues := i+1 < len(text) && text[i] != ' ' && joins(text, i); {
 		case continues && compound < 0:
 			compound = start
 		case !continues && compound >= 0:
 			if i-compound <= maxToken {
-				l.words = append(l.words, wordRange{base + compound, base + i})
+				l.addRange(base+compound, base+i)
 			}
 			compound = -1
 		}

@@ -3,6 +3,7 @@ package mapping
 import (
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 	"unicode"
@@ -128,8 +129,17 @@ func (f *Field) setOption(option string) error {
 	switch {
 	case f.Kind == Date && name+"="+value == secondsOption:
 		f.Seconds = true
+	case f.Kind == Date && name+"="+value == NanosOption:
+		f.Nanos = true
+	case f.Kind == Long && name+"="+value == UnsignedOption:
+		f.Unsigned = true
+	case f.Kind == Double && name == ScaleOption:
+		if f.Scale, _ = parseDouble(value); !(f.Scale > 0) || math.IsInf(f.Scale, 0) {
+			return fmt.Errorf("%s is %q, which is not a positive number", ScaleOption, value)
+		}
 	case f.Kind != Text:
-		return fmt.Errorf("%s has no option %q; text has analyzer and positions, and date has %s", f.Kind, option, secondsOption)
+		return fmt.Errorf("%s has no option %q; text has analyzer and positions, date has %s and %s, long has %s, and double has %s",
+			f.Kind, option, secondsOption, NanosOption, UnsignedOption, ScaleOption)
 	case name == "analyzer" && IsAnalyzer(value):
 		f.Analyzer = value
 	case name == "analyzer":

@@ -21,9 +21,10 @@ const mappedMark = "mapped"
 
 // declarations is an immutable, parsed search.mapping.
 type declarations struct {
-	hash  string
-	kinds map[string]Kind
-	err   error
+	hash    string
+	kinds   map[string]Kind
+	numbers map[string]Numbers // of the fields that have any
+	err     error
 }
 
 var declarationTables internTable[declarations]
@@ -32,28 +33,30 @@ func declarationsOf(packed string) *declarations {
 	sum := sha256.Sum256([]byte(packed))
 	hash := hex.EncodeToString(sum[:12])
 	return declarationTables.get(hash, func() *declarations {
-		kinds, err := parseDeclarations(packed)
-		return &declarations{hash, kinds, err}
+		d := &declarations{hash: hash, kinds: map[string]Kind{}, numbers: map[string]Numbers{}}
+		d.err = d.parse(packed)
+		return d
 	})
 }
 
-func parseDeclarations(packed string) (map[string]Kind, error) {
+func (d *declarations) parse(packed string) error {
 	text, err := config.UnpackMapping(packed)
 	if err != nil {
-		return nil, err
+		return err
 	}
-	kinds := map[string]Kind{}
 	for entry := range strings.SplitSeq(text, ",") {
 		f, err := parseField(entry)
 		switch {
 		case err != nil:
-			return nil, err
-		case isReserved(f.Path) || f.Path == eventTimePath || strings.Contains(entry, "("):
-			return nil, fmt.Errorf("field %q belongs in %s", f.Path, KeyFields)
+			return err
+		case isReserved(f.Path) || f.Path == eventTimePath || strings.Contains(entry, "(") && f.Numbers == Numbers{}:
+			return fmt.Errorf("field %q belongs in %s", f.Path, KeyFields)
+		case f.Numbers != Numbers{}:
+			d.numbers[f.Path] = f.Numbers
 		}
-		kinds[f.Path] = f.Kind
+		d.kinds[f.Path] = f.Kind
 	}
-	return kinds, nil
+	return nil
 }
 
 // kind returns the declared type of a path, or 0. d may be nil.
@@ -67,12 +70,15 @@ func (d *declarations) kind(path string) Kind {
 // declared returns the field of a path that is indexed with its declared type.
 func (c Config) declared(path string) (Field, bool) {
 	kind := c.declarations.kind(path)
-	return Field{Path: path, Kind: kind, View: declaredView}, kind != 0 && kind != Text && c.readsJSON()
+	if kind == 0 || kind == Text || !c.readsJSON() {
+		return Field{}, false
+	}
+	return Field{Path: path, Kind: kind, Numbers: c.declarations.numbers[path], View: declaredView}, true
 }
 
 // Declared returns the field that searches read for a learned field with a declared type, or for that field itself.
 func (f Field) Declared() (_ Field, ok bool) {
-	return Field{Path: f.Path, Kind: f.Kind, View: declaredView}, f.View == declaredView || f.Analyzer == mappedMark
+	return Field{Path: f.Path, Kind: f.Kind, Numbers: f.Numbers, View: declaredView}, f.View == declaredView || f.Analyzer == mappedMark
 }
 
 // ResolveText is like Resolve, but returns a Text instead of a Dynamic field if all values of the name are texts: search.mapping
@@ -86,7 +92,9 @@ func (m *Mapping) ResolveText(name string) (Field, bool) {
 }
 
 // asLearned is how a chunk lists a declared field.
-func (f Field) asLearned() Field { return Field{Path: f.Path, Kind: f.Kind, Analyzer: mappedMark} }
+func (f Field) asLearned() Field {
+	return Field{Path: f.Path, Kind: f.Kind, Numbers: f.Numbers, Analyzer: mappedMark}
+}
 
 // learnsAlike reports whether c would index a field as the chunk did that has learned it.
 func (c Config) learnsAlike(learned Field) bool {

@@ -3,12 +3,13 @@ package mapping
 import (
 	"slices"
 
+	"github.com/chronik-stream/chronik/index/segment"
 	"github.com/chronik-stream/chronik/index/segment/writer"
 	"github.com/chronik-stream/chronik/internal/base/budget"
 )
 
 // AddTo adds the document of r to batch. Before allocating, it adds to memory what the document needs until its segment
-// is written. If it fails or panics, batch is unchanged.
+// is written. If it fails or panics, batch has no part of the document.
 func (b *Builder) AddTo(batch *writer.Batch, r *Record, memory *budget.Meter) (Skipped, error) {
 	b.memory = memory
 	defer b.shed()
@@ -17,15 +18,18 @@ func (b *Builder) AddTo(batch *writer.Batch, r *Record, memory *budget.Meter) (S
 		return Skipped{}, memory.Err()
 	}
 	analyzed := b.analyze()
+	if b.readAll(batch); memory.Err() != nil {
+		return Skipped{}, memory.Err()
+	}
 
 	batch.Begin(r.Offset)
 	for _, v := range b.values {
-		switch p := &b.plans[v.plan]; {
-		case p.analyzer == nil:
-			b.addTerm(batch, p, v)
-		case p.direct:
-			b.addWords(batch, p, v)
+		if p := &b.plans[v.plan]; p.analyzer == nil && p.Kind != Dynamic {
+			batch.Column(&p.column, p.name, p.flags).Add(b.buf[v.start:v.end])
 		}
+	}
+	for i := range b.readings {
+		b.addReading(batch, &b.readings[i])
 	}
 	for _, f := range analyzed {
 		batch.AddField(f)
@@ -35,64 +39,28 @@ func (b *Builder) AddTo(batch *writer.Batch, r *Record, memory *budget.Meter) (S
 	}
 	b.setTerms = b.appendFieldSets(b.setTerms[:0])
 	for _, set := range b.setTerms {
-		batch.Column(&b.setColumn, FieldsField, sharedOptions).AddString(set)
+		batch.Column(&b.setColumn, FieldsField, 0).AddString(set)
 	}
 	return b.skipped, nil
 }
 
-// analyze splits all texts. The words of plain ones go to b.words, and it returns the fields of the others.
+// analyze splits the texts that are not plain, and returns their fields.
 func (b *Builder) analyze() (fields []*field) {
-	b.words.buf, b.words.words = b.words.buf[:0], b.words.words[:0]
-	var last *value
-	for i := range b.values {
-		v := &b.values[i]
-		switch p := &b.plans[v.plan]; {
-		case p.analyzer == nil:
-		case !p.direct:
-			at := slices.IndexFunc(fields, func(f *field) bool { return f.name == p.name })
-			if at < 0 {
-				at, fields = len(fields), append(fields, &field{name: p.name, options: p.options, analyzer: p.analyzer})
-			}
-			fields[at].texts = append(fields[at].texts, b.buf[v.start:v.end:v.end])
-		case last != nil && string(b.buf[last.start:last.end]) == string(b.buf[v.start:v.end]): // the same text, for ValueField
-			v.firstWord, v.endWord = last.firstWord, last.endWord
-		default:
-			v.firstWord = len(b.words.words)
-			b.words.add(b.buf[v.start:v.end])
-			v.endWord, last = len(b.words.words), v
+	for _, v := range b.values {
+		p := &b.plans[v.plan]
+		if p.analyzer == nil || p.direct {
+			continue
 		}
+		at := slices.IndexFunc(fields, func(f *field) bool { return f.name == p.name })
+		if at < 0 {
+			at, fields = len(fields), append(fields, &field{name: p.name, flags: p.flags, analyzer: p.analyzer})
+		}
+		fields[at].texts = append(fields[at].texts, b.buf[v.start:v.end:v.end])
 	}
 	for _, f := range fields {
 		f.Analyze()
 	}
 	return fields
-}
-
-// addWords adds a plain text.
-func (b *Builder) addWords(batch *writer.Batch, p *plan, v value) {
-	column, words := batch.Column(&p.column, p.name, p.options), b.words.words[v.firstWord:v.endWord]
-	if !v.inValue {
-		for _, w := range words {
-			column.Add(b.words.buf[w.start:w.end])
-		}
-		return
-	}
-	whole := &b.plans[b.value]
-	twin := batch.Column(&whole.column, whole.name, whole.options)
-	for _, w := range words {
-		column.AddWithTwin(b.words.buf[w.start:w.end], twin, IsID)
-	}
-}
-
-// addTerm adds a value that is not a text, and its prefixes.
-func (b *Builder) addTerm(batch *writer.Batch, p *plan, v value) {
-	batch.Column(&p.column, p.name, p.options).Add(b.buf[v.start:v.end])
-	start := v.end
-	for _, drop := range p.levels {
-		end := start + 1 + (v.end - v.start) - drop
-		batch.Column(&p.rangeColumn, p.rangeName, sharedOptions).Add(b.buf[start:end])
-		start = end
-	}
 }
 
 func (b *Builder) addRepeats(batch *writer.Batch, plan int) {
@@ -103,22 +71,25 @@ func (b *Builder) addRepeats(batch *writer.Batch, plan int) {
 	terms := make([]string, 0, b.count[plan])
 	for _, v := range b.values[p.firstValue:] {
 		if v.plan == plan {
-			terms = append(terms, textOf(b.buf[v.start:v.end]))
+			term := b.buf[v.start:v.end]
+			if p.Kind == Dynamic {
+				term, _ = appendDynamicTerm(nil, v.leaf, term)
+			}
+			terms = append(terms, textOf(term))
 		}
 		if len(terms) == cap(terms) {
 			break
 		}
 	}
 	for _, term := range p.repeated(terms) {
-		batch.Column(&p.repeatColumn, p.repeatName, valueOptions).AddString(term)
+		batch.Column(&p.repeatColumn, p.repeatName, segment.HasValues).AddString(term)
 	}
 }
 
 // CountBatch adds the fields of the documents of batch to counts.
 func CountBatch(batch *writer.Batch, counts map[string]FieldCount) {
 	for c := range batch.Columns() {
-		if isCounted(c.Options()) {
-			docs, terms := c.Counts()
+		if docs, terms := c.Counts(); docs > 0 && c.Flags()&(segment.HasValues|segment.HasLengths) != 0 {
 			sum := counts[c.Name()]
 			counts[c.Name()] = FieldCount{sum.Docs + docs, sum.Terms + terms}
 		}

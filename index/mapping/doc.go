@@ -7,12 +7,11 @@
 //     never fails the record. Any other JSON path is a Dynamic field, whose terms do not depend on other records.
 //   - Values of a Dynamic field or a header that a chunk does not index are still in its records, and Mapping.Coverage
 //     reports that.
-//   - Terms of numbers, dates and addresses have a fixed width and sort in the order of their values. Where a
-//     field is Ranged, its RangeName holds the leading digits of each term as terms of their own (Cover).
+//   - Terms of numbers, dates and addresses have a fixed width and sort in the order of their values.
 //   - Every term of a field with doc values is valid UTF-8: Bleve separates doc values by the byte 0xff.
 //   - The same record and the same Mapping give the same document, except for the encoding of FieldsField
-//     (HasField), which paths are learned, and which strings are LongValue. Mapping.String identifies the mapping and the
-//     document layout.
+//     (HasField), which paths are learned, which strings are LongValue, and which words are in templates. Mapping.String
+//     identifies the mapping and the document layout.
 //
 // It touches no file and starts no goroutine. A Mapping may be shared by goroutines, a Builder may not.
 package mapping

@@ -5,46 +5,39 @@ import (
 
 	"github.com/blevesearch/bleve/v2/analysis"
 	index "github.com/blevesearch/bleve_index_api"
+
+	"github.com/chronik-stream/chronik/index/segment"
 )
 
-// These options specify what an index stores for a field. Values can also be read by document, and texts have lengths
-// for scoring. A field that describes other fields has neither, and is not counted (CountBatch).
-const (
-	sharedOptions = index.IndexField | index.SkipFreqNorm
-	valueOptions  = index.IndexField | index.DocValues
-	textOptions   = index.IndexField
-	phraseOptions = textOptions | index.IncludeTermVectors
-)
-
-func (f Field) options() index.FieldIndexingOptions {
+// flags returns what an index stores for f. Values can be read by document, and texts have lengths for scoring. A field that
+// describes other fields has neither, and is not counted (CountBatch).
+func (f Field) flags() segment.Flags {
 	switch {
 	case f.Path == OverflowField && f.Kind == Keyword:
-		return sharedOptions
+		return 0
 	case f.Positions:
-		return phraseOptions
+		return segment.HasLengths | segment.HasPlaces
 	case f.Kind == Text:
-		return textOptions
-	case f.Kind == Boolean:
-		return sharedOptions | index.DocValues
+		return segment.HasLengths
 	}
-	return valueOptions
+	return segment.HasValues
 }
 
 // field is the texts of one field in one document, if they need an analyzer of Bleve's or positions.
 type field struct {
-	name    string
-	options index.FieldIndexingOptions
-	terms   []string // the words of the texts, after analysis
-	places  []index.TokenLocation
+	name   string
+	flags  segment.Flags
+	terms  []string // the words of the texts, after analysis
+	places []index.TokenLocation
 
 	analyzer analysis.Analyzer
 	texts    [][]byte // until then; analysis may overwrite them
 }
 
-func (f *field) Name() string                        { return f.name }
-func (f *field) Options() index.FieldIndexingOptions { return f.options }
-func (f *field) Terms() []string                     { return f.terms }
-func (f *field) Places() []index.TokenLocation       { return f.places }
+func (f *field) Name() string                  { return f.name }
+func (f *field) Flags() segment.Flags          { return f.flags }
+func (f *field) Terms() []string               { return f.terms }
+func (f *field) Places() []index.TokenLocation { return f.places }
 
 // Analyze builds the terms, only once.
 func (f *field) Analyze() {
@@ -60,7 +53,7 @@ func (f *field) Analyze() {
 		}
 	}
 	f.terms = make([]string, 0, words)
-	if f.options.IncludeTermVectors() {
+	if f.flags&segment.HasPlaces != 0 {
 		f.places = make([]index.TokenLocation, 0, words)
 	}
 	var all strings.Builder // one string for all words

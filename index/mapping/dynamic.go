@@ -14,7 +14,7 @@ import (
 //	"GET"                    sGET                    any other string, as KeyTerm has it
 //	"2026-01-31T12:00:00Z"   t8000019c13eaf200       a string that is a date, as DateTerm has it
 //	true                     ytrue
-//	a long string            …                       LongValue: the record has it
+//	a long string, a message …                       LongValue or PlainValue: the record has it
 //
 // A second field, Field.WordField, has the words of all strings.
 const (
@@ -90,6 +90,9 @@ func Below(path string) Field { return Field{Path: path, Kind: Dynamic, View: be
 // textOf returns text as a string without copying it. The string must not outlive the caller's use of text.
 func textOf(text []byte) string { return unsafe.String(unsafe.SliceData(text), len(text)) }
 
+// bytesOf is the inverse of textOf. The bytes must not be changed.
+func bytesOf(text string) []byte { return unsafe.Slice(unsafe.StringData(text), len(text)) }
+
 // appendLeafTerm appends the term of a JSON leaf, and returns the Kind that the leaf suggests for its field. A string
 // that is a number gives 0.
 func appendLeafTerm(dst []byte, leaf leafKind, text []byte) ([]byte, Kind) {
@@ -111,6 +114,14 @@ func appendLeafTerm(dst []byte, leaf leafKind, text []byte) ([]byte, Kind) {
 		}
 	}
 	return appendStringTerm(dst, text), Keyword
+}
+
+// appendDynamicTerm is like appendLeafTerm, but does not spend time on a string that is too long to be kept.
+func appendDynamicTerm(dst []byte, leaf leafKind, text []byte) ([]byte, Kind) {
+	if len(text) > MaxKeyword {
+		return append(dst, LongValue...), Keyword
+	}
+	return appendLeafTerm(dst, leaf, text)
 }
 
 func appendDateTerm(dst []byte, ms int64) []byte {
@@ -193,13 +204,13 @@ func (f Field) InRecord(term []byte) bool {
 	case hasTag(term, dateTag):
 		return f.asKeyword()
 	}
-	return string(term) == LongValue
+	return bytes.HasPrefix(term, []byte(LongValue))
 }
 
 // InRecords returns the terms for which InRecord is true.
 func (f Field) InRecords() (terms []Interval) {
 	if f.Kind == Dynamic {
-		terms = append(terms, Interval{LongValue, LongValue + "\x00"})
+		terms = append(terms, Interval{LongValue, PlainValue + "\x00"})
 	}
 	if f.asKeyword() {
 		terms = append(terms, Interval{string(dateTag), string(dateTag + 1)})
@@ -214,7 +225,7 @@ func (f Field) InRecords() (terms []Interval) {
 func (f Field) MayBeInRecord(text string) bool {
 	_, isDate := ParseTime(text)
 	_, isScalar := ScalarTerm(text)
-	return len(text) > maxKept || (isDate && f.asKeyword()) || (isScalar && f.OnlyStrings())
+	return len(text) > maxKept || isMessage(bytesOf(text)) || (isDate && f.asKeyword()) || (isScalar && f.OnlyStrings())
 }
 
 // IsStrings reports whether an interval of TextRanges has strings, which also have words.
@@ -300,6 +311,8 @@ func (f Field) SortValue(term []byte) any {
 func (f Field) AppendTyped(dst, term []byte) []byte {
 	switch f.Kind {
 	case Dynamic:
+	case Date: // as in Elasticsearch, the keys of date_nanos are milliseconds
+		return append(append(dst, byte(Date)), term[:min(len(term), wideDigits)]...)
 	case Double:
 		if v, ok := ParseDouble(term); ok {
 			return f.appendNumber(dst, number{floor: v})

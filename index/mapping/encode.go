@@ -87,7 +87,11 @@ func isCutTerm(text string) bool {
 
 // These functions decode terms. ok reports whether term is of the expected kind.
 
+// ParseLong ignores the further digits of date_nanos and unsigned_long.
 func ParseLong(term []byte) (v int64, ok bool) {
+	if len(term) == wideDigits+nanoDigits || len(term) == 2*wideDigits {
+		term = term[:wideDigits]
+	}
 	u, ok := parseHex(term, wideDigits)
 	return int64(u ^ signBit), ok
 }

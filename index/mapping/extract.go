@@ -3,6 +3,7 @@ package mapping
 import (
 	"slices"
 	"strings"
+	"time"
 )
 
 // Extractor reads field values from records, as a document would hold them. It serves highlights, docvalue_fields,
@@ -112,7 +113,7 @@ func (x *Extractor) Texts(path string) (texts []string) {
 }
 
 // Values returns the values of the field path as Field.Value does, in the order of the record. The dates of a Dynamic
-// field are DateValues.
+// field are DateValues, and those of a field with Nanos are time.Times.
 func (x *Extractor) Values(path string) (values []any) {
 	f, ok := x.named[path]
 	if !ok {
@@ -153,6 +154,8 @@ func (x *Extractor) DocValues(path string) (values []any) {
 func (f Field) shown(text, term string) any {
 	v := f.Value([]byte(term))
 	switch {
+	case f.Nanos:
+		return time.UnixMilli(v.(int64)).Add(time.Duration(NanosOf([]byte(term))))
 	case f.Kind != Dynamic:
 	case term[0] == stringTag:
 		return text // a long term is truncated

@@ -1,13 +1,14 @@
 package mapping
 
-// A string of a learned path is indexed three times: whole, as words of its path, and as words of ValueField. That is
-// cheap for common words, but an id is a new dictionary entry each time, and a trace id alone would be a third of the
-// index of a log line. So an id is indexed once, and a search for it looks in the fields that Mapping.IDSources lists:
+import "strings"
+
+// A string of a learned path is indexed whole and by its words. That is cheap for common words, but an id is a new dictionary
+// entry each time, and a trace id alone would be a third of the index of a log line. So a string that is one id is only indexed
+// whole, and a search for the word also looks in the fields that Mapping.IDSources lists:
 //
-//	{"trace":"4bf92f3577b34da6"}      =trace has s4bf92f3577b34da6; #trace and _value have nothing
-//	{"msg":"from 10.20.30.40"}        #msg has from and 10.20.30.40; _value has from
+//	{"trace":"4bf92f3577b34da6"}      =trace has s4bf92f3577b34da6, and #trace has nothing
 //
-// Words that are not in a field do not count toward its length.
+// The ids of learned paths do not count toward the length of ValueField.
 
 const minID = 8
 
@@ -28,24 +29,24 @@ func IsID(text []byte) bool {
 	return digits && innerWords(text, 0, len(text))[0].end == 0
 }
 
-// IDSource is an index field that holds ids on behalf of another. Its term for an id is Prefix followed by the id.
-type IDSource struct{ Name, Prefix string }
+// IDPrefix comes before an id in the terms of IDSources.
+const IDPrefix = string(stringTag)
 
-// IDSources returns the other fields in which a chunk made by m has the ids among the words of f. m has that chunk's
-// learned fields.
-func (m *Mapping) IDSources(f Field) (sources []IDSource) {
+// IDSources returns the index names of the other fields in which a chunk made by m has ids among the words of f. m has that
+// chunk's learned fields.
+func (m *Mapping) IDSources(f Field) (names []string) {
 	if !m.SharesIDs(f) {
 		return nil
 	}
 	if values, is := f.ValuesField(); is {
-		return []IDSource{{values.IndexName(), string(stringTag)}}
+		return []string{values.IndexName()}
 	}
 	for _, l := range m.learned {
-		if !l.isKey() {
-			sources = append(sources, IDSource{wordsPrefix + l.Path, ""}, IDSource{valuesPrefix + l.Path, string(stringTag)})
+		if !l.isKey() && !strings.HasPrefix(l.Path, KeyField+".") {
+			names = append(names, valuesPrefix+l.Path)
 		}
 	}
-	return sources
+	return names
 }
 
 // SharesIDs reports whether f can have IDSources, whatever fields a chunk has learned.

@@ -22,6 +22,9 @@ func (f Field) Unquoted(term []byte) (scalar []byte, ok bool) {
 
 // AppendIdentity is like AppendTyped, but 7 and "7" give the same bytes.
 func (f Field) AppendIdentity(dst, term []byte) []byte {
+	if f.Nanos {
+		return append(append(dst, byte(Date)), term...)
+	}
 	if scalar, ok := f.Unquoted(term); ok {
 		return Field{Kind: Dynamic}.AppendTyped(dst, scalar)
 	}

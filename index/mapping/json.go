@@ -8,13 +8,14 @@ import (
 	"github.com/chronik-stream/chronik/internal/base/jsonlex"
 )
 
-// leafKind is the JSON type of a scalar. A null is not a leaf, and is treated like a missing key.
+// leafKind is the JSON type of a scalar. A null is not a leaf, and is treated like a missing key. The values
+// are stored, as the tags of templates.
 type leafKind uint8
 
 const (
-	stringLeaf leafKind = iota
-	numberLeaf
-	booleanLeaf
+	stringLeaf  leafKind = 's'
+	numberLeaf  leafKind = 'n'
+	booleanLeaf leafKind = 'b'
 )
 
 // visitor receives the leaves of a JSON value in order. text is an unescaped string, or a number, true or false as
@@ -26,7 +27,8 @@ type visitor interface {
 // node is a node in the tree of mapped paths. nil leads to no mapped path. Array elements share the array's node.
 type node struct {
 	children map[string]*node
-	plans    []int // of the mapped paths that end here
+	firsts   uint64 // a bit for the first byte of each child's key, modulo 64, which saves most lookups
+	plans    []int  // of the mapped paths that end here
 }
 
 func (n *node) add(path string, plan int) {
@@ -38,6 +40,7 @@ func (n *node) add(path string, plan int) {
 			n.children = map[string]*node{}
 		}
 		n.children[key] = child
+		n.firsts |= firstBit(key)
 	}
 	if more {
 		child.add(rest, plan)
@@ -46,10 +49,17 @@ func (n *node) add(path string, plan int) {
 	child.plans = append(child.plans, plan)
 }
 
+func firstBit(key string) uint64 {
+	if key == "" || key[0] == '.' {
+		return 1
+	}
+	return 1 << (key[0] % 64)
+}
+
 // child returns the node for key. A dot within key separates path elements, so {"user.id":1} is the same as
 // {"user":{"id":1}}.
 func (n *node) child(key []byte) *node {
-	for n != nil {
+	for n != nil && n.firsts&firstBit(textOf(key)) != 0 {
 		dot := bytes.IndexByte(key, '.')
 		if dot < 0 {
 			return n.children[string(key)]

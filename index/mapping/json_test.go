@@ -18,7 +18,7 @@ import (
 type leafList []string
 
 func (l *leafList) leaf(_ *node, path []byte, kind leafKind, text []byte) {
-	*l = append(*l, fmt.Sprintf("%s %d %s", path, kind, text))
+	*l = append(*l, fmt.Sprintf("%s %c %s", path, kind, text))
 }
 
 func scanAll(in []byte) (leaves leafList, ok bool) {
@@ -125,13 +125,13 @@ func TestScannerVisitsOnlyMappedPaths(t *testing.T) {
 		root.add(path, i)
 	}
 	for in, want := range map[string]leafList{
-		`{"user":{"id":7,"name":"x"},"id":1}`:                   {" 1 7"},
-		`{"user.id":7}`:                                         {" 1 7"},
-		`{"user":"u","user":{"id":"v"}}`:                        {" 0 u", " 0 v"},
-		`{"user":[{"id":1},{"id":[2,3]},"w",null]}`:             {" 1 1", " 1 2", " 1 3", " 0 w"},
-		`{"a.b":{"c":true},"a":{"b.c":false},"a.b.c":"x"}`:      {" 2 true", " 2 false", " 0 x"},
+		`{"user":{"id":7,"name":"x"},"id":1}`:                   {" n 7"},
+		`{"user.id":7}`:                                         {" n 7"},
+		`{"user":"u","user":{"id":"v"}}`:                        {" s u", " s v"},
+		`{"user":[{"id":1},{"id":[2,3]},"w",null]}`:             {" n 1", " n 2", " n 3", " s w"},
+		`{"a.b":{"c":true},"a":{"b.c":false},"a.b.c":"x"}`:      {" b true", " b false", " s x"},
 		`{"a":{"b":{"c":{"d":1}}},"a.":1,".a":1,"a..b":1,"":1}`: nil,
-		`[{"\u0075ser":1}]`:                                     {" 1 1"},
+		`[{"\u0075ser":1}]`:                                     {" n 1"},
 	} {
 		var got leafList
 		s := scanner{visitor: &got}

@@ -2,9 +2,12 @@ package mapping
 
 import (
 	"fmt"
+	"strconv"
 	"strings"
 
 	"golang.org/x/text/unicode/norm"
+
+	"github.com/chronik-stream/chronik/index/segment"
 )
 
 // Kind is how a field's values are indexed.
@@ -46,8 +49,8 @@ func (k *Kind) UnmarshalText(text []byte) error {
 
 // Names of the built-in fields of a document.
 const (
-	ValueField     = "_value"     // the text of the whole value
-	TimestampField = "_timestamp" // kind Timestamp; absent where the record has none
+	ValueField     = segment.ValueField // the text of the whole value
+	TimestampField = "_timestamp"       // kind Timestamp; absent where the record has none
 	KeyField       = "_key"
 	HeaderPrefix   = "_header."
 	FieldsField    = "_fields"  // the fields that this document has, for exists queries; see HasField
@@ -55,7 +58,6 @@ const (
 	IgnoredField   = "_ignored" // a Keyword that lists the fields with unindexed values, as in Elasticsearch
 
 	eventTimePath = "@timestamp" // always a date, unless it is mapped as another kind
-	rangeSuffix   = "#r"
 	repeatSuffix  = "#n"
 )
 
@@ -66,8 +68,9 @@ type Field struct {
 	Analyzer  string `json:"analyzer,omitempty"`  // of a Text, and of a learned path
 	Positions bool   `json:"positions,omitempty"` // for a Text: its terms have positions, for phrases
 	Seconds   bool   `json:"seconds,omitempty"`   // for a Date: a number is seconds since 1970, not milliseconds
-	Mixed     bool   `json:"mixed,omitempty"`     // of a learned path: some values are not of its Kind
-	View      View   `json:"-"`
+	Numbers
+	Mixed bool `json:"mixed,omitempty"` // of a learned path: some values are not of its Kind
+	View  View `json:"-"`
 }
 
 // eventTime is @timestamp: the first date in the value's field of that name, or else the record's timestamp.
@@ -75,12 +78,6 @@ var eventTime = Field{Path: eventTimePath, Kind: Date, View: eventView}
 
 // IsEventTime reports whether f is @timestamp, as Mapping.Resolve returns it for JSON values.
 func (f Field) IsEventTime() bool { return f.View == eventView }
-
-// Ranged reports whether the field has a secondary field, RangeName, that makes range queries cheap. See Cover.
-func (f Field) Ranged() bool { return len(f.levels()) > 0 }
-
-// RangeName is the name in the index of the field that holds the prefixes of f's terms.
-func (f Field) RangeName() string { return f.Path + rangeSuffix }
 
 // RepeatName returns the index name of the field that records which values of f a document has more than once. See
 // Repeats.
@@ -91,7 +88,7 @@ func (f Field) RepeatName() string {
 	return f.IndexName() + repeatSuffix
 }
 
-// Short reports whether the index has LongValue in place of some long strings of f. Only the records have those.
+// Short reports whether the index has a placeholder for some strings of f. Only the records have those.
 func (f Field) Short() bool { return f.Kind == Dynamic }
 
 func (f Field) learned() bool { return f.Analyzer != "" && f.Kind != Text }
@@ -99,12 +96,17 @@ func (f Field) learned() bool { return f.Analyzer != "" && f.Kind != Text }
 // Words reports whether queries on f search its words, too: it is Dynamic, and not PATH.keyword.
 func (f Field) Words() bool { return f.Kind == Dynamic && f.View == 0 }
 
-// LongValue is the placeholder for a value that the index does not have.
-const LongValue = "…"
+// The placeholders for a string that the index does not have.
+const (
+	LongValue = "…"
+	// PlainValue is for ASCII text in which each run of letters and digits is a word, or a part of one. So its words show which
+	// patterns can match it.
+	PlainValue = LongValue + "a"
+)
 
-// A Dynamic field keeps every string of up to maxKept bytes, as PATH.keyword does in Elasticsearch, so that a phrase in a
-// log message needs no record. Longer ones are mostly either texts, which would double the size of the index, or a few
-// values that repeat. So it keeps the first few. That choice only affects speed.
+// A Dynamic field keeps strings of up to maxKept bytes, as PATH.keyword does in Elasticsearch, except for the messages that a
+// template stands for: see template.go. Longer ones are mostly either texts, which would double the size of the index, or a few
+// values that repeat. So it keeps the first few. These choices only affect speed.
 const (
 	maxShort        = 64 // a longer string is not read as a number or a date
 	maxKept         = 256
@@ -132,21 +134,20 @@ func (f Field) Fold(text string) string {
 
 // String returns the field in the syntax of search.fields, omitting defaults.
 func (f Field) String() string {
-	options := ""
-	if f.Kind == Text && f.Analyzer != DefaultAnalyzer {
-		options = "analyzer=" + f.Analyzer
-	}
-	if f.Positions {
-		if options != "" {
-			options += ","
+	var options []string
+	add := func(isSet bool, option string) {
+		if isSet {
+			options = append(options, option)
 		}
-		options += "positions=true"
 	}
-	if f.Seconds {
-		options = secondsOption
+	add(f.Kind == Text && f.Analyzer != DefaultAnalyzer, "analyzer="+f.Analyzer)
+	add(f.Positions, "positions=true")
+	add(f.Seconds, secondsOption)
+	add(f.Nanos, NanosOption)
+	add(f.Unsigned, UnsignedOption)
+	add(f.Scale != 0, ScaleOption+"="+strconv.FormatFloat(f.Scale, 'g', -1, 64))
+	if options == nil {
+		return f.Path + ":" + f.Kind.String()
 	}
-	if options != "" {
-		options = "(" + options + ")"
-	}
-	return f.Path + ":" + f.Kind.String() + options
+	return f.Path + ":" + f.Kind.String() + "(" + strings.Join(options, ",") + ")"
 }

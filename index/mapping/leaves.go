@@ -15,23 +15,7 @@ func (b *Builder) addJSON(v []byte) bool {
 		b.rollback(before)
 		return false
 	}
-	if b.dynamic {
-		b.summarize(b.values[before.values:])
-	}
 	return true
-}
-
-// summarize notes the kinds of values in their learned fields.
-func (b *Builder) summarize(values []value) {
-	for _, v := range values {
-		p := &b.plans[v.plan]
-		if p.Kind != Dynamic || v.kind == p.summary.Kind {
-			continue
-		}
-		if joined := join(p.summary, learnedField(p.Path, v.kind)); joined != p.summary {
-			p.summary, b.sorted = joined, nil
-		}
-	}
 }
 
 // leaf is called for each leaf by the scanner.
@@ -39,20 +23,21 @@ func (b *Builder) leaf(n *node, path []byte, kind leafKind, text []byte) {
 	if b.memory.Err() != nil || b.mapping.config.isDisabled(textOf(path)) {
 		return
 	}
-	inValue := false
+	owner := none
 	switch {
 	case n != nil && len(n.plans) > 0:
 		for _, plan := range n.plans {
 			b.addLeaf(plan, kind, text)
 		}
-	case b.dynamic && !isReserved(textOf(path)):
-		inValue = b.addDynamic(path, kind, text)
-	}
-	if b.value != none && !inValue {
-		b.addText(b.value, text)
-		if kind == numberLeaf {
-			b.addNumberWord(text)
+		owner = n.plans[0]
+	case b.dynamic:
+		owner = b.learnedPlan(path, kind, text)
+		if owner != none {
+			b.addLeaf(owner, kind, text)
 		}
+	}
+	if b.value != none {
+		b.addToValue(owner, kind, text)
 	}
 	for _, plan := range b.objects {
 		if b.count[plan] == 0 && isBelow(textOf(path), b.plans[plan].Path) {
@@ -61,70 +46,78 @@ func (b *Builder) leaf(n *node, path []byte, kind leafKind, text []byte) {
 	}
 }
 
-// addNumberWord adds the usual spelling of a number like 1.50 or 2e3 to the words of the value, so that 1.5 finds it.
-func (b *Builder) addNumberWord(text []byte) {
-	if len(text) <= 15 && !bytes.ContainsAny(text, "eE") && (bytes.IndexByte(text, '.') < 0 || text[len(text)-1] != '0') {
+// addToValue adds a leaf to ValueField. owner is the plan that has it too, or none.
+func (b *Builder) addToValue(owner int, kind leafKind, text []byte) {
+	if owner == none || !b.shares(&b.plans[owner]) {
+		if b.addLeafText(b.value, kind, text) && b.sharing && owner != none && !b.plans[owner].ofKey {
+			b.values[len(b.values)-1].echoes = owner
+		}
+	} else if b.count[b.value] == 0 {
+		b.addText(b.value, nil) // the document has the field
+	}
+	if kind != numberLeaf {
 		return
 	}
-	if n, ok := parseNumber(textOf(text)); ok && !isHugeInteger(n, textOf(text)) {
-		if usual := n.String(); usual != string(text) {
-			b.addText(b.value, []byte(usual))
-		}
+	if usual := usualSpelling(text); usual != "" {
+		b.addText(b.value, []byte(usual))
 	}
+}
+
+// shares reports whether ValueField gets the words of a plan's values through that plan.
+func (b *Builder) shares(p *plan) bool {
+	return b.sharing && (p.direct || p.Kind == Dynamic) && !p.ofKey
+}
+
+// usualSpelling returns another spelling of a number like 1.50 or 2e3, so that 1.5 finds it, or "".
+func usualSpelling(text []byte) string {
+	if len(text) <= 15 && !bytes.ContainsAny(text, "eE") && (bytes.IndexByte(text, '.') < 0 || text[len(text)-1] != '0') {
+		return ""
+	}
+	if n, ok := parseNumber(textOf(text)); ok && !isHugeInteger(n, textOf(text)) && n.String() != string(text) {
+		return n.String()
+	}
+	return ""
 }
 
 // NumberWord is how a number is written among the words of ValueField.
 func NumberWord(v float64) string { return strconv.FormatFloat(v, 'f', -1, 64) }
 
-// addDynamic adds a leaf that is not mapped, if its path is learned or can be. It reports whether it has added the
-// leaf's words to ValueField, too.
-func (b *Builder) addDynamic(path []byte, leaf leafKind, text []byte) (inValue bool) {
-	plan, known := none, false
-	if len(path) <= maxPath { // otherwise many leaves under a long key would be very slow
-		plan, known = b.byPath[string(path)]
-	}
-	if !known && !b.mayLearn(path) {
-		return false
-	}
-	if !known {
-		if f, is := b.mapping.config.declared(string(path)); is {
-			plan, known = b.addLearned(f.asLearned()), true
+// learnedPlan returns the plan of a path that is not mapped, and learns the path if it can. Otherwise it returns none. Most
+// records have the keys of the previous one in the same order, which saves the lookup.
+func (b *Builder) learnedPlan(path []byte, leaf leafKind, text []byte) (at int) {
+	previous := b.latest
+	if previous != none {
+		if at := b.plans[previous].next; at != none && b.plans[at].Path == string(path) {
+			b.latest = at
+			return at
 		}
 	}
-	if known && b.plans[plan].View == declaredView {
-		b.addLeaf(plan, leaf, text)
-		return false
+	if isReserved(textOf(path)) {
+		return none
 	}
-	start := len(b.buf)
-	var kind Kind
-	b.buf, kind = appendLeafTerm(b.buf, leaf, text[:min(len(text), MaxKeyword)])
-	if len(text) > MaxKeyword {
-		kind = Keyword
+	known := false
+	if len(path) <= maxPath { // otherwise many leaves under a long key would be very slow
+		at, known = b.byPath[string(path)]
+	}
+	if !known && !b.mayLearn(path) {
+		return none
 	}
 	if !known {
-		plan = b.addLearned(learnedField(string(path), kind))
+		at = b.learn(string(path), leaf, text)
 	}
-	if kind == Keyword && !b.keeps(&b.plans[plan], text) {
-		b.buf = append(b.buf[:start], LongValue...)
+	if previous != none {
+		b.plans[previous].next = at
 	}
-	if b.addRange(plan, start) {
-		b.values[len(b.values)-1].kind = kind
+	b.latest = at
+	return at
+}
+
+func (b *Builder) learn(path string, leaf leafKind, text []byte) (at int) {
+	if f, is := b.mapping.config.declared(path); is {
+		return b.addLearned(f.asLearned())
 	}
-	if !hasWords(kind) {
-		return false
-	}
-	if kind == Keyword && IsID(text) {
-		text = nil // the whole value serves as the word
-	}
-	b.addText(plan+1, text)
-	if b.value == none || !b.plans[b.value].direct || b.memory.Err() != nil {
-		return false
-	}
-	b.values[len(b.values)-1].inValue = true
-	if b.count[b.value] == 0 {
-		b.addText(b.value, nil) // the document has the field
-	}
-	return true
+	_, kind := appendDynamicTerm(nil, leaf, text)
+	return b.addLearned(learnedField(path, kind))
 }
 
 // hasWords reports whether a leaf for which appendLeafTerm returned kind has words.
@@ -134,40 +127,39 @@ func hasWords(kind Kind) bool { return kind == Keyword || kind == Date || kind =
 // keywords and text may be written as any of these.
 func (b *Builder) addLeaf(plan int, kind leafKind, text []byte) {
 	if plan == b.event {
-		if ms, ok := eventTime.parseTimeLeaf(kind, textOf(text)); !ok {
+		if t, ok := eventTime.parseTimeLeaf(kind, textOf(text)); !ok {
 			b.ignore(plan, WrongType)
 		} else if b.count[plan] == 0 {
-			b.addEventTime(ms)
+			b.addEventTime(t)
 		}
 		return
 	}
 	switch b.plans[plan].Kind {
-	case Dynamic: // for an Extractor, which builds the term on demand
-		before := len(b.values)
-		b.addText(plan, text)
-		if len(b.values) > before {
-			b.values[before].leaf = kind
-		}
+	case Dynamic, Text: // AddTo or an Extractor makes the terms
+		b.addLeafText(plan, kind, text)
 		return
 	case Keyword:
 		b.addKey(plan, text)
 		return
-	case Text:
-		b.addText(plan, text)
-		return
 	case Long:
-		if v, ok := parseTruncated(string(text)); ok && kind != booleanLeaf {
+		if b.plans[plan].Unsigned {
+			d, isNumber := parseDecimal(textOf(text))
+			if v, fits := d.unsigned(); isNumber && fits {
+				b.addText(plan, []byte(unsignedTerm(v)))
+				return
+			}
+		} else if v, ok := parseTruncated(string(text)); ok && kind != booleanLeaf {
 			b.addDigits(plan, uint64(v)^signBit, wideDigits)
 			return
 		}
 	case Double:
 		if v, ok := parseDouble(string(text)); ok && kind != booleanLeaf {
-			b.addDigits(plan, doubleBits(v), wideDigits)
+			b.addDigits(plan, doubleBits(b.plans[plan].rounded(v)), wideDigits)
 			return
 		}
 	case Date:
-		if ms, ok := b.plans[plan].parseTimeLeaf(kind, textOf(text)); ok {
-			b.addDate(plan, ms)
+		if t, ok := b.plans[plan].parseTimeLeaf(kind, textOf(text)); ok {
+			b.addDate(plan, t)
 			return
 		}
 	case Boolean:
@@ -187,10 +179,16 @@ func (b *Builder) addLeaf(plan int, kind leafKind, text []byte) {
 	b.ignore(plan, WrongType)
 }
 
-func (b *Builder) addText(plan int, text []byte) {
-	start := len(b.buf)
-	b.buf = append(b.buf, text...)
-	b.addRange(plan, start)
+func (b *Builder) addText(plan int, text []byte) { b.addLeafText(plan, stringLeaf, text) }
+
+func (b *Builder) addLeafText(plan int, kind leafKind, text []byte) (added bool) {
+	start := len(b.buf) + 1
+	b.buf = append(append(b.buf, byte(kind)), text...)
+	if !b.addRange(plan, start) {
+		return false
+	}
+	b.values[len(b.values)-1].leaf = kind
+	return true
 }
 
 // mark is a state of the builder to which rollback returns.
@@ -213,6 +211,10 @@ func (b *Builder) rollback(to mark) {
 		first := b.learned[to.learned] // the plans from here on are new
 		for _, at := range b.learned[to.learned:] {
 			delete(b.byPath, b.plans[at].Path)
+		}
+		b.latest = none
+		for i := range b.plans {
+			b.plans[i].next = none
 		}
 		b.plans, b.count, b.learned, b.sorted = b.plans[:first], b.count[:first], b.learned[:to.learned], nil
 	}

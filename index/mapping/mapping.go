@@ -6,9 +6,9 @@ import (
 	"strings"
 )
 
-// Layout is the version of the document layout: terms, levels of Cover, analyzers, and statistics. It is part of
+// Layout is the version of the document layout: terms, analyzers, and statistics. It is part of
 // Mapping.String, so that chunks built with another layout are recognized, and rebuilt.
-const Layout = 8
+const Layout = 9
 
 const layoutPrefix = "layout=%d "
 
@@ -83,7 +83,9 @@ func (c Config) mapping(learned []Field) *Mapping {
 	switch f, named := m.byPath[eventTimePath]; {
 	case named && !f.learned() && f.Kind != Date:
 	case c.readsJSON():
-		add(eventTime)
+		event := eventTime
+		event.Nanos = f.Nanos
+		add(event)
 	default:
 		m.byPath[eventTimePath] = m.byPath[TimestampField]
 	}

@@ -10,9 +10,8 @@ import (
 // include the growth of slices; TestEstimateCoversAllocations compares them with actual allocations.
 const (
 	recordByteCost = 8   // the scanner's copies; a byte that is not UTF-8 becomes three
-	valueCost      = 280 // the value, its term, and its entries in the segment builder
+	valueCost      = 400 // the value, its term, and its entries in the segment builder
 	valueByteCost  = 5
-	prefixCost     = 180 // each level of a Ranged field
 	tokenCost      = 280
 	textByteCost   = 14 // the tokenizer allocates tokens by the length of the text
 )
@@ -24,9 +23,9 @@ const maxIdleBytes = 64 << 10
 // shed drops the buffers that a large record has grown.
 func (b *Builder) shed() {
 	b.memory = nil
-	if cap(b.buf)+cap(b.name)+cap(b.scanner.scratch)+cap(b.scanner.path)+48*cap(b.values)+
-		cap(b.words.buf)+16*cap(b.words.words) > maxIdleBytes {
-		b.words = wordList{}
+	if cap(b.buf)+cap(b.name)+cap(b.made)+cap(b.scanner.scratch)+cap(b.scanner.path)+40*cap(b.values)+96*cap(b.readings)+
+		cap(b.words.buf)+24*cap(b.words.words)+16*cap(b.words.variables) > maxIdleBytes {
+		b.words, b.readings, b.made = wordList{}, nil, nil
 		b.buf, b.name, b.scanner.scratch, b.scanner.path, b.values = nil, nil, nil, nil, nil
 	}
 }
@@ -46,16 +45,22 @@ func (r *Record) cost() int64 {
 	return recordByteCost * int64(n)
 }
 
-// cost returns what one value of the plan takes. If whole is true, the caller may split a Dynamic one into words.
+// cost returns what one value of the plan takes. If whole is true, the caller may split it into words. Otherwise AddTo counts
+// the words of a plain text, if it has to split that.
 func (p *plan) cost(value []byte, whole bool) int64 {
-	n := int64(valueCost + valueByteCost*len(value) + prefixCost*len(p.levels))
-	if p.analyzer != nil || whole && p.Words() {
+	n := int64(valueCost + valueByteCost*len(value))
+	if p.analyzer != nil && !p.direct || whole && (p.direct || p.Words()) {
 		n += TextCost(p.Analyzer, value)
 	}
-	if p.View == wordView { // ValueField has them, too
-		n *= 2
-	}
 	return n
+}
+
+// wordsCost is like TextCost, but takes no time for the short texts that most values are.
+func wordsCost(text []byte) int64 {
+	if len(text) <= maxKept {
+		return int64((textByteCost + tokenCost/2) * len(text))
+	}
+	return TextCost(DefaultAnalyzer, text)
 }
 
 // TextCost returns an upper estimate of the memory that the analysis of a text takes.
@@ -99,4 +104,6 @@ var halvesOf = func() (table [256]struct{ always, first, keeps, _ uint8 }) {
 }()
 
 // Retained returns about how many bytes b keeps between records.
-func (b *Builder) Retained() (bytes int64) { return 600*int64(len(b.plans)) + 16*int64(b.long) }
+func (b *Builder) Retained() (bytes int64) {
+	return 1000*int64(len(b.plans)) + 16*int64(b.long) + 2*int64(len(b.seen.prints))
+}

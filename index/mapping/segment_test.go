@@ -47,7 +47,7 @@ func bleveContent(t rapid.TB, b *Builder, records []Record, deleted *roaring.Bit
 		doc.VisitFields(func(f index.Field) {
 			f.Analyze()
 			options[f.Name()] = f.Options()
-			if sum := counts[f.Name()]; isCounted(f.Options()) {
+			if sum := counts[f.Name()]; !f.Options().SkipFreqNorm() {
 				counts[f.Name()] = FieldCount{sum.Docs + 1, sum.Terms + int64(f.AnalyzedLength())}
 			}
 		})
@@ -160,74 +160,4 @@ func TestLargeSegmentIsTheOneThatBleveBuilds(t *testing.T) {
 	}
 	m := newMapping(t, map[string]string{KeyFields: "tag:keyword,n:long,text:text,said:text(positions=true)"})
 	checkAgainstBleve(t, m, records[:5500], records[5500:], roaring.BitmapOf(5, 199, 4000))
-}
-
-// covered are the offsets that a cover finds, through the dictionary, postings and doc values alone.
-func covered(t rapid.TB, s *segment.Snapshot, f Field, i Interval) (offsets []int64) {
-	t.Helper()
-	c := f.Cover(i)
-	for _, span := range c.Whole {
-		must(t, s.EachTerm(f.RangeName(), []byte(span.First), []byte(span.Last+"\x00"), func(term []byte, _ uint64) error {
-			offsets = append(offsets, posting(t, s, f, string(term), nil)...)
-			return nil
-		}))
-	}
-	for _, edge := range c.Edges {
-		offsets = append(offsets, posting(t, s, f, edge, &i)...)
-	}
-	slices.Sort(offsets)
-	return slices.Compact(offsets)
-}
-
-// posting are the offsets of the documents with a term of the range field, and with a doc value in i.
-func posting(t rapid.TB, s *segment.Snapshot, f Field, term string, i *Interval) (offsets []int64) {
-	t.Helper()
-	p, err := s.Postings(f.RangeName(), []byte(term))
-	must(t, err)
-	column := s.Column(f.Path)
-	for n, err := p.Next(); n > 0 || err != nil; n, err = p.Next() {
-		must(t, err)
-		for _, doc := range p.Docs[:n] {
-			values, err := column.Terms(uint64(doc))
-			must(t, err)
-			if i == nil || slices.ContainsFunc(values, i.Contains) {
-				offsets = append(offsets, s.ID(uint64(doc)))
-			}
-		}
-	}
-	return offsets
-}
-
-// A range over real postings and doc values finds what comparing numbers finds.
-func TestCoverOverASegment(t *testing.T) {
-	m := newMapping(t, map[string]string{KeyFields: "n:long"})
-	f, _ := m.Field("n")
-	var records []Record
-	var values [][2]int64
-	for i := range int64(600) {
-		v := [2]int64{i*i*37 - 100_000, -i * 1000}
-		values = append(values, v)
-		records = append(records, Record{Offset: i, Timestamp: i, Value: fmt.Appendf(nil, `{"n":[%d,%d]}`, v[0], v[1])})
-	}
-	s := indextest.Snapshot(t, []*segment.Segment{written(t, m.NewBuilder(), records, map[string]FieldCount{})}, nil)
-	rapid.Check(t, func(rt *rapid.T) {
-		lo := rapid.Int64Range(-700_000, 14_000_000).Draw(rt, "lo")
-		hi := lo + rapid.Int64Range(0, 1_000_000).Draw(rt, "width")
-		interval, err := f.Range(&Bound{Text: fmt.Sprint(lo)}, &Bound{Text: fmt.Sprint(hi), Exclusive: true})
-		if err != nil {
-			rt.Fatal(err)
-		}
-		var want []int64
-		for i, v := range values {
-			if lo <= v[0] && v[0] < hi || lo <= v[1] && v[1] < hi {
-				want = append(want, int64(i))
-			}
-		}
-		if got := covered(rt, s, f, interval); !slices.Equal(got, want) {
-			rt.Fatalf("[%d, %d): found %v, not %v", lo, hi, got, want)
-		}
-	})
-	if got := covered(t, s, Field{Path: TimestampField, Kind: Timestamp}, Interval{}); len(got) != len(records) {
-		t.Errorf("%d of %d records have a timestamp", len(got), len(records))
-	}
 }

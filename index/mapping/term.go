@@ -29,14 +29,18 @@ func (f Field) Term(text string) (term string, some bool, err error) {
 	case Keyword, Text:
 		return KeyTerm([]byte(text)), true, nil
 	case Long:
-		if _, isNumber := parseDecimal(text); !isNumber {
+		d, isNumber := parseDecimal(text)
+		if !isNumber {
 			break
+		}
+		if v, fits := d.unsigned(); f.Unsigned {
+			return unsignedTerm(v), fits && !d.fraction, nil
 		}
 		v, some := parseWhole(text)
 		return LongTerm(v), some, nil
 	case Double:
 		if v, ok := parseDouble(text); ok {
-			return DoubleTerm(v), true, nil
+			return DoubleTerm(f.rounded(v)), true, nil
 		}
 	case Date, Timestamp:
 		if ms, ok := parseDate(text); ok {
@@ -114,7 +118,9 @@ type position struct {
 func (f Field) position(text string, after bool) (position, error) {
 	switch f.Kind {
 	case Long:
-		if d, ok := parseDecimal(text); ok {
+		if d, ok := parseDecimal(text); ok && f.Unsigned {
+			return unsignedPosition(d, after), nil
+		} else if ok {
 			return longPosition(d, after), nil
 		}
 	case Double:
@@ -190,6 +196,9 @@ func (f Field) Number(term []byte) (v float64, ok bool) {
 		n, ok := dynamicNumber(term)
 		return n.floor + float64(n.rest), ok
 	case Long, Date:
+		if n, ok := parseUnsigned(term); ok {
+			return float64(n), true
+		}
 		n, ok := ParseLong(term)
 		return float64(n), ok
 	case Timestamp:
@@ -204,12 +213,15 @@ func (f Field) Number(term []byte) (v float64, ok bool) {
 }
 
 // Value decodes term: to an int64 for a Long, Date or Timestamp, to a float64, to a bool, or else to a string. A term
-// that f cannot hold is returned as a string. An integer of a Dynamic field is a uint64 if necessary.
+// that f cannot hold is returned as a string. An integer is a uint64 if necessary.
 func (f Field) Value(term []byte) any {
 	switch f.Kind {
 	case Dynamic:
 		return dynamicValue(term)
 	case Long, Date:
+		if v, ok := parseUnsigned(term); ok {
+			return v
+		}
 		if v, ok := ParseLong(term); ok {
 			return v
 		}

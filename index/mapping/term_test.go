@@ -167,11 +167,6 @@ func TestRanges(t *testing.T) {
 				if err != nil || i.Contains([]byte(term)) != want {
 					t.Errorf("%s %v to %v: %q inside: %t %v", c.kind, c.lo, c.hi, text, !want, err)
 				}
-				if f.Ranged() {
-					if got := f.Cover(i).found(i, term, prefixes(t, f, term)); got != want {
-						t.Errorf("%s %v to %v: the cover has %q: %t", c.kind, c.lo, c.hi, text, got)
-					}
-				}
 			}
 		}
 		check(c.inside, true)
@@ -197,9 +192,6 @@ func TestDateRanges(t *testing.T) {
 				t.Fatalf("%d in [%d, %d]: %t", at, low, high, got)
 			}
 		})
-		if got := f.Cover(f.DateRange(least, greatest)); len(got.Whole) != 1 || len(got.Edges) != 0 {
-			t.Errorf("all dates are covered by %+v", got)
-		}
 	}
 }
 
@@ -226,8 +218,8 @@ func TestLooseDatesOfAMappedField(t *testing.T) {
 		"2026-01-15T12:30:00UTC": "2026-01-15T12:30:00Z", "2026-01-15T12:30Europe/Paris": "2026-01-15T11:30:00Z",
 		"2026-01-15T12:30:00Local": "", "2026-01-15T12:30:00Nowhere": "", "2026-2-30": "", "soon": "",
 	} {
-		ms, ok := Field{Kind: Date}.parseTimeLeaf(stringLeaf, text)
-		if got := time.UnixMilli(ms).UTC().Format(time.RFC3339Nano); ok != (want != "") || ok && got != want {
+		read, ok := Field{Kind: Date}.parseTimeLeaf(stringLeaf, text)
+		if got := read.UTC().Format(time.RFC3339Nano); ok != (want != "") || ok && got != want {
 			t.Errorf("%s: %s, %t", text, got, ok)
 		}
 	}

@@ -37,15 +37,14 @@ func parseDate(text string) (ms int64, ok bool) {
 
 // parseTimeLeaf reads a value of a Date field. The unit of a number is the one that the field is mapped with, which is
 // milliseconds by default. In @timestamp, the number's size decides.
-func (f Field) parseTimeLeaf(kind leafKind, text string) (ms int64, ok bool) {
+func (f Field) parseTimeLeaf(kind leafKind, text string) (_ time.Time, ok bool) {
 	if kind == stringLeaf {
-		if ms, ok := parseWritten(text); ok {
-			return ms, true
+		if t, ok := timetext.Parse(text); ok {
+			return t.Start(time.UTC), true
 		}
 	}
 	if f.IsEventTime() {
-		ms, _, ok = timetext.Unix(text)
-		return ms, ok
+		return timetext.UnixTime(text)
 	}
 	scale := 0
 	if f.Seconds {
@@ -53,7 +52,10 @@ func (f Field) parseTimeLeaf(kind leafKind, text string) (ms int64, ok bool) {
 	}
 	d, ok := parseScaled(text, scale)
 	ms, before, after := d.floor()
-	return ms, ok && !before && !after
+	if nanos, _ := parseScaled(text, scale+6); f.Nanos && !nanos.negative && !nanos.huge && nanos.whole < signBit {
+		return time.Unix(0, int64(nanos.whole)), ok
+	}
+	return time.UnixMilli(ms), ok && !before && !after
 }
 
 // mayStartTime reports whether a text that ParseTime reads can start with prefix.

@@ -8,6 +8,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/blevesearch/bleve/v2/analysis"
+	"golang.org/x/text/unicode/norm"
 	"pgregory.net/rapid"
 )
 
@@ -64,7 +65,7 @@ func TestTokensOfAnyText(t *testing.T) {
 				t.Fatalf("token %d of %q: %v", i, text, token)
 			}
 			last = token.Start
-			if want := foldCase(bytes.Clone(text[token.Start:token.End]), false); !bytes.Equal(token.Term, want) || !utf8.Valid(token.Term) {
+			if want := foldCase(norm.NFKC.Append(nil, text[token.Start:token.End]...), false); !bytes.Equal(token.Term, want) || !utf8.Valid(token.Term) {
 				t.Fatalf("%q: %q for %q", text, token.Term, want)
 			}
 		}

@@ -38,7 +38,7 @@ func (s *Snapshot) Column(field string) *Column {
 	c := &Column{}
 	for _, part := range s.parts {
 		if f := part.Field(field); f != nil && f.Flags&HasValues != 0 {
-			f.needValues()
+			f.needNumbers()
 			c.parts = append(c.parts, columnPart{Field: f, first: uint64(part.first), end: uint64(part.first) + uint64(part.docs), before: c.ordinals})
 			c.ordinals += f.Terms
 		}
@@ -82,7 +82,7 @@ func (c *Column) Ordinal(doc uint64) (ordinal uint64, single bool) {
 	}
 	p := &c.parts[c.at]
 	if p.Flags&HasMany == 0 {
-		ordinal = p.values.At(doc - p.first)
+		ordinal = p.numbers.at(doc - p.first)
 	} else if c.places = p.Values(uint32(doc-p.first), c.places[:0]); len(c.places) == 1 {
 		ordinal = uint64(c.places[0])
 	} else {
@@ -153,9 +153,8 @@ func (c *Column) partOf(ordinal uint64) *columnPart {
 // Between returns the ordinals [from, end) of the terms from lo to below hi, in the segment of an ordinal above 0.
 func (c *Column) Between(ordinal uint64, lo, hi []byte) (from, end uint64, err error) {
 	p := c.partOf(ordinal)
-	from, fromErr := p.below(lo)
-	end, endErr := p.below(hi)
-	return p.before + from + 1, p.before + max(from, end) + 1, cmp.Or(fromErr, endErr)
+	from, end, err = p.between(lo, hi)
+	return p.before + from + 1, p.before + end + 1, err
 }
 
 // Segment returns the ordinals [from, end) of the segment of an ordinal above 0.
@@ -173,10 +172,10 @@ func (c *Column) OrdinalBounds(docs []uint32) (least, greatest uint32, ok bool) 
 		return 0, 0, false
 	}
 	p := &c.parts[c.at]
-	if first < p.first || last >= p.end || p.Flags&HasMany != 0 {
+	if first < p.first || last >= p.end || p.Flags&HasMany != 0 || p.numbers.key != nil {
 		return 0, 0, false
 	}
-	low, high := p.values.bounds(first-p.first, last-p.first)
+	low, high := p.numbers.packed.bounds(first-p.first, last-p.first)
 	return uint32(p.before + low), uint32(p.before + min(high, p.Field.Terms)), low > 0 && low <= p.Field.Terms
 }
 
@@ -200,7 +199,7 @@ func (c *Column) OrdinalsOf(docs, to []uint32) {
 // ordinalsOf reads the leading documents that p has, and returns how many those are.
 func (p *columnPart) ordinalsOf(docs, to []uint32) int {
 	n, _ := slices.BinarySearch(docs, uint32(p.end))
-	p.values.gather(docs[:n], uint32(p.first), to)
+	p.numbers.gather(docs[:n], uint32(p.first), to)
 	terms, before := uint32(p.Field.Terms), uint32(p.before)
 	for i, place := range to[:n] {
 		ordinal := before + place

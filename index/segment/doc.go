@@ -1,5 +1,6 @@
 // Package segment reads the index segments that package writer writes. A segment holds documents in the order of their
-// ids, which are log offsets. For each field it has the terms, a posting list per term, and each document's values.
+// ids, which are log offsets. For each field it has the terms, and either a posting list for each, or a column with each
+// document's values.
 // docs/internals/format/index.md describes the bytes.
 //
 // Invariants:

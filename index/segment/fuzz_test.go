@@ -19,6 +19,7 @@ func sampleSegment(t testing.TB, docs int) []byte {
 	values := make([]map[string]any, docs)
 	for i := range values {
 		values[i] = map[string]any{"n": i % 300, "tag": []string{"x", "y"}[:i%3], "text": "disk full, disk gone", "said": "disk disk"}
+		values[i]["zone"], values[i]["region"] = []string{"a-disk", "b", "c"}[i%3], []string{"eu", "eu", "us"}[i%3]
 	}
 	path := filepath.Join(t.TempDir(), "s")
 	if err := written(t, 0, values).Persist(path); err != nil {
@@ -75,7 +76,9 @@ func readCorrupt(t *testing.T, whole []byte, at uint32, bytes []byte) {
 	if err := s.Add(opened, nil); err != nil {
 		t.Fatal(err)
 	}
-	for field, term := range map[string]string{"tag": "x", "text": "disk", "said": "disk", "n": mapping.LongTerm(7), "_timestamp": ""} {
+	for field, term := range map[string]string{
+		"tag": "x", "text": "disk", "said": "disk", "n": mapping.LongTerm(7), "_timestamp": "", "_value": "disk", "=region": "seu",
+	} {
 		if p, err := s.Postings(field, []byte(term)); err == nil {
 			readAll(t, p)
 		}
@@ -98,7 +101,14 @@ func readCorrupt(t *testing.T, whole []byte, at uint32, bytes []byte) {
 			_, _ = c.Terms(doc)
 		}
 	}
-	_, _ = s.MarkContaining("n", nil, nil, []byte("x"), nil, make([]uint64, s.Docs()/64+1))
+	m := s.NewMarker(make([]uint64, s.Docs()/64+1))
+	for _, field := range []string{"n", "tag", "_value"} {
+		_ = m.AddAll(field, segment.Selection{Text: []byte("x"), Accept: func([]byte) (bool, error) { return true, nil }})
+		if p, _, err := s.Between(field, nil, nil); err == nil {
+			readAll(t, p)
+		}
+	}
+	_, _ = m.Finish()
 	var merged counter
 	_, _, _ = writer.Merge([]*segment.Segment{opened}, nil, &merged, nil)
 	if int(merged) > 100*len(data) {

@@ -26,7 +26,6 @@ type List struct {
 	one     bool // there is only doc
 	doc     uint32
 	long    bool   // it has several blocks
-	shared  bool   // data does not follow the heads
 	before  int64  // the document before the remaining ones
 	heads   source // the heads of the remaining blocks
 	data    []byte // the blocks that follow
@@ -66,17 +65,17 @@ func (l *List) head() (h head) {
 	if h.bitmap {
 		h.docBytes = (span + 7) / 8
 	}
-	if l.long && l.field.Flags&Bounded != 0 {
+	if l.long && l.field.Flags&HasLengths != 0 {
 		h.shortest = uint32(l.heads.byte())
 	}
 	if l.field.Flags&HasPlaces != 0 {
 		h.placeBytes = l.heads.number()
 	}
-	if !l.long && !l.shared {
+	if !l.long {
 		l.data = l.heads.data
 	}
 	size := uint64(len(l.data))
-	if span > l.field.docs || h.placeBytes > size || h.docBytes+h.freqBytes+h.placeBytes+behind > size {
+	if span > l.field.listed || h.placeBytes > size || h.docBytes+h.freqBytes+h.placeBytes+behind > size {
 		l.heads.bad = true
 	}
 	return h
@@ -94,7 +93,7 @@ func (l *List) Next(to *[BlockDocs]uint32) (n int, err error) {
 	}
 	if l.one {
 		l.Docs, l.width = 0, 0
-		if uint64(l.doc) >= l.field.docs {
+		if uint64(l.doc) >= l.field.listed {
 			return 0, ErrFormat
 		}
 		to[0] = l.doc
@@ -111,7 +110,7 @@ func (l *List) Next(to *[BlockDocs]uint32) (n int, err error) {
 	} else {
 		last = unpack(to[:h.count], l.data, h.docs, l.before)
 	}
-	if last >= int64(l.field.docs) || l.long && last != h.last {
+	if last >= int64(l.field.listed) || l.long && last != h.last {
 		return 0, ErrFormat
 	}
 	l.freqs, l.width, l.shortest = l.data[h.docBytes:], h.freqs, h.shortest
@@ -201,14 +200,16 @@ func boundOf(freqWidth uint64, shortest uint32) Bound {
 	return Bound{uint32(min(1<<freqWidth, math.MaxUint32)), max(1, shortest)}
 }
 
+func (l *List) bound() Bound { return boundOf(l.width, l.shortest) }
+
 // skipWhile leaves out blocks as long as unwanted is true, and returns how many documents they have.
-func (l *List) skipWhile(unwanted func(Bound) bool) (docs uint64, err error) {
+func (l *List) skipWhile(unwanted func(Bound) bool) (docs uint64, ended bool, err error) {
 	var last Bound // most blocks are alike
 	for l.long && l.Docs > 0 {
 		heads := l.heads
 		h := l.head()
 		if l.heads.bad {
-			return 0, ErrFormat
+			return 0, false, ErrFormat
 		}
 		bound := boundOf(h.freqs, h.shortest)
 		if bound != last && !unwanted(bound) {
@@ -218,5 +219,5 @@ func (l *List) skipWhile(unwanted func(Bound) bool) (docs uint64, err error) {
 		l.pass(&h, h.last)
 		last, docs = bound, docs+h.count
 	}
-	return docs, nil
+	return docs, l.Docs == 0, nil
 }

@@ -16,13 +16,14 @@ type Packed struct{ heads, bits []byte }
 const (
 	packedBlock = 512
 	packedHead  = 16
-	behind      = 8 // bytes that may be read past the packed data
+	behind      = 8  // bytes that may be read past the packed data
+	maxWidth    = 57 // the bits that a read of 8 bytes has, wherever a number begins
 
 	maxPacked = 1 << 40
 )
 
-// readPacked validates the block positions, so that At cannot read outside data.
-func readPacked(data []byte, count uint64) (p Packed, err error) {
+// ReadPacked opens what AppendPacked has written. It validates the block positions, so that At cannot read outside data.
+func ReadPacked(data []byte, count uint64) (p Packed, err error) {
 	blocks := (count + packedBlock - 1) / packedBlock
 	if count > maxPacked || packedHead*blocks > uint64(len(data)) {
 		return p, ErrFormat
@@ -38,7 +39,7 @@ func readPacked(data []byte, count uint64) (p Packed, err error) {
 	return p, nil
 }
 
-// At returns the number at a position, which must be below the count passed to readPacked.
+// At returns the number at a position, which must be below the count passed to ReadPacked.
 func (p *Packed) At(place uint64) uint64 {
 	head := p.heads[place/packedBlock*packedHead:][:packedHead]
 	where := binary.LittleEndian.Uint64(head[8:])
@@ -46,12 +47,32 @@ func (p *Packed) At(place uint64) uint64 {
 	return binary.LittleEndian.Uint64(head) + bitsAt(p.bits[where>>8:], place%packedBlock, width)
 }
 
+// block returns the minimum of a block, the width of its numbers, and their bits.
+func (p *Packed) block(block uint64) (least, width uint64, data []byte) {
+	head := p.heads[block*packedHead:][:packedHead]
+	where := binary.LittleEndian.Uint64(head[8:])
+	return binary.LittleEndian.Uint64(head), where & 0xff, p.bits[where>>8:]
+}
+
+// Read fills to with consecutive numbers, from the position first on.
+func (p *Packed) Read(first uint64, to []uint32) {
+	for len(to) > 0 {
+		least, width, data := p.block(first / packedBlock)
+		n := min(uint64(len(to)), packedBlock-first%packedBlock)
+		mask, bit := uint64(1)<<width-1, first%packedBlock*width
+		for i := range to[:n] {
+			to[i] = uint32(least + binary.LittleEndian.Uint64(data[bit/8:])>>(bit%8)&mask)
+			bit += width
+		}
+		first, to = first+n, to[n:]
+	}
+}
+
 // bounds returns bounds for the numbers at the positions from first to last, from the heads of their blocks.
 func (p *Packed) bounds(first, last uint64) (least, greatest uint64) {
 	least = math.MaxUint64
 	for block := first / packedBlock; block <= last/packedBlock; block++ {
-		head := p.heads[block*packedHead:][:packedHead]
-		low, width := binary.LittleEndian.Uint64(head), head[8]
+		low, width, _ := p.block(block)
 		least, greatest = min(least, low), max(greatest, low+1<<min(width, 63)-1)
 	}
 	return least, greatest
@@ -61,10 +82,8 @@ func (p *Packed) bounds(first, last uint64) (least, greatest uint64) {
 func (p *Packed) gather(places []uint32, first uint32, to []uint32) {
 	for len(places) > 0 {
 		block := uint64(places[0]-first) / packedBlock
-		head := p.heads[block*packedHead:][:packedHead]
-		where := binary.LittleEndian.Uint64(head[8:])
-		start := first + uint32(block*packedBlock)
-		n := gatherBlock(places, start, to, p.bits[where>>8:], uint32(binary.LittleEndian.Uint64(head)), where&0xff)
+		least, width, data := p.block(block)
+		n := gatherBlock(places, first+uint32(block*packedBlock), to, data, uint32(least), width)
 		places, to = places[n:], to[n:]
 	}
 }
@@ -104,7 +123,7 @@ func AppendPacked[T uint32 | uint64](out []byte, numbers []T) []byte {
 			least, greatest = min(least, v), max(greatest, v)
 		}
 		width := bits.Len64(uint64(greatest - least))
-		if width > 57 {
+		if width > maxWidth {
 			width = 64
 		}
 		binary.LittleEndian.PutUint64(out[heads+packedHead*block:], uint64(least))

@@ -9,17 +9,16 @@ import (
 )
 
 const (
-	// Version is the format version in Bleve and in a chunk's manifest.
-	Version = 1
-	// SharingVersion is the version in the footer of new segments, in which terms can share the data of a posting list.
-	// Segments with the versions 1 and 2 there are read too.
-	SharingVersion = 3
+	// Version is the format version, in the footer of a segment, in Bleve, and in a chunk's manifest.
+	Version = 4
 	// MaxDocs is how many documents a segment may have.
 	MaxDocs = 1<<31 - 1
 	// BlockTerms is how many terms a block of a dictionary has.
 	BlockTerms = 32
 	// BlockDocs is how many documents a block of a list has.
 	BlockDocs = 128
+	// ZoneDocs is the precision with which a segment records where a value occurs first.
+	ZoneDocs = 1 << 14
 
 	footerSize = 4 + 8 + 4 + 4
 	blockEntry = 4
@@ -31,15 +30,15 @@ type Flags uint8
 const (
 	HexTerms   Flags = 1 << iota // all terms are hex digits, and an even number of them
 	HasLengths                   // it has each document's length in terms, because it is a text field
-	HasValues                    // it has values by document
+	HasValues                    // it has a column of values by document, instead of posting lists
 	HasMany                      // some document has several values
 	HasPlaces                    // it has term positions
-	Spliced                      // a long term can share its ending with the previous one, and pack hex digits into half a byte each
-	Bounded                      // each block of a long list has the minimum length of its documents
+	InValue                      // its terms are also words of ValueField
 	Prefixed                     // in the directory only: it is another field with a prefix before each term
 )
 
-// In a Spliced dictionary, these bits of a long term's code specify how it is stored.
+// Unless a field has HexTerms, a long term can share its ending with the previous one, and pack hex digits into half a
+// byte each. These bits of its code specify how it is stored.
 const (
 	SplicedTail = 1 << iota
 	SplicedHex
@@ -53,9 +52,8 @@ type Segment struct {
 	ids    Packed
 	tail   int      // where the ids begin, which the directory and the footer follow
 	fields []*Field // by name
+	shared []*Field // those with InValue
 	plain  Field    // an empty field
-
-	sharing bool // it has SharingVersion
 
 	loading *loading // set only in one search's view of a Sparse
 }
@@ -67,23 +65,24 @@ type Field struct {
 	Terms uint64 // the number of terms
 
 	docs       uint64 // of the segment
+	listed     uint64 // the numbers in its lists are below this
 	lists      []byte // includes the bytes after them, so that a read may pass their end
 	dictionary []byte
 	blocks     []byte
-	lengths    Packed
 	starts     Packed
-	values     Packed
+	numbers    numbers // by document: the lengths, or the ordinals of the values
+	counts     Packed  // by term of a column: how many documents have it
+	zones      Packed  // by term of a column: its first document, divided by ZoneDocs
 	at         sections
 	source     string // see Source
 	prefix     []byte
-	segment    []byte // all of it, because a shared list's data can be in any field
-	sharedBit  uint64 // 1 if the lowest bit of a list's size says whether it is shared, and else 0
+	templates  *Field // if it has the words of templates: the column whose ordinals its lists have
 
 	sparse *sparseField // nil if all of the segment can be read
 }
 
 // sections are the positions in the segment where the parts of a field begin. Each ends where the next begins.
-type sections struct{ lists, dictionary, blocks, lengths, starts, values, end int }
+type sections struct{ lists, dictionary, blocks, starts, numbers, counts, zones, end int }
 
 // Open parses a segment. data must not change while the segment is in use.
 func Open(data []byte) (*Segment, error) {
@@ -92,7 +91,7 @@ func Open(data []byte) (*Segment, error) {
 		return nil, err
 	}
 	for _, f := range s.fields {
-		if err := cmp.Or(f.readLengths(data), f.readValues(data)); err != nil {
+		if err := cmp.Or(f.readNumbers(data), f.readCounts(data)); err != nil {
 			return nil, err
 		}
 	}
@@ -108,20 +107,18 @@ func openDirectory(data []byte) (*Segment, error) {
 	s := &Segment{data: data, docs: binary.LittleEndian.Uint32(footer)}
 	directory := binary.LittleEndian.Uint64(footer[4:])
 	version := binary.LittleEndian.Uint32(footer[12:])
-	if version < Version || version > SharingVersion || directory > uint64(len(data)-footerSize) ||
-		s.docs == 0 || s.docs > MaxDocs {
+	if version != Version || directory > uint64(len(data)-footerSize) || s.docs == 0 || s.docs > MaxDocs {
 		return nil, ErrFormat
 	}
-	s.sharing = version == SharingVersion
 	in := source{data: data[directory : len(data)-footerSize]}
 	s.first = int64(in.number())
 	size := in.number()
 	if size > directory || s.first < 0 {
 		return nil, ErrFormat
 	}
-	s.plain.docs, s.tail = uint64(s.docs), int(directory-size)
+	s.plain.listed, s.tail = uint64(s.docs), int(directory-size)
 	var err error
-	s.ids, err = readPacked(data[directory-size:directory], uint64(s.docs))
+	s.ids, err = ReadPacked(data[directory-size:directory], uint64(s.docs))
 	if err != nil {
 		return nil, err
 	}
@@ -135,8 +132,38 @@ func openDirectory(data []byte) (*Segment, error) {
 	if !slices.IsSortedFunc(s.fields, func(a, b *Field) int { return strings.Compare(a.Name, b.Name) }) {
 		return nil, ErrFormat
 	}
-	return s, cmp.Or(in.err(), s.resolvePrefixed())
+	if in.bad {
+		return nil, ErrFormat
+	}
+	for _, f := range s.fields {
+		if !s.link(f) {
+			return nil, ErrFormat
+		}
+	}
+	return s, s.resolvePrefixed()
 }
+
+// link finds the other fields that f refers to, and reports whether they are valid.
+func (s *Segment) link(f *Field) (ok bool) {
+	if f.Flags&InValue != 0 {
+		s.shared = append(s.shared, f)
+	}
+	if text, is := TextOfWords(f.Name); is {
+		f.templates = s.Field(TemplatesOf(text))
+		if !f.templates.isSingle() || f.Flags&HasValues != 0 {
+			return false
+		}
+		f.listed = f.templates.Terms + 1
+	}
+	if f.numbers.keyName == "" {
+		return true
+	}
+	f.numbers.key = s.Field(f.numbers.keyName)
+	return f.numbers.key.isSingle() && f.numbers.key.numbers.keyName == "" && f.Flags&HasMany == 0
+}
+
+// isSingle reports whether f exists, and is a column with at most one value for each document.
+func (f *Field) isSingle() bool { return f != nil && f.Flags&^HexTerms == HasValues }
 
 // resolvePrefixed gives each Prefixed field the bytes and the flags of its source.
 func (s *Segment) resolvePrefixed() error {
@@ -160,21 +187,18 @@ func (s *Segment) resolvePrefixed() error {
 func (f *Field) Source() (name string, prefix []byte) { return f.source, f.prefix }
 
 func (s *Segment) readField(in *source) (*Field, error) {
-	f := &Field{Name: string(in.take(in.number())), Flags: Flags(in.byte()), docs: uint64(s.docs)}
+	f := &Field{Name: string(in.take(in.number())), Flags: Flags(in.byte()), docs: uint64(s.docs), listed: uint64(s.docs)}
 	if f.Flags == Prefixed {
 		f.source, f.prefix = string(in.take(in.number())), slices.Clone(in.take(in.number()))
 		return f, in.err()
 	}
 	f.Terms = in.number()
 	at := in.number()
-	if in.bad || f.Flags&Prefixed != 0 || at > uint64(len(s.data)) || f.Terms > uint64(len(s.data)) {
+	if in.bad || f.Flags >= Prefixed || f.Flags&(HasValues|HasMany) == HasMany || at > uint64(len(s.data)) || f.Terms > uint64(len(s.data)) {
 		return nil, ErrFormat
 	}
 	rest := source{data: s.data[at:]}
-	f.lists, f.segment = rest.data, s.data
-	if s.sharing {
-		f.sharedBit = 1
-	}
+	f.lists = rest.data
 	section := func(begin *int, size uint64) []byte {
 		*begin = len(s.data) - len(rest.data)
 		return rest.take(size)
@@ -182,35 +206,40 @@ func (s *Segment) readField(in *source) (*Field, error) {
 	section(&f.at.lists, in.number())
 	f.dictionary = section(&f.at.dictionary, in.number())
 	f.blocks = section(&f.at.blocks, blockEntry*f.blockCount())
-	section(&f.at.lengths, in.number())
 	section(&f.at.starts, in.number())
-	section(&f.at.values, in.number())
+	section(&f.at.numbers, in.number())
+	section(&f.at.counts, in.number())
+	section(&f.at.zones, in.number())
 	section(&f.at.end, 0)
+	f.numbers.keyName = string(in.take(in.number()))
 	return f, cmp.Or(in.err(), rest.err())
 }
 
 func (f *Field) blockCount() uint64 { return (f.Terms + BlockTerms - 1) / BlockTerms }
 
-func (f *Field) readLengths(data []byte) (err error) {
-	if f.Flags&HasLengths != 0 {
-		f.lengths, err = readPacked(data[f.at.lengths:f.at.starts], f.docs)
-	}
-	return err
-}
-
-func (f *Field) readValues(data []byte) (err error) {
+func (f *Field) readNumbers(data []byte) (err error) {
 	count := f.docs
 	if f.Flags&HasMany != 0 {
-		f.starts, err = readPacked(data[f.at.starts:f.at.values], f.docs+1)
+		f.starts, err = ReadPacked(data[f.at.starts:f.at.numbers], f.docs+1)
 		if err != nil {
 			return err
 		}
 		count = f.starts.At(f.docs)
 	}
-	if f.Flags&HasValues != 0 {
-		f.values, err = readPacked(data[f.at.values:f.at.end], count)
+	if f.Flags&(HasValues|HasLengths) != 0 {
+		err = f.numbers.read(data[f.at.numbers:f.at.counts], count)
 	}
 	return err
+}
+
+func (f *Field) readCounts(data []byte) error {
+	if f.Flags&HasValues == 0 {
+		return nil
+	}
+	var countsErr, zonesErr error
+	f.counts, countsErr = ReadPacked(data[f.at.counts:f.at.zones], f.Terms)
+	f.zones, zonesErr = ReadPacked(data[f.at.zones:f.at.end], f.Terms)
+	return cmp.Or(countsErr, zonesErr)
 }
 
 // Docs is how many documents the segment has, deleted ones included.
@@ -225,10 +254,7 @@ func (s *Segment) Field(name string) *Field {
 	if at == len(s.fields) || s.fields[at].Name != name {
 		return nil
 	}
-	if s.loading != nil {
-		return s.loading.field(s.fields[at])
-	}
-	return s.fields[at]
+	return s.loading.field(s.fields[at])
 }
 
 // ID returns a document's id.
@@ -250,30 +276,38 @@ func (s *Segment) Find(id int64) (doc uint32, ok bool) {
 // DictionaryBytes returns the size of the dictionary.
 func (f *Field) DictionaryBytes() int { return len(f.dictionary) }
 
-// Length returns a document's length in terms for a text field, and 0 for other fields.
+// Length returns a document's length in terms for a text field, and 0 for other fields. f may be nil.
 func (f *Field) Length(doc uint32) uint32 {
-	if f.Flags&HasLengths == 0 {
+	if f == nil || f.Flags&HasLengths == 0 {
 		return 0
 	}
-	f.needLengths()
-	return uint32(f.lengths.At(uint64(doc)))
+	f.needNumbers()
+	return uint32(f.numbers.at(uint64(doc)))
 }
 
-// Values appends the term numbers of a document's values, which count from 1.
+// Values appends the ordinals of a document's values, which count from 1.
 func (f *Field) Values(doc uint32, to []uint32) []uint32 {
-	f.needValues()
+	f.needNumbers()
 	switch {
 	case f.Flags&HasValues == 0:
 		return to
 	case f.Flags&HasMany == 0:
-		if v := f.values.At(uint64(doc)); v > 0 {
+		if v := f.numbers.at(uint64(doc)); v > 0 {
 			to = append(to, uint32(v))
 		}
 		return to
 	}
 	end := min(f.starts.At(uint64(doc)+1), f.starts.At(f.docs))
 	for at := f.starts.At(uint64(doc)); at < end; at++ {
-		to = append(to, uint32(f.values.At(at)))
+		to = append(to, uint32(f.numbers.at(at)))
 	}
 	return to
+}
+
+// ReadNumbers fills to with the lengths or the ordinals of consecutive documents, from first on. f has lengths, or at most one
+// value for each document.
+func (f *Field) ReadNumbers(first uint32, to []uint32) {
+	f.needNumbers()
+	f.numbers.stored().Read(uint64(first), to)
+	f.numbers.translate(to)
 }

@@ -19,7 +19,7 @@ import (
 // written indexes some values.
 func written(t rapid.TB, first int, values []map[string]any) *segment.Memory {
 	t.Helper()
-	config, err := mapping.ParseConfig(map[string]string{mapping.KeyFields: "tag:keyword,n:long,text:text,said:text(positions=true)"})
+	config, err := mapping.ParseConfig(map[string]string{mapping.KeyFields: "tag:keyword,n:long,text:text,said:text(positions=true),_value:text,*"})
 	if err != nil {
 		t.Fatal(err)
 	}

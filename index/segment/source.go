@@ -22,10 +22,14 @@ func (s *source) number() uint64 {
 		s.data = s.data[1:]
 		return uint64(v)
 	}
-	if len(s.data) > 1 && s.data[1] < 0x80 {
-		v := uint64(s.data[0]&0x7f) | uint64(s.data[1])<<7
-		s.data = s.data[2:]
-		return v
+	if len(s.data) >= 8 { // up to four bytes need no branch that depends on the length, which would be unpredictable
+		word := binary.LittleEndian.Uint64(s.data)
+		if ends := ^word & 0x80808080; ends != 0 {
+			size := bits.TrailingZeros64(ends)/8 + 1
+			v := word & (1<<(8*size&63) - 1)
+			s.data = s.data[size:]
+			return v&0x7f | v>>1&(0x7f<<7) | v>>2&(0x7f<<14) | v>>3&(0x7f<<21)
+		}
 	}
 	v, size := binary.Uvarint(s.data)
 	if size <= 0 {
@@ -34,21 +38,6 @@ func (s *source) number() uint64 {
 	}
 	s.data = s.data[size:]
 	return v
-}
-
-// pair reads two numbers. If the first has one byte and the second at most four, it needs no branch that depends on the
-// length, which would be unpredictable.
-func (s *source) pair() (first, second uint64) {
-	if len(s.data) >= 8 {
-		word := binary.LittleEndian.Uint64(s.data)
-		if ends := ^word >> 8 & 0x80808080; word&0x80 == 0 && ends != 0 {
-			size := bits.TrailingZeros64(ends)/8 + 1
-			v := word >> 8 & (1<<(8*size&63) - 1)
-			s.data = s.data[1+size:]
-			return word & 0x7f, v&0x7f | v>>1&(0x7f<<7) | v>>2&(0x7f<<14) | v>>3&(0x7f<<21)
-		}
-	}
-	return s.number(), s.number()
 }
 
 func (s *source) byte() byte {

@@ -112,14 +112,19 @@ type loading struct {
 type sparseField struct {
 	*loading
 	around          []Sample
-	lengths, values bool // whether these sections are loaded
+	numbers, counts bool // whether these sections are loaded
 }
 
+// field returns the search's own copy of a field. Either may be nil.
 func (l *loading) field(shared *Field) *Field {
+	if l == nil || shared == nil {
+		return shared
+	}
 	f := l.fields[shared]
 	if f == nil {
 		f = new(*shared)
 		f.sparse, l.fields[shared] = &sparseField{loading: l, around: l.samples[f.Name]}, f
+		f.templates, f.numbers.key = l.field(f.templates), l.field(f.numbers.key)
 	}
 	return f
 }
@@ -144,34 +149,33 @@ func (l *loading) need(from, end int) {
 	}
 }
 
-func (f *Field) needLengths() {
-	if f.sparse != nil && !f.sparse.lengths {
-		f.loadLengths()
+func (f *Field) needNumbers() {
+	if f.sparse != nil && !f.sparse.numbers {
+		f.loadNumbers()
 	}
 }
 
-func (f *Field) loadLengths() {
-	f.need(f.at.lengths, f.at.starts)
-	check(f.readLengths(f.sparse.segment.data))
-	f.sparse.lengths = true
-}
-
-func (f *Field) needValues() {
-	if f.sparse != nil && !f.sparse.values {
-		f.loadValues()
+func (f *Field) loadNumbers() {
+	f.need(f.at.starts, f.at.counts)
+	check(f.readNumbers(f.sparse.segment.data))
+	f.sparse.numbers = true
+	if f.numbers.key != nil {
+		f.numbers.key.needNumbers()
 	}
 }
 
-func (f *Field) loadValues() {
-	f.need(f.at.starts, f.at.end)
-	check(f.readValues(f.sparse.segment.data))
-	f.sparse.values = true
+func (f *Field) needCounts() {
+	if f.sparse != nil && !f.sparse.counts {
+		f.need(f.at.counts, f.at.end)
+		check(f.readCounts(f.sparse.segment.data))
+		f.sparse.counts = true
+	}
 }
 
 // needBlock loads a block of the dictionary.
 func (f *Field) needBlock(block uint64) {
 	entry := f.at.blocks + blockEntry*int(block)
-	f.need(entry, min(entry+2*blockEntry, f.at.lengths))
+	f.need(entry, min(entry+2*blockEntry, f.at.starts))
 	from, end := f.blockSpan(block)
 	f.need(f.at.dictionary+from, f.at.dictionary+end)
 }
@@ -181,7 +185,7 @@ func (f *Field) needBlock(block uint64) {
 func (f *Field) needAround(term []byte) (low, high int) {
 	samples := f.sparse.around
 	if len(samples) == 0 { // the dictionary is small, and its table follows it
-		f.need(f.at.dictionary, f.at.lengths)
+		f.need(f.at.dictionary, f.at.starts)
 		return 0, int(f.blockCount())
 	}
 	first, next := Sample{}, Sample{Block: uint32(f.blockCount()), At: uint32(len(f.dictionary))}
@@ -192,7 +196,7 @@ func (f *Field) needAround(term []byte) (low, high int) {
 	if above < len(samples) {
 		next = samples[above]
 	}
-	f.need(f.at.blocks+blockEntry*int(first.Block), min(f.at.blocks+blockEntry*int(next.Block+1), f.at.lengths))
+	f.need(f.at.blocks+blockEntry*int(first.Block), min(f.at.blocks+blockEntry*int(next.Block+1), f.at.starts))
 	f.need(f.at.dictionary+int(first.At), f.at.dictionary+int(next.At))
 	return int(first.Block), int(next.Block)
 }

@@ -12,7 +12,6 @@ import (
 type Terms struct {
 	Term  []byte // valid until Next
 	Place uint64 // its number among all terms, from 0
-	Docs  uint64 // the documents that have it, including deleted ones
 
 	field   *Field
 	quiet   bool   // Term is not needed
@@ -22,9 +21,9 @@ type Terms struct {
 	text    []byte // the buffer for Term, if that differs from its stored form
 	room    [2][64]byte
 
+	listed  uint64 // the size of its list
 	repeats bool   // a document may have the term several times
 	several bool   // the term has a posting list, because it has several documents, a frequency above 1, or positions
-	shared  bool   // the data of that list belongs to an earlier term
 	doc     int64  // the last document that was the only one with its term
 	list    uint64 // the position of the term's posting list
 	next    uint64 // the position of the next term's posting list
@@ -89,20 +88,27 @@ func (t *Terms) Next() (ok bool, err error) {
 	t.show()
 	t.Place = place
 	t.left--
+	if t.field.Flags&HasValues == 0 {
+		t.readList()
+	}
+	return !t.in.bad, t.in.err()
+}
+
+// readList reads what the dictionary has of the term's posting list.
+func (t *Terms) readList() {
 	t.list = t.next
-	count, step := t.in.pair()
-	t.Docs, t.repeats = count>>1, count&1 != 0
-	t.several = count != 2
+	code := t.in.number()
+	t.several = code&1 != 0
 	if t.several {
-		t.next += step >> (t.field.sharedBit & 1)
-		t.shared = step&t.field.sharedBit != 0
+		t.listed, t.repeats = code>>2, code&2 != 0
+		t.next += t.in.number()
 	} else {
-		t.doc += int64(step>>1) ^ -int64(step&1)
+		t.listed, t.repeats = 1, false
+		t.doc += int64(code>>2) ^ -int64(code>>1&1)
 	}
-	if t.in.bad || t.Docs == 0 || t.Docs > t.field.docs || t.next < t.list || t.next > uint64(len(t.field.lists)) {
-		return false, ErrFormat
+	if t.listed == 0 || t.listed > t.field.listed || t.next < t.list || t.next > uint64(len(t.field.lists)) {
+		t.in.bad = true
 	}
-	return true, nil
 }
 
 // seekBlock returns the first term of a block as it is stored, without a prefix, and advances t.in past it.
@@ -136,7 +142,10 @@ func (f *Field) blockSpan(block uint64) (from, end int) {
 // open reads the first term of a block.
 func (t *Terms) open(block uint64) {
 	t.written = append(append(t.written[:0], t.field.prefix...), t.seekBlock(block)...)
-	t.next, t.doc, t.left = t.in.number(), 0, min(BlockTerms, t.field.Terms-block*BlockTerms)
+	t.left = min(BlockTerms, t.field.Terms-block*BlockTerms)
+	if t.field.Flags&HasValues == 0 {
+		t.next, t.doc = t.in.number(), 0
+	}
 }
 
 const short = 15 // lengths below it share a byte
@@ -154,7 +163,7 @@ func (t *Terms) read() {
 		t.in.bad = true
 	case rest < short:
 		t.written = append(t.written[:shared], t.in.take(rest)...)
-	case t.field.Flags&Spliced == 0:
+	case t.field.Flags&HexTerms != 0:
 		t.written = append(t.written[:shared], t.in.take(rest+t.in.number())...)
 	default:
 		t.splice(shared)
@@ -199,9 +208,9 @@ func (t *Terms) show() {
 // checks that the segment has the document.
 func (t *Terms) Only() (doc uint32, ok bool) { return uint32(t.doc), !t.several }
 
-// Documents returns the term's posting list.
+// Documents returns the term's posting list. The field must not be a column.
 func (t *Terms) Documents() List {
-	l := List{field: t.field, Docs: t.Docs, before: -1, repeats: t.repeats}
+	l := List{field: t.field, Docs: t.listed, before: -1, repeats: t.repeats}
 	if !t.several {
 		l.one = true
 		l.doc = uint32(t.doc)
@@ -209,38 +218,39 @@ func (t *Terms) Documents() List {
 	}
 	t.field.need(t.field.at.lists+int(t.list), t.field.at.lists+int(t.next))
 	l.heads.data = t.field.lists[t.list:]
-	l.long, l.shared = t.Docs > BlockDocs, t.shared
-	var data []byte
-	if l.shared {
-		data = t.field.sharedData(&l.heads)
-	}
+	l.long = t.listed > BlockDocs
 	if l.long {
 		rest := l.heads
 		l.heads.data = rest.take(rest.number())
 		l.heads.bad, l.data = rest.bad, rest.data
 	}
-	if l.shared {
-		l.data = data
-	}
 	return l
 }
 
-// sharedData reads the reference at the start of a shared list, and returns the segment from its data on.
-func (f *Field) sharedData(in *source) []byte {
-	at, size := in.number(), in.number()
-	if end := uint64(len(f.segment)); at > end || size > end-at {
-		*in = source{bad: true}
-		return nil
-	}
-	f.need(int(at), int(at+size))
-	return f.segment[at:]
-}
-
-// Find returns the documents that have a term. ok reports whether there are any.
-func (f *Field) Find(term []byte) (l List, ok bool, err error) {
+// find returns the Terms that stand on a term, or nil if f does not have it.
+func (f *Field) find(term []byte) (*Terms, error) {
 	t, ok, err := f.From(term)
 	if !ok || !bytes.Equal(t.Term, term) {
-		return l, false, err
+		return nil, err
 	}
-	return t.Documents(), true, nil
+	return t, nil
+}
+
+// between returns the places [from, end) of the terms from lo to below end. An empty end is unbounded.
+func (f *Field) between(lo, end []byte) (from, to uint64, err error) {
+	from, err = f.below(lo)
+	to = f.Terms
+	if err == nil && len(end) > 0 && from < f.Terms {
+		to, err = f.below(end)
+	}
+	return from, max(from, to), err
+}
+
+// below returns how many terms sort before one.
+func (f *Field) below(term []byte) (uint64, error) {
+	terms, ok, err := f.From(term)
+	if !ok {
+		return f.Terms, err
+	}
+	return terms.Place, nil
 }

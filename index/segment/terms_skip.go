@@ -2,44 +2,36 @@ package segment
 
 import (
 	"encoding/binary"
-	"math/bits"
 	"slices"
 )
 
 // piece is the most that skipShort moves of a term at a time. Copies of a fixed size need no call.
 const piece = 32
 
-// skip reads n further terms of the block, and nothing of their documents. A phrase is checked against thousands of
+// skip reads n further terms of a block of a column's dictionary. A phrase is checked against thousands of
 // values, each of them half a block from its start.
 func (t *Terms) skip(n uint64) {
 	for n > 0 && !t.in.bad {
 		n -= t.skipShort(n)
 		if n > 0 {
-			t.in.pair()
 			t.read()
 			n--
 		}
 	}
 }
 
-// skipShort does what pair and read do, for up to n terms whose lengths take a byte each, and returns how many it read.
+// skipShort does what read does, for up to n terms whose lengths take a byte each, and returns how many it read.
 // It has no branch on whether a term is spliced, which would be unpredictable.
 func (t *Terms) skipShort(n uint64) (done uint64) {
 	const longest = 128 + 2*piece // the shared prefix, a middle and a tail
 	data, size := t.in.data, uint64(len(t.written))
-	if size > longest || t.field.Flags&Spliced == 0 {
+	if size > longest || t.field.Flags&HexTerms != 0 {
 		return 0
 	}
 	term := slices.Grow(t.written, longest+piece)[:longest+piece]
 	for ; done < n && len(data) >= 2*piece; done++ {
 		entry := (*[2 * piece]byte)(data)
 		word := binary.LittleEndian.Uint64(entry[:])
-		ends := ^word >> 8 & 0x80808080
-		if word&0x80 != 0 || ends == 0 {
-			break
-		}
-		at := uint64(bits.TrailingZeros64(ends)/8+2) & 7
-		word = binary.LittleEndian.Uint64(entry[at:])
 		shared, rest := word>>4&15, word&15
 		longer := (shared + 1) >> 4 // 1 if shared is short, and a number follows
 		more := word >> 8 & 0xff & -longer
@@ -49,7 +41,8 @@ func (t *Terms) skipShort(n uint64) (done uint64) {
 		tailed := code & SplicedTail
 		tail := word >> 8 & 0xff & -tailed
 		middle := rest&^-spliced | code>>2
-		shared, at = shared+more, at+1+longer+spliced+tailed
+		at := 1 + longer + spliced + tailed
+		shared += more
 		isHex := -(code & SplicedHex / SplicedHex)
 		pairs, odd := middle/2&isHex, middle%2
 		if shared >= 128 || code >= 0x80 || pairs > 4 || tail > piece || shared+tail > size {

@@ -4,6 +4,7 @@ import (
 	"math"
 	"strconv"
 	"strings"
+	"time"
 )
 
 // UnixUnit is a unit of Unix times, and the numbers that have it.
@@ -51,4 +52,16 @@ func Millis(v float64, whole int64) (ms int64, ok bool) {
 		}
 	}
 	return 0, false
+}
+
+// UnixTime is like Unix, but returns the first moment, with all digits of an integer in microseconds or nanoseconds.
+func UnixTime(text string) (_ time.Time, ok bool) {
+	ms, _, ok := Unix(text)
+	switch whole, _ := strconv.ParseInt(text, 10, 64); {
+	case ms != 0 && whole/1e3 == ms && whole > 0:
+		return time.UnixMicro(whole), ok
+	case ms != 0 && whole/1e6 == ms && whole > 0:
+		return time.Unix(0, whole), ok
+	}
+	return time.UnixMilli(ms), ok
 }

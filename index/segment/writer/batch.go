@@ -35,20 +35,18 @@ type Ref struct {
 	column int
 }
 
-// Column returns a field of the current document. A Ref must always come with the same name.
-func (b *Batch) Column(ref *Ref, name string, options index.FieldIndexingOptions) *Column {
+// Column returns a field of the current document. A Ref must always come with the same name, and a name with the same flags.
+func (b *Batch) Column(ref *Ref, name string, flags segment.Flags) *Column {
 	if ref.batch != b.number {
-		*ref = Ref{b.number, b.b.column(name, options).number}
+		*ref = Ref{b.number, b.b.column(name, flags).number}
 	}
 	c := b.b.columns[ref.column]
-	c.begin(uint32(len(b.b.ids) - 1))
+	c.doc = uint32(len(b.b.ids) - 1)
 	return c
 }
 
 // AddField adds an analyzed field to the current document.
-func (b *Batch) AddField(f Field) {
-	b.b.column(f.Name(), f.Options()).addField(uint32(len(b.b.ids)-1), f)
-}
+func (b *Batch) AddField(f Field) { b.Column(new(Ref), f.Name(), f.Flags()).addField(f) }
 
 // Bytes returns an estimate of the memory that the documents take until Document has returned.
 func (b *Batch) Bytes() (bytes int64) {

@@ -23,7 +23,7 @@ type dictionary struct {
 	doc           int64 // the last document in the block that was the only one with its term
 	heads, bodies []byte
 	distances     [segment.BlockDocs]uint32
-	lengths       []uint8 // by document, at most 255; of a field that is Bounded
+	lengths       []uint8 // by document, at most 255; of a field that has them
 }
 
 // reset starts a field. lengths holds its documents' lengths, if it has them.
@@ -34,6 +34,11 @@ func (d *dictionary) reset(f *file, flags segment.Flags, lengths []uint32) {
 	for doc, length := range lengths {
 		d.lengths[doc] = uint8(min(length, math.MaxUint8))
 	}
+	if flags&segment.InValue != 0 && len(lengths) > 0 { // the bounds of its lists must hold for both fields
+		for doc, length := range f.valueLengths {
+			d.lengths[doc] = min(d.lengths[doc], length)
+		}
+	}
 }
 
 const (
@@ -41,7 +46,7 @@ const (
 	leastPacked = 10 // fewer hex digits save too little for the time that unpacking them takes
 )
 
-// add writes the next term, and the documents that have it.
+// add writes the next term, and the documents that have it. l is nil for a column.
 func (d *dictionary) add(term []byte, l *list) {
 	if d.flags&segment.HexTerms != 0 {
 		d.decoded, _ = hex.AppendDecode(d.decoded[:0], term) // isHex has checked it
@@ -52,37 +57,44 @@ func (d *dictionary) add(term []byte, l *list) {
 
 // addStored is like add, for a term in its stored form.
 func (d *dictionary) addStored(term []byte, l *list) {
-	at := d.file.at() - d.start
-	if d.terms%segment.BlockTerms == 0 {
+	first := d.terms%segment.BlockTerms == 0
+	if first {
 		d.blocks = binary.LittleEndian.AppendUint32(d.blocks, uint32(len(d.out)))
 		d.out = binary.AppendUvarint(d.out, uint64(len(term)))
 		d.out = append(d.out, term...)
-		d.out = binary.AppendUvarint(d.out, uint64(at))
-		d.doc = 0
 	} else {
 		d.addDifference(term)
 	}
 	d.last = append(d.last[:0], term...)
 	d.terms++
-
-	count := uint64(len(l.docs)) << 1
-	if l.repeats || d.flags&segment.HasPlaces != 0 {
-		count |= 1
+	if l != nil {
+		d.addList(l, first)
 	}
-	d.out = binary.AppendUvarint(d.out, count)
-	if count == 1<<1 {
-		doc := int64(l.docs[0])
-		d.out = binary.AppendVarint(d.out, doc-d.doc)
-		d.doc = doc
+}
+
+// addList writes the posting list of a term, which may be the first of its block.
+func (d *dictionary) addList(l *list, first bool) {
+	at := d.file.at()
+	if first {
+		d.out, d.doc = binary.AppendUvarint(d.out, uint64(at-d.start)), 0
+	}
+	code := uint64(len(l.docs))<<2 | 1
+	if l.repeats || d.flags&segment.HasPlaces != 0 {
+		code |= 2
+	} else if len(l.docs) == 1 {
+		distance := int64(l.docs[0]) - d.doc
+		d.out = binary.AppendUvarint(d.out, uint64(distance<<1^distance>>63)<<1)
+		d.doc += distance
 		return
 	}
+	d.out = binary.AppendUvarint(d.out, code)
 	d.encode(l)
-	shared := d.write(len(l.docs) > segment.BlockDocs)
-	size := uint64(d.file.at()-d.start-at) << 1
-	if shared {
-		size |= 1
+	f := d.file
+	if len(l.docs) > segment.BlockDocs {
+		f.out = binary.AppendUvarint(f.out, uint64(len(d.heads)))
 	}
-	d.out = binary.AppendUvarint(d.out, size)
+	f.out = append(append(f.out, d.heads...), d.bodies...)
+	d.out = binary.AppendUvarint(d.out, uint64(f.at()-at))
 }
 
 // addDifference writes how a term differs from the previous one.
@@ -90,7 +102,7 @@ func (d *dictionary) addDifference(term []byte) {
 	shared := sharedPrefix(d.last, term)
 	rest := term[shared:]
 	length := min(len(rest), short)
-	if length >= leastPacked && d.flags&segment.Spliced != 0 && isHex(rest[len(rest)%2:]) {
+	if length >= leastPacked && d.flags&segment.HexTerms == 0 && isHex(rest[len(rest)%2:]) {
 		length = short // the rest of a 16-digit id, which is packed like a long one
 	}
 	d.out = append(d.out, byte(min(shared, short)<<4|length))
@@ -99,7 +111,7 @@ func (d *dictionary) addDifference(term []byte) {
 	}
 	switch {
 	case length < short:
-	case d.flags&segment.Spliced != 0:
+	case d.flags&segment.HexTerms == 0:
 		d.addSpliced(rest, d.last[shared:])
 		return
 	default:
@@ -173,7 +185,7 @@ func (d *dictionary) encode(l *list) {
 			d.bodies, widths = segment.AppendBits(d.bodies, l.freqs[start:stop], 1, width), widths|code<<5
 		}
 		d.heads = append(d.heads, byte(widths))
-		if long && d.flags&segment.Bounded != 0 {
+		if long && d.flags&segment.HasLengths != 0 {
 			d.heads = append(d.heads, d.shortest(docs))
 		}
 		if d.flags&segment.HasPlaces != 0 {
@@ -185,24 +197,6 @@ func (d *dictionary) encode(l *list) {
 			d.bodies, from = append(d.bodies, l.places[from:end]...), end
 		}
 	}
-}
-
-// write writes the list that was encoded, and reports whether it refers to the data of an earlier one.
-func (d *dictionary) write(long bool) (shared bool) {
-	f := d.file
-	at, shared := f.lists.find(d.bodies)
-	if shared {
-		f.out = binary.AppendUvarint(binary.AppendUvarint(f.out, uint64(at)), uint64(len(d.bodies)))
-	}
-	if long {
-		f.out = binary.AppendUvarint(f.out, uint64(len(d.heads)))
-	}
-	f.out = append(f.out, d.heads...)
-	if !shared {
-		f.lists.add(d.bodies, f.at())
-		f.out = append(f.out, d.bodies...)
-	}
-	return shared
 }
 
 // writeDocs writes the documents of a block, which follow before, and returns the width for its head. A block of a long

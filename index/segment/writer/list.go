@@ -27,6 +27,29 @@ func (l *list) add(doc, freq uint32) {
 	l.docs = append(l.docs, doc)
 }
 
+// countRepeats makes a list of l.docs, which has a document for each occurrence of the term, in any order.
+func (l *list) countRepeats() {
+	all := l.docs
+	l.reset()
+	ascending := 1
+	for ascending < len(all) && all[ascending-1] < all[ascending] {
+		ascending++
+	}
+	if ascending == len(all) {
+		l.docs = all
+		return
+	}
+	slices.Sort(all)
+	for len(all) > 0 {
+		freq := 1
+		for freq < len(all) && all[freq] == all[0] {
+			freq++
+		}
+		l.add(all[0], uint32(freq))
+		all = all[freq:]
+	}
+}
+
 // addOnce adds documents that have the term once, with shift added to their numbers.
 func (l *list) addOnce(docs []uint32, shift uint32) {
 	n := len(l.docs)

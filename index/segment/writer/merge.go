@@ -39,14 +39,16 @@ func (m *merger) run(segments []*segment.Segment, drops []*roaring.Bitmap) (numb
 		}
 		m.parts = append(m.parts, part)
 	}
-	m.ids, m.from = make([]uint64, 0, docs), make([]origin, 0, docs)
+	m.ids, m.templates = make([]uint64, 0, docs), map[string][][]uint32{}
 	m.number()
 	if len(m.ids) == 0 {
 		return nil, 0, errNothing
 	}
-	m.file.lists = newSharedLists(len(m.ids))
-	for _, name := range m.names() {
-		if err := m.field(name); err != nil {
+	m.find(segment.ValueField)
+	m.collectLengths()
+	m.file.setValueLengths(m.values.numbers)
+	for _, f := range inWritingOrder(m.fields()) {
+		if err := m.field(f.name, f.flags); err != nil {
 			return nil, 0, err
 		}
 	}
@@ -65,15 +67,20 @@ type merger struct {
 	sorted     list  // for a list that is not in order
 	runs       []run // of list
 	values     values
-	from       []origin // of each document
+	from       []stretch             // in the new order
+	templates  map[string][][]uint32 // by name and part: the places of the columns of templates
 	block      [segment.BlockDocs]uint32
 	term       []byte
-	old        []uint32     // places of one document
+	pairs      []uint64     // of templates and frequencies
+	old        []uint32     // ordinals of one document
 	heap       []*mergePart // the parts that have a next term, smallest first
 }
 
-// origin is where a document comes from.
-type origin struct{ part, doc uint32 }
+// stretch is documents that follow each other in a part, and still do after the merge.
+type stretch struct {
+	part       *mergePart
+	first, end uint32
+}
 
 // mergePart is one of the segments.
 type mergePart struct {
@@ -88,7 +95,7 @@ type mergePart struct {
 	field  *segment.Field // nil: it has none of that name
 	terms  *segment.Terms
 	head   uint64   // of terms.Term
-	places []uint32 // new term numbers, from 1; 0 if no document has the term anymore
+	places []uint32 // of a column: the new ordinal for each old one; 0 if no document has the term anymore
 }
 
 // skip skips dropped documents, and reports whether any documents are left.
@@ -127,7 +134,10 @@ func (m *merger) number() {
 		for id := least; ; id = first.ID(first.next) {
 			first.numbers[first.next] = uint64(len(m.ids))
 			m.ids = append(m.ids, uint64(id))
-			m.from = append(m.from, origin{uint32(first.order), first.next})
+			if n := len(m.from); n == 0 || m.from[n-1].part != first || m.from[n-1].end != first.next {
+				m.from = append(m.from, stretch{first, first.next, first.next})
+			}
+			m.from[len(m.from)-1].end++
 			first.next++
 			if !first.skip() || first.ID(first.next) > until {
 				break
@@ -140,23 +150,45 @@ func (m *merger) number() {
 	}
 }
 
-func (m *merger) names() (names []string) {
+// fields lists the fields of all parts. Each has HexTerms only if it has that in all.
+func (m *merger) fields() (all []fieldSize) {
+	byName := map[string]int{}
 	for _, p := range m.parts {
 		for _, f := range p.Fields() {
-			names = append(names, f.Name)
+			at, known := byName[f.Name]
+			if !known {
+				at, byName[f.Name] = len(all), len(all)
+				all = append(all, fieldSize{name: f.Name, flags: segment.HexTerms})
+			}
+			one := &all[at]
+			one.flags = (one.flags|f.Flags)&^segment.HexTerms | one.flags&f.Flags
+			one.terms = max(one.terms, int(f.Terms))
 		}
 	}
-	slices.Sort(names)
-	return slices.Compact(names)
+	return all
+}
+
+// find sets the field of each part.
+func (m *merger) find(name string) {
+	for _, p := range m.parts {
+		p.field = p.Field(name)
+	}
 }
 
 // field writes one field of all documents.
-func (m *merger) field(name string) error {
+func (m *merger) field(name string, flags segment.Flags) error {
 	if m.keepPrefixed(name) {
 		return nil
 	}
-	flags, err := m.open(name)
-	if err != nil {
+	m.find(name)
+	next := m.mergeLists
+	if text, is := segment.TextOfWords(name); is {
+		next = func() error { return m.mergeWords(m.templates[segment.TemplatesOf(text)]) }
+	}
+	if flags&segment.HasValues != 0 {
+		next = m.mergeValues
+	}
+	if err := m.open(flags); err != nil {
 		return err
 	}
 	for steps := 1; len(m.heap) > 0; steps++ {
@@ -167,194 +199,71 @@ func (m *merger) field(name string) error {
 			default:
 			}
 		}
-		if err := m.merge(); err != nil {
-			return err
-		}
-		if err := m.file.flush(flushBytes); err != nil {
+		if err := cmp.Or(next(), m.file.flush(flushBytes)); err != nil {
 			return err
 		}
 	}
-	if m.dictionary.terms == 0 {
-		return nil // all documents that had it are gone
+	if flags&segment.HasValues != 0 {
+		if err := m.collectValues(name); err != nil {
+			return err
+		}
 	}
-	if err := m.collect(flags); err != nil {
-		return err
+	if m.dictionary.terms > 0 || slices.ContainsFunc(m.values.numbers, func(n uint32) bool { return n > 0 }) { // else its documents are gone
+		m.file.addField(name, &m.dictionary, &m.values)
 	}
-	m.file.addField(name, flags, m.dictionary.start, &m.dictionary, &m.values)
-	return nil
+	return m.file.flush(flushBytes)
 }
 
-// open starts the dictionary of a field, puts the parts that have terms into the heap, and returns the field's flags.
-func (m *merger) open(name string) (segment.Flags, error) {
-	flags, alike, size := segment.Flags(0), segment.HexTerms, 0
-	for _, p := range m.parts {
-		p.field = p.Field(name)
-		if p.field != nil {
-			flags, alike, size = flags|p.field.Flags, alike&p.field.Flags, size+p.field.DictionaryBytes()
-		}
-	}
-	flags = flags&^(segment.HexTerms|segment.Bounded) | alike
+// open starts the dictionary of a field, and puts the parts that have terms into the heap.
+func (m *merger) open(flags segment.Flags) error {
+	m.values.numbers = m.values.numbers[:0]
 	if flags&segment.HasLengths != 0 {
-		flags |= segment.Bounded // also if the segments are older
+		m.collectLengths()
 	}
-	m.collectLengths(flags)
-	m.dictionary.reset(&m.file, flags, m.values.lengths)
-	m.dictionary.out = slices.Grow(m.dictionary.out, size)
+	m.dictionary.reset(&m.file, flags, m.values.numbers)
 	m.heap = m.heap[:0]
+	size := 0
 	for _, p := range m.parts {
 		if p.field == nil {
 			continue
 		}
+		if (p.field.Flags^flags)&^(segment.HexTerms|segment.HasMany) != 0 || flags&segment.HasValues != 0 && flags&segment.HasLengths != 0 {
+			return segment.ErrFormat
+		}
+		size += p.field.DictionaryBytes()
 		p.terms = p.field.Stored()
-		if alike == 0 {
+		if flags&segment.HexTerms == 0 {
 			p.terms = p.field.All()
 		}
-		p.places = p.places[:0]
-		if p.field.Flags&segment.HasValues != 0 {
-			p.places = append(p.places, make([]uint32, p.field.Terms)...)
-		}
 		if ok, err := p.advance(); err != nil {
-			return 0, err
+			return err
 		} else if ok {
 			m.heap = append(m.heap, p)
 		}
 	}
+	m.dictionary.out = slices.Grow(m.dictionary.out, size)
 	for at := len(m.heap)/2 - 1; at >= 0; at-- {
 		m.sink(at)
 	}
-	return flags, nil
+	if flags&segment.HasValues != 0 {
+		m.findLiveValues()
+	}
+	return nil
 }
 
-// merge writes the smallest next term, with its documents from all parts.
-func (m *merger) merge() error {
-	m.list.reset()
+// eachWithNext sets m.term to the smallest next term, and visits the parts that have it, in their order.
+func (m *merger) eachWithNext(visit func(p *mergePart) error) error {
 	m.term = append(m.term[:0], m.heap[0].terms.Term...)
-	head := m.heap[0].head
-	m.runs = append(m.runs[:0], run{})
-	for len(m.heap) > 0 && m.heap[0].head == head && bytes.Equal(m.heap[0].terms.Term, m.term) {
-		p, before := m.heap[0], len(m.list.docs)
-		if err := m.documents(p); err != nil {
+	for head := m.heap[0].head; len(m.heap) > 0 && m.heap[0].head == head && bytes.Equal(m.heap[0].terms.Term, m.term); m.sink(0) {
+		p := m.heap[0]
+		if err := visit(p); err != nil {
 			return err
-		}
-		if len(m.list.docs) > before {
-			if before > 0 && m.list.docs[before-1] > m.list.docs[before] {
-				m.runs = append(m.runs, run{start: before})
-			}
-			m.runs[len(m.runs)-1].end = len(m.list.docs)
-			if len(p.places) > 0 {
-				p.places[p.terms.Place] = uint32(m.dictionary.terms + 1)
-			}
 		}
 		if ok, err := p.advance(); err != nil {
 			return err
 		} else if last := len(m.heap) - 1; !ok {
 			m.heap[0], m.heap = m.heap[last], m.heap[:last]
 		}
-		m.sink(0)
-	}
-	merged := &m.list
-	if len(m.runs) > 1 {
-		m.sorted.mergeRuns(&m.list, m.runs)
-		merged = &m.sorted
-	}
-	for i := 1; i < len(merged.docs); i++ {
-		if merged.docs[i] <= merged.docs[i-1] { // the distance would wrap around, and its bitmap take 512 MiB
-			return errDisordered
-		}
-	}
-	if len(merged.docs) > 0 {
-		m.dictionary.addStored(m.term, merged)
-	}
-	return nil
-}
-
-var errDisordered = errors.New("a segment is corrupt: the documents of a term are out of order")
-
-// documents adds the documents that have the current term of p.
-func (m *merger) documents(p *mergePart) error {
-	if doc, ok := p.terms.Only(); ok && p.compact && doc < p.Docs() {
-		m.list.add(uint32(p.numbers[0])+doc, 1)
-		return nil
-	}
-	found := p.terms.Documents()
-	withPlaces := p.field.Flags&segment.HasPlaces != 0
-	for found.Docs > 0 {
-		n, err := found.Next(&m.block)
-		if err != nil {
-			return err
-		}
-		if shift, ok := p.shift(m.block[0], m.block[n-1]); ok && !withPlaces && !found.Repeats() {
-			m.list.addOnce(m.block[:n], shift)
-			continue
-		}
-		for i, doc := range m.block[:n] {
-			var places []byte
-			if withPlaces {
-				places = found.Places()
-			}
-			if number := p.numbers[doc]; number != Gone {
-				m.list.add(uint32(number), found.Freq(i))
-				if withPlaces {
-					m.list.addPlaces(places)
-				}
-			}
-		}
-	}
-	return nil
-}
-
-// shift returns what is added to the numbers of the documents from first to last, if that is the same for all.
-func (p *mergePart) shift(first, last uint32) (by uint32, ok bool) {
-	if p.compact {
-		return uint32(p.numbers[0]), true
-	}
-	by = uint32(p.numbers[first]) - first
-	return by, p.whole && uint32(p.numbers[last])-last == by
-}
-
-func (m *merger) collectLengths(flags segment.Flags) {
-	v := &m.values
-	v.lengths = v.lengths[:0]
-	if flags&segment.HasLengths == 0 {
-		return
-	}
-	v.lengths = resized(v.lengths, len(m.from))
-	for doc, from := range m.from {
-		v.lengths[doc] = 0
-		if m.parts[from.part].field != nil {
-			v.lengths[doc] = m.parts[from.part].field.Length(from.doc)
-		}
-	}
-}
-
-// collect gathers the values of each document.
-func (m *merger) collect(flags segment.Flags) error {
-	v := &m.values
-	v.starts, v.places = v.starts[:0], v.places[:0]
-	if flags&segment.HasValues == 0 {
-		return nil
-	}
-	v.places = slices.Grow(v.places, len(m.from))
-	for _, from := range m.from {
-		p := m.parts[from.part]
-		m.old = m.old[:0]
-		if p.field != nil {
-			m.old = p.field.Values(from.doc, m.old)
-		}
-		if flags&segment.HasMany != 0 {
-			v.starts = append(v.starts, uint32(len(v.places)))
-		} else if len(m.old) == 0 {
-			v.places = append(v.places, 0)
-		}
-		for _, place := range m.old {
-			if place == 0 || int(place) > len(p.places) {
-				return segment.ErrFormat
-			}
-			v.places = append(v.places, p.places[place-1])
-		}
-	}
-	if flags&segment.HasMany != 0 {
-		v.starts = append(v.starts, uint32(len(v.places)))
 	}
 	return nil
 }

@@ -12,13 +12,15 @@ import (
 // A record without a @timestamp has its own timestamp in that field too, with more leading digits. Stored twice, it is
 // a sixth of the index of a log line. So a field that only puts a prefix before the numbers of another one refers to it.
 
-const numberFlags = segment.HexTerms | segment.HasValues
+// hasOneNumber reports whether c is a column with at most one hex term for each document.
+func (c *Column) hasOneNumber() bool {
+	return c.flags == segment.HasValues && len(c.entries) > 0 && c.hexFlag() != 0 && !c.hasMany()
+}
 
 // addPrefixed records a field whose terms are those of source with a prefix.
 func (f *file) addPrefixed(name, source string, prefix []byte) {
-	f.count++
-	f.fields = append(appendSized(f.fields, bytesOf(name)), byte(segment.Prefixed))
-	f.fields = appendSized(appendSized(f.fields, bytesOf(source)), prefix)
+	entry := appendSized(appendSized([]byte{byte(segment.Prefixed)}, bytesOf(source)), prefix)
+	f.directory = append(f.directory, directoryEntry{name, entry})
 }
 
 func appendSized(out, text []byte) []byte {
@@ -27,7 +29,7 @@ func appendSized(out, text []byte) []byte {
 
 // writePrefixed writes c as a reference, if that is possible. The source with the shortest terms is never one itself.
 func (b *builder) writePrefixed(c *Column) bool {
-	if c.flags() != numberFlags { // or a wide record would compare all pairs of its fields
+	if !c.hasOneNumber() { // or a wide record would compare all pairs of its fields
 		return false
 	}
 	var source *Column
@@ -56,7 +58,7 @@ func (c *Column) prefixTo(other *Column) []byte {
 		rest, found := bytes.CutPrefix(c.textOf(&c.terms[i]), prefix)
 		ok = found && bytes.Equal(rest, other.textOf(&other.terms[i]))
 	}
-	if !ok || !slices.Equal(c.entries, other.entries) || !slices.Equal(c.docs, other.docs) || other.flags() != numberFlags {
+	if !ok || !slices.Equal(c.entries, other.entries) || !other.hasOneNumber() {
 		return nil
 	}
 	return prefix
@@ -83,9 +85,13 @@ func (m *merger) keepPrefixed(name string) bool {
 	if len(prefix) == 0 || slices.ContainsFunc(m.parts, differs) {
 		return false
 	}
-	hasValue := func(from origin) bool {
-		f := m.parts[from.part].Field(source)
-		return f != nil && len(f.Values(from.doc, m.old[:0])) > 0
+	hasValue := func(s stretch) bool {
+		for f := s.part.Field(source); f != nil && s.first < s.end; s.first++ {
+			if len(f.Values(s.first, m.old[:0])) > 0 {
+				return true
+			}
+		}
+		return false
 	}
 	if slices.ContainsFunc(m.from, hasValue) { // otherwise the source is not written
 		m.file.addPrefixed(name, source, prefix)

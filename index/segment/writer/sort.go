@@ -34,7 +34,7 @@ const (
 )
 
 // sortTerms sorts terms that agree in their first depth bytes. spare is as long as order.
-func (c *Column) sortTerms(order, spare []sortedTerm, depth int) {
+func (c *table) sortTerms(order, spare []sortedTerm, depth int) {
 	for i := range order {
 		text := c.textOf(&c.terms[order[i].id])
 		order[i].head = head(text[min(depth, len(text)):])
@@ -90,40 +90,11 @@ func sortByHead(order, spare []sortedTerm) {
 	copy(order, from)
 }
 
-// postings is the entries of a column in the order in which they are written: by the text of the term, then by document.
-type postings struct {
-	order, spare        []sortedTerm
-	docs, freqs, places []uint32 // places is empty if the column has none
-}
-
 func resized[T any](s []T, n int) []T { return slices.Grow(s[:0], n)[:n] }
 
-// invert fills p. It leaves c.entries alone.
-func (c *Column) invert(p *postings) {
-	p.order, p.spare = resized(p.order, len(c.terms)), resized(p.spare, len(c.terms))
-	for id := range p.order {
-		p.order[id].id = uint32(id)
-	}
-	c.sortTerms(p.order, p.spare, 0)
-	at := uint32(0)
-	for _, s := range p.order { // last is no longer needed, and is reused as the next entry's position
-		c.terms[s.id].last = at
-		at += c.terms[s.id].docs
-	}
-	p.docs, p.freqs, p.places = resized(p.docs, len(c.entries)), resized(p.freqs, len(c.entries)), p.places[:0]
-	if c.options.IncludeTermVectors() {
-		c.padFirstPlaces()
-		p.places = resized(p.places, len(c.entries))
-	}
-	for i, d := range c.docs {
-		for at, end := d.first, c.endOf(i); at < end; at++ {
-			e := c.entries[at]
-			t := &c.terms[e.term]
-			p.docs[t.last], p.freqs[t.last] = d.doc, e.freq
-			if len(p.places) > 0 {
-				p.places[t.last] = c.firstPlaces[at]
-			}
-			t.last++
-		}
-	}
+// zeros is like resized, and clears the result.
+func zeros(s []uint32, n int) []uint32 {
+	s = resized(s, n)
+	clear(s)
+	return s
 }

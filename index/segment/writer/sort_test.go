@@ -8,8 +8,6 @@ import (
 	"strings"
 	"testing"
 
-	index "github.com/blevesearch/bleve_index_api"
-
 	"github.com/chronik-stream/chronik/index/segment"
 )
 
@@ -28,7 +26,7 @@ func TestLongTermsSurviveSortingAndSplicing(t *testing.T) {
 				strings.Repeat("a", rng.IntN(90)) + "b" + strings.Repeat("a", rng.IntN(40)),
 			}[i%4]
 			batch.Begin(int64(len(want)))
-			batch.Column(&ref, "f", index.IndexField|index.DocValues).AddString(term)
+			batch.Column(&ref, "f", segment.HasValues).AddString(term)
 			want = append(want, term)
 		}
 		doc, err := batch.Document()

@@ -6,18 +6,20 @@ import (
 	"weak"
 
 	index "github.com/blevesearch/bleve_index_api"
+
+	"github.com/chronik-stream/chronik/index/segment"
 )
 
 // Field is an analyzed field of one document.
 type Field interface {
 	Name() string
-	Options() index.FieldIndexingOptions
+	Flags() segment.Flags
 
 	// Terms lists the terms in text order, with repeats. For a field with doc values these are its values, and
 	// duplicates are ignored.
 	Terms() []string
 
-	// Places returns the position of each of Terms. It is nil unless the options include term vectors.
+	// Places returns the position of each of Terms. It is nil unless the field has segment.HasPlaces.
 	Places() []index.TokenLocation
 }
 
@@ -62,15 +64,14 @@ type builder struct {
 	where      []byte
 }
 
-func (b *builder) column(name string, options index.FieldIndexingOptions) *Column {
+func (b *builder) column(name string, flags segment.Flags) *Column {
 	c := b.byName[name]
 	if c == nil {
 		c = b.takeSpare(name)
-		c.name, c.number = name, len(b.columns)
+		c.name, c.number, c.flags = name, len(b.columns), flags
 		b.byName[name] = c
 		b.columns = append(b.columns, c)
 	}
-	c.options |= options
 	return c
 }
 
@@ -87,7 +88,7 @@ func (b *builder) takeSpare(name string) *Column {
 }
 
 // maxSpare bounds the columns that are kept for another batch, because one batch may have had very many fields.
-const maxSpare = 64
+const maxSpare = 256
 
 // release forgets the documents.
 func (b *builder) release() {

@@ -34,7 +34,7 @@ func records(t rapid.TB, values []map[string]any) (all []mapping.Record) {
 func written(t rapid.TB, records []mapping.Record) *segment.Memory {
 	t.Helper()
 	config, err := mapping.ParseConfig(map[string]string{
-		mapping.KeyFields: "tag:keyword,n:long,ok:boolean,text:text,said:text(positions=true)",
+		mapping.KeyFields: "tag:keyword,n:long,ok:boolean,text:text,said:text(positions=true),_value:text,*",
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -86,6 +86,7 @@ var value = rapid.Custom(func(t *rapid.T) map[string]any {
 		{"n", func() any { return rapid.SliceOfN(rapid.IntRange(-300, 300), 0, 3).Draw(t, "n") }},
 		{"ok", func() any { return rapid.Bool().Draw(t, "ok") }},
 		{"text", func() any { return word.Draw(t, "text") }},
+		{"learned", func() any { return word.Draw(t, "learned") }},
 		{"said", func() any { return rapid.SliceOfN(word, 0, 3).Draw(t, "said") }},
 	} {
 		if rapid.Bool().Draw(t, field.name) {

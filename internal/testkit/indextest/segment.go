@@ -76,7 +76,10 @@ func Content(t T, segments []*segment.Segment, deleted []*roaring.Bitmap) (lines
 	s, fields := Snapshot(t, segments, deleted), map[string]segment.Flags{}
 	for _, one := range segments {
 		for _, f := range one.Fields() {
-			fields[f.Name] |= f.Flags
+			_, isWords := segment.TextOfWords(f.Name)
+			if !isWords && !segment.IsTemplates(f.Name) { // the text field has their words
+				fields[f.Name] |= f.Flags
+			}
 		}
 	}
 	live := make([]uint64, s.Docs()/64+1)
@@ -89,7 +92,7 @@ func Content(t T, segments []*segment.Segment, deleted []*roaring.Bitmap) (lines
 		}))
 		for term, count := range counts {
 			found := postings(t, s, field, term, flags)
-			if s.Whole() && count != uint64(len(found)) {
+			if s.Whole() && flags&segment.HasValues != 0 && count != uint64(len(found)) {
 				t.Fatal(field, term, "has", len(found), "documents, and", count, "in the dictionary")
 			}
 			lines = append(lines, found...)
@@ -116,11 +119,13 @@ func postings(t T, s *segment.Snapshot, field, term string, flags segment.Flags)
 	t.Helper()
 	p, err := s.Postings(field, []byte(term))
 	must(t, err)
+	found := make([]uint64, s.Docs()/64+1)
 	for n, err := p.Next(); n > 0 || err != nil; n, err = p.Next() {
 		must(t, err)
 		for i := range n {
 			places, err := p.AppendPlaces(nil, i)
 			must(t, err)
+			found[p.Docs[i]/64] |= 1 << (p.Docs[i] % 64)
 			freq := uint32(0)
 			if flags&segment.HasLengths != 0 {
 				freq = p.Freq(i)
@@ -128,8 +133,19 @@ func postings(t T, s *segment.Snapshot, field, term string, flags segment.Flags)
 			lines = append(lines, Posting(s.ID(uint64(p.Docs[i])), field, term, freq, p.Length(i), places))
 		}
 	}
-	if uint64(len(lines)) != p.Count {
-		t.Fatal(field, term, "has", len(lines), "documents, but its Count is", p.Count)
+	count, err := s.Count(field, []byte(term))
+	must(t, err)
+	if uint64(len(lines)) != count || p.Count < count || p.Exact && p.Count != count {
+		t.Fatal(field, term, "has", len(lines), "documents, but its Count is", count, "and that of its Postings", p.Count)
+	}
+	marks := make([]uint64, s.Docs()/64+1)
+	m := s.NewMarker(marks)
+	_, err = m.Add(field, []byte(term))
+	must(t, err)
+	_, err = m.Finish()
+	must(t, err)
+	if !slices.Equal(marks, found) {
+		t.Fatal("a Marker finds other documents for", field, term)
 	}
 	return lines
 }

@@ -39,10 +39,13 @@ func TestMarkContaining(t *testing.T) {
 					want[doc/64] |= 1 << (doc % 64)
 				}
 			}
-			_, err := s.MarkContaining("tag", []byte(within[0]), []byte(within[1]), []byte(text), func(term []byte) (bool, error) {
+			accept := func(term []byte) (bool, error) {
 				read++
 				return bytes.Contains(term, []byte(text)), nil
-			}, got)
+			}
+			m := s.NewMarker(got)
+			testutil.Must(t, m.AddAll("tag", segment.Selection{Lo: []byte(within[0]), End: []byte(within[1]), Text: []byte(text), Accept: accept}))
+			_, err := m.Finish()
 			if err != nil || !slices.Equal(got, want) {
 				t.Errorf("%q within %q: other documents than expected, %v", text, within, err)
 			}

@@ -1,0 +1,99 @@
+package exec
+
+import (
+	"bytes"
+	"slices"
+
+	"github.com/blevesearch/bleve/v2/analysis"
+
+	"github.com/chronik-stream/chronik/index/mapping"
+)
+
+// The index has most messages only as a template and variables. A test that does not depend on the variables is decided once for
+// each template. Otherwise only the record can decide.
+
+// textTest is a test on the strings of a record.
+type textTest struct {
+	*plainPhrase // a faster form of test, unless it is the zero value
+	test         func(text []byte) bool
+	onTemplate   func(text []byte) verdict // for a template with variables
+	noDates      bool                      // a date fails; otherwise only its record has its text
+}
+
+// phraseTest returns the test for a phrase under the default analyzer.
+func phraseTest(n phraseNode) textTest {
+	t := textTest{plainPhrase: newPlainPhrase(n), test: n.occursIn}
+	switch {
+	case slices.ContainsFunc(n.terms, func(t phraseTerm) bool { return mapping.HasDigit([]byte(t.term)) }):
+		t.onTemplate = func([]byte) verdict { return inRecord }
+	case n.last == nil: // no placeholder is one of its words
+		t.onTemplate = t.verdictOn
+	default: // its last word is a prefix, which a variable may have
+		t.onTemplate = func(text []byte) verdict {
+			if n.occurs(slices.DeleteFunc(n.field.AnalyzeValue(text), func(t *analysis.Token) bool { return mapping.HasDigit(t.Term) })) {
+				return passes
+			}
+			return inRecord
+		}
+	}
+	return t
+}
+
+// patternTest returns the test for a pattern on whole values. A run that lies between two spaces without a variable passes.
+func patternTest(p pattern) textTest {
+	onTemplate := func(text []byte) verdict {
+		run, isRun := p.(runPattern)
+		for piece := range bytes.SplitSeq(text, []byte(" ")) {
+			if isRun && !mapping.HasDigit(piece) && run.occursIn(borrowed(piece)) {
+				return passes
+			}
+		}
+		return inRecord
+	}
+	return textTest{plainPhrase: &plainPhrase{}, test: matcherOf(p), onTemplate: onTemplate}
+}
+
+func (t *textTest) verdictOn(text []byte) verdict {
+	if has, known := t.occursIn(text); has || !known && t.test(text) {
+		return passes
+	}
+	return fails
+}
+
+// templateJudge tests the templates of a field, each once.
+type templateJudge struct {
+	*textTest
+	templates *column
+	verdicts  verdicts // nil until one is needed
+}
+
+func (o *opener) newTemplateJudge(f mapping.Field, test *textTest) *templateJudge {
+	return &templateJudge{textTest: test, templates: o.indexColumn(mapping.Field{Path: f.TemplatesName()})}
+}
+
+// decide returns passes, fails or inRecord for the field's only value in a document. That is inRecord if it has no template.
+func (j *templateJudge) decide(doc uint64) (v verdict, err error) {
+	column := j.templates.indexed
+	ordinal, _ := column.Ordinal(doc)
+	if ordinal == 0 {
+		return inRecord, nil
+	}
+	if j.verdicts == nil {
+		if err := j.templates.memory.Add(int64(column.Ordinals()/4 + 1)); err != nil {
+			return notJudged, err
+		}
+		j.verdicts = make(verdicts, column.Ordinals()/4+1)
+	}
+	if j.verdicts.of(ordinal) == notJudged {
+		err = column.Walk(ordinal, false, func(_ uint64, term []byte) { j.verdicts.set(ordinal, j.verdictOfTemplate(term)) })
+	}
+	return j.verdicts.of(ordinal), err
+}
+
+func (t *textTest) verdictOfTemplate(term []byte) verdict {
+	text, whole := mapping.ParseTemplate(term)
+	if whole {
+		return t.verdictOn(text)
+	}
+	return t.onTemplate(text)
+}

@@ -1,0 +1,71 @@
+package exec
+
+import (
+	"encoding/json"
+	"fmt"
+	"math/rand/v2"
+	"reflect"
+	"strings"
+	"testing"
+
+	"github.com/chronik-stream/chronik/index/mapping"
+)
+
+// With the real limits, a large chunk has whole values, whole templates and templates with variables. Chunks of a few hundred
+// records have only the first two, and must give the same hits, scores and buckets.
+func TestTemplatesChangeNoResult(t *testing.T) {
+	const count, small = 6000, 300
+	chance := rand.New(rand.NewPCG(5, 6))
+	formats := []string{
+		"retry %d of %d failed: read timeout at db.example.org", "user u%d paid for order ORD-%d in time", "pool:main is %d%%20full, %d ms late",
+		"\x1b[31mERROR\x1b[0m job %d took %d µs today", "GET /api/v%d/items/%d", "read timeout", strings.Repeat("at com.shop.Pool.run(Pool.java:7) ", 9) + "%d %d",
+	}
+	var records []mapping.Record
+	for i := range int64(count) {
+		message, _, _ := strings.Cut(fmt.Sprintf(formats[chance.IntN(len(formats))], chance.IntN(40), chance.IntN(3000)), "%!")
+		value, _ := json.Marshal(map[string]any{"msg": message, "n": chance.IntN(3000), "pod": fmt.Sprint("db-", i%9), "zone": i % 9 / 3})
+		if i%10 == 0 {
+			value = []byte(message)
+		}
+		records = append(records, mapping.Record{Offset: i, Timestamp: i, Value: value})
+	}
+	m := testMapping(t, "*,_value:text")
+	large := openRecords(t, m, Info{Topic: "t", End: count}, records, nil, sealed)
+	if terms, err := large.Snapshot.CountTerms("=msg", []byte(mapping.PlainValue), nil); err != nil || terms == 0 {
+		t.Fatal("the large chunk keeps all messages", err)
+	}
+	var smalls []*Chunk
+	for from := int64(0); from < count; from += small {
+		smalls = append(smalls, openRecords(t, m, Info{Topic: "t", Base: from, End: from + small}, records[from:from+small], nil, inBatches))
+	}
+	m = m.With(large.Learned)
+	texts := []string{
+		`timeout`, `7`, `db`, `pool`, `full`, `error`, `example.org`, `"read timeout"`, `"timeout read"`, `"retry 7"`, `"7 failed"`, `"paid for order"`,
+		`"of failed"`, `"retry failed"~3`, `ORD-1*`, `u1*`, `*imeou*`, `*example.or*`, `db.*.org`, `a_0*`, `*_0*`, `pool\:main`, `"java 7"`, `tme~1`,
+		`/api/v7/*`, `"took 7"`, `read AND db`, `-timeout`,
+	}
+	var queries []string
+	for _, text := range texts {
+		for _, field := range []string{"*", "msg"} {
+			queries = append(queries, fmt.Sprintf(`{"query_string":{"default_field":%q,"query":%q}}`, field, text))
+		}
+	}
+	for _, r := range records[count-9:] {
+		var value struct{ Msg json.RawMessage }
+		_ = json.Unmarshal(r.Value, &value)
+		queries = append(queries, fmt.Sprintf(`{"term":{"msg.keyword":%s}}`, value.Msg))
+	}
+	queries = append(queries, `{"wildcard":{"msg.keyword":"*of 1? failed*"}}`, `{"wildcard":{"msg.keyword":"*31mERROR*"}}`,
+		`{"prefix":{"msg.keyword":"user u1"}}`, `{"regexp":{"msg.keyword":".*ORD-[0-9]{2} .*"}}`, `{"range":{"msg.keyword":{"gt":"retry 3"}}}`,
+		`{"match_phrase_prefix":{"msg":"order ORD 1"}}`, `{"query_string":{"query":"pool:main"}}`)
+	for _, query := range queries {
+		for _, rest := range []string{`"track_total_hits":true`, `"size":0,"aggs":{"a":{"terms":{"field":"zone"}}}`} {
+			s := parse(t, `{"query":`+query+`,`+rest+`}`)
+			_, want := search(t, s, m, smalls...)
+			_, got := search(t, s, m, large)
+			if !reflect.DeepEqual(got.Append(nil, s), want.Append(nil, s)) {
+				t.Errorf("%s, %s: %d hits, want %d, or other results differ", query, rest, got.Total, want.Total)
+			}
+		}
+	}
+}
