@@ -29,6 +29,8 @@ func fieldsOf(m *mapping.Mapping) map[string]mapping.Field {
 	for _, f := range m.Fields() {
 		if resolved, _ := m.Resolve(f.Path); resolved.Kind == mapping.Dynamic && resolved.Path == f.Path {
 			f, _ = m.Summary(resolved)
+		} else if resolved.Numbers != (mapping.Numbers{}) { // peers do not send them with a learned field
+			f = resolved
 		}
 		if f.IsLearnedString() && m.IsKeyword(f.Path) {
 			f = mapping.Field{Path: f.Path, Kind: mapping.Keyword}
@@ -45,6 +47,12 @@ func typeOf(f mapping.Field) string {
 		return mapping.Date.String()
 	case f.IsLearnedString():
 		return mapping.Text.String()
+	case f.Nanos:
+		return "date_nanos"
+	case f.Unsigned:
+		return "unsigned_long"
+	case f.Scale != 0:
+		return "scaled_float"
 	}
 	return f.Kind.String()
 }
@@ -113,6 +121,7 @@ func (h *handler) exists(ctx context.Context, q *request) (reply, error) {
 type property struct {
 	Type       string               `json:"type,omitempty"`
 	Analyzer   string               `json:"analyzer,omitempty"`
+	Scale      float64              `json:"scaling_factor,omitempty"`
 	Fields     map[string]*property `json:"fields,omitempty"`
 	Properties map[string]*property `json:"properties,omitempty"`
 }
@@ -127,7 +136,7 @@ func (p *property) add(path string, f mapping.Field) {
 		}
 		p = p.Properties[key]
 	}
-	p.Type = typeOf(f)
+	p.Type, p.Scale = typeOf(f), f.Scale
 	if f.Kind == mapping.Text {
 		p.Analyzer = f.Analyzer
 	} else if f.IsLearnedString() {

@@ -105,8 +105,9 @@ type property struct {
 		Includes, Excludes names
 		Enabled            any
 	} `json:"_source"`
-	Value any  // of a constant_keyword
-	Gap   *int `json:"position_increment_gap"`
+	Value any         // of a constant_keyword
+	Scale json.Number `json:"scaling_factor"`
+	Gap   *int        `json:"position_increment_gap"`
 	// Before Elasticsearch 7, a mapping was inside the name of a type.
 	Doc *property `json:"_doc"`
 }
@@ -186,11 +187,21 @@ type mapper struct {
 	excludes     bool // an earlier dynamic template has excluded some names, which were assumed to stay texts
 }
 
-// inexact says what Chronik ignores of a type.
-var inexact = map[string]string{
-	"date_nanos":    "the digits of date_nanos below a millisecond",
-	"scaled_float":  "the scaling_factor of scaled_float, whose values are not rounded",
-	"unsigned_long": "the type unsigned_long, whose values are searched as what they are",
+// numericTypes has the entries for the types that are one of Chronik's with an option.
+var numericTypes = map[string]string{
+	"date_nanos":    "date(" + mapping.NanosOption + ")",
+	"unsigned_long": "long(" + mapping.UnsignedOption + ")",
+	"scaled_float":  "double(" + mapping.ScaleOption + "=",
+}
+
+// numericTypeOf returns the type of Elasticsearch for an entry of numericTypes, or "".
+func numericTypeOf(kind string) string {
+	for name, entry := range numericTypes {
+		if strings.HasPrefix(kind, entry) {
+			return name
+		}
+	}
+	return ""
 }
 
 // unimplemented has the types that are accepted, because the templates of shippers have them, but that searches cannot name.
@@ -248,8 +259,15 @@ func (m *mapper) field(path string, p *property) error {
 		return m.add(path, "unsupported("+p.Type+")")
 	case foreign:
 		_ = m.ignore("the type " + p.Type + ", whose values are searched as what they are")
-	case inexact[p.Type] != "":
-		_ = m.ignore(inexact[p.Type])
+	case numericTypes[p.Type] != "" && !m.exact:
+		_ = m.ignore("the precision of the type " + p.Type + ", which needs feature level 7")
+	case p.Type == "scaled_float":
+		if factor, _ := p.Scale.Float64(); !(factor > 0) {
+			return badMapping("field [%.100s]: [scaling_factor] is required, and must be a positive number", path)
+		}
+		kind = numericTypes[p.Type] + p.Scale.String() + ")"
+	case numericTypes[p.Type] != "" && kind != secondsKind:
+		kind = numericTypes[p.Type]
 	case kind == secondsKind && !m.exact:
 		return badMapping("field [%.100s]: the format epoch_second needs feature level 7; run `chronik cluster upgrade`", path)
 	}
@@ -407,6 +425,11 @@ func describeMapping(fields string) object {
 			field = object{"type": "constant_keyword", "value": argument}
 		case e.kind == mapping.DisabledKind:
 			field["enabled"] = false
+		case numericTypeOf(e.kind) != "":
+			field["type"] = numericTypeOf(e.kind)
+			if factor, is := strings.CutPrefix(argument, mapping.ScaleOption+"="); is {
+				field[mapping.ScaleOption] = json.Number(factor)
+			}
 		case e.kind == secondsKind:
 			field["format"] = "epoch_second"
 		case argument != "":

@@ -46,7 +46,7 @@ func searchConfigs(entries []entry) (map[string]string, error) {
 		switch {
 		case e.isPattern() && e.kind != "":
 			patterns = append(patterns, e)
-		case e.kind == "" || strings.Contains(e.kind, "(") || e.name == mapping.ValueField:
+		case e.kind == "" || strings.Contains(e.kind, "(") && numericTypeOf(e.kind) == "" || e.name == mapping.ValueField:
 			other = append(other, e)
 		default:
 			named = append(named, e)

@@ -79,6 +79,26 @@ func TestTypesOfTheNextFeatureLevel(t *testing.T) {
 	}
 }
 
+func TestNumericTypesKeepTheirPrecisionAtTheNextFeatureLevel(t *testing.T) {
+	const types = `{"properties":{"p":{"scaling_factor":100,"type":"scaled_float"},"t":{"type":"date_nanos"},"u":{"type":"unsigned_long"}}}`
+	w := newWorld(t)
+	w.expect("PUT /old", `{"mappings":`+types+`}`, 200, "")
+	if got := w.fieldsOf("old"); got != "p:double,t:date" {
+		t.Errorf("below the level: %s", got)
+	}
+	if _, err := w.Propose(t.Context(), &raftmeta.RaiseFeatureLevel{Level: raftmeta.SafeDefaultsLevel}); err != nil {
+		t.Fatal(err)
+	}
+	w.expect("PUT /new", `{"mappings":`+types+`}`, 200, "")
+	for _, topic := range []string{"old", "new"} { // a shipper sends its mapping again
+		w.expect("PUT /"+topic+"/_mapping", types, 200, "")
+	}
+	if got := w.fieldsOf("new"); got != "p:double(scaling_factor=100),t:date(nanos=true),u:long(unsigned=true)" {
+		t.Errorf("at the level: %s", got)
+	}
+	w.expect("PUT /new/_mapping", `{"properties":{"q":{"type":"scaled_float"}}}`, 400, "[scaling_factor] is required")
+}
+
 func TestMappingsThatWouldChangeResultsAreRejected(t *testing.T) {
 	w := newWorld(t)
 	w.expect("PUT /t", `{"mappings":{"properties":{"a":{"type":"ip"}}}}`, 200, "")

@@ -41,8 +41,9 @@ export function positionOf(id: string | null): Position | undefined {
 
 /** Takes the first sort value of a hit. Without the field, that is null or an extreme number. */
 export function sortedTime(sort: Hit["sort"] | undefined): number | undefined {
-  const ms = Number(String(sort?.[0]));
-  return Math.abs(ms) < 2 ** 62 ? ms : undefined;
+  const text = String(sort?.[0]);
+  if (!(Math.abs(Number(text)) < 2 ** 62)) return undefined;
+  return Number(/^\d{18,}$/.test(text) ? text.slice(0, -6) : text); // a date_nanos has nanoseconds
 }
 
 export const rowOfHit = ({ _index, _source, fields, sort }: Hit): Row => ({

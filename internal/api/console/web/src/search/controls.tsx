@@ -49,7 +49,7 @@ export function rangeLabel(from: string, to: string): string {
 }
 
 function TimeDialog({ search: { from, to, timeField }, fields }: { search: Search; fields?: Fields }) {
-  const dates = [...(fields?.types ?? [])].filter(([, type]) => type === "date").map(([name]) => name);
+  const dates = [...(fields?.types ?? [])].filter(([, type]) => type.startsWith("date")).map(([name]) => name);
   const names = [...new Set([eventTime, "_timestamp", ...dates, timeField])];
   const labels: Record<string, string> = {
     [eventTime]: "@timestamp: when the event happened",

@@ -17,7 +17,7 @@ export interface Fields {
 export const exactField = (fields: Fields | undefined, name: string) =>
   fields?.withKeyword.has(name) ? `${name}.keyword` : name;
 
-export const isNumeric = (type = "") => /^(long|integer|double|float|unsigned_long)$/.test(type);
+export const isNumeric = (type = "") => /^(long|integer|double|float|scaled_float|unsigned_long)$/.test(type);
 
 const sampleSize = 40;
 const defaultFacets = 4;
