@@ -348,7 +348,7 @@ lint-workflows: # Check the GitHub Actions workflow with actionlint and shellche
 .PHONY: dist dist-test kube-test kube-lab
 dist: # Write archives for Linux and macOS, deb and rpm packages, images, the Helm chart and checksums into dist: the same bytes for the same commit
 	rm -rf dist
-	GOTOOLCHAIN=go1.26.12 $(GO) run -C deploy/release . -registry '$(IMAGE_REGISTRY)'
+	GOTOOLCHAIN=go1.27.5 $(GO) run -C deploy/release . -registry '$(IMAGE_REGISTRY)'
 
 DEPLOYED = $(TEST) -count=1 -v -timeout 0 -tags deployed ./integration/deployed $(ROUNDS:%=-rounds %)
 
@@ -364,7 +364,7 @@ kube-lab: # Keep such a Kubernetes with HOSTS nodes up for KEEP, for manual use 
 	$(DEPLOYED) -run '^TestLab$$' $(KUBERNETES:%=-kubernetes %) -keep $(KEEP) $(HOSTS:%=-hosts %)
 
 tools: # Check that what the tests need is here
-	@command -v $(GO) >/dev/null || { echo 'Go 1.26 or newer is needed: https://go.dev/dl'; exit 1; }
+	@command -v $(GO) >/dev/null || { echo 'Go 1.27 or newer is needed: https://go.dev/dl'; exit 1; }
 
 clean: ## Remove what was built
 	rm -rf bin .cache dist

@@ -24,7 +24,7 @@ import (
 func inBubble(t *testing.T, f func(t *testing.T)) {
 	t.Helper()
 	if raceEnabled {
-		// Go 1.26 lets two threads run timers of a bubble with one race context (runtime.timer.unlockAndRun), which can crash
+		// Go lets two threads run timers of a bubble with one race context (runtime.timer.unlockAndRun), which can crash
 		// the detector. It finds races on one thread as well.
 		defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
 	}

@@ -19,7 +19,7 @@ if [[ -n ${CHRONIK_REFERENCE-} ]]; then
       mvn -q -B -f "$here/clients/java/pom.xml" -Dkafka.version="$CHRONIK_REFERENCE" \
         dependency:copy-dependencies -DincludeScope=runtime -DoutputDirectory="$dir/jars"
       rm -f "$dir"/jars/slf4j-reload4j-*.jar # slf4j-simple is the one that listens to the flags below
-      javac --release 17 -cp "$dir/jars/*" -d "$dir/classes" "$here/clients/java/src/ReferenceBroker.java"
+      javac --release 25 -cp "$dir/jars/*" -d "$dir/classes" "$here/clients/java/src/ReferenceBroker.java"
     } >&2
   fi
   classpath="$dir/jars/*:$dir/classes"

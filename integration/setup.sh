@@ -127,7 +127,7 @@ mirrormaker() {
 # classes compiles the driver that runs Kafka's tools in one JVM, and archives what such a JVM loads, which halves its start.
 classes() {
   rm -rf "$cache/classes" "$cache/driver.jsa"
-  javac --release 17 -cp "$cache/jars/*:$cache/other-jars/*" -d "$cache/classes" "$here"/clients/java/src/*.java
+  javac --release 25 -cp "$cache/jars/*:$cache/other-jars/*" -d "$cache/classes" "$here"/clients/java/src/*.java
   local cp
   cp=$(printf '%s:' "$cache"/jars/*.jar)$cache/classes.jar
   (cd "$cache/classes" && jar -c -f "$cache/classes.jar" .)

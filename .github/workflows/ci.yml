@@ -55,7 +55,15 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-go@v6
         with:
-          go-version: "1.26"
+          go-version: "1.27"
+      - uses: actions/setup-java@v5
+        with:
+          distribution: temurin
+          java-version: "25"
+      - uses: actions/setup-node@v6
+        with:
+          node-version: "26"
+      - uses: actions/setup-python@v6 # reads .python-version
       - uses: mamba-org/setup-micromamba@v2
         if: contains(fromJSON('["differential", "bucket-test", "kube-test"]'), matrix.target)
       - name: Install what the deployment tests need
@@ -86,7 +94,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-go@v6
         with:
-          go-version: "1.26"
+          go-version: "1.27"
           cache: false # a release is built from the source alone
       - name: Name the registry and the version
         run: |

@@ -10,7 +10,7 @@ export CGO_ENABLED=0 GOFLAGS='-mod=mod -trimpath -buildvcs=false'
 
 for program in kube-apiserver kube-controller-manager kube-scheduler; do
 	[[ -x bin/$program ]] && continue
-	printf 'module controlplane\ngo 1.26\nrequire k8s.io/kubernetes v%s\n' "$version" >go.mod
+	printf 'module controlplane\ngo 1.27\nrequire k8s.io/kubernetes v%s\n' "$version" >go.mod
 	awk -v sister="v0.$minor.$patch" '$2 == "=>" { print "replace", $1, "=>", $1, sister }' "$(cd / && go list -m -f '{{.GoMod}}' "k8s.io/kubernetes@v$version")" >>go.mod
 	go list -deps "k8s.io/kubernetes/cmd/$program" >/dev/null # downloads are not timed
 	stamp='-X k8s.io/component-base/version'

@@ -4,7 +4,7 @@
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/../../.."
 
-ruff=0.17.8 biome=2.6.11
+ruff=0.17.8 biome=2.6.13
 cache=$PWD/.cache/linters-$ruff-$biome
 if [[ ! -e $cache/installed ]]; then
   python3 -m venv "$cache"

@@ -27,7 +27,7 @@ func TestHangs(t *testing.T)     { t.Log("last words"); select {} }
 func TestWithGoTest(t *testing.T) {
 	t.Chdir(t.TempDir())
 	write := func(name, text string) { testutil.Must(t, os.WriteFile(name, []byte(text), 0o600)) }
-	write("go.mod", "module sample\ngo 1.26\n")
+	write("go.mod", "module sample\ngo 1.27\n")
 	write("sample_test.go", sample)
 	results := t.TempDir()
 	expect := func(what string, err error, out *strings.Builder, fails bool, want string) {

@@ -9,12 +9,12 @@
     <dependency>
       <groupId>co.elastic.clients</groupId>
       <artifactId>elasticsearch-java</artifactId>
-      <version>9.3.3</version>
+      <version>9.5.7</version>
     </dependency>
     <dependency>
       <groupId>org.opensearch.client</groupId>
       <artifactId>opensearch-java</artifactId>
-      <version>3.5.0</version>
+      <version>3.11.1</version>
     </dependency>
   </dependencies>
 </project>
