@@ -172,7 +172,7 @@ func zstded(level int, src, dst []byte) ([]byte, error) {
 	if level == 0 || level > 22 {
 		level = zstdDefaultLevel
 	}
-	speed := zstd.EncoderLevelFromZstd(level)
+	speed := min(zstd.EncoderLevelFromZstd(level), zstd.SpeedBestCompression) // the one above takes up to 40 times as long
 	e, _ := zstdWriters[speed].Get().(*zstd.Encoder)
 	if e == nil {
 		var err error
