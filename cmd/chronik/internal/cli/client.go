@@ -72,23 +72,22 @@ func (f *clientFlags) connect(a *app, opts ...kgo.Opt) (*kgo.Client, error) {
 
 // reach creates a client and checks that a node responds.
 func (f *clientFlags) reach(a *app, seeds []string, opts []kgo.Opt) (*kgo.Client, error) {
-	// While it waits for a connection's first response, Ping ignores its own context, but it obeys the client's.
-	life, end := context.WithCancel(context.Background())
-	giveUp := time.AfterFunc(f.Timeout, end)
-	client, err := kgo.NewClient(append([]kgo.Opt{kgo.WithContext(life)}, opts...)...) // a caller's own context wins
+	client, err := kgo.NewClient(opts...)
 	if err != nil {
 		return nil, err
 	}
-	ctx, cancel := context.WithTimeout(a.ctx, min(f.Timeout, 5*time.Second))
+	ctx, cancel := context.WithTimeout(a.ctx, f.Timeout)
 	defer cancel()
+	retrying, stop := context.WithTimeout(ctx, 5*time.Second)
+	defer stop()
 	err = client.Ping(ctx)
-	for hungUp(err) && deadline.Sleep(ctx, pollPause) == nil {
+	for hungUp(err) && deadline.Sleep(retrying, pollPause) == nil {
 		again := client.Ping(ctx)
 		if end, _ := ctx.Deadline(); again == nil || time.Now().Before(end) { // an attempt that timed out gives no information about the node
 			err = again
 		}
 	}
-	if !giveUp.Stop() && (err == nil || errors.Is(err, kgo.ErrClientClosed) || errors.Is(err, context.Canceled)) {
+	if errors.Is(err, context.DeadlineExceeded) && ctx.Err() != nil {
 		err = fmt.Errorf("no Kafka response within %v; check that this is the Kafka port", f.Timeout)
 	}
 	switch {

@@ -53,7 +53,7 @@ func TestJSONShapes(t *testing.T) {
 		"[\n{\"a\":1},\n{\"a\":2},\n]\n":     "error: the input starts as JSON, but is invalid in line 4",
 		"[\n{\"a\":1},\n{\"a\":":             "error: the input starts as JSON, but is invalid in line 3",
 		"{\n\"a\":1\n}\n{\n\"a\":x\n}\n":     `{"a":1}|error: invalid JSON`,
-		"[\n1\n]\n[\n2\n]\n[\n3":             `1|2|3|error: invalid JSON: unexpected EOF`,
+		"[\n1\n]\n[\n2\n]\n[\n3":             `1|2|3|error: invalid JSON: unexpected end of JSON input`,
 		"[\n1\n]\n[\n2\n]\n{\"a\":1}\n[3]\n": `1|2|error: invalid JSON: other text follows`,
 	} {
 		if want == asLines {
