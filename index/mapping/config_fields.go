@@ -134,7 +134,8 @@ func (f *Field) setOption(option string) error {
 	case f.Kind == Long && name+"="+value == UnsignedOption:
 		f.Unsigned = true
 	case f.Kind == Double && name == ScaleOption:
-		if f.Scale, _ = parseDouble(value); !(f.Scale > 0) || math.IsInf(f.Scale, 0) {
+		f.Scale, _ = parseDouble(value)
+		if !(f.Scale > 0) || math.IsInf(f.Scale, 0) {
 			return fmt.Errorf("%s is %q, which is not a positive number", ScaleOption, value)
 		}
 	case f.Kind != Text:

@@ -18,7 +18,8 @@ func (b *Builder) AddTo(batch *writer.Batch, r *Record, memory *budget.Meter) (S
 		return Skipped{}, memory.Err()
 	}
 	analyzed := b.analyze()
-	if b.readAll(batch); memory.Err() != nil {
+	b.readAll(batch)
+	if memory.Err() != nil {
 		return Skipped{}, memory.Err()
 	}
 
