@@ -74,7 +74,7 @@ func TestShareGroupOffsetsAreResetAndDeleted(t *testing.T) {
 	n.wantCode("no such topic", startAt("q", "gone", 0, 1), 0, kerr.UnknownTopicOrPartition)
 	n.wantCode("no such partition", startAt("q", "there", 2, 1), 0, kerr.UnknownTopicOrPartition)
 	n.wantCode("a negative offset", startAt("q", "there", 0, -1), 0, kerr.InvalidRequest)
-	n.wantCode("a long group id", startAt(strings.Repeat("q", 1<<15), "there", 0, 1), 0, kerr.InvalidRequest)
+	n.wantCode("a long group id", testutil.WithLongString(startAt(testutil.Long, "there", 0, 1), 1<<15), 0, kerr.InvalidRequest)
 	n.wantShareOffsets("q")
 	n.wantCode("a new group", startAt("q", "there", 0, 1), 0, nil)
 	n.wantShareOffsets("q", "1 2 0", "0 0 0")

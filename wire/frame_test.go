@@ -232,9 +232,21 @@ func TestFirstRequestMayBeLarge(t *testing.T) {
 	s := startServer(t, Options{}, heartbeatAPI(echo))
 	c := s.dial()
 	large := heartbeat()
-	large.MemberID = strings.Repeat("m", 600_000)
-	c.send(frame(large, 0))
+	large.MemberID = testutil.Long
+	c.send(frame(testutil.WithLongString(large, 600_000), 0))
 	c.expectEcho(0, 1)
+}
+
+// TestResponseWithTooLongAStringEndsItsConnection checks that earlier responses arrive, and that no broken frame follows.
+func TestResponseWithTooLongAStringEndsItsConnection(t *testing.T) {
+	describe := func(r *Request) {
+		r.Reply(&kmsg.DescribeGroupsResponse{Groups: []kmsg.DescribeGroupsResponseGroup{{Group: strings.Repeat("g", 1<<15)}}})
+	}
+	s := startServer(t, Options{}, heartbeatAPI(echo), API{Key: int16(kmsg.DescribeGroups), Max: 5, Handle: describe})
+	c := s.dial()
+	c.send(heartbeats(0, 1), frame(&kmsg.DescribeGroupsRequest{Version: 5}, 1))
+	c.expectEcho(0, 1)
+	c.gone()
 }
 
 // TestGarbage sends random bytes on many connections. A valid connection must still be served.

@@ -121,7 +121,7 @@ func (r *Request) answer(resp kmsg.Response) {
 	}
 }
 
-// Body is the body of a response in the version of its request.
+// Body is the body of a response in the version of its request. AppendTo returns nil if a string is too long for the protocol.
 type Body interface{ AppendTo(dst []byte) []byte }
 
 // ReplyBody is Reply for a body that encodes itself, which it does before ReplyBody returns.
@@ -135,6 +135,12 @@ func (r *Request) encode(body Body, flexible bool) {
 	c := newChunk(r.sizeHint())
 	b := appendResponseHeader(c.b[:0], r.Key, r.CorrelationID, flexible)
 	b = body.AppendTo(b)
+	if b == nil { // as when it repeats an oversized name of the request, which Kafka answers in the same way
+		c.release()
+		r.closing = &closeError{closedByHandler, errLongString}
+		r.conn.publish(r)
+		return
+	}
 	setFrameLength(b, len(b)-lengthSize)
 	c.b = b                                // append may have moved it
 	if cap(b) > max(4*len(b), leastRead) { // the hint was another client's large reply
@@ -249,7 +255,10 @@ func (r *Request) claim(how string) bool {
 	return false
 }
 
-var errClosedByHandler = errors.New("closed by the handler")
+var (
+	errClosedByHandler = errors.New("closed by the handler")
+	errLongString      = errors.New("the response has a string of more than 32,767 bytes")
+)
 
 // violation is the panic value for a handler bug in Strict mode. It is not recovered.
 type violation string

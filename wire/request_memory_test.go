@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-stream/chronik/internal/base/budget"
+	"github.com/chronik-stream/chronik/internal/testkit/testutil"
 )
 
 func smallNode() *budget.Node {
@@ -74,9 +75,7 @@ func TestSmallRequestsNeedNoBudget(t *testing.T) {
 }
 
 func TestWhatCanNeverFitEndsItsConnectionAtOnce(t *testing.T) {
-	long := heartbeat()
-	long.Group = strings.Repeat("g", 150_000)
-	long.SetVersion(4)
+	long := testutil.WithLongString(&kmsg.HeartbeatRequest{Version: 4, Group: testutil.Long}, 150_000)
 	nested := produceTo(100)
 	nested.Topics[0].Topic = strings.Repeat("t", 10_000)
 	for name, req := range map[string]kmsg.Request{

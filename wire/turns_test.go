@@ -2,7 +2,6 @@ package wire
 
 import (
 	"net"
-	"strings"
 	"testing"
 	"time"
 
@@ -13,9 +12,7 @@ import (
 )
 
 func TestRequestsOfAClientThatHasLeft(t *testing.T) {
-	large := heartbeat()
-	large.Group = strings.Repeat("g", largeRequestBytes/stringCopies)
-	large.SetVersion(4)
+	large := testutil.WithLongString(&kmsg.HeartbeatRequest{Version: 4, Group: testutil.Long}, largeRequestBytes/stringCopies)
 	for name, c := range map[string]struct {
 		req    kmsg.Request
 		active string

@@ -86,6 +86,9 @@ const maxThrottle = time.Second
 func ask[R kmsg.Response](ctx context.Context, c *Console, q *request, broker int32, req kmsg.Request) (R, error) {
 	var none R
 	frame := kmsg.NewRequestFormatter(kmsg.FormatterClientID(clientID)).AppendRequest(nil, req, 0)
+	if frame == nil {
+		return none, refuse(http.StatusBadRequest, "a name or a value has more than 32,767 bytes")
+	}
 	raw, err := c.exchange(ctx, q, broker, frame)
 	if err != nil {
 		return none, err

@@ -96,7 +96,7 @@ func (a *API) describeCreated(t *kmsg.CreateTopicsResponseTopic, topic *raftmeta
 	t.ReplicationFactor = int16(topic.ReplicationFactor())
 	for _, v := range config.ResolveTopic(topic.Config, a.settings.Layers()).Values() {
 		t.Configs = append(t.Configs, kmsg.CreateTopicsResponseTopicConfig{
-			Name: v.Name, Value: v.Shown(), Source: int8(v.Source), ReadOnly: v.ReadOnly, IsSensitive: v.Sensitive,
+			Name: v.Name, Value: v.Shown(), Source: int8(v.Source), ReadOnly: v.ReadOnly, IsSensitive: v.Hidden(),
 		})
 	}
 }

@@ -41,7 +41,7 @@ func (a *API) describeConfigs(r *wire.Request) {
 func describeConfig(v config.Value, req *kmsg.DescribeConfigsRequest) kmsg.DescribeConfigsResponseResourceConfig {
 	c := kmsg.NewDescribeConfigsResponseResourceConfig()
 	c.Name, c.Value = v.Name, v.Shown()
-	c.ReadOnly, c.IsSensitive = v.ReadOnly, v.Sensitive
+	c.ReadOnly, c.IsSensitive = v.ReadOnly, v.Hidden()
 	c.IsDefault = v.Source == config.SourceDefault
 	c.Source, c.ConfigType = kmsg.ConfigSource(v.Source), kmsg.ConfigType(v.Type)
 	if req.IncludeSynonyms {

@@ -1,5 +1,7 @@
 package config
 
+import "math"
+
 // Layers holds the broker configs by source. Invalid values, which only another release can have written, are ignored.
 // Nil maps are empty.
 type Layers struct {
@@ -18,9 +20,12 @@ type Setting struct {
 	effective string // Value in the unit of the key asked for
 }
 
-// Shown is the value as a client may see it: nil if it is sensitive.
+// maxString is the longest string of Kafka's protocol.
+const maxString = math.MaxInt16
+
+// Shown is the value as a client may see it: nil if it is sensitive or too long.
 func (s Setting) Shown() *string {
-	if s.sensitive {
+	if s.sensitive || len(s.Value) > maxString {
 		return nil
 	}
 	return &s.Value
@@ -39,9 +44,12 @@ type Value struct {
 	parsed value
 }
 
-// Shown is the value as a client may see it: nil if there is none or it is sensitive.
+// Hidden reports whether clients do not get the value, because it is sensitive or too long for them.
+func (v Value) Hidden() bool { return v.Sensitive || len(v.Value) > maxString }
+
+// Shown is the value as a client may see it: nil if there is none or it is hidden.
 func (v Value) Shown() *string {
-	if v.Null || v.Sensitive {
+	if v.Null || v.Hidden() {
 		return nil
 	}
 	return &v.Value

@@ -230,3 +230,14 @@ func TestBrokerConfig(t *testing.T) {
 		t.Errorf("-want +got:\n%s", diff)
 	}
 }
+
+func TestValueThatKafkaCannotCarryIsHidden(t *testing.T) {
+	for _, size := range []int{maxString, maxString + 1} {
+		fields := strings.Repeat("a", size-len(":text")) + ":text"
+		v := Value{Key: &Key{}, Value: fields, Synonyms: []Setting{{Value: fields}}}
+		want := size > maxString
+		if v.Hidden() != want || (v.Shown() == nil) != want || (v.Synonyms[0].Shown() == nil) != want {
+			t.Errorf("a value of %d bytes: hidden is not %v everywhere", size, want)
+		}
+	}
+}
