@@ -42,6 +42,11 @@ func TestLargeIdleChunkKeepsOneSegmentFile(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+	searching, err := s.row[0].handle.reader() // Bleve keeps the segments of its snapshot
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer searching.Close()
 	s.CloseIdle(time.Now().Add(time.Hour))
 	files, err := filepath.Glob(filepath.Join(s.row[0].dir, indexName, "*"+segmentSuffix))
 	if err != nil || len(files) != 1 {

@@ -83,7 +83,7 @@ func (c *chunk) park() {
 		return // heal or Close closes it
 	}
 	s.mu.Lock()
-	h, sealed := c.handle, c.sealedLocked()
+	h, sealed, docs := c.handle, c.sealedLocked(), c.state.Docs
 	c.seen = nil
 	s.mu.Unlock()
 	if h == nil {
@@ -91,11 +91,27 @@ func (c *chunk) park() {
 	}
 	c.parked = c.closeHandle() == nil && !sealed
 	c.dropBuilder()
-	if c.parked && !h.readOnly { // Bleve removes the inputs of a merge only with its next write
-		if list, err := checkBolt(h.dir); err == nil {
-			_ = removeStrays(h.dir, list.segments) // or the next time
-		}
+	if c.parked && !h.readOnly && docs >= largeDocs {
+		_ = s.removeMerged(h.dir) // or the next time
 	}
+}
+
+// removeMerged removes the segments of a closed index that were merged into others, which Bleve would do only with its next
+// write. root.bolt may still name them in its older snapshots. The caller holds the chunk's gate.
+func (s *Set) removeMerged(dir string) error {
+	if _, err := checkBolt(dir); err != nil {
+		return err
+	}
+	h, err := openHandle(&s.opt, dir, true, func(*handle, error) {})
+	if err != nil {
+		return err
+	}
+	defer func() { s.abandon(h.close(closeLimit)) }()
+	found, err := h.newestContent()
+	if err != nil {
+		return err
+	}
+	return removeStrays(dir, found.segments)
 }
 
 // unpark opens a parked chunk. This process has checked or written its segments, so they are not read again. The

@@ -80,13 +80,13 @@ func TestAggregationsAsShown(t *testing.T) {
 	}
 	c := openChunk(t, m, Info{Topic: "t", Base: 0, End: 3}, records, nil)
 	for body, want := range map[string]string{
-		`{"a":{"terms":{"field":"level"}}}`:            `sterms#a [warn "" 2] [error "" 1] error 0 other 0`,
-		`{"a":{"terms":{"field":"level","size":1}}}`:   `sterms#a [warn "" 2] error 0 other 1`,
-		`{"a":{"terms":{"field":"ok"}}}`:               `lterms#a [1 "true" 2] [0 "false" 1] error 0 other 0`,
-		`{"a":{"terms":{"field":"at"}}}`:               `lterms#a [1774744200000 "2026-03-29T00:30:00.000Z" 1] error 0 other 0`,
-		`{"a":{"terms":{"field":"ip"}}}`:               `sterms#a [10.0.0.1 "" 1] error 0 other 0`,
-		`{"a":{"terms":{"field":"none","missing":7}}}`: `sterms#a [7 "" 3] error 0 other 0`,
-		`{"a":{"terms":{"field":"level","order":{"m":"desc"}},"aggs":{"m":{"max":{"field":"n"}}}}}`:                                                     `sterms#a [error "" 1 max#m 100 ] [warn "" 2 max#m 25 ] error 0 other 0`,
+		`{"a":{"terms":{"field":"level"}}}`:                                                         `sterms#a [warn "" 2] [error "" 1] error 0 other 0`,
+		`{"a":{"terms":{"field":"level","size":1}}}`:                                                `sterms#a [warn "" 2] error 0 other 1`,
+		`{"a":{"terms":{"field":"ok"}}}`:                                                            `lterms#a [1 "true" 2] [0 "false" 1] error 0 other 0`,
+		`{"a":{"terms":{"field":"at"}}}`:                                                            `lterms#a [1774744200000 "2026-03-29T00:30:00.000Z" 1] error 0 other 0`,
+		`{"a":{"terms":{"field":"ip"}}}`:                                                            `sterms#a [10.0.0.1 "" 1] error 0 other 0`,
+		`{"a":{"terms":{"field":"none","missing":7}}}`:                                              `sterms#a [7 "" 3] error 0 other 0`,
+		`{"a":{"terms":{"field":"level","order":{"m":"desc"}},"aggs":{"m":{"max":{"field":"n"}}}}}`: `sterms#a [error "" 1 max#m 100 ] [warn "" 2 max#m 25 ] error 0 other 0`,
 		`{"a":{"terms":{"field":"level","order":{"f>s.avg":"asc"}},"aggs":{"f":{"filter":{"term":{"ok":true}},"aggs":{"s":{"stats":{"field":"n"}}}}}}}`: `sterms#a [warn "" 2 filter#f 0 ] [error "" 1 filter#f 0 ] error 0 other 0`,
 		`{"a":{"max":{"field":"at"}}}`:   `max#a 1.7747442e+12 2026-03-29T00:30:00.000Z`,
 		`{"a":{"min":{"field":"none"}}}`: `min#a NaN `,
