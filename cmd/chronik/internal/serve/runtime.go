@@ -36,10 +36,10 @@ func tuneRuntime() {
 }
 
 // gcPercent returns the GOGC for a live heap. Garbage may be four times a small heap, but of a large one, which is
-// mostly metadata, that would be gigabytes. So it is at most 160 MiB, or half the live heap if that is more.
+// mostly metadata, that would be gigabytes. So it is at most 32 MiB and half the live heap.
 func gcPercent(liveBytes uint64) int {
-	const garbageBytes = 160 << 20
-	return int(min(max(100*garbageBytes/max(liveBytes, 1), 50), 400))
+	const garbageBytes = 32 << 20
+	return int(min(50+100*garbageBytes/max(liveBytes, 1), 400))
 }
 
 // followLiveHeap sets GOGC now, and again after each collection.
