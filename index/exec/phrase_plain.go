@@ -36,14 +36,39 @@ func (p *plainPhrase) occursIn(text []byte) (has, known bool) {
 	if p.verbatimIn(text) {
 		return true, true
 	}
+	return p.isAmongWords(text)
+}
+
+// verbatimIn reports whether the first verbatim occurrence of the phrase in a text consists of whole words. It does not split the
+// rest of the text, which may be a stack trace.
+func (p *plainPhrase) verbatimIn(text []byte) bool {
+	phrase := p.wanted[1 : len(p.wanted)-1]
+	at := bytes.Index(text, phrase)
+	if at < 0 {
+		return false
+	}
+	near := upToSpaces(text, at, at+len(phrase))
+	if len(near) == len(phrase) {
+		return true
+	}
+	has, _ := p.isAmongWords(near)
+	return has
+}
+
+func (p *plainPhrase) isAmongWords(text []byte) (has, known bool) {
 	p.words, known = mapping.AppendWords(p.words[:0], text)
 	return known && bytes.Contains(p.words, p.wanted), known
 }
 
-// verbatimIn reports whether a text has the phrase verbatim. A space ends a word in any text.
-func (p *plainPhrase) verbatimIn(text []byte) bool {
-	return bytes.HasPrefix(text, p.wanted[1:]) || bytes.HasSuffix(text, p.wanted[:len(p.wanted)-1]) ||
-		bytes.Contains(text, p.wanted)
+// upToSpaces widens a part of a text to the white space around it, which ends a word in any text.
+func upToSpaces(text []byte, start, end int) []byte {
+	for start > 0 && text[start-1] != ' ' && text[start-1] != '\n' {
+		start--
+	}
+	for end < len(text) && text[end] != ' ' && text[end] != '\n' {
+		end++
+	}
+	return text[start:end]
 }
 
 // endIn returns the length of the shortest prefix of a term that has the phrase verbatim and then a space, or 0.

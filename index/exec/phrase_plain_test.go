@@ -9,7 +9,7 @@ import (
 
 func TestPlainPhraseAgreesWithTokens(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 2))
-	pieces := []string{"a", "B", "1", "2", "é", " ", " ", " ", ".", "-", ",", "_", "'"}
+	pieces := []string{"a", "B", "1", "2", "é", " ", " ", " ", ".", "-", ",", "_", "'", "\n", `\`, "n", "\x1b[", "m"}
 	text := func(n int) (out []byte) {
 		for range n {
 			out = append(out, pieces[rng.IntN(len(pieces))]...)
@@ -17,7 +17,7 @@ func TestPlainPhraseAgreesWithTokens(t *testing.T) {
 		return out
 	}
 	field, found := mapping.Field{Path: "m"}.WordField(), 0
-	for range 20_000 {
+	for range 200_000 {
 		n := phraseNode{field: field}
 		for _, token := range field.Analyze(text(4)) {
 			n.terms = append(n.terms, phraseTerm{string(token.Term), token.Position})
