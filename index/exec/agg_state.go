@@ -213,7 +213,7 @@ func (s *state) merge(agg dsl.NamedAgg, o *state) {
 		}
 	}
 	for key, theirs := range o.buckets {
-		if s.buckets[key] == nil {
+		if s.missed > 0 && s.buckets[key] == nil {
 			theirs.missed += s.missed
 		}
 		s.add(agg, key, theirs)

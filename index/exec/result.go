@@ -3,6 +3,7 @@ package exec
 import (
 	"encoding/json"
 	"math"
+	"slices"
 	"strconv"
 	"time"
 
@@ -248,10 +249,15 @@ func (f *finisher) terms(r *AggResult, p part, a dsl.TermsAgg) {
 	if p.unsure {
 		r.DocCountErrorUpperBound = -1
 	}
-	for _, e := range p.ordered(p.named, a.Order) {
-		if e.bucket.docs < int64(a.MinDocCount) || a.MaxDocCount > 0 && e.bucket.docs > int64(a.MaxDocCount) {
-			continue
-		}
+	entries, compare := p.entries(p.named, a.Order)
+	entries = slices.DeleteFunc(entries, func(e entry) bool {
+		return e.bucket.docs < int64(a.MinDocCount) || a.MaxDocCount > 0 && e.bucket.docs > int64(a.MaxDocCount)
+	})
+	if a.Size < len(entries) {
+		partitionAt(entries, a.Size, compare)
+	}
+	slices.SortFunc(entries[:min(a.Size, len(entries))], compare)
+	for _, e := range entries {
 		if len(r.Buckets) == a.Size {
 			r.SumOtherDocCount += e.bucket.docs
 			continue

@@ -80,9 +80,13 @@ func (c *termCounter) collectWhole(s *state) (done bool, err error) {
 		if err != nil {
 			return true, err
 		}
-		if least > 0 && len(s.buckets) == 0 {
-			s.buckets = make(map[string]*bucket, keep)
+	}
+	if len(s.buckets) == 0 && !c.plan.filter.set() {
+		terms, err := snapshot.CountTerms(field.IndexName(), nil, nil)
+		if err != nil {
+			return true, err
 		}
+		s.buckets = make(map[string]*bucket, min(terms/uint64(max(1, snapshot.Segments())), uint64(keep), exactTerms))
 	}
 	err = snapshot.EachTerm(field.IndexName(), nil, nil, func(term []byte, docs uint64) error {
 		seen++
