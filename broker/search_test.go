@@ -217,3 +217,19 @@ func TestSearchOnThreeNodes(t *testing.T) {
 		n.finds("logs", "first OR fourth", "0-0", "0-3")
 	}
 }
+
+func TestConnectEnvelopesAreSearchedWithTheirTypes(t *testing.T) {
+	sale := func(total string) string {
+		return `{"schema":{"type":"struct","fields":[{"type":"bytes","optional":true,"name":"org.apache.kafka.connect.data.Decimal",` +
+			`"parameters":{"scale":"2"},"field":"total"}]},"payload":{"total":"` + total + `"}}`
+	}
+	n := startNode(t, nil)
+	n.createTopic("sales", 1, "search.enable", "true")
+	n.raw().produce(9, -1, "sales", 0, testBatch(t, nil, sale("fQ=="), sale("Yag="), sale("no decimal")))
+	n.finds("sales", "payload.total:<2", "0-0")
+	n.finds("sales", "payload.total:250", "0-1")
+	n.finds("sales", "optional OR struct", "0-2")
+	if got := n.metric("chronik_search_malformed_envelopes_total"); got != 1 {
+		t.Errorf("%v malformed envelopes were counted, want 1", got)
+	}
+}

@@ -1,6 +1,7 @@
 package indexer
 
 import (
+	"cmp"
 	"context"
 	"encoding/hex"
 	"slices"
@@ -11,7 +12,7 @@ import (
 	"github.com/chronik-stream/chronik/wire/serde/schemaid"
 )
 
-// decoder converts keys and values that name a schema to text, for one time slice or one Cursor. Both decode in the
+// decoder converts keys and values that name a schema, and the envelopes of Kafka Connect, to text, for one time slice or one Cursor. Both decode in the
 // same way, so the index and the records that a search reads agree. The zero value is ready to use, and allocates
 // nothing until it sees such a record.
 type decoder struct {
@@ -37,7 +38,8 @@ const (
 
 // decode decodes r in place. The result is valid until the next call.
 func (d *decoder) decode(ctx context.Context, s *Shard, r *mapping.Record, named schemaid.Headers) error {
-	if s.keeper.opt.Schemas == nil || !named.Names(r.Key, r.Value) {
+	envelope, wrapped := serde.OpenEnvelope(r.Value)
+	if s.keeper.opt.Schemas == nil || !wrapped && !named.Names(r.Key, r.Value) {
 		return nil
 	}
 	if d.decoder == nil {
@@ -64,7 +66,23 @@ func (d *decoder) decode(ctx context.Context, s *Shard, r *mapping.Record, named
 	if decoded.Problem != "" && d.registry.State().Active {
 		r.Undecoded = decoded.Problem
 	}
+	if wrapped && !decoded.ValueDecoded {
+		return d.unwrap(r, envelope)
+	}
 	return nil
+}
+
+// unwrap leaves a malformed envelope as it is, so that it is searched as plain JSON.
+func (d *decoder) unwrap(r *mapping.Record, e serde.Envelope) error {
+	text, problem, err := d.decoder.Unwrap(e)
+	if text != nil {
+		r.Value = text
+	}
+	if problem != "" && err == nil && d.indexing {
+		d.shard.keeper.metrics.malformed.Inc()
+	}
+	r.Undecoded = cmp.Or(r.Undecoded, problem)
+	return err
 }
 
 func (d *decoder) close() {

@@ -16,6 +16,7 @@ import (
 type metrics struct {
 	records     prometheus.Counter
 	skipped     *prometheus.CounterVec
+	malformed   prometheus.Counter
 	input       prometheus.Counter
 	batches     prometheus.Histogram
 	visible     prometheus.Histogram
@@ -46,9 +47,10 @@ func newMetrics(reg prometheus.Registerer, k *Keeper) *metrics {
 		reg.MustRegister(levels{k})
 	}
 	return &metrics{
-		records: counter("indexed_records_total", "Records that were indexed, those of chunks that are built again too."),
-		skipped: counters("skipped_records_total", "Values, or with reason unreadable, too_large and poisoned whole records, that are not in the index.", "reason"),
-		input:   counter("input_bytes_total", "Bytes of keys, values and headers that were indexed."),
+		records:   counter("indexed_records_total", "Records that were indexed, those of chunks that are built again too."),
+		skipped:   counters("skipped_records_total", "Values, or with reason unreadable, too_large and poisoned whole records, that are not in the index.", "reason"),
+		malformed: counter("malformed_envelopes_total", "Records of Kafka Connect that do not match the schema in their envelope, and are searched as plain JSON."),
+		input:     counter("input_bytes_total", "Bytes of keys, values and headers that were indexed."),
 		batches: f.NewHistogram(prometheus.HistogramOpts{
 			Name: "chronik_search_batch_seconds", Help: "Time to index one batch.", Buckets: prometheus.ExponentialBuckets(0.001, 2, 14),
 		}),

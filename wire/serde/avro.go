@@ -389,36 +389,27 @@ const day = 24 * time.Hour
 // does not fit the base type is ignored.
 func (t *avroType) readLogicalType() {
 	logical, connect := t.definition.get("logicalType").string(), t.definition.get("connect.name").string()
-	switch cmp.Or(logical, connect) {
-	case "date", "io.debezium.time.Date", "org.apache.kafka.connect.data.Date":
-		t.showAsTime(avroInt, day)
-	case "timestamp-millis", "local-timestamp-millis", "io.debezium.time.Timestamp",
-		"org.apache.kafka.connect.data.Timestamp":
-		t.showAsTime(avroLong, time.Millisecond)
-	case "timestamp-micros", "local-timestamp-micros", "io.debezium.time.MicroTimestamp":
-		t.showAsTime(avroLong, time.Microsecond)
-	case "timestamp-nanos", "local-timestamp-nanos", "io.debezium.time.NanoTimestamp":
-		t.showAsTime(avroLong, time.Nanosecond)
+	switch name := cmp.Or(logical, connect); name {
+	case "date":
+		t.showAsTime(day)
+	case "timestamp-millis", "local-timestamp-millis":
+		t.showAsTime(time.Millisecond)
+	case "timestamp-micros", "local-timestamp-micros":
+		t.showAsTime(time.Microsecond)
+	case "timestamp-nanos", "local-timestamp-nanos":
+		t.showAsTime(time.Nanosecond)
 	case "decimal", connectDecimal:
 		t.readDecimal(connect == connectDecimal)
 	case "uuid":
 		t.uuid = t.kind == avroFixed && t.size == len(schemaid.GUID{})
-	case "io.debezium.data.VariableScaleDecimal":
+	case variableDecimal:
 		t.variableDecimal = len(t.fields) == 2 && t.fields[0].typ.kind == avroInt && t.fields[1].typ.kind == avroBytes
+	default:
+		t.showAsTime(connectTimes[name])
 	}
-	if strings.HasSuffix(connect, ".Envelope") || strings.HasPrefix(connect, "io.debezium.connector.") {
-		for _, f := range t.fields {
-			if unit := debeziumTimes[f.name]; unit != 0 {
-				f.typ.showAsTime(avroLong, unit)
-			}
-		}
+	for _, f := range t.fields {
+		f.typ.showAsTime(debeziumTime(connect, f.name))
 	}
-}
-
-const connectDecimal = "org.apache.kafka.connect.data.Decimal"
-
-var debeziumTimes = map[string]time.Duration{
-	"ts_ms": time.Millisecond, "ts_us": time.Microsecond, "ts_ns": time.Nanosecond,
 }
 
 // readDecimal accepts any scale from Kafka Connect, whose decimals need no precision.
@@ -441,11 +432,12 @@ func (t *avroType) readDecimal(connect bool) {
 	t.decimal = err == nil && (connect || t.precision > 0)
 }
 
-func (t *avroType) showAsTime(kind avroKind, unit time.Duration) {
-	if t.kind == kind {
+// showAsTime has no effect with a unit of 0. Days are an int, and the other units a long.
+func (t *avroType) showAsTime(unit time.Duration) {
+	if unit == day && t.kind == avroInt || unit != day && unit != 0 && t.kind == avroLong {
 		t.unit = unit
 	}
 	for _, branch := range t.branches {
-		branch.showAsTime(kind, unit)
+		branch.showAsTime(unit)
 	}
 }

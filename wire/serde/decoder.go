@@ -52,6 +52,9 @@ type Decoder struct {
 	faults     schemaid.Faults // of the current record
 	foreign    bool            // the ids of the current record are from another cluster
 	key, value walker
+
+	envelopes     map[string]connectSchema // by their text
+	envelopeBytes int                      // of those
 }
 
 const (
@@ -92,10 +95,7 @@ const KeyBytes = "; the key's bytes are "
 // Decode decodes the key and the value if they name a schema that they match to their last byte. An error is that of
 // the registry or of the memory budget, and never caused by the bytes of the record.
 func (d *Decoder) Decode(ctx context.Context, key, value []byte, h schemaid.Headers) (r Record, err error) {
-	if d.memory.Used() > 0 || d.memory.Err() != nil {
-		d.key, d.value = walker{}, walker{}
-		d.memory.Rewind(0)
-	}
+	d.rewind()
 	var ofKey string
 	d.key.lost, d.value.lost, d.faults = "", "", schemaid.Faults{}
 	d.foreign = d.Copied || h.Copied
@@ -122,6 +122,14 @@ func (d *Decoder) Decode(ctx context.Context, key, value []byte, h schemaid.Head
 		r.Problem = "key: " + ofKey
 	}
 	return r, err
+}
+
+// rewind frees what a large record has left.
+func (d *Decoder) rewind() {
+	if d.memory.Used() > 0 || d.memory.Err() != nil {
+		d.key, d.value = walker{}, walker{}
+		d.memory.Rewind(0)
+	}
 }
 
 func (d *Decoder) part(
@@ -181,14 +189,18 @@ func (d *Decoder) lookup(ctx context.Context, ref schemaid.Ref) (Entry, error) {
 	return e, err
 }
 
-// walk decodes with growing limits and reserves each one first, because the size of the JSON is unknown until it is
-// written.
 func (d *Decoder) walk(w *walker, s *Schema, f *schemaid.Frame) error {
+	return d.grow(w, len(f.Payload), func() error { return s.decode(w, f) })
+}
+
+// grow decodes an input with growing limits and reserves each one first, because the size of the JSON is unknown until it is
+// written.
+func (d *Decoder) grow(w *walker, inputBytes int, decode func() error) error {
 	const growth, copies = 4, 3 // a slice that grows, and Protobuf's entries
-	most := outputLimit(len(f.Payload))
+	most := outputLimit(inputBytes)
 	for w.limit = min(firstLimit, most); ; {
 		w.out, w.exact, w.doubt = w.out[:0], d.Exact, ""
-		err := s.decode(w, f)
+		err := decode()
 		if err == nil {
 			err = w.room(0)
 		}
