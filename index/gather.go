@@ -65,8 +65,7 @@ func (s *Searcher) newGathering(ctx context.Context, r Request) (*gathering, err
 	if len(g.search.Options.Indices) > 0 {
 		patterns = g.search.Options.Indices
 	}
-	s.expect(ctx, r.Who, patterns...)
-	g.topics, err = s.resolve(r.Who, patterns, g.search.Options)
+	g.topics, err = s.resolve(ctx, r.Who, patterns, g.search.Options)
 	if err != nil {
 		return nil, err
 	}

@@ -17,7 +17,15 @@ import (
 // resolve returns the topics that patterns name, sorted by name. Each name or pattern adds its topics, in order, and one
 // that begins with '-' removes them. A leading exclusion starts from all topics. Patterns skip topics that the user may
 // not read. A name in double quotes is literal, because Kafka allows topics such as _all and -x.
-func (s *Searcher) resolve(who Principal, patterns []string, options dsl.Options) ([]*Topic, error) {
+func (s *Searcher) resolve(ctx context.Context, who Principal, given []string, options dsl.Options) (_ []*Topic, err error) {
+	patterns, now := make([]string, len(given)), s.o.Now()
+	for i, pattern := range given {
+		patterns[i], err = dsl.ResolveName(pattern, now)
+		if err != nil {
+			return nil, err
+		}
+	}
+	s.expect(ctx, who, patterns...)
 	all := s.o.Cluster.Topics(who.Tenant)
 	if len(patterns) == 0 || strings.HasPrefix(patterns[0], "-") {
 		patterns = append([]string{"*"}, patterns...)
@@ -169,8 +177,7 @@ func (s *ShardStatus) Complete() bool {
 // Topics returns the status of the topics that match patterns, as in Request.Topics, and that who may read. The error
 // is a *dsl.Error if a named topic does not exist or may not be read.
 func (s *Searcher) Topics(ctx context.Context, who Principal, patterns []string, options dsl.Options) ([]TopicStatus, error) {
-	s.expect(ctx, who, patterns...)
-	topics, err := s.resolve(who, patterns, options)
+	topics, err := s.resolve(ctx, who, patterns, options)
 	if err != nil {
 		return nil, err
 	}

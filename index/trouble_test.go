@@ -315,7 +315,7 @@ func TestQuotedTopicNames(t *testing.T) {
 		w.topic(name, "n:long", []int32{1})
 	}
 	for _, name := range names {
-		topics, err := w.nodes[1].searcher.resolve(Principal{}, []string{`"` + name + `"`}, dsl.Options{})
+		topics, err := w.nodes[1].searcher.resolve(t.Context(), Principal{}, []string{`"` + name + `"`}, dsl.Options{})
 		if err != nil || len(topics) != 1 || topics[0].Name != name {
 			t.Errorf("%s: %d topics, %v", name, len(topics), err)
 		}
@@ -334,7 +334,7 @@ func TestTopics(t *testing.T) {
 		"nothing": IndexNotFound, "unindexed": "search.enable", "secret": Forbidden, "orders,nothing": IndexNotFound,
 	} {
 		var names []string
-		topics, err := w.nodes[1].searcher.resolve(Principal{}, strings.FieldsFunc(patterns, func(r rune) bool { return r == ',' }), dsl.Options{})
+		topics, err := w.nodes[1].searcher.resolve(t.Context(), Principal{}, strings.FieldsFunc(patterns, func(r rune) bool { return r == ',' }), dsl.Options{})
 		for _, topic := range topics {
 			names = append(names, topic.Name)
 		}
@@ -342,10 +342,10 @@ func TestTopics(t *testing.T) {
 			t.Errorf("%q: %q, %v, not %q", patterns, got, err, want)
 		}
 	}
-	if topics, err := w.nodes[1].searcher.resolve(Principal{}, []string{"nothing", "orders"}, dsl.Options{IgnoreUnavailable: true}); err != nil || len(topics) != 1 {
+	if topics, err := w.nodes[1].searcher.resolve(t.Context(), Principal{}, []string{"nothing", "orders"}, dsl.Options{IgnoreUnavailable: true}); err != nil || len(topics) != 1 {
 		t.Errorf("ignore_unavailable: %v, %v", topics, err)
 	}
-	if _, err := w.nodes[1].searcher.resolve(Principal{}, []string{"s*"}, dsl.Options{ForbidNoIndices: true}); err == nil {
+	if _, err := w.nodes[1].searcher.resolve(t.Context(), Principal{}, []string{"s*"}, dsl.Options{ForbidNoIndices: true}); err == nil {
 		t.Error("allow_no_indices=false lets a pattern stand for nothing")
 	}
 }
@@ -366,8 +366,8 @@ func TestTopicsWhileMetadataChange(t *testing.T) {
 	w := newWorld(t, 1)
 	w.topic("logs", "n:long", []int32{1})
 	s := w.nodes[1].searcher
-	s = &Searcher{o: Options{Cluster: moving{s.o.Cluster}}}
-	if topics, err := s.resolve(Principal{}, []string{"logs"}, dsl.Options{}); err != nil || len(topics) != 1 {
+	s = &Searcher{o: Options{Cluster: moving{s.o.Cluster}, Now: time.Now}}
+	if topics, err := s.resolve(t.Context(), Principal{}, []string{"logs"}, dsl.Options{}); err != nil || len(topics) != 1 {
 		t.Errorf("%v, %v: a search of no topic claims to be whole", topics, err)
 	}
 }
