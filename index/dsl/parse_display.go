@@ -22,6 +22,8 @@ func (p *parser) source(o option) Source {
 			s.Includes = append(s.Includes, p.paths(part)...)
 		case "excludes", "exclude":
 			s.Excludes = append(s.Excludes, p.paths(part)...)
+		case "exclude_vectors": // there are none
+			p.boolean(part)
 		default:
 			p.unknown(part)
 		}

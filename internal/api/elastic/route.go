@@ -116,11 +116,10 @@ func find(r *http.Request) (endpoint, target, error) {
 		}
 		allowed, matched = strings.TrimSpace(allowed+" "+e.methods), e.path
 	}
-	switch {
-	case writes(r.Method, segments):
-		return unknown, to, notAllowed(reads,
-			"uri [%s] with method [%s] is not supported: this API only appends records. Use the Kafka port to delete them", r.URL.Path, r.Method)
-	case allowed != "" && (matched != "/{topics}" || !strings.HasPrefix(segments[0], "_")): // such as _sql
+	if advice := adviceFor(r.Method, segments); advice != "" {
+		return unknown, to, notAllowed(reads, "uri [%s] with method [%s] is not supported: %s", r.URL.Path, r.Method, advice)
+	}
+	if allowed != "" && (matched != "/{topics}" || !strings.HasPrefix(segments[0], "_")) { // such as _sql
 		return unknown, to, notAllowed(allowed, "Incorrect HTTP method for uri [%s] and method [%s]", r.URL.Path, r.Method)
 	}
 	return unknown, to, noEndpoint(r.Method, r.URL.Path)
@@ -194,14 +193,30 @@ func (e endpoint) matches(segments []string, to *target) bool {
 	return true
 }
 
-// writes reports whether a request would change something in Elasticsearch.
-func writes(method string, segments []string) bool {
-	if method != http.MethodPost {
-		return method == http.MethodPut || method == http.MethodDelete
+const (
+	noUpdates = "Chronik does not change records. Write the whole document again"
+	noDeletes = "this API does not delete records. Use `chronik topic erase` for a key, or the topic's retention"
+	noAliases = "Chronik has no aliases. Search a list or a pattern of topics instead"
+)
+
+// unsupportedWrites says for each of Elasticsearch's APIs that changes something what to do instead.
+var unsupportedWrites = map[string]string{
+	"_update": noUpdates, "_update_by_query": noUpdates, "_doc": noDeletes, "_delete_by_query": noDeletes,
+	"_alias": noAliases, "_aliases": noAliases,
+	"_ingest":   "Chronik has no ingest pipelines. Parse the lines in the shipper",
+	"_settings": "change a topic's configs with `chronik topic alter`",
+	"_reindex":  "a new mapping applies to all records of a topic by itself. To copy records, use `chronik consume` and `chronik produce`",
+}
+
+// adviceFor returns why a request that would change something in Elasticsearch is not supported, or "".
+func adviceFor(method string, segments []string) string {
+	for _, segment := range segments {
+		writes := method == http.MethodDelete || segment != "_doc" && (method == http.MethodPut || method == http.MethodPost)
+		if advice := unsupportedWrites[segment]; advice != "" && writes {
+			return advice
+		}
 	}
-	return slices.ContainsFunc(segments, func(s string) bool {
-		return slices.Contains([]string{"_bulk", "_doc", "_create", "_update", "_update_by_query", "_delete_by_query", "_reindex"}, s)
-	})
+	return ""
 }
 
 func notAllowed(methods, format string, args ...any) error {
