@@ -34,9 +34,10 @@ install_node() {
   (cd "$cache/node" && npm ci --ignore-scripts --no-audit --no-fund --no-update-notifier)
 }
 
+# eland is pure Python, and declares no support for a release after 3.13.
 install_python() {
   python3 -m venv "$cache/python"
-  "$cache/python/bin/pip" install -q --disable-pip-version-check --no-deps --no-compile \
+  "$cache/python/bin/pip" install -q --disable-pip-version-check --no-deps --no-compile --ignore-requires-python \
     -r "$tools/python/requirements.txt"
 }
 
