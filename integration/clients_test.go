@@ -66,8 +66,8 @@ func rows(t *testing.T) []clientRow {
 			func(e env) (client, error) {
 				return newKcat(e.addr, "api.version.request=false", "broker.version.fallback=0.9.0.1")
 			}),
-		{name: "kafka-python 2.0.2", run: pythonRow("venv-legacy", "row_kafka_python.py")},
-		{name: "kafka-python 2.0.2 pinned to 0.10", run: pythonRow("venv-legacy", "row_kafka_python.py", "--api-version=0.10")},
+		{name: "kafka-python 2.0.3", run: pythonRow("venv-legacy", "row_kafka_python.py")},
+		{name: "kafka-python 2.0.3 pinned to 0.10", run: pythonRow("venv-legacy", "row_kafka_python.py", "--api-version=0.10")},
 		{name: pythonName(t, "kafka-python"), run: pythonRow("venv", "row_kafka_python.py")},
 		{name: pythonName(t, "confluent-kafka"), run: pythonRow("venv", "row_confluent.py")},
 		{name: pythonName(t, "aiokafka"), run: pythonRow("venv", "row_aiokafka.py")},

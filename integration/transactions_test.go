@@ -28,7 +28,7 @@ func transactingClients(t *testing.T) []transactingClient {
 		{name: "kcat", start: kcatTransactor, oneTopic: true},
 		{name: "aiokafka", start: pythonTransactor("transactor_aiokafka.py")},
 		{name: "kafkajs", start: processTransactor("node", "node/transactor.js")},
-		{name: "Java 2.8", start: javaTransactor("2.8.*", "")},
+		{name: "Java 2.8", start: javaTransactor("2.8.*", "sasl.client.callback.handler.class=JaasPassword")},
 		{name: "Java 3.9", start: javaTransactor("3.9.*", "")},
 		{name: "Java " + java, start: javaTransactor(java, "")},
 		{name: "Java " + java + " with the consumer protocol", start: javaTransactor(java, "group.protocol=consumer")},

@@ -1,4 +1,4 @@
-"""kafka-python, 2.0.2 and 3.x, which share the consumer's and producer's face but not the admin's."""
+"""kafka-python, 2.0.3 and 3.x, which share the consumer's and producer's face but not the admin's."""
 
 import time
 
@@ -24,7 +24,7 @@ class KafkaPython:
             self.common |= {"security_protocol": "SASL_SSL", "ssl_cafile": who["CA"], "sasl_mechanism": "SCRAM-SHA-512",
                             "sasl_plain_username": who["User"], "sasl_plain_password": who["Password"]}
         self.old = bool(api_version)
-        # The admin of 2.0.2 asks the broker for its versions whatever it is told.
+        # The admin of 2.0.3 asks the broker for its versions whatever it is told.
         self.admin = KafkaAdminClient(**self.common)
 
     def create(self, topic, partitions, replicas, configs):
@@ -112,7 +112,7 @@ class KafkaPython:
         try:
             join()
             settle(poll, 4)
-            # A rebalance needs both members to poll at once and 2.0.2 blocks while it joins, so each needs its own thread.
+            # A rebalance needs both members to poll at once and 2.0.3 blocks while it joins, so each needs its own thread.
             second = Member(self.consumer(group), topic)
             try:
                 settle(lambda: poll() + [second.held], 2, 2)
