@@ -32,7 +32,7 @@ function diffMiddle(before: string[], after: string[]): DiffLine[] {
       lengths[i * width + j] =
         before[i] === after[j] ? common(i + 1, j + 1) + 1 : Math.max(common(i + 1, j), common(i, j + 1));
   const lines: DiffLine[] = [];
-  for (let i = 0, j = 0; i < before.length || j < after.length; ) {
+  for (let i = 0, j = 0; i < before.length || j < after.length;) {
     if (before[i] === after[j]) {
       lines.push({ kind: "same", text: after[j++] ?? "" });
       i++;

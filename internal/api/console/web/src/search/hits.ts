@@ -120,7 +120,7 @@ const growth = (before: Offsets, current: Offsets) =>
 /** known are the failures that the screen shows. */
 export async function* allHits(snapshot: Snapshot, known: string[], signal: AbortSignal) {
   const hits = new Hits(snapshot, 500, snapshot);
-  for (let more = true; more; ) {
+  for (let more = true; more;) {
     const page = await hits.page(signal);
     const [failure] = [...known, ...page.failures];
     if (failure) throw new Error(`Nothing was exported, because records would be missing: ${failure}`);
