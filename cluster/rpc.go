@@ -130,8 +130,7 @@ func appendCallError(dst []byte, err error) []byte {
 			code = candidate
 		}
 	}
-	var rejection raftmeta.Rejection
-	if errors.As(err, &rejection) {
+	if rejection, ok := errors.AsType[raftmeta.Rejection](err); ok {
 		return append(dst, byte(codeRejection), byte(rejection))
 	}
 	text := err.Error()

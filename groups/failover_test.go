@@ -5,6 +5,7 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 	"sync"
@@ -344,9 +345,7 @@ func (w *movingWorld) heal() {
 	time.Sleep(time.Minute)
 	w.mu.Lock()
 	acked := map[int32]int64{}
-	for p, o := range w.acked {
-		acked[p] = o
-	}
+	maps.Copy(acked, w.acked)
 	w.mu.Unlock()
 	time.Sleep(30 * time.Second)
 	synctest.Wait()

@@ -137,8 +137,7 @@ func clientError(err error) error {
 	case deposed(err):
 		return errNotCoordinator
 	}
-	var no raftmeta.Rejection
-	if errors.As(err, &no) {
+	if no, ok := errors.AsType[raftmeta.Rejection](err); ok {
 		switch no {
 		case raftmeta.ErrUnknownMember, raftmeta.ErrIllegalGeneration, raftmeta.ErrUnknownGroup, raftmeta.ErrNonEmptyGroup,
 			raftmeta.ErrUnknownTopic, raftmeta.ErrUnknownPartition, raftmeta.ErrGroupType, raftmeta.ErrOwesDeadLetters:

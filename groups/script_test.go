@@ -381,8 +381,7 @@ func errorName(err error) string {
 	if err == nil {
 		return "ok"
 	}
-	var kafka *kerr.Error
-	if errors.As(err, &kafka) {
+	if kafka, ok := errors.AsType[*kerr.Error](err); ok {
 		return kafka.Message
 	}
 	return err.Error()

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"maps"
 	"math"
 	"path/filepath"
 	"slices"
@@ -276,9 +277,7 @@ func (s *Set) Stats() Stats {
 	defer s.mu.Unlock()
 	st := s.stats
 	st.Quarantined = make(map[string]int64, len(s.stats.Quarantined))
-	for how, n := range s.stats.Quarantined {
-		st.Quarantined[how] = n
-	}
+	maps.Copy(st.Quarantined, s.stats.Quarantined)
 	st.Chunks = len(s.row)
 	for _, c := range s.row {
 		st.Docs += c.state.Docs

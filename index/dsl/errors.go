@@ -31,8 +31,7 @@ func refusef(kind, format string, args ...any) *Error {
 
 // reason returns an error's message without its type.
 func reason(err error) string {
-	var e *Error
-	if errors.As(err, &e) {
+	if e, ok := errors.AsType[*Error](err); ok {
 		return e.Reason
 	}
 	return err.Error()

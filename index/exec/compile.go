@@ -168,8 +168,7 @@ func (c *compiler) lenient(q dsl.Lenient) (node, error) {
 		return c.node(inner)
 	}
 	n, err := c.node(q.Query)
-	var misfit *misfitError
-	if errors.As(err, &misfit) {
+	if _, ok := errors.AsType[*misfitError](err); ok {
 		return noneNode{}, nil
 	}
 	return n, err

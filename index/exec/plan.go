@@ -52,8 +52,7 @@ func NewPartPlan(search *dsl.Search, topic string, m *mapping.Mapping, limits Li
 
 func newPlan(p *Plan) (*Plan, error) {
 	err := p.resolve()
-	var refusal *dsl.Error
-	if errors.As(err, &refusal) {
+	if refusal, ok := errors.AsType[*dsl.Error](err); ok {
 		return nil, refusal
 	}
 	return p, err

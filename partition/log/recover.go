@@ -52,11 +52,10 @@ func (l *Log) recover(saved savedOffsets, fresh bool) error {
 	l.hasAborted.Store(saved.aborted)
 	r := &recovery{savedOffsets: saved, sequence: sequence{lastEpoch: -1}, log: l, fresh: fresh}
 	err := r.run()
-	var corrupt *CorruptError
 	if errors.Is(err, errIndexInvalid) { // recovery builds the index from the batches, so this means that their offsets are out of order
 		err = &CorruptError{File: l.path, Err: err}
 	}
-	if !errors.As(err, &corrupt) {
+	if _, ok := errors.AsType[*CorruptError](err); !ok {
 		return err
 	}
 	l.quarantineFor(err, saved)

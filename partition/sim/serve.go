@@ -27,8 +27,7 @@ func code(err error) int {
 			return i
 		}
 	}
-	var rejection raftmeta.Rejection
-	if errors.As(err, &rejection) {
+	if rejection, ok := errors.AsType[raftmeta.Rejection](err); ok {
 		return 100 + int(rejection)
 	}
 	return -1

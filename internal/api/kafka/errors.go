@@ -129,8 +129,7 @@ func (a *API) codeOf(err error) int16 {
 			return c.code.Code
 		}
 	}
-	var file *fs.PathError
-	if errors.As(err, &file) { // a failed system call may succeed on a retry, or on another broker
+	if _, ok := errors.AsType[*fs.PathError](err); ok { // a failed system call may succeed on a retry, or on another broker
 		return kerr.KafkaStorageError.Code
 	}
 	a.logger.Error("an error has no wire code, the client gets UNKNOWN_SERVER_ERROR", "err", err)

@@ -106,15 +106,13 @@ func (a *app) end(err error) int {
 		}
 		return told.Code
 	}
-	var stopped cmdline.Interruption
-	if errors.As(context.Cause(a.ctx), &stopped) {
+	if stopped, ok := errors.AsType[cmdline.Interruption](context.Cause(a.ctx)); ok {
 		if !errors.Is(err, context.Canceled) && !errors.Is(err, stopped) {
 			a.fail(err, "")
 		}
 		return 128 + int(stopped.Signal)
 	}
-	var unread *kong.ParseError
-	if errors.As(err, &unread) {
+	if unread, ok := errors.AsType[*kong.ParseError](err); ok {
 		if strings.HasPrefix(err.Error(), "unknown flag -X") {
 			err = errors.New("unknown flag -X: in place of rpk's -X options, use -b HOST:PORT, --user, --password-file, " +
 				"--tls-ca and --http, or save them with `chronik profile create`")

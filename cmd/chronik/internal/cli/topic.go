@@ -279,8 +279,7 @@ func (c *topicDescribeCmd) partitions(ctx context.Context, client *kgo.Client, a
 
 // exceptShards ignores errors that affect only some partitions, as happens while they have no leader.
 func exceptShards(err error) error {
-	var shards *kadm.ShardErrors
-	if errors.As(err, &shards) {
+	if _, ok := errors.AsType[*kadm.ShardErrors](err); ok {
 		return nil
 	}
 	return err
