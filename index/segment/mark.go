@@ -67,6 +67,9 @@ func (m *Marker) AddAll(field string, terms Selection) error {
 			if err := m.addSelected(p, f, &terms); err != nil {
 				return err
 			}
+			if _, err := m.Finish(); err != nil { // so that only one column's choice takes memory
+				return err
+			}
 		}
 	}
 	return nil
@@ -115,7 +118,7 @@ func (m *Marker) add(p *part, t *Terms) error {
 	return err
 }
 
-// Finish sets the remaining marks, and returns the approximate number of documents.
+// Finish sets the remaining marks, and returns the approximate number of documents so far.
 func (m *Marker) Finish() (docs uint64, err error) {
 	var block [BlockDocs]uint32
 	for _, s := range m.scans {
@@ -127,6 +130,7 @@ func (m *Marker) Finish() (docs uint64, err error) {
 			m.set(s.part, block[:n])
 		}
 	}
+	clear(m.scans)
 	return m.docs, nil
 }
 

@@ -97,7 +97,7 @@ func (p *Postings) readerOf(t *Terms, deleted *roaring.Bitmap) (_ reader, err er
 		s := newScan(column)
 		err := s.addTerm(t)
 		p.Count += s.left
-		p.Bytes += int64(8*len(s.choice.set) + 8*cap(s.repeats))
+		p.Bytes += int64(len(s.choice.set) + 8*cap(s.repeats))
 		p.Exact, p.Repeats = p.Exact && deleted == nil, p.Repeats || s.most > 1
 		return s, err
 	}

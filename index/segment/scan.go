@@ -2,21 +2,18 @@ package segment
 
 import (
 	"cmp"
-	"encoding/binary"
-	"math"
-	"math/bits"
 	"slices"
 )
 
-// A value has no posting list. Its documents are found by reading the column, at a nanosecond or less for each document. The
+// A value has no posting list. Its documents are found by reading the column, at about a nanosecond for each document. The
 // scan begins in the zone of the first match, skips the blocks whose numbers cannot match, and ends after the last match. So an
 // id or a range of times costs microseconds.
 
 // choice is a set of ordinals.
 type choice struct {
-	low, high uint64   // the least and the greatest
-	size      uint64   // how many there are
-	set       []uint64 // a bit for each ordinal, and a clear one after high; nil: all from low to high
+	low, high uint64  // the least and the greatest
+	size      uint64  // how many there are
+	set       []uint8 // 1 for each chosen one, and room for all that a block's width allows; nil: all from low to high
 }
 
 // add adds an ordinal of a column with that many terms, and reports whether it is new.
@@ -26,20 +23,20 @@ func (c *choice) add(ordinal, terms uint64) bool {
 		return true
 	}
 	if c.set == nil {
-		c.set = make([]uint64, (terms+1)/64+1)
-		c.set[c.low/64] = 1 << (c.low % 64)
+		c.set = make([]uint8, 2*terms+2)
+		c.set[c.low] = 1
 	}
 	if c.has(ordinal) {
 		return false
 	}
-	c.set[ordinal/64] |= 1 << (ordinal % 64)
+	c.set[ordinal] = 1
 	c.low, c.high = min(c.low, ordinal), max(c.high, ordinal)
 	c.size++
 	return true
 }
 
 func (c *choice) has(ordinal uint64) bool {
-	return c.size > 0 && c.low <= ordinal && ordinal <= c.high && (c.set == nil || c.set[ordinal/64]>>(ordinal%64)&1 != 0)
+	return c.size > 0 && c.low <= ordinal && ordinal <= c.high && (c.set == nil || c.set[ordinal] != 0)
 }
 
 // scan walks the documents of one segment that have any of some values of a column. It implements reader.
@@ -201,95 +198,3 @@ func (s *scan) skipWhile(unwanted func(Bound) bool) (docs uint64, ended bool, _ 
 	}
 	return docs, s.left == 0, nil
 }
-
-// find writes the first positions in [at, end) whose numbers c has, and returns how many, and where to go on. There are none
-// only if it has reached end.
-func (p *Packed) find(c *choice, at, end uint64, to *[BlockDocs]uint32) (n int, next uint64) {
-	for ; at < end && n == 0; at = next {
-		block := at / packedBlock
-		least, width, data := p.block(block)
-		next = min(end, (block+1)*packedBlock)
-		if least > c.high || width < 64 && least+1<<width <= c.low {
-			continue
-		}
-		for ; at < next && n < BlockDocs/2; at = min(next, at+BlockDocs/2) {
-			run := packedRun{data, least, width, at, min(next, at+BlockDocs/2)}
-			switch {
-			case c.set != nil:
-				n += run.findAny(c, to[n:])
-			case c.low == c.high && width-1 < 32:
-				n += run.findEqual(c.low, to[n:])
-			default:
-				n += run.findBetween(c.low, c.high, to[n:])
-			}
-		}
-		next = at
-	}
-	return n, at
-}
-
-// packedRun is the positions [at, end) of one block of a Packed. Its methods write the positions that match, and need room for
-// all. They have no branch that depends on a number, which could not be predicted.
-type packedRun struct {
-	data         []byte
-	least, width uint64
-	at, end      uint64
-}
-
-func (r *packedRun) findBetween(low, high uint64, to []uint32) (n int) {
-	data, width, mask, least := r.data, r.width, uint64(1)<<r.width-1, r.least-low
-	if r.least >= low && r.least <= high && mask <= high-r.least {
-		for i := range to[:r.end-r.at] {
-			to[i] = uint32(r.at) + uint32(i)
-		}
-		return int(r.end - r.at)
-	}
-	for at, end, bit := r.at, r.end, r.at%packedBlock*width; at < end; at, bit = at+1, bit+width {
-		to[n] = uint32(at)
-		_, above := bits.Sub64(high-low, least+binary.LittleEndian.Uint64(data[bit/8:])>>(bit%8)&mask, 0)
-		n += 1 - int(above)
-	}
-	return n
-}
-
-func (r *packedRun) findAny(c *choice, to []uint32) (n int) {
-	data, width, mask, least, set, beyond := r.data, r.width, uint64(1)<<r.width-1, r.least, c.set, c.high+1
-	for at, end, bit := r.at, r.end, r.at%packedBlock*width; at < end; at, bit = at+1, bit+width {
-		to[n] = uint32(at)
-		v := min(beyond, least+binary.LittleEndian.Uint64(data[bit/8:])>>(bit%8)&mask)
-		n += int(set[v/64] >> (v % 64) & 1)
-	}
-	return n
-}
-
-// findEqual compares all numbers of a machine word at once.
-func (r *packedRun) findEqual(wanted uint64, to []uint32) (n int) {
-	l, width := &lanes[r.width], r.width
-	highs := l.ones << (width - 1)
-	lows, pattern := highs-l.ones, l.ones*(wanted-r.least)
-	for at, bit := r.at, r.at%packedBlock*width; at < r.end; at, bit = at+l.count, bit+l.count*width {
-		differ := binary.LittleEndian.Uint64(r.data[bit/8:])>>(bit%8) ^ pattern
-		for equal := highs &^ (differ&lows + lows | differ); equal != 0; equal &= equal - 1 {
-			found := at + uint64(bits.TrailingZeros64(equal))*l.inverse>>16
-			if found >= r.end {
-				return n
-			}
-			to[n] = uint32(found)
-			n++
-		}
-	}
-	return n
-}
-
-// lanes describes for each width the numbers that one read returns: how many they are, their lowest bits, and the factor that
-// divides by the width.
-var lanes = func() (all [33]struct{ count, ones, inverse uint64 }) {
-	for width := uint64(1); width < uint64(len(all)); width++ {
-		l := &all[width]
-		l.count, l.inverse = maxWidth/width, math.MaxUint16/width+1
-		for i := range l.count {
-			l.ones |= 1 << (i * width)
-		}
-	}
-	return all
-}()
