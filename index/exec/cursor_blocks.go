@@ -142,6 +142,10 @@ func (c *termCursor) keep(docs []uint32) ([]uint32, error) {
 		if doc, err := c.seek(uint64(docs[i])); err != nil || doc == end {
 			return docs[:kept], err
 		}
+		if found, decided := c.postings.Keep(docs[i:]); decided > 0 {
+			kept, i = kept+copy(docs[kept:], docs[i:i+found]), i+decided
+			continue
+		}
 		own, at := c.postings.Docs[:c.n], c.at
 		for i < len(docs) && at < len(own) { // without branches, which could not be predicted
 			ahead := int64(own[at]) - int64(docs[i])

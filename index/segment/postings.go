@@ -1,6 +1,10 @@
 package segment
 
-import "github.com/RoaringBitmap/roaring/v2"
+import (
+	"slices"
+
+	"github.com/RoaringBitmap/roaring/v2"
+)
 
 // ManyDocs is how many documents are read at once where a search wants all of them.
 const ManyDocs = 2 * packedBlock
@@ -219,6 +223,22 @@ func (p *Postings) Next() (n int, err error) {
 		}
 	}
 	return 0, nil
+}
+
+// Keep decides the leading documents that lie in the segment of the current block, if it can look them up in a column. That
+// costs less than scanning the documents between them. It moves those with the term to the front of docs, and returns how many it
+// has kept and decided. docs are ascending and not deleted, and p has passed none of them. Keep does not advance p.
+func (p *Postings) Keep(docs []uint32) (kept, decided int) {
+	if len(p.lists) == 0 {
+		return 0, 0
+	}
+	s, is := p.lists[0].reader.(*scan)
+	first := p.lists[0].part.first
+	if !is || !s.begun || s.field.Flags&HasMany != 0 || docs[0] < first {
+		return 0, 0
+	}
+	decided, _ = slices.BinarySearch(docs, first+uint32(s.field.docs))
+	return s.keep(docs[:decided], first), decided
 }
 
 // drop takes deleted documents out of the block.

@@ -136,6 +136,21 @@ func (s *scan) Next(to *[BlockDocs]uint32) (n int, _ error) {
 	return n, nil
 }
 
+// keep moves the documents that match to the front of docs, which are relative to first, and returns how many there are.
+func (s *scan) keep(docs []uint32, first uint32) (n int) {
+	var stored [BlockDocs]uint32
+	for some := range slices.Chunk(docs, len(stored)) {
+		s.field.numbers.stored().gather(some, first, stored[:])
+		for i, doc := range some {
+			docs[n] = doc
+			if s.choice.has(uint64(stored[i])) {
+				n++
+			}
+		}
+	}
+	return n
+}
+
 // nextOfMany scans the values of the next documents.
 func (s *scan) nextOfMany(to *[BlockDocs]uint32) (n int) {
 	f, doc := s.field, s.at

@@ -72,11 +72,33 @@ func TestScanFindsWhatComparingFinds(t *testing.T) {
 			testutil.Must(t, p.Skip(uint64(from)))
 			for n, err := p.Next(); n > 0 || err != nil; n, err = p.Next() {
 				testutil.Must(t, err)
+				if len(got) == 0 {
+					checkKeep(t, p, want, deleted, docs)
+				}
 				got = append(got, p.Docs[:n]...)
 			}
 			if !slices.Equal(got, want) || !slices.Equal(gotOdd, wantOdd) {
 				t.Fatalf("%s in [%d, %d) from %d: %d and %d documents, want %d and %d", name, low, end, from, len(got), len(gotOdd), len(want), len(wantOdd))
 			}
 		}
+	}
+}
+
+// checkKeep asks p, which stands on its first block, about every third document from there on.
+func checkKeep(t *testing.T, p *segment.Postings, want []uint32, deleted *roaring.Bitmap, end uint32) {
+	t.Helper()
+	var asked, matching []uint32
+	for doc := p.Docs[0]; doc < end; doc += 3 {
+		if _, matches := slices.BinarySearch(want, doc); matches {
+			matching = append(matching, doc)
+		}
+		if !deleted.Contains(doc) {
+			asked = append(asked, doc)
+		}
+	}
+	switch kept, decided := p.Keep(asked); {
+	case decided == 0 && p.Field == "tags":
+	case decided != len(asked) || !slices.Equal(asked[:kept], matching):
+		t.Fatalf("%s: kept %d and decided %d of %d documents, want %d kept", p.Field, kept, decided, len(asked), len(matching))
 	}
 }
