@@ -3,6 +3,7 @@ package segment
 import (
 	"cmp"
 	"encoding/binary"
+	"hash/crc32"
 	"slices"
 	"sort"
 	"strings"
@@ -240,6 +241,12 @@ func (f *Field) readCounts(data []byte) error {
 	f.counts, countsErr = ReadPacked(data[f.at.counts:f.at.zones], f.Terms)
 	f.zones, zonesErr = ReadPacked(data[f.at.zones:f.at.end], f.Terms)
 	return cmp.Or(countsErr, zonesErr)
+}
+
+// Intact reports whether the bytes of a segment, all of which must be there, match its CRC.
+func (s *Segment) Intact() bool {
+	body := s.data[:len(s.data)-crc32.Size]
+	return crc32.ChecksumIEEE(body) == binary.BigEndian.Uint32(s.data[len(body):])
 }
 
 // Docs is how many documents the segment has, deleted ones included.

@@ -76,6 +76,11 @@ func (Plugin) MergeUsing(segments []segmentapi.Segment, drops []*roaring.Bitmap,
 		}
 		defer done()
 	}
+	for _, s := range insides {
+		if !s.Intact() { // the result would have a valid CRC, so nothing could find the fault later
+			return nil, 0, errors.New("a segment to merge does not match its CRC")
+		}
+	}
 	f, err := os.OpenFile(path, os.O_CREATE|os.O_TRUNC|os.O_WRONLY, 0o600)
 	if err != nil {
 		return nil, 0, err

@@ -15,6 +15,7 @@ import (
 	"github.com/chronik-stream/chronik/index/segment"
 	"github.com/chronik-stream/chronik/index/segment/writer"
 	"github.com/chronik-stream/chronik/internal/testkit/indextest"
+	"github.com/chronik-stream/chronik/internal/testkit/testutil"
 )
 
 // records makes records of the values.
@@ -52,6 +53,32 @@ func written(t rapid.TB, records []mapping.Record) *segment.Memory {
 // content is all that can be read from s.
 func content(t rapid.TB, s *segment.Segment) []string {
 	return indextest.Content(t, []*segment.Segment{s}, nil)
+}
+
+// A merge writes a new CRC, so it must not accept any corrupt byte.
+func TestMergeRejectsACorruptSegment(t *testing.T) {
+	dir, plugin := t.TempDir(), writer.Plugin{}
+	input := filepath.Join(dir, "input")
+	merge := func(s segmentapi.Segment, to string) error {
+		_, _, err := plugin.Merge([]segmentapi.Segment{s}, make([]*roaring.Bitmap, 1), to, nil, nil)
+		return err
+	}
+	testutil.Must(t, merge(written(t, records(t, []map[string]any{{"tag": "a", "n": 1}, {"tag": "b", "n": 2}})), input))
+	data, err := os.ReadFile(input)
+	testutil.Must(t, err)
+	for at := range data {
+		data[at] ^= 1
+		testutil.Must(t, os.WriteFile(input, data, 0o600))
+		data[at] ^= 1
+		s, err := plugin.OpenUsing(input, nil)
+		if err != nil {
+			continue
+		}
+		if merge(s, filepath.Join(dir, "merged")) == nil {
+			t.Errorf("a segment with a flip in byte %d was merged", at)
+		}
+		testutil.Must(t, s.Close())
+	}
 }
 
 // Bleve compares with exactly this error to distinguish a canceled merge from a failed one.
