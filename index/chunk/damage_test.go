@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/chronik-stream/chronik/internal/testkit/testutil"
 )
@@ -88,6 +89,31 @@ func TestCorruptionOfEachFileIsRebuilt(t *testing.T) {
 			})
 		}
 	}
+}
+
+// The last chunk of a quiet topic may stay unsealed for months, and is not read again when it is reopened.
+func TestScrubFindsAFlipInAnUnsealedChunk(t *testing.T) {
+	s, l := open(t, testOptions(t, t.TempDir())), &modelLog{end: 70}
+	defer closeSet(t, s)
+	l.catchUp(t, s)
+	s.CloseIdle(time.Now().Add(time.Hour))
+	dir := filepath.Join(s.row[0].dir, indexName)
+	testutil.Must(t, os.WriteFile(filepath.Join(dir, "ffffff"+segmentSuffix), []byte("half a segment"), 0o600))
+	testutil.Must(t, s.Scrub(t.Context(), 0))
+	if st := s.Stats(); len(st.Quarantined) > 0 {
+		t.Errorf("an intact chunk was quarantined: %v", st.Quarantined)
+	}
+	s.CloseIdle(time.Now().Add(time.Hour))
+	segments, _ := filepath.Glob(filepath.Join(dir, "0*"+segmentSuffix))
+	for _, path := range segments {
+		testutil.Must(t, flip(path, 0))
+	}
+	testutil.Must(t, s.Scrub(t.Context(), 0))
+	if st := s.Stats(); st.Quarantined["scrub"] != 1 {
+		t.Errorf("quarantined: %v", st.Quarantined)
+	}
+	l.catchUp(t, s)
+	l.check(t, s)
 }
 
 // In an unsealed chunk, some flips look like valid data, but none may cause a crash or a hang, or persist.

@@ -4,13 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"os"
 	"path/filepath"
 	"slices"
 
 	"github.com/chronik-stream/chronik/internal/base/budget"
-	"github.com/chronik-stream/chronik/internal/base/rate"
 )
 
 // Seal finalizes the chunks that are complete or were ended by SetConfig, one at a time. A sealed chunk has one segment
@@ -207,60 +205,4 @@ func removeStrays(dir string, segments []string) error {
 		}
 	}
 	return err
-}
-
-// Scrub reads all files of the sealed chunks at bytesPerSecond (0 means no limit), and quarantines chunks that have
-// changed since they were sealed. Bleve itself never checks a CRC. It starts with the newest chunks, because after
-// a start searches have to check what they read of a chunk until Scrub has verified it.
-func (s *Set) Scrub(ctx context.Context, bytesPerSecond int64) error {
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	defer context.AfterFunc(s.life, cancel)()
-	p := rate.NewLimiter(float64(bytesPerSecond))
-	for _, c := range slices.Backward(s.chunks(true)) {
-		if err := c.scrub(ctx, p); err != nil {
-			return err
-		}
-	}
-	return s.expireQuarantined()
-}
-
-func (c *chunk) scrub(ctx context.Context, p *rate.Limiter) error {
-	s := c.set
-	s.mu.Lock()
-	dir, files, dropped := filepath.Join(c.dir, indexName), c.files, c.dropped
-	s.mu.Unlock()
-	if files == nil || dropped {
-		return nil
-	}
-	got, err := sumFiles(ctx, dir, nil, p)
-	if ctx.Err() != nil {
-		return ctx.Err()
-	}
-	if err == nil && !maps.Equal(got, files) {
-		err = errors.New("files are not what was sealed")
-	}
-	s.count(func(st *Stats) { st.Scrubbed++ })
-	if err != nil {
-		err = damaged(dir, err)
-		if !isDamaged(err) {
-			return err
-		}
-	}
-	if enterErr := c.gate.enter(ctx); enterErr != nil {
-		return enterErr
-	}
-	defer c.gate.leave()
-	s.mu.Lock()
-	same := !c.dropped && maps.Equal(files, c.files) // it was not written to in the meantime
-	s.mu.Unlock()
-	switch {
-	case same && err == nil:
-		c.verified.Store(true)
-		c.updatePages()
-	case same:
-		s.count(func(st *Stats) { st.ScrubBad++ })
-		c.quarantine("scrub", err)
-	}
-	return nil
 }

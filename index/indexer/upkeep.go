@@ -175,7 +175,7 @@ func (s *Shard) tidy(set *chunk.Set, maySeal bool) error {
 	return set.Rebuild(s.life, stale[0])
 }
 
-// scrub slowly rereads the sealed chunks of each index: soon after it is opened, and then every scrubEvery.
+// scrub slowly rereads the chunks of each index: soon after it is opened, and then every scrubEvery.
 func (k *Keeper) scrub(ctx context.Context) {
 	timer := time.NewTimer(scrubEvery)
 	defer timer.Stop()
