@@ -121,6 +121,17 @@ func TestIngestObeysTopicConfigsAndQuotas(t *testing.T) {
 	}
 }
 
+func TestIngestBuildsBatchesThatFitTheTopic(t *testing.T) {
+	n := startNode(t, nil)
+	lines := strings.Repeat(`{"create":{}}`+"\n"+`{"a":"`+strings.Repeat("a", 1000)+`"}`+"\n", 600)
+	for _, limit := range []string{"max.message.bytes", "segment.bytes"} {
+		for _, size := range []string{"2000", "65536", "262144"} {
+			n.createTopic(limit+size, 1, limit, size, "compression.type", "uncompressed")
+			n.expectWeb("", "POST /"+limit+size+"/_bulk", lines, 200, `"errors":false`)
+		}
+	}
+}
+
 func TestIngestInTenants(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, nil)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/chronik-stream/chronik/internal/base/config"
 	"github.com/chronik-stream/chronik/internal/base/deadline"
 	"github.com/chronik-stream/chronik/internal/security/acl"
 	"github.com/chronik-stream/chronik/internal/security/audit"
@@ -141,12 +142,19 @@ func (a *API) withCode(err error) error {
 	return refuse(kerr.TypedErrorForCode(a.codeOf(err)), err.Error())
 }
 
-// Rules returns a topic's validation rules.
+// Rules returns a topic's validation rules. A batch must also fit into a segment, which MaxMessageBytes includes.
 func (p *Producer) Rules(t *raftmeta.Topic) record.Rules {
+	cfg := p.configOf(t)
+	rules := produceRules(cfg, p.api.now())
+	rules.MaxMessageBytes = int(min(int64(rules.MaxMessageBytes), int64(cfg.SegmentBytes)))
+	return rules
+}
+
+func (p *Producer) configOf(t *raftmeta.Topic) *config.TopicConfig {
 	for i := range t.Partitions[:min(len(t.Partitions), 8)] { // a replica has its config parsed already
 		if h := p.api.host.Get(manager.Key{Topic: t.ID, Number: int32(i)}); h != nil {
-			return produceRules(h.Config(), p.api.now())
+			return h.Config()
 		}
 	}
-	return produceRules(p.api.settings.Topic(t), p.api.now())
+	return p.api.settings.Topic(t)
 }
