@@ -17,6 +17,9 @@ func (s *Shard) align(set *chunk.Set, l partition.History) error {
 		return nil
 	}
 	s.cuts++
+	s.mu.Lock()
+	s.expected = min(s.expected, to)
+	s.mu.Unlock()
 	s.keeper.opt.Logger.Warn("the log lost records that were indexed, so the index forgets them", "partition", s.name(), "from", to, "to", next)
 	return set.TruncateTo(s.life, to)
 }

@@ -241,6 +241,7 @@ func (s *Shard) open() error {
 	if err != nil {
 		return err
 	}
+	s.expect(set.Next())
 	behind := s.timeAt(set.Next())
 	s.mu.Lock()
 	s.set = set
@@ -248,7 +249,7 @@ func (s *Shard) open() error {
 		s.behind = behind // a lost index has been lagging since before the loss was noticed
 	}
 	if set.Next() == set.Start() {
-		s.initial = o.LastStable
+		s.expected = o.LastStable
 	}
 	config := s.partition.Config
 	s.mu.Unlock()

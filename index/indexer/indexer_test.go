@@ -161,6 +161,30 @@ func TestSearchStartLatest(t *testing.T) {
 	}
 }
 
+func TestRecordsThatAnIndexHasLostAreMissingAtOnce(t *testing.T) {
+	for _, restart := range []bool{false, true} {
+		w := newWorld(t, log.Config{})
+		s := w.run(Settings{})
+		w.wait(s, w.append(record.Spec{}, text("a")...))
+		w.halt()
+		s = w.run(Settings{})
+		end := w.append(record.Spec{}, text("b", "c")...)
+		w.wait(s, end)
+		if restart {
+			w.halt()
+			s = w.run(Settings{})
+			w.wait(s, end)
+		}
+		s.busy.Lock() // so that nothing is indexed again
+		err := s.index().TruncateTo(t.Context(), 1)
+		missing := s.Status().Missing
+		s.busy.Unlock()
+		if err != nil || !slices.Equal(missing, []chunk.Range{{From: 1, End: end}}) {
+			t.Errorf("restart=%v: missing %v, %v", restart, missing, err)
+		}
+	}
+}
+
 func TestAnInactivePartitionAnswersAndDoesNotGoOn(t *testing.T) {
 	w := newWorld(t, log.Config{})
 	s := w.run(Settings{})

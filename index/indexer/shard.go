@@ -55,7 +55,7 @@ type Shard struct {
 	trouble   string        // the last indexing error, so that it is logged only once
 	turns     int
 	counted   chunk.Stats // the stats that the metrics already include
-	initial   int64       // the end of the log when the index was opened empty
+	expected  int64       // the end of the log when the index was opened empty, or the furthest offset that it has reached
 	copying   chunk.Range // being copied from another node, so it is not indexed; may be empty
 }
 
@@ -131,10 +131,10 @@ func (s *Shard) Status() Status {
 	p, _, age := s.lag()
 	offsets := p.Replica.Offsets()
 	s.mu.Lock()
-	initial := min(max(s.initial, p.Replica.MissedEnd()), offsets.LastStable)
+	expected := min(max(s.expected, p.Replica.MissedEnd()), offsets.LastStable)
 	s.mu.Unlock()
-	if next := set.Next(); next < initial { // Lag does not show how long these records have been missing
-		missing = slices.Insert(missing, 0, chunk.Range{From: next, End: initial})
+	if next := set.Next(); next < expected { // Lag does not show how long these records have been missing
+		missing = slices.Insert(missing, 0, chunk.Range{From: next, End: expected})
 	}
 	st := Status{
 		From: max(set.Start(), offsets.Start), IndexedTo: agreed(set, p.Replica.History()), HighWatermark: offsets.LastStable, Lag: age,
@@ -143,6 +143,14 @@ func (s *Shard) Status() Status {
 	}
 	s.addArchive(&st, set)
 	return st
+}
+
+// expect notes that the index has reached an offset. If a corrupt chunk or a failed write sets it back, searches that have
+// found those records must not take their absence for the usual lag.
+func (s *Shard) expect(next int64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.expected = max(s.expected, next)
 }
 
 // lag returns the number of committed records that are not indexed, and the age of the oldest.

@@ -204,6 +204,7 @@ func (s *Shard) advance(set *chunk.Set, p Partition, f *feed) (more bool, err er
 	}
 	if live {
 		s.visible(f, set.Next() >= visible)
+		s.expect(set.Next())
 	}
 	return set.Next() < visible || len(set.Pending()) > 0, nil
 }
