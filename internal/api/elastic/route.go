@@ -216,6 +216,9 @@ func adviceFor(method string, segments []string) string {
 			return advice
 		}
 	}
+	if method == http.MethodPut || method == http.MethodDelete {
+		return "Chronik has no endpoint for it, and has changed nothing"
+	}
 	return ""
 }
 
