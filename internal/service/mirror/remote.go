@@ -10,7 +10,6 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -132,24 +131,19 @@ func (c countedConn) Close() error {
 }
 
 func (s *source) try(life context.Context, mechanism sasl.Mechanism, dialer kgo.Opt) (*kgo.Client, error) {
-	// While a client waits for a connection's first response, it obeys only its own context.
-	life, end := context.WithCancel(life)
-	giveUp := time.AfterFunc(requestWait, end)
-	defer giveUp.Stop()
-	options := append([]kgo.Opt{kgo.WithContext(life), kgo.WithHooks(onClose(end)), dialer}, s.options...)
+	options := append([]kgo.Opt{kgo.WithContext(life), dialer}, s.options...)
 	if mechanism != nil {
 		options = append(options, kgo.SASL(mechanism))
 	}
 	client, err := kgo.NewClient(options...)
 	if err != nil {
-		end()
 		return nil, stop(SourceFile, err)
 	}
 	_, err = remote{Client: client}.describe(life, []string{})
 	if err == nil {
 		return client, nil
 	}
-	if life.Err() != nil {
+	if errors.Is(err, context.DeadlineExceeded) {
 		err = fmt.Errorf("the source did not respond within %v; check bootstrap-server", requestWait)
 	}
 	client.Close()
@@ -158,11 +152,6 @@ func (s *source) try(life context.Context, mechanism sasl.Mechanism, dialer kgo.
 	}
 	return nil, err
 }
-
-// onClose is a kgo.HookClientClosed.
-type onClose func()
-
-func (f onClose) OnClientClosed(*kgo.Client) { f() }
 
 // commands is the budget tenant for the connections of commands, which therefore work when mirrors are at their limit.
 const commands = "(operators)"
