@@ -100,7 +100,7 @@ def health():
 def refusals():
     refused(400, "parsing_exception", client.search, index=TOPIC, body={"query": {"more_like_this": {}}})
     refused(404, "index_not_found_exception", client.search, index="nosuch")
-    refused(405, "Kafka", client.delete, index=TOPIC, id="0-0")
+    refused(405, "topic erase", client.delete, index=TOPIC, id="0-0")
 
 
 def keys():
