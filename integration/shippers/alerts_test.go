@@ -1,6 +1,7 @@
 package shippers
 
 import (
+	"encoding/json"
 	"errors"
 	"fmt"
 	"net/url"
@@ -63,7 +64,11 @@ func TestElastAlert(t *testing.T) {
 	for _, rule := range []string{"any", "frequency", "new_term"} {
 		finds(t, r.node, "elastalert", "alert_sent:true AND rule_name:"+rule, 1)
 	}
-	finds(t, r.node, "elastalert", "rule_name:new_term AND match_body.host:new-1", 1)
+	var alerts json.RawMessage // its mapping disables match_body, so that cannot be searched
+	err = decode(ctx, r.node, "GET /elastalert/_search?q=rule_name:new_term", "", &alerts)
+	if err != nil || !strings.Contains(string(alerts), `"new-1"`) {
+		t.Errorf("the alert does not name the new host: %s, %v", alerts, err)
+	}
 	finds(t, r.node, "elastalert_error", "*", 0)
 }
 
