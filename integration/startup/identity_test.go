@@ -87,6 +87,7 @@ func TestNewClusterAtAMissingMembersAddress(t *testing.T) {
 	t.Parallel()
 	nodes := newCluster(t)
 	must(t, nodes[2].Kill())
+	nodes[0].await("fenced", "status") // only a controller calls, and the killed node may have been it
 
 	alone := newNode(t, 7)
 	alone.machine = nodes[2].machine
