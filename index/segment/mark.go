@@ -149,7 +149,7 @@ func (m *Marker) mark(p *part, l *List) error {
 func (m *Marker) set(p *part, docs []uint32) {
 	m.docs += uint64(len(docs))
 	for _, doc := range docs {
-		if p.deleted == nil || !p.deleted.Contains(doc) {
+		if !p.deleted.Has(doc) {
 			doc += p.first
 			m.marks[doc/64] |= 1 << (doc % 64)
 		}

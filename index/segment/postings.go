@@ -1,10 +1,6 @@
 package segment
 
-import (
-	"slices"
-
-	"github.com/RoaringBitmap/roaring/v2"
-)
+import "slices"
 
 // ManyDocs is how many documents are read at once where a search wants all of them.
 const ManyDocs = 2 * packedBlock
@@ -60,7 +56,7 @@ const readerBytes = 256
 func (p *Postings) open(part *part, term []byte) error {
 	var readers []reader
 	if p.Field == IDField {
-		if l := part.findID(term); l.Docs > 0 && (part.deleted == nil || !part.deleted.Contains(l.doc)) {
+		if l := part.findID(term); l.Docs > 0 && !part.deleted.Has(l.doc) {
 			p.Count++
 			p.lists = append(p.lists, partList{reader: &l, part: part})
 		}
@@ -95,7 +91,7 @@ func (p *Postings) open(part *part, term []byte) error {
 }
 
 // readerOf opens the documents of the term that t stands on, and adds them to the Count.
-func (p *Postings) readerOf(t *Terms, deleted *roaring.Bitmap) (_ reader, err error) {
+func (p *Postings) readerOf(t *Terms, deleted Bits) (reader, error) {
 	p.Bytes += readerBytes
 	if column := t.field.column(); column != nil {
 		s := newScan(column)
@@ -106,12 +102,8 @@ func (p *Postings) readerOf(t *Terms, deleted *roaring.Bitmap) (_ reader, err er
 		return s, err
 	}
 	l := t.Documents()
-	live := l.Docs
-	if deleted != nil {
-		live, err = l.without(deleted)
-	}
-	p.Count, p.Repeats = p.Count+live, p.Repeats || l.repeats
-	return &l, err
+	p.Count, p.Exact, p.Repeats = p.Count+l.Docs, p.Exact && deleted == nil, p.Repeats || l.repeats
+	return &l, nil
 }
 
 // Between finds the documents with a value in [lo, end), and returns how many terms that range has in all segments. An empty
@@ -177,22 +169,6 @@ func (s *Segment) findID(term []byte) List {
 	return l
 }
 
-// without counts the documents of l that are not deleted.
-func (l List) without(deleted *roaring.Bitmap) (live uint64, err error) {
-	var docs [BlockDocs]uint32
-	for {
-		n, err := l.Next(&docs)
-		if err != nil || n == 0 {
-			return live, err
-		}
-		for _, doc := range docs[:n] {
-			if !deleted.Contains(doc) {
-				live++
-			}
-		}
-	}
-}
-
 // Next reads the next documents into Docs and returns their number, which is 0 at the end.
 func (p *Postings) Next() (n int, err error) {
 	for len(p.lists) > 0 {
@@ -242,9 +218,9 @@ func (p *Postings) Keep(docs []uint32) (kept, decided int) {
 }
 
 // drop takes deleted documents out of the block.
-func (p *Postings) drop(n int, deleted *roaring.Bitmap) (left int) {
+func (p *Postings) drop(n int, deleted Bits) (left int) {
 	for i, doc := range p.Docs[:n] {
-		if !deleted.Contains(doc) {
+		if !deleted.Has(doc) {
 			p.Docs[left], p.slots[left] = doc, uint8(i)
 			left++
 		}

@@ -249,6 +249,17 @@ func (s *Segment) Intact() bool {
 	return crc32.ChecksumIEEE(body) == binary.BigEndian.Uint32(s.data[len(body):])
 }
 
+// Identity distinguishes the segments of one partition. It is the same in memory, on disk and in tiered storage.
+type Identity struct {
+	First, Last int64 // ids
+	Docs, CRC   uint32
+}
+
+// Identity returns the identity of s.
+func (s *Segment) Identity() Identity {
+	return Identity{s.first, s.ID(s.docs - 1), s.docs, binary.BigEndian.Uint32(s.data[len(s.data)-crc32.Size:])}
+}
+
 // Docs is how many documents the segment has, deleted ones included.
 func (s *Segment) Docs() uint32 { return s.docs }
 
@@ -317,4 +328,25 @@ func (f *Field) ReadNumbers(first uint32, to []uint32) {
 	f.needNumbers()
 	f.numbers.stored().Read(uint64(first), to)
 	f.numbers.translate(to)
+}
+
+// Single returns the ordinal of a document's value in a column that has at most one for each, or 0. f may be nil.
+func (f *Field) Single(doc uint32) uint32 {
+	if f == nil {
+		return 0
+	}
+	f.needNumbers()
+	return uint32(f.numbers.at(uint64(doc)))
+}
+
+// Ordinal returns the ordinal of a term in a column, or 0 if it lacks the term. f may be nil.
+func (f *Field) Ordinal(term []byte) (uint32, error) {
+	if f == nil {
+		return 0, nil
+	}
+	t, err := f.find(term)
+	if t == nil {
+		return 0, err
+	}
+	return uint32(t.Place + 1), nil
 }

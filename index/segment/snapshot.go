@@ -6,7 +6,6 @@ import (
 	"math"
 	"slices"
 
-	"github.com/RoaringBitmap/roaring/v2"
 	"github.com/blevesearch/bleve/v2/index/scorch"
 	index "github.com/blevesearch/bleve_index_api"
 )
@@ -21,8 +20,8 @@ type Snapshot struct {
 
 type part struct {
 	*Segment
-	first   uint32          // number of its first document
-	deleted *roaring.Bitmap // by the segment's own numbers; may be nil
+	first   uint32 // number of its first document
+	deleted Bits   // by the segment's own numbers
 }
 
 // NewSnapshot returns an empty Snapshot.
@@ -39,7 +38,11 @@ func Of(r index.IndexReader) (*Snapshot, error) {
 		if !ok {
 			return nil, ErrFormat
 		}
-		parts = append(parts, part{Segment: inside, deleted: one.Deleted()})
+		deleted, err := inside.BitsOf(one.Deleted())
+		if err != nil {
+			return nil, err
+		}
+		parts = append(parts, part{Segment: inside, deleted: deleted})
 	}
 	slices.SortFunc(parts, func(a, b part) int { return cmp.Compare(a.Segment.first, b.Segment.first) })
 	s := &Snapshot{release: r.Close}
@@ -59,14 +62,9 @@ func (s *Snapshot) Close() error {
 	return s.release()
 }
 
-// Add appends a segment with its deleted documents, which may be nil.
-func (s *Snapshot) Add(segment *Segment, deleted *roaring.Bitmap) error {
-	if deleted != nil && deleted.IsEmpty() {
-		deleted = nil
-	}
-	if deleted != nil {
-		s.deleted += deleted.GetCardinality()
-	}
+// Add appends a segment with its deleted documents.
+func (s *Snapshot) Add(segment *Segment, deleted Bits) error {
+	s.deleted += deleted.Count()
 	s.parts = append(s.parts, part{segment, uint32(s.docs), deleted})
 	s.docs += uint64(segment.docs)
 	if s.docs > MaxDocs {
@@ -85,21 +83,26 @@ func (s *Snapshot) MarkLive(marks []uint64) {
 	}
 	marks[s.docs/64] = 1<<(s.docs%64) - 1
 	for _, p := range s.parts {
-		if p.deleted == nil {
-			continue
-		}
-		p.deleted.Iterate(func(doc uint32) bool {
-			if doc < p.docs {
-				doc += p.first
-				marks[doc/64] &^= 1 << (doc % 64)
-			}
-			return true
-		})
+		p.deleted.removeFrom(marks, p.first)
 	}
 }
 
 // Segments returns the number of segments. A sealed chunk has one.
 func (s *Snapshot) Segments() int { return len(s.parts) }
+
+// Segment returns one of the segments, and its deleted documents.
+func (s *Snapshot) Segment(i int) (*Segment, Bits) { return s.parts[i].Segment, s.parts[i].deleted }
+
+// Without returns a snapshot in which further documents of each segment are deleted. It is valid as long as s.
+func (s *Snapshot) Without(docs []Bits) *Snapshot {
+	rest := &Snapshot{parts: slices.Clone(s.parts), docs: s.docs}
+	for i := range rest.parts {
+		p := &rest.parts[i]
+		p.deleted = p.deleted.union(docs[i])
+		rest.deleted += p.deleted.Count()
+	}
+	return rest
+}
 
 // Docs is how many documents there are, deleted ones included.
 func (s *Snapshot) Docs() uint64 { return s.docs }
@@ -111,7 +114,7 @@ func (s *Snapshot) Live() uint64 { return s.docs - s.deleted }
 func (s *Snapshot) IDs(from, end int64) (ids []int64) {
 	for _, p := range s.parts {
 		for doc, _ := p.Find(from); doc < p.docs && p.ID(doc) < end; doc++ {
-			if p.deleted == nil || !p.deleted.Contains(doc) {
+			if !p.deleted.Has(doc) {
 				ids = append(ids, p.ID(doc))
 			}
 		}

@@ -34,7 +34,7 @@ func (s *Snapshot) Outline(step int) (o Outline, data []byte, err error) {
 	p := s.parts[0]
 	o.Tail, o.Samples = bytes.Clone(p.data[p.tail:]), map[string][]Sample{}
 	if p.deleted != nil {
-		o.Deleted, err = p.deleted.ToBytes()
+		o.Deleted, err = roaring.FromDense(p.deleted, false).ToBytes()
 		if err != nil {
 			return o, nil, err
 		}
@@ -60,7 +60,7 @@ func (s *Snapshot) Outline(step int) (o Outline, data []byte, err error) {
 // Sparse is a segment whose bytes arrive when a search needs them. Several searches may read it at once.
 type Sparse struct {
 	segment *Segment
-	deleted *roaring.Bitmap
+	deleted Bits
 	samples map[string][]Sample
 }
 
@@ -71,13 +71,12 @@ func OpenSparse(data []byte, o *Outline) (*Sparse, error) {
 		return nil, ErrFormat
 	}
 	s := &Sparse{segment: segment, samples: o.Samples}
-	if len(o.Deleted) > 0 {
-		s.deleted = roaring.New()
-		if s.deleted.UnmarshalBinary(o.Deleted) != nil {
-			return nil, ErrFormat
-		}
+	deleted := roaring.New()
+	if len(o.Deleted) > 0 && deleted.UnmarshalBinary(o.Deleted) != nil {
+		return nil, ErrFormat
 	}
-	return s, nil
+	s.deleted, err = segment.BitsOf(deleted)
+	return s, err
 }
 
 // Close does nothing: a Sparse holds no resources.

@@ -55,7 +55,9 @@ func Snapshot(t T, segments []*segment.Segment, deleted []*roaring.Bitmap) *segm
 		deleted = make([]*roaring.Bitmap, len(segments))
 	}
 	for i, one := range segments {
-		must(t, s.Add(one, deleted[i]))
+		docs, err := one.BitsOf(deleted[i])
+		must(t, err)
+		must(t, s.Add(one, docs))
 	}
 	return s
 }
