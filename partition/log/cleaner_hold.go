@@ -15,8 +15,8 @@ var errHeld = errors.New("compaction is on hold")
 func (l *Log) HoldCompaction(end int64) (release func(), _ error) {
 	l.structure.Lock()
 	defer l.structure.Unlock()
-	if l.compactedTo > end {
-		return nil, fmt.Errorf("%s is compacted up to offset %d, which is past %d", l.id, l.compactedTo, end)
+	if to := l.compactedTo.Load(); to > end {
+		return nil, fmt.Errorf("%s is compacted up to offset %d, which is past %d", l.id, to, end)
 	}
 	l.holds = append(l.holds, end)
 	return func() {
@@ -25,6 +25,11 @@ func (l *Log) HoldCompaction(end int64) (release func(), _ error) {
 		at := slices.Index(l.holds, end)
 		l.holds = slices.Delete(l.holds, at, at+1)
 	}, nil
+}
+
+// CompactedTo returns an offset from which on no record has made compaction remove an earlier one. It rises before records are removed.
+func (l *Log) CompactedTo() int64 {
+	return min(max(l.compactedTo.Load(), l.dir.cleaner.offsetOf(l)), l.EndOffset())
 }
 
 func (l *Log) isHeld() bool {
@@ -42,6 +47,6 @@ func (l *Log) admitSwap(cleanedTo, purgedBelow int64) error {
 	if len(l.holds) > 0 && (purgedBelow > 0 || cleanedTo > slices.Min(l.holds)) {
 		return errHeld
 	}
-	l.compactedTo = max(l.compactedTo, cleanedTo)
+	l.compactedTo.Store(max(l.compactedTo.Load(), cleanedTo))
 	return nil
 }

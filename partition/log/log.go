@@ -93,10 +93,10 @@ type Log struct {
 	snapshots      []int64            // offsets of the producer snapshots on disk
 	pending        map[int64][]byte   // snapshots taken when segments were closed, not on disk yet
 
-	holds        []int64     // see HoldCompaction; guarded by structure
-	compactedTo  int64       // how far compaction has got since the log was opened; guarded by structure
-	commit       commitState // guarded by the committer
-	abortedSaved []byte      // what abortedCheckpoint holds, if that is known; guarded by structure
+	holds        []int64      // see HoldCompaction; guarded by structure
+	compactedTo  atomic.Int64 // how far compaction has got since the log was opened; changed under structure
+	commit       commitState  // guarded by the committer
+	abortedSaved []byte       // what abortedCheckpoint holds, if that is known; guarded by structure
 }
 
 // Ident returns the log's name.

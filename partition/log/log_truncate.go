@@ -154,7 +154,7 @@ func (l *Log) beginTruncation(end int64) error {
 	}
 	l.truncating = true
 	l.generation++
-	l.compactedTo = min(l.compactedTo, end)
+	l.compactedTo.Store(min(l.compactedTo.Load(), end))
 	l.synced.Store(min(l.synced.Load(), end))
 	l.recovery.Store(min(l.recovery.Load(), end))
 	l.newest.Store(0)
