@@ -57,6 +57,19 @@ func (l Levels) Include(level uint16) bool { return l.Min <= level && level <= m
 
 func (l Levels) firstOnly() bool { return l.Max <= FirstLevel }
 
+// AllKnow reports whether the releases of all brokers that are up know a level, whether or not the cluster has reached it.
+func (im *Image) AllKnow(level uint16) bool {
+	if im.featureLevel >= level {
+		return true
+	}
+	for b := range im.Brokers() {
+		if b.State != Fenced && !b.Levels.Include(level) {
+			return false
+		}
+	}
+	return true
+}
+
 // leveled is a command that came after MinLevel.
 type leveled interface {
 	level() uint16 // the lowest level at which it may be proposed

@@ -1,6 +1,9 @@
 package config
 
-import "math"
+import (
+	"math"
+	"slices"
+)
 
 // Layers holds the broker configs by source. Invalid values, which only another release can have written, are ignored.
 // Nil maps are empty.
@@ -64,18 +67,22 @@ type Resolved struct {
 // ResolveTopic returns the effective config of a topic. Its overrides take precedence over the broker's defaults.
 func ResolveTopic(overrides map[string]string, b Layers) *Resolved {
 	r := resolveOverridden(Topic, SourceTopic, overrides, b)
-	if overrides[LifecyclePolicy] == "" {
-		return r
+	if overrides[LifecyclePolicy] != "" { // Elasticsearch's default applies instead of Kafka's
+		r.replaceDefault("retention.ms", "-1")
 	}
-	for i, v := range r.values { // Elasticsearch's default applies instead of Kafka's
-		if v.Key.Name == "retention.ms" && v.Source == SourceDefault {
-			v.Value = "-1"
-			v.parsed, _ = parse(v.Key.Type, v.Value)
-			v.Synonyms = []Setting{{v.Key.Name, v.Value, SourceDefault, false, v.Value}}
-			r.values[i] = v
-		}
+	if slices.Contains(r.value("cleanup.policy").list, "compact") { // otherwise a result would depend on when the cleaner last ran
+		r.replaceDefault(SearchLatest, "true")
 	}
 	return r
+}
+
+// replaceDefault gives a key another value if it has its built-in default.
+func (r *Resolved) replaceDefault(name, text string) {
+	if v := &r.values[r.schema.index[name]]; v.Source == SourceDefault {
+		v.Value = text
+		v.parsed, _ = parse(v.Key.Type, text)
+		v.Synonyms = []Setting{{name, text, SourceDefault, false, text}}
+	}
 }
 
 // ResolveGroup is ResolveTopic for a group.

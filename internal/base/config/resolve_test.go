@@ -167,7 +167,7 @@ func TestTopicConfigFields(t *testing.T) {
 	}
 	ms := time.Millisecond
 	want := TopicConfig{
-		CleanupCompact: true, Retention: NoLimit, RetentionBytes: 1, SegmentBytes: 14, SegmentMs: 3 * ms, SegmentJitter: 4 * ms,
+		CleanupCompact: true, Latest: true, Retention: NoLimit, RetentionBytes: 1, SegmentBytes: 14, SegmentMs: 3 * ms, SegmentJitter: 4 * ms,
 		SegmentIndexBytes: 5, IndexIntervalBytes: 6, Preallocate: true, FileDeleteDelay: 7 * ms, MaxMessageBytes: 8,
 		MinInsyncReplicas: 9, CompressionType: "lz4", GzipLevel: 2, LZ4Level: 3, ZstdLevel: 4, LogAppendTime: true,
 		TimestampBeforeMax: 10 * ms, TimestampAfterMax: 11 * ms, DeleteRetention: 12 * ms, MinCompactionLag: 13 * ms,

@@ -1,7 +1,19 @@
 package config
 
-// SearchIndexName is the topic config with the name of the index behind a write alias.
-const SearchIndexName = "search.index.name"
+import "strconv"
+
+// The topic configs for searching that several packages read.
+const (
+	SearchIndexName    = "search.index.name" // the name of the index behind a write alias
+	SearchLatest       = "search.latest"
+	SearchIDPartitions = "search.id.partitions"
+)
+
+// IDPartitions returns SearchIDPartitions of a topic's overrides, or 0.
+func IDPartitions(overrides map[string]string) int {
+	n, _ := strconv.Atoi(overrides[SearchIDPartitions])
+	return max(n, 0)
+}
 
 // searchTopicKeys control whether and how a topic is indexed. Package index/mapping validates search.fields, so any text
 // is accepted here.
@@ -20,6 +32,12 @@ func searchTopicKeys() []*Key {
 			"How values are read. auto: as JSON if they are, else as text. none: not at all, only keys, headers and times can be searched.",
 			oneOf("auto", "json", "text", "none")),
 		key("search.key", TypeBoolean, "true", "Whether keys can be searched, as _key."),
+		key(SearchLatest, TypeBoolean, "false",
+			"Whether searches find only the latest record for each key, and none after a tombstone. It implies search.key. The default is true for compacted topics. Documents that are written with an _id always replace each other.",
+			since(7)),
+		key(SearchIDPartitions, TypeInt, "0",
+			"How many partitions the documents with an _id are spread over. The first such document sets it, so that adding partitions does not separate the versions of a document.",
+			atLeast(0), since(7)),
 		key("search.key.raw", TypeBoolean, "false",
 			"Whether keys are indexed as their bytes, even if they seem to name a schema, as large 64-bit numbers do."),
 		key("search.headers", TypeBoolean, "false", "Whether headers can be searched, as _header.NAME."),

@@ -29,6 +29,7 @@ type TopicConfig struct {
 
 	Tier       TierConfig
 	Searchable bool // search.enable
+	Latest     bool // search.latest
 
 	SegmentBytes int64
 	//lint:ignore ST1011 the key is segment.ms; SegmentBytes stands beside it
@@ -80,6 +81,7 @@ func (r *Resolved) Topic() TopicConfig {
 		RetentionBytes:         r.value("retention.bytes").i,
 		Tier:                   r.tier(),
 		Searchable:             r.value("search.enable").b,
+		Latest:                 r.value(SearchLatest).b,
 		SegmentBytes:           r.value("segment.bytes").i,
 		SegmentMs:              r.Millis("segment.ms"),
 		SegmentJitter:          r.Millis("segment.jitter.ms"),

@@ -41,6 +41,9 @@ func keepHidden(old map[string]string, change raftmeta.ConfigChange) raftmeta.Co
 	if value, set := old[config.SearchMapping]; set && change.Replace {
 		change.Ops = append(slices.Clip(change.Ops), raftmeta.ConfigOp{Key: config.SearchMapping, Value: value})
 	}
+	if value, set := old[config.SearchIDPartitions]; set && change.Replace { // Chronik has set it, so the client does not know it
+		change.Ops = slices.Insert(slices.Clone(change.Ops), 0, raftmeta.ConfigOp{Key: config.SearchIDPartitions, Value: value})
+	}
 	for _, key := range config.Mirror.Keys() {
 		if value, set := old[key.Name]; set && change.Replace {
 			change.Ops = append(slices.Clip(change.Ops), raftmeta.ConfigOp{Key: key.Name, Value: value})

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/chronik-stream/chronik/cluster/placement"
@@ -344,6 +345,11 @@ func (b *Batch) planPartitions(name string, total int, added [][]int32) (*raftme
 		return nil, reject(raftmeta.ErrLimitExceeded,
 			"%d partitions were asked for: a topic has at most %d", total, MaxPartitions)
 	}
+	if cfg := b.s.o.Settings.Topic(topic); cfg.Searchable && cfg.Latest && !config.IsMirror(topic.Config) {
+		return nil, reject(raftmeta.ErrInvalidPartitions, "searches of this topic show the latest record for each key [search.latest], and "+
+			"more partitions would send keys to other ones, so their old records would be found too: copy the records to a new topic, "+
+			"or set search.latest=false first")
+	}
 	if err := b.s.o.Meta.CheckReplicas(b.tenant, (total-have)*factor); err != nil {
 		return nil, err
 	}
@@ -366,4 +372,20 @@ func (b *Batch) planPartitions(name string, total int, added [][]int32) (*raftme
 		}
 	}
 	return &raftmeta.CreatePartitions{ID: topic.ID, ExpectedCount: int32(have), Assignments: added}, nil
+}
+
+// FixIDPartitions sets search.id.partitions to the number of a topic's partitions unless it is set, and returns its value.
+func (s *Service) FixIDPartitions(ctx context.Context, t *raftmeta.Topic) (int, error) {
+	change := raftmeta.ConfigChange{Ops: []raftmeta.ConfigOp{
+		{Kind: raftmeta.ConfigExpect, Key: config.SearchIDPartitions, Value: t.Config[config.SearchIDPartitions]},
+		{Key: config.SearchIDPartitions, Value: strconv.Itoa(len(t.Partitions))},
+	}}
+	if _, err := s.o.Meta.Propose(ctx, &raftmeta.SetTopicConfig{ID: t.ID, Change: change}); err != nil {
+		return 0, err
+	}
+	now, ok := s.o.Meta.Image().TopicByID(t.ID) // another request may have been faster
+	if !ok {
+		return 0, raftmeta.ErrUnknownTopic
+	}
+	return config.IDPartitions(now.Config), nil
 }
