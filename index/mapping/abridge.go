@@ -55,12 +55,18 @@ func (r Record) Abridged() Record {
 		a.object(r.Value, "", 0)
 		r.Value = a.out
 	} else if len(r.Value) > abridgedValue {
-		r.Value = nil
+		r.Value = []byte{} // not a tombstone
 		a.leaveOut(AnyPath)
 	}
 	if rest := (Record{Key: r.Key, Headers: r.Headers}); len(r.Headers) > maxLeftOut*16 || rest.cost() > recordByteCost*abridgedRecord {
-		r.Key = nil
+		value, identified := r.idHeader()
 		r.Headers = nil
+		if identified {
+			r.Headers = []Header{{[]byte(IDHeader), value}}
+		}
+		if len(r.Key) > MaxKeyword {
+			r.Key = []byte(KeyTerm(r.Key)) // which has the same term
+		}
 		a.leaveOut(AnyPath)
 	}
 	r.LeftOut = a.leftOut

@@ -110,6 +110,8 @@ type Builder struct {
 	made      []byte // the terms and templates of readings
 	setTerms  []string
 	setColumn writer.Ref
+
+	identified, tombstones, ids writer.Ref // see addVersion
 }
 
 // plan is a field and what its document fields need.
@@ -267,7 +269,7 @@ func (b *Builder) collect(r *Record) {
 
 func (b *Builder) addHeaders(headers []Header) {
 	for _, h := range headers {
-		if h.Value == nil {
+		if h.Value == nil || h.IsID() {
 			continue
 		}
 		if len(h.Name) == 0 {

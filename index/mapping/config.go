@@ -64,6 +64,11 @@ type Config struct {
 	// Declared identifies search.mapping, and is empty without one.
 	Declared string `json:",omitempty"`
 
+	// Latest and IDPartitions do not change what is indexed. Latest needs Key, and ParseConfig leaves it to the caller,
+	// because its default follows the broker's log.cleanup.policy.
+	Latest       bool `json:"-"`
+	IDPartitions int  `json:"-"` // 0 until a document is written with an _id
+
 	rules        []rule
 	declarations *declarations // nil in a Config that was read from JSON
 }
@@ -72,8 +77,23 @@ type Config struct {
 func (c Config) Equal(o Config) bool {
 	return slices.Equal(c.Fields, o.Fields) && c.Format == o.Format && c.Headers == o.Headers && c.Key == o.Key &&
 		c.Dynamic == o.Dynamic && c.MaxFields == o.MaxFields && c.Linger == o.Linger && c.Start == o.Start &&
+		c.Latest == o.Latest && c.IDPartitions == o.IDPartitions &&
 		c.RawKey == o.RawKey && slices.Equal(c.Disabled, o.Disabled) && slices.Equal(c.rules, o.rules) && c.Declared == o.Declared &&
 		(c.declarations == nil) == (o.declarations == nil)
+}
+
+// HasVersions reports whether the topic's configs say that its records can replace each other.
+func (c Config) HasVersions() bool { return c.Latest || c.IDPartitions > 0 }
+
+// KeyForm is equal for the configs under which a key has the same term.
+func (c Config) KeyForm() string {
+	switch {
+	case !c.Key:
+		return "ids"
+	case c.RawKey || !c.Decodes():
+		return "bytes"
+	}
+	return "decoded"
 }
 
 // DefaultConfig is the config of a topic that sets nothing.
@@ -104,6 +124,7 @@ func ParseConfig(settings map[string]string) (Config, error) {
 	p.boolean(KeyHeaders, &c.Headers)
 	p.boolean(KeyKey, &c.Key)
 	p.boolean(keyRawKey, &c.RawKey)
+	c.IDPartitions = config.IDPartitions(settings)
 	var every bool // as a '*' in search.fields
 	p.boolean(KeyDynamic, &every)
 	c.Dynamic = c.Dynamic || every

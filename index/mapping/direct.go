@@ -38,6 +38,7 @@ func (b *Builder) AddTo(batch *writer.Batch, r *Record, memory *budget.Meter) (S
 	for _, at := range b.touched {
 		b.addRepeats(batch, at)
 	}
+	b.addVersion(batch, r)
 	b.setTerms = b.appendFieldSets(b.setTerms[:0])
 	for _, set := range b.setTerms {
 		batch.Column(&b.setColumn, FieldsField, 0).AddString(set)

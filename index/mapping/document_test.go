@@ -128,10 +128,10 @@ func TestDocumentOfText(t *testing.T) {
 
 // A dynamic topic learns what its records hold, up to the limit, and summarizes the kinds of their values.
 func TestDynamicFieldsAreLearned(t *testing.T) {
-	m := newMapping(t, map[string]string{KeyFields: "level:keyword", KeyDynamic: "true", KeyMaxFields: "5"})
+	m := newMapping(t, map[string]string{KeyFields: "level:keyword", KeyDynamic: "true", KeyMaxFields: "6"})
 	b := m.NewBuilder()
 	doc, skipped := b.Build(&Record{Timestamp: NoTimestamp, Value: []byte(
-		`{"level":"a","n":5,"s":"x","deep":{"yes":true},"_id":"no","a#r":1,"":2,"_value":3,"_header.h":4,"@timestamp":"2026-01-31T12:00:00Z"}`)})
+		`{"level":"a","n":5,"s":"x","deep":{"yes":true},"_id":"no","a#r":1,"":2,"@timestamp":"2026-01-31T12:00:00Z"}`)})
 	if skipped != (Skipped{}) {
 		t.Errorf("skipped %v", skipped)
 	}
@@ -140,8 +140,11 @@ func TestDynamicFieldsAreLearned(t *testing.T) {
 	if want := (Skipped{TooManyFields: 1}); skipped != want {
 		t.Errorf("skipped %v, not %v", skipped, want)
 	}
-	want := []Field{learnedField("a#r", Long), learnedField("deep.yes", Boolean), learnedField("more", Long), learnedField("n", Long), learnedField("s", Long)}
-	want[3].Mixed, want[4].Mixed = true, true
+	want := []Field{
+		learnedField("_source._id", Keyword), learnedField("a#r", Long), learnedField("deep.yes", Boolean), learnedField("more", Long),
+		learnedField("n", Long), learnedField("s", Long),
+	}
+	want[4].Mixed, want[5].Mixed = true, true
 	if diff := cmp.Diff(want, b.Learned()); diff != "" {
 		t.Error(diff)
 	}

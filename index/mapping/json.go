@@ -104,6 +104,9 @@ func (s *scanner) value(n *node, depth int) {
 	case c == '{':
 		for more := l.Open('{', '}'); more; more = l.Next('}') {
 			key, outer := s.decode(l.Key()), len(s.path)
+			if depth == 0 && len(key) > 0 && key[0] == '_' && l.Peek() != '{' && isReserved(textOf(key)) {
+				key = append([]byte(OwnPrefix), key...)
+			}
 			s.pushKey(key)
 			s.value(n.child(key), depth+1)
 			s.popKey(outer)

@@ -53,6 +53,7 @@ const (
 	TimestampField = "_timestamp"       // kind Timestamp; absent where the record has none
 	KeyField       = "_key"
 	HeaderPrefix   = "_header."
+	OwnPrefix      = "_source." // before the name of a value's own field, if that is also the name of a built-in one
 	FieldsField    = "_fields"  // the fields that this document has, for exists queries; see HasField
 	IDField        = "_id"      // OffsetTerm; Bleve stores it
 	IgnoredField   = "_ignored" // a Keyword that lists the fields with unindexed values, as in Elasticsearch

@@ -42,7 +42,8 @@ func NewMapping(config Config) *Mapping {
 		m.name = name
 		return m
 	}
-	key := fmt.Sprint(name, " ", config.MaxFields, " ", config.Linger, " ", config.Start, " ", len(config.rules), config.declarations != nil)
+	key := fmt.Sprint(name, " ", config.MaxFields, " ", config.Linger, " ", config.Start, " ", len(config.rules), config.declarations != nil,
+		config.Latest, config.IDPartitions)
 	if m := mappings.get(key, build); m.config.Equal(config) {
 		return m
 	}

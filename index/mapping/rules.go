@@ -23,6 +23,7 @@ type rule struct {
 	target   string
 	constant string
 	foreign  string // the type that is not implemented
+	prefix   string // instead of a name: the fields with this prefix can also be named without it
 }
 
 const maxRules = 5000
@@ -65,7 +66,38 @@ func (m *Mapping) unaliased(name string) string {
 			return r.target
 		}
 	}
+	for _, r := range m.config.rules {
+		if r.prefix != "" && m.hasPath(r.prefix+name) && !m.hasPath(name) {
+			return r.prefix + name
+		}
+	}
 	return name
+}
+
+func (m *Mapping) hasPath(name string) bool {
+	_, has := m.byPath[strings.TrimSuffix(name, keywordSuffix)]
+	return has
+}
+
+// otelRules stand for Elasticsearch's built-in template for logs-*.otel-*, on which the OpenTelemetry Collector's exporter relies.
+var otelRules = []rule{
+	{name: "message", target: "body.text"}, {name: "log.level", target: "severity_text"},
+	{name: "trace.id", target: "trace_id"}, {name: "span.id", target: "span_id"},
+	{prefix: "attributes."}, {prefix: "scope.attributes."}, {prefix: "resource.attributes."},
+}
+
+// ForTopic returns c with the rules that follow from the name of a topic.
+func (c Config) ForTopic(name string) Config {
+	if !matches("logs-*.otel-*", name) {
+		return c
+	}
+	c.rules = slices.Clone(c.rules)
+	for _, r := range otelRules {
+		if !slices.ContainsFunc(c.Fields, func(f Field) bool { return f.Path == r.name }) {
+			c.rules = append(c.rules, r)
+		}
+	}
+	return c
 }
 
 // Unsupported returns the path and the type of the field that a name stands for or lies in, if Chronik does not implement

@@ -1,0 +1,98 @@
+package latest
+
+import (
+	"maps"
+	"math"
+	"slices"
+	"sync"
+
+	"github.com/chronik-stream/chronik/index/segment"
+)
+
+// hidden is the documents of a segment that are left out.
+type hidden struct {
+	segment.Identity
+	docs segment.Bits // shared with the Cache, unless changed
+
+	// It is right for the offsets from from on, and for each Partition.End from since to until.
+	from, since, until int64
+
+	isNew   bool // the Cache had nothing to begin with
+	changed bool
+}
+
+// add adds a document of s.
+func (h *hidden) add(s *segment.Segment, doc uint32) {
+	if h.docs.Has(doc) {
+		return
+	}
+	if !h.changed {
+		own := s.NewBits()
+		copy(own, h.docs)
+		h.docs, h.changed = own, true
+	}
+	h.docs.Add(doc)
+}
+
+// answersPerSegment bounds a Cache to half a byte for each record. Scrolls and points in time each need the answer for their own
+// end. Beyond this many that differ, some have to compute theirs again.
+const answersPerSegment = 4
+
+// Cache keeps the results of the passes over one partition. The owner replaces it when the versions at some offsets may have become
+// others, as after a truncation. The zero value is empty.
+type Cache struct {
+	mu      sync.Mutex                    // guards answers
+	answers map[segment.Identity][]hidden // the most recently used first
+}
+
+// best returns the answer for a segment that leaves the least work for a search with this end.
+func (c *Cache) best(s *segment.Segment, from, end int64) hidden {
+	id := s.Identity()
+	from = max(from, id.First)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	answers, best := c.answers[id], -1
+	for i, h := range answers {
+		if h.from <= from && h.since <= end && (best < 0 || h.until > answers[best].until) {
+			best = i
+		}
+	}
+	if best < 0 {
+		return hidden{Identity: id, from: from, until: from, isNew: true}
+	}
+	h := answers[best]
+	copy(answers[1:best+1], answers)
+	answers[0] = h
+	if h.until < end {
+		h.from = from // the pass reads no versions below it
+	}
+	return h
+}
+
+// store completes the answers for a chunk, and keeps them. It forgets the segments that the chunk no longer has, and those below start.
+func (c *Cache) store(chunk *Chunk, start, end int64) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	maps.DeleteFunc(c.answers, func(id segment.Identity, answers []hidden) bool {
+		inside := chunk.From <= answers[0].from && answers[0].from < chunk.End
+		return id.Last < start || inside && !slices.ContainsFunc(chunk.hidden, func(h hidden) bool { return h.Identity == id })
+	})
+	if c.answers == nil {
+		c.answers = map[segment.Identity][]hidden{}
+	}
+	for _, h := range chunk.hidden {
+		if h.until >= end {
+			continue
+		}
+		h.until = end
+		if h.changed || h.isNew {
+			h.since = end
+		}
+		if h.docs.Count() == uint64(h.Docs) { // no later version can change it
+			h.until = math.MaxInt64
+		}
+		h.changed, h.isNew = false, false
+		others := slices.DeleteFunc(c.answers[h.Identity], func(old hidden) bool { return old.since == h.since })
+		c.answers[h.Identity] = slices.Insert(others[:min(len(others), answersPerSegment-1)], 0, h)
+	}
+}
