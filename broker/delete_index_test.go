@@ -21,7 +21,7 @@ func TestSearchAPIDeletesNothingThatItReportsAsMissing(t *testing.T) {
 			n.expectWeb("", route+"%22"+topic+"%22", "", http.StatusBadRequest, "invalid_index_name_exception")
 			n.expectWeb("", route+"_all", "", http.StatusMethodNotAllowed, "")
 		}
-		n.expectWeb("", "DELETE /"+topic+"/_alias/"+topic, "", http.StatusMethodNotAllowed, "")
+		n.expectWeb("", "DELETE /"+topic+"/_alias/"+topic, "", http.StatusNotFound, "")
 		n.expectWeb("", "POST /"+topic+"/_delete_by_query", "{}", http.StatusMethodNotAllowed, "")
 		if _, ok := n.b.meta.Image().Topic(defaultTenant, topic); !ok {
 			t.Errorf("topic %s was deleted", topic)

@@ -81,7 +81,7 @@ func (b *Broker) openHTTP(life context.Context, gate *httpserver.Gate, apiKeys *
 			Memory: b.budget.Memory, Tasks: &b.tasks, Audit: b.audit, Registerer: b.options.Registry,
 		}),
 		Ingest: ingest.New(life, ingest.Options{
-			Who: gate.Caller, Rights: b.rights, Await: b.searching.Await,
+			Who: gate.Caller, Rights: b.rights, Await: b.searching.Await, Existing: b.searching.Existing, Spread: b.searching.Spread,
 			Producer: func(who authz.Caller) ingest.Producer { return b.api.NewProducer(who, ingestClientID) },
 			Meta:     b.meta, Isolated: b.cluster.Isolated, Settings: b.settings, Memory: b.budget.Memory,
 			Tasks: &b.tasks, Working: &b.ingesting, Now: b.now, Logger: b.logger, Audit: b.audit, Registerer: b.options.Registry,

@@ -158,11 +158,11 @@ func TestIngestInTenants(t *testing.T) {
 func TestIngestOnThreeNodes(t *testing.T) {
 	t.Parallel()
 	nodes := startCluster(t, 3, map[string]string{"num.partitions": "3"})
-	var body strings.Builder
-	for i := range 30 {
-		fmt.Fprintf(&body, `{"create":{"_id":"%d"}}`+"\n{}\n", i)
-	}
 	for i, n := range nodes {
+		var body strings.Builder
+		for id := range 30 {
+			fmt.Fprintf(&body, `{"create":{"_id":"%d"}}`+"\n{}\n", 30*i+id)
+		}
 		n.expectWeb("", "POST /logs/_bulk?refresh=wait_for", body.String(), 200, `"errors":false`)
 		n.expectWeb("", "GET /logs/_count", "", 200, fmt.Sprintf(`"count":%d,`, 30*(i+1)))
 	}

@@ -34,6 +34,9 @@ type Answer struct {
 	// Removed counts the hits that the page lacks, because retention or compaction has removed their records.
 	Removed int
 
+	// Versioned means that a topic has documents which can be replaced, so that a search with history may find more.
+	Versioned bool
+
 	Shards   []Shard               // one for each partition that was asked for, by topic and partition
 	TopicIDs map[string]string     // by name; offsets belong to an id, because a topic can be deleted and created again
 	Snapshot []dsl.PartitionOffset // sent back as max_offset, it lets later pages see the same records
@@ -55,17 +58,39 @@ type Hit struct {
 	Sort      []any   // nil where the search does not sort
 	Timestamp int64   // ms since 1970, or mapping.NoTimestamp
 	Key       []byte
-	Headers   []mapping.Header
-	Source    []byte           // a JSON object, filtered as asked; nil if it was not asked for
-	Fields    map[string][]any // of fields and docvalue_fields
-	Highlight map[string][]string
-	Ignored   []string // fields with values that were not indexed, because they do not fit the field's type
-	Undecoded string   // why the key or value was not decoded with the schema that it names
+	// Identified means that it was written with an _id, which is Key.
+	Identified bool
+	Headers    []mapping.Header
+	Source     []byte           // a JSON object, filtered as asked; nil if it was not asked for
+	Fields     map[string][]any // of fields and docvalue_fields
+	Highlight  map[string][]string
+	Ignored    []string // fields with values that were not indexed, because they do not fit the field's type
+	Undecoded  string   // why the key or value was not decoded with the schema that it names
 	// Wrapped is the kind of value that Source has wrapped in an object: text, binary, json or tombstone. It is empty if the
 	// value is a JSON object.
 	Wrapped string
 
 	value []byte // with Request.keepValues
+}
+
+// newHit returns a Hit with what r has besides its value. It keeps no reference to r, which may be a part of a peer's whole message.
+func newHit(topic string, partition int32, r *mapping.Record, score float64) *Hit {
+	kept := cloneRecord(&mapping.Record{Key: r.Key, Headers: r.Headers})
+	return &Hit{
+		Topic: topic, Partition: partition, Offset: r.Offset, Score: score, Timestamp: r.Timestamp, Undecoded: r.Undecoded,
+		Key: kept.Key, Identified: r.ID() != nil, Headers: slices.DeleteFunc(kept.Headers, mapping.Header.IsID),
+	}
+}
+
+// Position returns the partition and the offset.
+func (h *Hit) Position() dsl.ID { return dsl.ID{Partition: h.Partition, Offset: h.Offset} }
+
+// ID returns the _id of the hit.
+func (h *Hit) ID() string {
+	if h.Identified {
+		return mapping.KeyText(h.Key)
+	}
+	return h.Position().String()
 }
 
 // Shard describes one partition's contribution to a result.

@@ -14,6 +14,7 @@ type gate struct {
 	cores  int
 	chunks *fair.Pool
 	reads  *fair.Pool    // for reading hits. It is separate from chunks, so that a search that timed out can still return what it found
+	passes *fair.Pool    // for long passes over versions, which would keep short searches from the chunks
 	crew   *lowprio.Crew // runs both at low priority, so that producers and consumers do not wait for searches
 
 	mu       sync.Mutex // guards the fields below
@@ -22,7 +23,10 @@ type gate struct {
 }
 
 func newGate(cores int) *gate {
-	return &gate{cores: cores, chunks: fair.NewPool(int64(cores)), reads: fair.NewPool(int64(cores)), crew: lowprio.NewCrew(2 * cores), of: map[string]int{}}
+	return &gate{
+		cores: cores, chunks: fair.NewPool(int64(cores)), reads: fair.NewPool(int64(cores)), passes: fair.NewPool(int64(cores)),
+		crew: lowprio.NewCrew(2 * cores), of: map[string]int{},
+	}
 }
 
 // isIdle reports whether the caller, which holds one slot of chunks or reads, is the only one at work. Then short work

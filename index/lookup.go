@@ -25,6 +25,7 @@ type Lookup struct {
 	Who       Principal
 	Topic     string
 	Key       []byte
+	IsID      bool       // Key may be an _id, which can be found even without search.key
 	Partition *int32     // nil searches all: producers do not agree on the partition of a key
 	Before    string     // a date as in a range query; only records with an earlier timestamp count
 	Source    dsl.Source // for Hit.Source
@@ -45,7 +46,7 @@ func (s *Searcher) Lookup(ctx context.Context, l Lookup) (_ []Latest, warnings [
 	if err != nil {
 		return nil, nil, err
 	}
-	k := keySearch{Lookup: l, mapping: mapping.NewMapping(t.Config), skipped: []string{}}
+	k := keySearch{Lookup: l, topic: t, history: !s.o.Mixed(), mapping: mapping.NewMapping(t.Config), skipped: []string{}}
 	for p := range int32(len(t.Partitions)) {
 		if l.Partition == nil || *l.Partition == p {
 			k.pending = append(k.pending, p)
@@ -84,7 +85,7 @@ func (s *Searcher) keyedTopic(ctx context.Context, l Lookup) (*Topic, error) {
 	case refusal != nil && refusal.Type == IndexNotFound && s.o.Cluster.Exists(l.Who.Tenant, l.Topic):
 		return nil, refusef(dsl.IllegalArgument, "topic [%s] is not indexed: set search.enable=true search.format=none "+
 			"to index its keys without its values", l.Topic)
-	case err == nil && !t.Config.Key:
+	case err == nil && !t.Config.Key && !(l.IsID && t.Config.HasVersions()):
 		return nil, refusef(dsl.IllegalArgument, "the keys of topic [%s] are not indexed: set search.key=true. With "+
 			"search.enable=true search.format=none, only the keys are indexed", l.Topic)
 	}
@@ -98,9 +99,11 @@ func incomplete(t *Topic, reason string) error {
 // keySearch is the state of a lookup between its searches.
 type keySearch struct {
 	Lookup
+	topic   *Topic
+	history bool // searches need that parameter to see every record
 	mapping *mapping.Mapping
 	pending []int32  // the partitions that are not decided yet
-	skipped []string // the ids of hits whose record is gone, or has another key with the same term
+	skipped []string // the places of hits whose record is gone, or has another key with the same term
 	latest  []Latest
 }
 
@@ -117,10 +120,17 @@ func (k *keySearch) request(limits dsl.Limits) Request {
 	if k.Before != "" {
 		values.Set("before", k.Before)
 	}
+	if k.history {
+		values.Set("history", "true")
+	}
+	field := mapping.KeyField
+	if !k.topic.Config.Key {
+		field = mapping.IDField
+	}
 	term, _ := json.Marshal(mapping.KeyTerm(k.Key)) // strings cannot fail
 	skipped, _ := json.Marshal(k.skipped)
-	body := fmt.Appendf(nil, `{"query":{"bool":{"filter":{"term":{"_key":%s}},"must_not":{"ids":{"values":%s}}}},`+
-		`"collapse":{"field":"_partition"}}`, term, skipped)
+	body := fmt.Appendf(nil, `{"query":{"bool":{"filter":{"term":{%q:%s}},"must_not":{"terms":{"_shard_doc":%s}}}},`+
+		`"collapse":{"field":"_partition"}}`, field, term, skipped)
 	raw := dsl.Raw{Form: dsl.SearchForm, Values: values, Body: body}
 	return Request{Who: k.Who, Topics: []string{`"` + k.Topic + `"`}, Raw: raw, Memory: k.Memory, keepValues: true}
 }
@@ -131,7 +141,7 @@ func (k *keySearch) take(found *Answer) {
 	decided, misses := map[int32]bool{}, found.gone
 	for _, h := range found.Hits {
 		if !bytes.Equal(h.Key, k.Key) {
-			misses = append(misses, dsl.ID{Partition: h.Partition, Offset: h.Offset})
+			misses = append(misses, h.Position())
 			continue
 		}
 		decided[h.Partition] = true
@@ -140,7 +150,7 @@ func (k *keySearch) take(found *Answer) {
 		k.latest = append(k.latest, Latest{h, h.value})
 	}
 	for _, id := range misses {
-		decided[id.Partition], k.skipped = false, append(k.skipped, id.String())
+		decided[id.Partition], k.skipped = false, append(k.skipped, dsl.Place{Topic: k.topic.Name, ID: id}.String())
 	}
 	full := len(decided) == found.Search.Size // then a partition without a hit may have one on the next page
 	k.pending = slices.DeleteFunc(k.pending, func(p int32) bool {

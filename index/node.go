@@ -60,6 +60,7 @@ func (s *Searcher) searchHere(ctx context.Context, q *question) (*finding, error
 	if v.refusal != nil {
 		return nil, v.refusal
 	}
+	v.checkCompaction()
 	f.Parts, f.TimedOut, f.work = v.parts, v.timedOut, time.Duration(v.work.Load())
 	return f, err
 }
@@ -78,7 +79,7 @@ func (v *visit) count(ctx context.Context) *exec.Statistics {
 		all.Merge(one)
 		return nil
 	}
-	v.each(ctx, skip, look)
+	v.each(ctx, v.pieces, v.stored, skip, look)
 	return all
 }
 
@@ -99,7 +100,7 @@ func (v *visit) find(ctx context.Context, shared *exec.Statistics, limits exec.L
 		found.Stop()
 		return true
 	}
-	v.each(ctx, enough, func(ctx context.Context, p *piece, c *exec.Chunk) error {
+	v.eachCurrent(ctx, enough, func(ctx context.Context, p *piece, c *exec.Chunk) error {
 		v.mu.Lock()
 		last := found.Last()
 		c.LosesTies = found.WinsTies(c.Info)

@@ -100,11 +100,7 @@ func (p *presenter) hit(found *exec.Hit, r *mapping.Record) (*Hit, error) {
 }
 
 func (p *presenter) present(found *exec.Hit, r *mapping.Record) *Hit {
-	kept := cloneRecord(&mapping.Record{Key: r.Key, Headers: r.Headers}) // or the Hit would hold a peer's whole message
-	h := &Hit{
-		Topic: found.Topic, Partition: found.Partition, Offset: found.Offset, Score: found.Score,
-		Timestamp: r.Timestamp, Key: kept.Key, Headers: kept.Headers, Undecoded: r.Undecoded,
-	}
+	h := newHit(found.Topic, found.Partition, r, found.Score)
 	h.Source, h.Wrapped = sourceOf(p.mapping, r, p.search.Source)
 	if p.whole != nil {
 		p.whole.Read(r)
@@ -124,7 +120,7 @@ func (p *presenter) present(found *exec.Hit, r *mapping.Record) *Hit {
 		case "_index":
 			h.addField(f.Field, found.Topic)
 		case mapping.IDField:
-			h.addField(f.Field, dsl.ID{Partition: found.Partition, Offset: found.Offset}.String())
+			h.addField(f.Field, h.ID())
 		}
 	}
 	if p.highlighter != nil {

@@ -67,6 +67,7 @@ type Options struct {
 	Allowance  indexer.Allowance // for searches; nil is indexer.Unlimited
 	Budget     *budget.Node      // for memory and threads; nil means no limit, and all cores
 	Settings   func() Settings
+	Mixed      func() bool // whether a node of the previous release is up; nil means false
 	Now        func() time.Time
 	Logger     *slog.Logger
 	Registerer prometheus.Registerer
@@ -95,6 +96,9 @@ func New(o Options) *Searcher {
 	if o.Allowance == nil {
 		o.Allowance = indexer.Unlimited{}
 	}
+	if o.Mixed == nil {
+		o.Mixed = func() bool { return false }
+	}
 	s, cores := &Searcher{o: o, metrics: newMetrics(o.Registerer)}, runtime.NumCPU()
 	if o.Budget != nil {
 		s.memory, cores = o.Budget.Memory, o.Budget.Process.CPUs
@@ -121,12 +125,13 @@ func (s *Searcher) settings() Settings {
 	return settings
 }
 
-// Run polls the other nodes' indexing progress, and copies chunks that this node lacks from them, until ctx ends.
+// Run polls the other nodes' indexing progress, copies chunks that this node lacks from them, and compares versions, until ctx ends.
 func (s *Searcher) Run(ctx context.Context) error {
 	defer s.gate.crew.Close()
-	var copying sync.WaitGroup
-	defer copying.Wait()
-	copying.Go(func() { s.o.Keeper.Copy(ctx, s.copySources) })
+	var background sync.WaitGroup
+	defer background.Wait()
+	background.Go(func() { s.o.Keeper.Copy(ctx, s.copySources) })
+	background.Go(func() { s.keepComparing(ctx) })
 	s.peers.run(ctx)
 	return nil
 }

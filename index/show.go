@@ -35,6 +35,7 @@ func (g *gathering) show(ctx context.Context, found *exec.Partial) (*Answer, err
 	a.Removed, a.TopicIDs = len(a.gone), map[string]string{}
 	for _, t := range g.topics {
 		a.TopicIDs[t.Name] = t.ID.String()
+		a.Versioned = a.Versioned || t.Config.HasVersions()
 	}
 	found.Total = max(found.Total-int64(a.Removed), 0)
 	a.Total, a.AtLeast, a.Counted = found.Tracked(g.search)
@@ -174,10 +175,20 @@ func (g *gathering) page(ctx context.Context, s *dsl.Search, hits []exec.Hit) (s
 			shown = append(shown, *h)
 		case !g.unread(places[i].ID):
 			gone = append(gone, dsl.ID{Partition: hits[i].Partition, Offset: hits[i].Offset})
+			g.noteGone(places[i].ID)
 		}
 	}
 	g.s.metrics.stale.Add(float64(len(gone)))
 	return shown, gone, nil
+}
+
+// noteGone fails a partition with versions that has lost the record of a hit. Its document may still exist, in a later version.
+func (g *gathering) noteGone(id indexer.ID) {
+	for _, t := range g.targets {
+		if t.id == id && t.topic.Config.Latest && !g.search.History && !g.s.o.Mixed() {
+			t.fail("compaction or retention has just removed the record of a hit: search again")
+		}
+	}
 }
 
 // tied reports whether records may have equal sort keys. In that case each record's position is appended to its sort
@@ -189,7 +200,7 @@ func (g *gathering) tied() bool {
 		case "_shard_doc":
 			return true
 		case "_id":
-			return len(g.topics) == 1
+			return len(g.topics) == 1 && !g.search.History
 		case "_offset", "_doc":
 			return len(g.targets) == 1
 		}

@@ -16,7 +16,8 @@ import (
 
 // resolve returns the topics that patterns name, sorted by name. Each name or pattern adds its topics, in order, and one
 // that begins with '-' removes them. A leading exclusion starts from all topics. Patterns skip topics that the user may
-// not read. A name in double quotes is literal, because Kafka allows topics such as _all and -x.
+// not read. A name in double quotes is that of a topic, not of an alias, and
+// is literal, because Kafka allows topics such as _all and -x.
 func (s *Searcher) resolve(ctx context.Context, who Principal, given []string, options dsl.Options) (_ []*Topic, err error) {
 	patterns, now := make([]string, len(given)), s.o.Now()
 	for i, pattern := range given {
@@ -35,6 +36,11 @@ func (s *Searcher) resolve(ctx context.Context, who Principal, given []string, o
 		if excluded, is := strings.CutPrefix(pattern, "-"); is {
 			for _, t := range all {
 				if t.matches(excluded) {
+					delete(chosen, t)
+				}
+			}
+			for _, t := range topicsIn(all, s.aliased(who, excluded)) {
+				if !strings.Contains(excluded, "*") { // as in Elasticsearch, a pattern excludes only by the names of topics
 					delete(chosen, t)
 				}
 			}
@@ -73,7 +79,8 @@ func (s *Searcher) expect(ctx context.Context, who Principal, patterns ...string
 			continue
 		}
 		name := strings.Trim(pattern, `"`)
-		if !slices.ContainsFunc(all, func(t *Topic) bool { return t.matches(name) }) && s.mayInclude(who, name) {
+		missing := !slices.ContainsFunc(all, func(t *Topic) bool { return t.matches(name) })
+		if missing && len(s.aliased(who, pattern)) == 0 && s.mayInclude(who, name) {
 			lagging.CatchUp(ctx)
 			return
 		}
@@ -100,7 +107,13 @@ func (s *Searcher) named(who Principal, all []*Topic, pattern string, options ds
 	if pattern == "_all" {
 		pattern = "*"
 	}
+	if pattern != "*" {
+		named = topicsIn(all, s.aliased(who, pattern))
+	}
 	if !strings.Contains(pattern, "*") {
+		if len(named) > 0 {
+			return named, nil
+		}
 		t, err := s.topicOf(who, all, strings.Trim(pattern, `"`))
 		if err == nil {
 			return []*Topic{t}, nil
@@ -228,10 +241,7 @@ func (s *Searcher) Document(ctx context.Context, who Principal, topic string, pa
 		if err := memory.Add(sourceCost(r)); err != nil {
 			return err
 		}
-		found = &Hit{
-			Topic: t.Name, Partition: partition, Offset: r.Offset, Score: math.NaN(),
-			Timestamp: r.Timestamp, Key: r.Key, Headers: r.Headers, Undecoded: r.Undecoded,
-		}
+		found = newHit(t.Name, partition, r, math.NaN())
 		found.Source, found.Wrapped = sourceOf(mapping.NewMapping(t.Config), r, source)
 		return nil
 	})

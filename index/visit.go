@@ -31,13 +31,16 @@ const (
 type visit struct {
 	s       *Searcher
 	search  *dsl.Search
-	views   []*chunk.View
+	views   []*chunk.View   // except those of versioned
 	nothing []*exec.Partial // the result of searching no chunks, by topic
 	pieces  []piece         // in the order in which to search them
 	stored  []piece         // the chunks in tiered storage, which are searched after the local ones
 	waiting chan struct{}   // signals that a time slice waits for tiered storage; nil without stored chunks
 	tiered  bool            // some partition has tiered records
 	work    atomic.Int64    // nanoseconds in chunks
+
+	versioned []*versioned
+	states    []state
 
 	mu       sync.Mutex    // guards the fields below
 	memory   *budget.Meter // for the plans and the results; each chunk has its own
@@ -54,9 +57,12 @@ type piece struct {
 	from *indexer.Shard
 	of   int // an index into visit.parts
 
-	fixed   bool                 // info.End must not grow with the part, because another chunk may serve the offsets after it
+	fixed   bool                 // its offsets must not grow with the part, because another chunk may serve the offsets after it
 	stored  *indexer.StoredChunk // in tiered storage; part is nil until it is opened
 	mapping *mapping.Mapping     // of the topic, for a stored chunk
+
+	versioned *versioned      // nil if the search sees all records of its partition
+	current   *versionedChunk // set by eachCurrent
 }
 
 // newVisit finds the chunks that a request covers. The caller releases them.
@@ -73,6 +79,9 @@ func (s *Searcher) newVisit(q *question, search *dsl.Search, memory *budget.Mete
 func (v *visit) release() {
 	for _, view := range v.views {
 		view.Release()
+	}
+	for _, h := range v.versioned {
+		h.close()
 	}
 }
 
@@ -99,6 +108,9 @@ func (v *visit) addTopic(t *topicPart) {
 			v.nothing = append(v.nothing, plan.Nothing())
 		}
 		f := v.addShard(shard, plan, m, exec.Info{Topic: t.Name, Partition: partition})
+		if m.Config().HasVersions() && v.hides() {
+			v.states = append(v.states, state{shard, plan.End(partition, f.End), len(v.parts)})
+		}
 		v.parts = append(v.parts, f)
 	}
 }
@@ -106,11 +118,11 @@ func (v *visit) addTopic(t *topicPart) {
 // addShard adds the chunks of a partition, and returns what is known to be missing from it.
 func (v *visit) addShard(shard *indexer.Shard, plan *exec.Plan, m *mapping.Mapping, info exec.Info) finished {
 	status := shard.Status() // before the view, which then has all that the status promises
+	truncations, local, stored := shard.Truncations(), len(v.pieces), len(v.stored)
 	view, err := shard.Acquire(0, math.MaxInt64)
 	if err != nil {
 		return finished{Absent: true, Failure: err.Error()}
 	}
-	v.views = append(v.views, view)
 	f := finished{Skipped: true, End: status.IndexedTo, IndexedTo: status.IndexedTo, HighWatermark: status.HighWatermark, Lag: status.Lag}
 	info.LogStart = shard.Partition().Replica.Offsets().Start
 	current := m.String()
@@ -143,7 +155,7 @@ func (v *visit) addShard(shard *indexer.Shard, plan *exec.Plan, m *mapping.Mappi
 		_ = v.memory.Add(partitionCost + fieldCost*int64(len(part.Mapping.Learned()))) // searchHere checks the Meter
 		info.Base, info.End = part.Base, part.End
 		info.MinTimestamp, info.MaxTimestamp, info.Untimed = part.MinTimestamp, part.MaxTimestamp, part.Untimed
-		info.EventTimes = part.EventTimes
+		info.EventTimes, info.HasIDs = part.EventTimes, part.HasIDs()
 		if part.StaleSchemas {
 			info.EventTimes = mapping.TimeSpan{} // decoding may reveal others
 		}
@@ -195,6 +207,10 @@ func (v *visit) addShard(shard *indexer.Shard, plan *exec.Plan, m *mapping.Mappi
 				"large, give it more memory and rebuild the index", r.From, r.End-1)
 		}
 	}
+	pieces := pointersTo(v.pieces[local:], v.stored[stored:])
+	if len(pieces) == 0 || !v.hides() || !v.addVersions(&f, pieces, view, cover, missing, truncations) {
+		v.views = append(v.views, view)
+	}
 	first := len(status.Missing) > 0 && status.Missing[0].End > max(f.End, status.IndexedTo) // the initial indexing is still running
 	first = first || cover != nil && f.End < shard.Partition().Replica.Log().StartOffset()   // their age is unknown
 	if (first || status.Lag > tolerableLag) && matters(f.End, status.HighWatermark, mapping.Omission{}) {
@@ -205,6 +221,15 @@ func (v *visit) addShard(shard *indexer.Shard, plan *exec.Plan, m *mapping.Mappi
 			f.End, end-1)
 	}
 	return f
+}
+
+func pointersTo(lists ...[]piece) (all []*piece) {
+	for _, list := range lists {
+		for i := range list {
+			all = append(all, &list[i])
+		}
+	}
+	return all
 }
 
 // fail records that part of a partition is missing. The first reason is enough for a client.
@@ -255,12 +280,14 @@ type looking struct {
 
 // each calls look for every chunk that skip does not exclude, for several at a time if they take long. Both functions
 // must guard their results with v.mu.
-func (v *visit) each(ctx context.Context, skip func(*piece) bool, look func(context.Context, *piece, *exec.Chunk) error) {
+func (v *visit) each(
+	ctx context.Context, local, stored []piece, skip func(*piece) bool, look func(context.Context, *piece, *exec.Chunk) error,
+) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	v.eachLocal(ctx, &looking{skip: skip, look: look, cancel: cancel, pieces: v.pieces})
-	if len(v.stored) > 0 {
-		v.eachStored(ctx, &looking{skip: skip, look: look, cancel: cancel, pieces: v.stored})
+	v.eachLocal(ctx, &looking{skip: skip, look: look, cancel: cancel, pieces: local})
+	if len(stored) > 0 {
+		v.eachStored(ctx, &looking{skip: skip, look: look, cancel: cancel, pieces: stored})
 	}
 }
 
@@ -323,6 +350,9 @@ func (v *visit) withChunk(ctx context.Context, p *piece, look func(context.Conte
 			err = &exec.PanicError{Value: value, Stack: debug.Stack()}
 		}
 	}()
+	if p.current != nil && p.versioned.failed != nil {
+		return p.versioned.failed
+	}
 	var aside func(wait func())
 	if p.fixed || p.stored != nil {
 		aside = func(wait func()) { v.aside(ctx, p.from.Partition().Tenant, wait) }
@@ -334,17 +364,18 @@ func (v *visit) withChunk(ctx context.Context, p *piece, look func(context.Conte
 		}
 		defer release()
 	}
-	snapshot, err := p.part.Open(ctx)
+	snapshot, err := p.open(ctx)
 	if err != nil {
 		return err
 	}
 	defer snapshot.Close()
 	p.info.Untimed = p.part.Untimed
-	if !p.fixed {
-		p.info.End = p.part.End // a chunk that was closed may have grown
+	if p.fixed {
+		p.info.Limit = cmp.Or(p.info.Limit, p.info.End)
 	}
+	p.info.End = p.part.End // a chunk that was closed may have grown
 	p.info.MinTimestamp, p.info.MaxTimestamp = p.part.MinTimestamp, p.part.MaxTimestamp
-	p.info.EventTimes = p.part.EventTimes
+	p.info.EventTimes, p.info.HasIDs = p.part.EventTimes, p.part.HasIDs()
 	records := p.from.Cursor()
 	defer records.Close()
 	records.Aside = aside
@@ -365,6 +396,10 @@ func (v *visit) noteFailure(p *piece, err error) (final bool) {
 	switch {
 	case errors.As(breaker(err), &v.refusal):
 		return true
+	case errors.Is(err, errStillComparing):
+		v.timedOut = true
+		f.fail("%v", err)
+		return false
 	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, context.Canceled):
 		v.timedOut = true
 		f.fail(timeIsUp)

@@ -59,6 +59,7 @@ func (v *visit) addStored(f *finished, c *indexer.Cover, of piece, m *mapping.Ma
 		p.stored, p.mapping = stored.StoredChunk, m
 		p.info.Base, p.info.End, p.info.LogStart = stored.Base, stored.End, max(of.info.LogStart, stored.From)
 		p.info.MinTimestamp, p.info.MaxTimestamp, p.info.Untimed = stored.MinTimestamp, stored.MaxTimestamp, stored.Untimed
+		p.info.HasIDs = stored.HasIDs
 		f.LacksSchemas = f.LacksSchemas || stored.Schemas != nil && stored.Schemas.Lacks.Affect(p.plan.UsesKey)
 		f.DoubtsSchemas = f.DoubtsSchemas || stored.Schemas != nil && stored.Schemas.Doubts.Affect(p.plan.UsesKey)
 		if !stored.StaleSchemas { // otherwise decoding may reveal other times

@@ -32,6 +32,8 @@ type Summary struct {
 	Untimed      bool             `json:"untimed,omitempty"`
 	EventTimes   mapping.TimeSpan `json:"event_times,omitzero"`
 	Schemas      *schemaid.Uses   `json:"schemas,omitempty"` // nil unless its records were decoded
+	HasIDs       bool             `json:"has_ids,omitempty"` // some records were written with an _id
+	Keys         string           `json:"keys,omitempty"`    // mapping.Config.KeyForm
 }
 
 // unnamedLayout is that of a Summary without one. Releases 0.3 to 0.5 uploaded no other.
@@ -106,6 +108,7 @@ func (s *Set) Export(offset int64) *Export {
 				Base: p.Base, End: p.End, Fingerprint: s.fingerprintLocked(), Layout: ownLayout,
 				Docs: p.Docs, Omitted: p.Omitted, Omission: p.Omission,
 				MinTimestamp: p.MinTimestamp, MaxTimestamp: p.MaxTimestamp, Untimed: p.Untimed, EventTimes: p.EventTimes,
+				HasIDs: p.HasIDs(), Keys: c.config.KeyForm(),
 			},
 			Epoch: c.state.Epoch, Learned: c.state.Learned, set: s, manifest: c.manifestLocked(),
 		}

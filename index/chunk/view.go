@@ -41,6 +41,9 @@ type Info struct {
 	Mapping *mapping.Mapping              // the layout of its documents, with learned fields
 }
 
+// HasIDs reports whether any of its records was written with an _id.
+func (i *Info) HasIDs() bool { return i.Fields[mapping.IdentifiedField].Docs > 0 }
+
 // View is a stable set of chunks, which stay readable until Release even if the set changes. A part that is opened later
 // may lack documents that were deleted in between.
 type View struct {

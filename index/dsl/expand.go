@@ -12,7 +12,13 @@ func ExpandFields(q Query, fields func(pattern string) []string) Query {
 	return e.query(q)
 }
 
-type expander struct{ fields func(pattern string) []string }
+// RenameField returns q with its leaves on one field moved to another. q has no patterns.
+func RenameField(q Query, from, to string) Query { return expander{from: from, to: to}.query(q) }
+
+type expander struct {
+	fields   func(pattern string) []string
+	from, to string
+}
 
 func (e expander) query(q Query) Query {
 	switch q := q.(type) {
@@ -78,6 +84,9 @@ func bestOf(queries []Query, tie float64) Query {
 
 // leaf returns one copy of q for each field that its pattern matches, or q alone.
 func (e expander) leaf(q Query) []Query {
+	if leaf, is := q.(Leaf); is && e.from != "" && leaf.FieldName() == e.from {
+		return []Query{leaf.onField(e.to)}
+	}
 	leaf, is := withPattern(q)
 	if !is {
 		return []Query{q}

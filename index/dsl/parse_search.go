@@ -172,6 +172,8 @@ func (b *bodyReader) chronik(o option) {
 		s.MinOffset = p.offsets(o)
 	case "max_offset":
 		s.MaxOffset = p.offsets(o)
+	case "history":
+		s.History = p.boolean(o)
 	case "wait":
 		s.WaitHighWatermark = p.oneOf(o, "hw") == "hw"
 	case "wait_timeout":

@@ -290,9 +290,7 @@ func unlessID(field, text string, q Query) Query {
 func idsOf(values []Value) Query {
 	q := IDs{}
 	for _, v := range values {
-		if id, ok := ParseID(v.Text); ok {
-			q.Values = append(q.Values, id)
-		}
+		q.Values = append(q.Values, v.Text)
 	}
 	return q
 }

@@ -127,8 +127,8 @@ func (u *urlReader) countOption(o option) {
 		s.Partitions = u.partitions(o)
 	case "min_score", "terminate_after", "timeout":
 		u.bodyReader.option(o)
-	case "min_offset", "max_offset", "wait", "wait_timeout":
-		u.chronik(o)
+	case "min_offset", "max_offset", "wait", "wait_timeout", "history":
+		u.chronik(present(o, "history"))
 	default:
 		if !p.requestOption(&s.Options, o) {
 			p.fail(o.at, IllegalArgument, "request contains unrecognized parameter: [%s]", o.name)

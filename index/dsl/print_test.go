@@ -98,7 +98,7 @@ func clauseText(q Query) string {
 		if len(q.Values) == 0 {
 			return "_id:nobody"
 		}
-		return "_id:" + q.Values[0].String()
+		return "_id:" + q.Values[0]
 	case Exists:
 		return "_exists_:" + escapeWord(q.Field)
 	}

@@ -77,8 +77,8 @@ type (
 	// Exists matches records that have the field.
 	Exists struct{ Field string }
 
-	// IDs matches records by partition and offset. Invalid ids have already been dropped.
-	IDs struct{ Values []ID }
+	// IDs matches records by the _id that they were written with, and others by PARTITION-OFFSET.
+	IDs struct{ Values []string }
 
 	// Match analyzes Text and matches any (Or) or all (And) of its terms. MinimumShouldMatch, if set, applies to Or. On
 	// a field that is not text, it is the same as Term.

@@ -96,7 +96,7 @@ var queryStringCases = []struct {
 	{"n:(>10 AND <=-20)", must(Range{Field: "n", GT: str("10"), Folded: true}, Range{Field: "n", LTE: str("-20"), Folded: true})},
 	{`ts:<"2026-01-01T10:00"`, Range{Field: "ts", LT: str("2026-01-01T10:00"), Folded: true}},
 	{">10", Range{Field: "msg", GT: Value{String, "10"}, Folded: true}},
-	{"_id:3-17", IDs{[]ID{{3, 17}}}},
+	{"_id:3-17", IDs{[]string{"3-17"}}},
 	{"ANDROID NOTES", word1("ANDROID NOTES")},
 	{"well-known a+b", word1("well-known a+b")},
 	{`\AND`, word1("AND")},

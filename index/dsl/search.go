@@ -38,6 +38,8 @@ type Search struct {
 	Timeout    time.Duration
 	Partitions []int32 // search only these, of every topic; nil: all
 
+	History bool // also find the versions that are replaced, and tombstones
+
 	MinOffset         []PartitionOffset // respond only after the record at this offset is visible
 	MaxOffset         []PartitionOffset // see only the records before this offset: the snapshot of an earlier page
 	WaitHighWatermark bool              // respond only after the high watermarks at arrival are visible

@@ -15,6 +15,8 @@ type Info struct {
 	Partition int32
 	Base, End int64 // it has the records of [Base, End) that were committed
 	LogStart  int64 // records below are deleted, even if the chunk still has them
+	HasIDs    bool  // some of its records may have been written with an _id
+	Limit     int64 // unless it is 0, records from here on were added too late for this search
 
 	// The minimum and maximum timestamps of its records. Min > Max means that no record has one. Untimed means that at
 	// least one record has none.

@@ -25,7 +25,7 @@ var clauses = []dsl.Query{
 	dsl.Regexp{Field: "level", Pattern: "w.*"},
 	dsl.Fuzzy{Field: "level", Value: "wran", Fuzziness: dsl.Fuzziness{Auto: true}},
 	dsl.Exists{Field: "level"},
-	dsl.IDs{Values: []dsl.ID{{Partition: 0, Offset: 3}}},
+	dsl.IDs{Values: []string{"0-3"}},
 	dsl.Match{Field: "msg", Text: "14"},
 	dsl.MatchPhrase{Field: "msg", Text: "took 14"},
 	dsl.MatchPhrasePrefix{Field: "msg", Text: "took 1"},

@@ -18,11 +18,11 @@ type column struct {
 	doc     uint64
 	read    bool
 	buf     []byte
-	values  [][]byte                       // each once
-	own     func(doc uint64) (term string) // computes values that the index does not hold; nil if it holds them
-	record  *decider                       // supplies values that the index lacks; nil if it has all
-	asked   bool                           // values come from the record, and may have duplicates
-	dates   bool                           // a record that was read has a date
+	values  [][]byte                                // each once
+	own     func(doc uint64) (term string, _ error) // computes values that the index does not hold; nil if it holds them
+	record  *decider                                // supplies values that the index lacks; nil if it has all
+	asked   bool                                    // values come from the record, and may have duplicates
+	dates   bool                                    // a record that was read has a date
 
 	constant bool // all documents have the same value, or none
 
@@ -59,7 +59,7 @@ func (o *opener) indexColumn(f mapping.Field) *column {
 	c := &column{field: f, memory: o.limits.Memory, buf: make([]byte, 0, 64)} // never nil, because an empty value is a value
 	if _, own := ownFields[f.Path]; own {
 		c.constant = f.Path == indexField || f.Path == partitionField
-		c.own = func(doc uint64) string { return ownTerm(f.Path, o.place(o.offset(doc))) }
+		c.own = o.ownTerms(f.Path)
 	} else {
 		c.indexed = o.snapshot.Column(f.IndexName())
 	}
@@ -82,8 +82,9 @@ func (c *column) terms(doc uint64) ([][]byte, error) {
 	c.doc, c.read = doc, true
 	c.buf, c.values = c.buf[:0], c.values[:0]
 	if c.own != nil {
-		c.add(c.own(doc))
-		return c.values, nil
+		term, err := c.own(doc)
+		c.add(term)
+		return c.values, err
 	}
 	c.asked = false
 	if c.unindexed != nil {

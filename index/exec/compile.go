@@ -62,7 +62,7 @@ func (c *compiler) node(q dsl.Query) (node, error) {
 	case dsl.MatchNone:
 		return noneNode{}, nil
 	case dsl.IDs:
-		return c.ids(q), nil
+		return c.ids(q)
 	case dsl.Exists:
 		if c.mapping.mapping.Constant(q.Field) != "" {
 			return allNode{}, nil
@@ -264,18 +264,6 @@ func (c *compiler) exists(q dsl.Exists) node {
 func mayBeUnindexed(f mapping.Field) bool {
 	_, declared := f.Declared()
 	return declared || f.Kind == mapping.Dynamic || f.IsEventTime() || f.IsHeader()
-}
-
-func (c *compiler) ids(q dsl.IDs) node {
-	_ = c.limits.Memory.Add(hashCost * int64(len(q.Values))) // compile checks the Meter
-	n := idsNode{offsets: map[int32][]int64{}}
-	for _, id := range q.Values {
-		n.offsets[id.Partition] = append(n.offsets[id.Partition], id.Offset)
-	}
-	for _, offsets := range n.offsets {
-		slices.Sort(offsets)
-	}
-	return n
 }
 
 // leaf compiles a query on one field. A field that the topic lacks matches nothing, as in Elasticsearch, and

@@ -14,6 +14,10 @@ import (
 // named compiles NAME:VALUE. A name that the topic's configs map is always a field.
 func (c *compiler) named(q dsl.Named) (node, error) {
 	n, err := c.node(q.Query)
+	if _, has := c.mapping.mapping.Field(mapping.OwnPrefix + q.Name); has && q.Name != mapping.IDField && err == nil {
+		inValue, err := c.node(dsl.RenameField(q.Query, q.Name, mapping.OwnPrefix+q.Name))
+		return anyOf(n, inValue), err
+	}
 	_, own := ownFields[q.Name]
 	f, known := c.mapping.mapping.Resolve(q.Name)
 	if err != nil || own || known && f.Kind != mapping.Dynamic || len(q.Pattern) > maxPattern {

@@ -83,7 +83,7 @@ func TestFirstHitsOfLongChunks(t *testing.T) {
 // valuesOf returns the search_after for the page after h.
 func (w *world) valuesOf(t *rapid.T, s *dsl.Search, h brute.Hit) (values []dsl.Value) {
 	one := *s
-	one.Query = dsl.IDs{Values: []dsl.ID{{Partition: h.Partition, Offset: h.Offset}}}
+	one.Query = dsl.IDs{Values: []string{dsl.ID{Partition: h.Partition, Offset: h.Offset}.String()}}
 	_, found := search(t, &one, w.mapping, w.chunks...)
 	sorted, err := SortValues(s, &found.Hits[0])
 	if err != nil {

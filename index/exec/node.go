@@ -44,8 +44,6 @@ type (
 	// existsNode matches the documents that have any of the fields.
 	existsNode struct{ fields []mapping.Field }
 
-	idsNode struct{ offsets map[int32][]int64 } // by partition
-
 	// phraseNode matches terms at fixed distances in one value of field, which is a Text.
 	phraseNode struct {
 		field mapping.Field

@@ -10,7 +10,7 @@ import (
 
 // Needs reports whether the result may depend on what the index lacks of the records in the offsets of c.
 func (p *Plan) Needs(c Info, lacks mapping.Omission) bool {
-	c.EventTimes = lacks.EventTimes
+	c.EventTimes, c.HasIDs = lacks.EventTimes, true
 	c.MinTimestamp, c.MaxTimestamp = 0, math.MaxInt64
 	c.Untimed = !lacks.Timestamps.Known
 	if lacks.Timestamps.Known {

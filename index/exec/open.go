@@ -216,16 +216,6 @@ func (o *opener) fieldSets(paths ...string) (sets []string, err error) {
 	return sets, nil
 }
 
-func (o *opener) ids(n idsNode) (cursor, error) {
-	var terms []string
-	for _, offset := range n.offsets[o.chunk.Partition] {
-		if offset >= o.chunk.Base && offset < o.chunk.End {
-			terms = append(terms, mapping.OffsetTerm(offset))
-		}
-	}
-	return o.anyTermIn(mapping.Field{Path: mapping.IDField}, terms)
-}
-
 func (o *opener) boolean(n boolNode, scores bool, how certainty) (cursor, error) {
 	filters, err := o.all(n.filter, false, how)
 	if err != nil || slices.ContainsFunc(filters, isEmpty) {

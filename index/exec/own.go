@@ -7,7 +7,8 @@ import (
 	"github.com/chronik-stream/chronik/index/mapping"
 )
 
-// Names of the built-in fields of every record. They are not indexed, because they follow from a record's position.
+// Names of the built-in fields of every record. They are not indexed, because they follow from a record's position, or
+// for an _id from its key.
 const (
 	offsetField    = "_offset"
 	partitionField = "_partition"
@@ -64,8 +65,9 @@ func (c *compiler) own(f mapping.Field, leaf node) node {
 	return noneNode{}
 }
 
-func (n ownNode) matches(at dsl.Place) bool {
-	term := ownTerm(n.field.Path, at)
+func (n ownNode) matches(at dsl.Place) bool { return n.takes(ownTerm(n.field.Path, at)) }
+
+func (n ownNode) takes(term string) bool {
 	switch leaf := n.node.(type) {
 	case termNode:
 		return term == leaf.term
@@ -87,8 +89,10 @@ func (o *opener) own(n ownNode) (cursor, error) {
 	if err != nil || n.field.Path == partitionField {
 		return every, err
 	}
+	termOf := o.ownTerms(n.field.Path)
 	return &checked{cursor: every, accept: func(doc uint64) (bool, error) {
-		return n.matches(o.place(o.offset(doc))), nil
+		term, err := termOf(doc)
+		return n.takes(term), err
 	}}, nil
 }
 

@@ -190,13 +190,18 @@ func (p *Plan) window() int {
 
 // visible returns the offsets of a chunk that the search can see.
 func (p *Plan) visible(c *Info) (from, to int64) {
-	from, to = max(c.Base, c.LogStart), c.End
+	from = max(c.Base, c.LogStart)
+	return from, max(from, p.End(c.Partition, cmp.Or(c.Limit, c.End)))
+}
+
+// End returns the end of the offsets that the search sees of a partition whose index ends at end.
+func (p *Plan) End(partition int32, end int64) int64 {
 	for _, m := range p.search.MaxOffset {
-		if m.Partition == c.Partition && (m.Topic == "" || m.Topic == p.topic) {
-			to = min(to, m.Offset)
+		if m.Partition == partition && (m.Topic == "" || m.Topic == p.topic) {
+			end = min(end, m.Offset)
 		}
 	}
-	return from, max(from, to)
+	return end
 }
 
 // Prune reports whether a chunk's offsets and timestamps show that it has no hit.
@@ -247,7 +252,7 @@ func excludes(n node, c *Info) bool {
 	case idsNode:
 		offsets := n.offsets[c.Partition]
 		at, _ := slices.BinarySearch(offsets, c.Base)
-		return at == len(offsets) || offsets[at] >= c.End
+		return !n.allKeys && !c.HasIDs && (at == len(offsets) || offsets[at] >= c.End)
 	case constantNode:
 		return excluded(n.node)
 	case boostNode:

@@ -25,7 +25,7 @@ func (e *PanicError) Error() string { return fmt.Sprintf("panic in an index chun
 // with its own. Hits that sort after last, the Last of other chunks, are skipped; nil skips none. Run stops early when
 // ctx ends. After any error there is no result.
 func (p *Plan) Run(ctx context.Context, c *Chunk, stats *Statistics, last []byte) (found *Partial, err error) {
-	defer recovered(&err)
+	defer Recover(&err)
 	r, err := p.newRun(ctx, c)
 	if err != nil {
 		return nil, err
@@ -76,7 +76,7 @@ func (p *Plan) Nothing() *Partial {
 
 // Statistics collects one chunk's statistics for scoring.
 func (p *Plan) Statistics(ctx context.Context, c *Chunk) (stats *Statistics, err error) {
-	defer recovered(&err)
+	defer Recover(&err)
 	r, err := p.newRun(ctx, c)
 	if err != nil {
 		return nil, err
@@ -87,7 +87,8 @@ func (p *Plan) Statistics(ctx context.Context, c *Chunk) (stats *Statistics, err
 	return r.statistics(r.program.query, c.Fields)
 }
 
-func recovered(err *error) {
+// Recover turns the panic of a read of a chunk into an error. It must be deferred.
+func Recover(err *error) {
 	switch v := recover().(type) {
 	case nil:
 	case segment.LoadError:
@@ -164,6 +165,10 @@ func (p *Plan) newRun(ctx context.Context, c *Chunk) (*run, error) {
 	return r, nil
 }
 
+// fewLive is the ratio of all documents to those that are not deleted or replaced, from which a query looks up the latter instead of
+// scanning all.
+const fewLive = 4
+
 // openQuery opens the query and the post filter for a pass.
 func (r *run) openQuery(scores bool) (err error) {
 	r.leaves, r.post = 0, nil
@@ -175,6 +180,13 @@ func (r *run) openQuery(scores bool) (err error) {
 	r.query, err = r.opener.open(r.program.query, scores, maybe)
 	if err != nil {
 		return err
+	}
+	if r.docs < r.snapshot.Docs()/fewLive && !isEmpty(r.query) && r.query.cost() > r.docs {
+		live, err := r.live()
+		if err != nil {
+			return err
+		}
+		r.query = newAllOf([]cursor{r.query}, []cursor{live})
 	}
 	r.query = r.visibleOnly(r.query)
 	if r.program.post != nil {

@@ -1,6 +1,7 @@
 package exec
 
 import (
+	"bytes"
 	"iter"
 	"maps"
 	"math"
@@ -108,6 +109,9 @@ type recordReader struct {
 	partition int32
 	offset    int64
 	values    map[mapping.Field][]recordValue // of the fields asked for so far
+
+	key        []byte
+	identified bool // key is its _id
 }
 
 // recordValue is one value of a field: its words if it is text, and otherwise its single term.
@@ -124,6 +128,7 @@ func newRecordReader(topic string, m *mapping.Mapping, fields map[mapping.Field]
 
 func (x *recordReader) read(partition int32, r *mapping.Record) {
 	x.partition, x.offset = partition, r.Offset
+	x.key, x.identified = bytes.Clone(r.Key), r.ID() != nil
 	x.extractor.Read(r)
 	clear(x.values)
 }
@@ -186,12 +191,10 @@ func (n existsNode) matchedBy(x *recordReader) bool {
 	return slices.ContainsFunc(n.fields, func(f mapping.Field) bool { return len(x.of(f)) > 0 })
 }
 
-func (n idsNode) matchedBy(x *recordReader) bool {
-	_, found := slices.BinarySearch(n.offsets[x.partition], x.offset)
-	return found
-}
-
 func (n ownNode) matchedBy(x *recordReader) bool {
+	if n.field.Path == mapping.IDField && x.identified {
+		return n.takes(mapping.KeyTerm(x.key))
+	}
 	return n.matches(dsl.Place{Topic: x.topic, ID: dsl.ID{Partition: x.partition, Offset: x.offset}})
 }
 

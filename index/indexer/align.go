@@ -16,7 +16,8 @@ func (s *Shard) align(set *chunk.Set, l partition.History) error {
 	if to >= next {
 		return nil
 	}
-	s.cuts++
+	s.truncations.Add(1)
+	defer s.truncations.Add(1)
 	s.mu.Lock()
 	s.expected = min(s.expected, to)
 	s.mu.Unlock()

@@ -21,7 +21,7 @@ func (s *Shard) purge(set *chunk.Set, l *log.Log) error {
 	// A time slice that began before the swap may have read removed records. Once busy is acquired, it has ended, below
 	// next.
 	s.busy.Lock()
-	next, cuts := set.Next(), s.cuts
+	next, cuts := set.Next(), s.Truncations()
 	s.busy.Unlock()
 	if next > l.EndOffset() {
 		return nil // a crash has lost those records, and the leader may send them again before align notices
@@ -32,7 +32,7 @@ func (s *Shard) purge(set *chunk.Set, l *log.Log) error {
 			return err
 		}
 		s.busy.Lock()
-		same := s.cuts == cuts // otherwise these offsets may belong to other records by now
+		same := s.Truncations() == cuts // otherwise these offsets may belong to other records by now
 		if same {
 			err = set.Retain(s.life, chunk.Range{From: at, End: end}, offsets)
 		}

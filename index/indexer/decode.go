@@ -39,7 +39,8 @@ const (
 // decode decodes r in place. The result is valid until the next call.
 func (d *decoder) decode(ctx context.Context, s *Shard, r *mapping.Record, named schemaid.Headers) error {
 	envelope, wrapped := serde.OpenEnvelope(r.Value)
-	if s.keeper.opt.Schemas == nil || !wrapped && !named.Names(r.Key, r.Value) {
+	keyEnvelope, keyWrapped := serde.OpenEnvelope(r.Key)
+	if s.keeper.opt.Schemas == nil || !wrapped && !keyWrapped && !named.Names(r.Key, r.Value) {
 		return nil
 	}
 	if d.decoder == nil {
@@ -66,17 +67,20 @@ func (d *decoder) decode(ctx context.Context, s *Shard, r *mapping.Record, named
 	if decoded.Problem != "" && d.registry.State().Active {
 		r.Undecoded = decoded.Problem
 	}
-	if wrapped && !decoded.ValueDecoded {
-		return d.unwrap(r, envelope)
+	if keyWrapped && !decoded.KeyDecoded && !d.decoder.RawKey {
+		err = d.unwrap(r, &r.Key, d.decoder.UnwrapKey, keyEnvelope)
 	}
-	return nil
+	if wrapped && !decoded.ValueDecoded && err == nil {
+		err = d.unwrap(r, &r.Value, d.decoder.Unwrap, envelope)
+	}
+	return err
 }
 
 // unwrap leaves a malformed envelope as it is, so that it is searched as plain JSON.
-func (d *decoder) unwrap(r *mapping.Record, e serde.Envelope) error {
-	text, problem, err := d.decoder.Unwrap(e)
+func (d *decoder) unwrap(r *mapping.Record, to *[]byte, open func(serde.Envelope) ([]byte, string, error), e serde.Envelope) error {
+	text, problem, err := open(e)
 	if text != nil {
-		r.Value = text
+		*to = text
 	}
 	if problem != "" && err == nil && d.indexing {
 		d.shard.keeper.metrics.malformed.Inc()

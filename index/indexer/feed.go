@@ -1,6 +1,7 @@
 package indexer
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"slices"
@@ -245,8 +246,8 @@ func (f *feed) keptBytes() int { return len(f.arena) + headerBytes*len(f.headers
 
 // keep copies p into the arena; null stays null.
 func (f *feed) keep(p []byte) []byte {
-	if p == nil {
-		return nil
+	if len(p) == 0 { // the arena may be nil
+		return bytes.Clone(p)
 	}
 	at := len(f.arena)
 	f.arena = append(f.arena, p...)

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/chronik-stream/chronik/index/chunk"
+	"github.com/chronik-stream/chronik/index/latest"
 	"github.com/chronik-stream/chronik/index/mapping"
 	"github.com/chronik-stream/chronik/partition/log"
 	"github.com/chronik-stream/chronik/wire/serde/schemaid"
@@ -29,6 +30,9 @@ type Shard struct {
 	mapping   atomic.Pointer[mapping.Mapping] // the last result of Mapping, which every search asks for
 	archive   atomic.Pointer[archive]         // the newest that was read; nil if the partition is not tiered
 
+	truncations atomic.Int64  // see Truncations
+	passTurn    chan struct{} // see TakeTurn
+
 	scrubAt time.Time // used only by Keeper.scrub: when the next one is due
 
 	// Used only by Keeper.archiveAll.
@@ -40,7 +44,6 @@ type Shard struct {
 	// slice, so that the others do not wait for it.
 	busy    sync.Mutex
 	offered int64          // guarded by busy: the last segment boundary that was offered to the chunk
-	cuts    int            // guarded by busy: how often the index was truncated
 	missed  []schemaid.Ref // guarded by busy: ids that were missing although this node had caught up
 	purged  int64          // used only by upkeep: log.Cleaned when the index was last compared with the log, or -1
 	copyAt  time.Time      // used only by Keeper.Copy: other nodes are not asked before this time
@@ -57,10 +60,13 @@ type Shard struct {
 	counted   chunk.Stats // the stats that the metrics already include
 	expected  int64       // the end of the log when the index was opened empty, or the furthest offset that it has reached
 	copying   chunk.Range // being copied from another node, so it is not indexed; may be empty
+
+	latest     *latest.Cache
+	generation string // of latest
 }
 
 func newShard(k *Keeper, p Partition) *Shard {
-	s := &Shard{keeper: k, id: p.ID, partition: p, purged: -1, serial: k.serials.Add(1)}
+	s := &Shard{keeper: k, id: p.ID, partition: p, purged: -1, serial: k.serials.Add(1), passTurn: make(chan struct{}, 1)}
 	if o := p.Replica.Offsets(); o.HighWatermark < o.End {
 		s.recovered = o.End
 	}

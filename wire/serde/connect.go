@@ -70,24 +70,35 @@ func OpenEnvelope(value []byte) (e Envelope, ok bool) {
 // if the schema is not one of Connect's, and also a problem if the payload does not match it. An error is that of the memory
 // budget.
 func (d *Decoder) Unwrap(e Envelope) (text []byte, problem string, err error) {
+	d.rewind()
+	return d.unwrap(&d.value, "value", e)
+}
+
+// UnwrapKey is Unwrap for a key. Neither call overwrites the result of the other.
+func (d *Decoder) UnwrapKey(e Envelope) (text []byte, problem string, err error) {
+	d.rewind()
+	return d.unwrap(&d.key, "key", e)
+}
+
+func (d *Decoder) unwrap(w *walker, part string, e Envelope) (text []byte, problem string, err error) {
 	known, err := d.connectSchemaOf(e.schema)
 	if err != nil || known.foreign {
 		return nil, "", err
 	}
 	mismatch := known.err
 	if mismatch == nil {
-		mismatch = d.grow(&d.value, len(e.payload), func() error {
+		mismatch = d.grow(w, len(e.payload), func() error {
 			lex := jsonlex.New(e.payload)
-			d.value.out = append(d.value.out, `{"payload":`...)
-			err := d.value.connect(known.root, &lex)
-			d.value.out = append(d.value.out, '}')
+			w.out = append(w.out, `{"payload":`...)
+			err := w.connect(known.root, &lex)
+			w.out = append(w.out, '}')
 			return err
 		})
 	}
 	if mismatch != nil {
-		return nil, fmt.Sprintf("value: it does not match the schema in its envelope: %.300s", mismatch), d.memory.Err()
+		return nil, fmt.Sprintf("%s: it does not match the schema in its envelope: %.300s", part, mismatch), d.memory.Err()
 	}
-	return d.value.out, "", nil
+	return w.out, "", nil
 }
 
 // connectSchema is what a Decoder remembers of the schema in an envelope.
@@ -105,10 +116,10 @@ const (
 )
 
 func (d *Decoder) connectSchemaOf(text []byte) (connectSchema, error) {
-	d.rewind()
 	if known, is := d.envelopes[string(text)]; is {
 		return known, nil
 	}
+	defer d.memory.Sub(parsedByteCost * int64(len(text)))
 	if err := d.memory.Add(parsedByteCost * int64(len(text))); err != nil {
 		return connectSchema{}, err
 	}

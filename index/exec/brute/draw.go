@@ -150,7 +150,7 @@ func (d Drawer) leaf(phrases bool) dsl.Query {
 	case 10:
 		return dsl.Exists{Field: d.Of([]string{"level", "msg", "n", "d", "ok", "at", "ip", "_key", "_timestamp", "nothing"})}
 	case 11:
-		return dsl.IDs{Values: []dsl.ID{{Partition: 0, Offset: int64(d.N(0, 20))}, {Partition: 1, Offset: int64(d.N(95, 112))}}}
+		return dsl.IDs{Values: []string{fmt.Sprint("0-", d.N(0, 20)), fmt.Sprint("1-", d.N(95, 112))}}
 	case 12:
 		m := dsl.Match{Field: d.Of(append([]string{"level", dsl.AllFields}, textFields...)), Text: words(), Operator: dsl.Operator(d.N(0, 1)), ZeroTermsAll: d.Chance(20)}
 		if d.Chance(30) && m.Field != "level" {

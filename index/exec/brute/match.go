@@ -79,7 +79,7 @@ func (m *Model) Match(q dsl.Query, r *Record) (bool, float64) {
 	case dsl.Exists:
 		return yes(r.has(q.Field))
 	case dsl.IDs:
-		return yes(slices.Contains(q.Values, dsl.ID{Partition: r.Partition, Offset: r.Offset}))
+		return yes(slices.Contains(q.Values, dsl.ID{Partition: r.Partition, Offset: r.Offset}.String()))
 	case dsl.Match:
 		return m.matchText(q, r)
 	case dsl.MatchPhrase:

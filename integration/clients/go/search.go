@@ -258,7 +258,7 @@ func (c *caller) refusals() error {
 	if err := expect(answer, "error type", "parsing_exception"); err != nil {
 		return err
 	}
-	r, err := c.Delete(c.topic, "0-0")
+	r, err := c.DeleteByQuery([]string{c.topic}, strings.NewReader(`{"query":{"match_all":{}}}`))
 	_, err = read(405, r, err)
 	return err
 }

@@ -98,7 +98,7 @@ const operations = {
   async refusals() {
     await refused(client.search(request({ query: { more_like_this: {} } })), 400, 'parsing_exception')
     await refused(client.search({ index: 'nosuch' }), 404, 'index_not_found_exception')
-    await refused(client.delete({ index: topic, id: '0-0' }), 405, 'topic erase')
+    await refused(client.deleteByQuery(request({ query: level })), 405, 'topic erase')
   },
 }
 

@@ -100,7 +100,7 @@ def health():
 def refusals():
     refused(400, "parsing_exception", client.search, index=TOPIC, body={"query": {"more_like_this": {}}})
     refused(404, "index_not_found_exception", client.search, index="nosuch")
-    refused(405, "topic erase", client.delete, index=TOPIC, id="0-0")
+    refused(405, "topic erase", client.delete_by_query, index=TOPIC, body={"query": LEVEL})
 
 
 def keys():

@@ -77,7 +77,7 @@ func (w *writer) total(a *index.Answer) {
 func (w *writer) hit(h *index.Hit, s *dsl.Search) {
 	w.open('{')
 	w.key("_index").string(h.Topic)
-	w.key("_id").string(dsl.ID{Partition: h.Partition, Offset: h.Offset}.String())
+	w.key("_id").string(h.ID())
 	if s.Version {
 		w.key("_version").int(1) // a record never changes
 	}
@@ -229,6 +229,9 @@ func (w *writer) chronik(a *index.Answer) {
 	w.snapshot(a.Snapshot)
 	if len(a.TopicIDs) > 0 {
 		w.key("topic_ids").marshal(a.TopicIDs)
+	}
+	if a.Versioned {
+		w.key("versioned").bool(true)
 	}
 	if a.Removed > 0 && a.Next != nil { // the page is short, but may not be the last
 		w.key("removed").int(int64(a.Removed))

@@ -42,9 +42,23 @@ func (h *handler) catIndices(ctx context.Context, q *request) (reply, error) {
 		for _, s := range t.Shards {
 			all += s.IndexBytes
 		}
-		table.add(state, "open", t.Topic.Name, t.Topic.ID, partitions, max(0, len(t.Shards)/max(partitions, 1)-1), t.Docs, 0, all, t.Bytes)
+		docs, replaced := h.documents(ctx, q, &t)
+		table.add(state, "open", t.Topic.Name, t.Topic.ID, partitions, max(0, len(t.Shards)/max(partitions, 1)-1), docs, replaced, all, t.Bytes)
 	}
 	return table.reply(q, err)
+}
+
+// documents returns the cells docs.count and docs.deleted. If documents can be replaced, it takes a search, and both are empty if that fails.
+func (h *handler) documents(ctx context.Context, q *request, t *index.TopicStatus) (current, replaced any) {
+	if !t.Topic.Config.HasVersions() {
+		return t.Docs, 0
+	}
+	raw := dsl.Raw{Form: dsl.CountForm, Values: completeByDefault(nil)}
+	found, err := h.Searcher.Search(ctx, index.Request{Who: q.who, Topics: []string{`"` + t.Topic.Name + `"`}, Raw: raw})
+	if err != nil {
+		return "", ""
+	}
+	return found.Total, max(t.Docs-found.Total, 0)
 }
 
 func (h *handler) catHealth(ctx context.Context, q *request) (reply, error) {

@@ -10,7 +10,6 @@ import (
 	"net/url"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/chronik-stream/chronik/index"
@@ -136,10 +135,7 @@ func (c *cursor) names() []string {
 	}
 	names := make([]string, len(c.Topics))
 	for i, t := range c.Topics {
-		names[i] = t.Name
-		if t.Name == "_all" || strings.HasPrefix(t.Name, "-") {
-			names[i] = `"` + t.Name + `"` // it would mean other topics
-		}
+		names[i] = `"` + t.Name + `"` // otherwise it may mean other topics
 	}
 	return names
 }

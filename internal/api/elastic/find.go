@@ -2,6 +2,7 @@ package elastic
 
 import (
 	"context"
+	"fmt"
 	"net/http"
 	"time"
 
@@ -67,9 +68,9 @@ func (h *handler) count(ctx context.Context, q *request) (reply, error) {
 	return reply{status: http.StatusOK, body: w.buf}, q.memory.Err()
 }
 
-// document returns one record. It finds every committed record.
+// document returns one document. It sees every committed record.
 func (h *handler) document(ctx context.Context, q *request) (reply, error) {
-	options, err := q.options("_source", "_source_includes", "_source_excludes")
+	options, err := q.options("_source", "_source_includes", "_source_excludes", "refresh", "realtime")
 	if err != nil {
 		return reply{}, err
 	}
@@ -85,7 +86,28 @@ func (h *handler) document(ctx context.Context, q *request) (reply, error) {
 	return reply{status: status, body: w.buf}, q.memory.Err()
 }
 
+// source returns only the _source of a document.
+func (h *handler) source(ctx context.Context, q *request) (reply, error) {
+	options, err := q.options("_source", "_source_includes", "_source_excludes", "refresh", "realtime")
+	if err != nil {
+		return reply{}, err
+	}
+	options.Source.Disabled = false
+	hit, _, err := h.findDocument(ctx, q, q.topics[0], q.id, options.Source)
+	if err != nil {
+		return reply{}, err
+	}
+	if hit == nil {
+		reason := fmt.Sprintf("Document not found [%s]/[%.512s]", q.topics[0], q.id)
+		return reply{}, &refusal{status: http.StatusNotFound, kind: "resource_not_found_exception", reason: reason}
+	}
+	return reply{status: http.StatusOK, body: hit.Source}, nil
+}
+
 func (w *writer) document(topic, id string, hit *index.Hit, warnings []string) {
+	if hit != nil {
+		topic = hit.Topic // the request may name an alias
+	}
 	w.open('{')
 	w.key("_index").string(topic)
 	w.key("_id").string(id)

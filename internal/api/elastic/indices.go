@@ -13,7 +13,6 @@ import (
 
 	"github.com/chronik-stream/chronik/index"
 	"github.com/chronik-stream/chronik/index/dsl"
-	"github.com/chronik-stream/chronik/index/mapping"
 )
 
 // describe returns the aliases, mappings and settings of topics.
@@ -35,10 +34,15 @@ func (h *handler) describe(ctx context.Context, q *request) (reply, error) {
 	if err := json.Unmarshal(mappings.body, &byTopic); err != nil {
 		return reply{}, err
 	}
+	list, err := h.listAliases(ctx, q, "", nil)
+	aliases := aliasesByIndex(list)
 	for name, topic := range out {
 		topic["aliases"], topic["mappings"] = struct{}{}, byTopic[name]["mappings"]
+		if aliases[name] != nil {
+			topic["aliases"] = aliases[name]
+		}
 	}
-	return reply{status: http.StatusOK, body: marshal(out)}, nil
+	return reply{status: http.StatusOK, body: marshal(out)}, err
 }
 
 func (h *handler) indexSettings(ctx context.Context, q *request) (reply, error) {
@@ -75,41 +79,6 @@ func (h *handler) settingsOf(ctx context.Context, q *request) (map[string]map[st
 		out[t.Topic.Name] = map[string]any{"settings": settings}
 	}
 	return out, nil
-}
-
-// aliases lists the write aliases. A topic that was created with one has the name of the alias.
-func (h *handler) aliases(ctx context.Context, q *request) (reply, error) {
-	statuses, err := h.topics(ctx, q)
-	var topics []*index.Topic
-	for _, s := range statuses {
-		topics = append(topics, s.Topic)
-	}
-	if t, ok := h.described(ctx, q, q.id); ok && len(q.topics) == 0 { // a shipper may not read it
-		topics, err = slices.DeleteFunc([]*index.Topic{t}, func(t *index.Topic) bool { return t == nil }), nil
-	}
-	if err != nil {
-		return reply{}, err
-	}
-	every, found := q.id == "" || q.id == "_all", false
-	named := !every && !strings.Contains(q.id, "*")
-	out := map[string]any{}
-	for _, t := range topics {
-		matches := func(pattern string) bool { return mapping.Matches(pattern, t.Name) }
-		if t.Index != "" && (every || slices.ContainsFunc(strings.Split(q.id, ","), matches)) {
-			out[t.Index], found = map[string]any{"aliases": aliasesOf(t)}, true
-		} else if !named {
-			out[t.Name] = map[string]any{"aliases": struct{}{}}
-		}
-	}
-	if !found && (named || q.method == http.MethodHead) {
-		missing := map[string]any{"error": "alias [" + q.id + "] missing", "status": http.StatusNotFound}
-		return reply{status: http.StatusNotFound, body: marshal(missing)}, nil
-	}
-	return reply{status: http.StatusOK, body: marshal(out)}, nil
-}
-
-func aliasesOf(t *index.Topic) any {
-	return map[string]any{t.Name: map[string]bool{"is_write_index": true}}
 }
 
 // refresh returns once searches find every record that was acknowledged before it.

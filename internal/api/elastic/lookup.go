@@ -3,6 +3,7 @@ package elastic
 import (
 	"context"
 	"encoding/hex"
+	"errors"
 	"math"
 	"net/http"
 	"strconv"
@@ -16,12 +17,18 @@ import (
 // keySearcher is a Searcher that can look up keys.
 type keySearcher interface {
 	Lookup(ctx context.Context, l index.Lookup) (_ []index.Latest, warnings []string, _ error)
+	// LookupTyped is Lookup for a key as a person types it.
+	LookupTyped(ctx context.Context, l index.Lookup) (_ []index.Latest, warnings []string, _ error)
 	// Compaction reports whether a topic is compacted, with its max.compaction.lag.ms and delete.retention.ms.
 	Compaction(tenant, topic string) (compacts bool, maxLag, deleteRetention time.Duration)
 	// Warnings says why topics may lack records that they are meant to have.
 	Warnings(ctx context.Context, tenant string, topics ...string) []string
 	// IgnoresSchemas reports whether keys may have a schema that the topic's index does not apply.
 	IgnoresSchemas(tenant, topic string) bool
+	// MayHaveIDs reports whether a topic may have documents that were written with an _id.
+	MayHaveIDs(tenant, topic string) bool
+	// OneTopic returns the topic that an alias stands for, or else the name itself.
+	OneTopic(ctx context.Context, who index.Principal, name string) (string, error)
 }
 
 // lookupResult is the response to a lookup by key. It has a record unless no partition has the key.
@@ -57,7 +64,11 @@ func (h *handler) latestRecord(ctx context.Context, q *request) (reply, error) {
 	if !ok {
 		return reply{}, refuse(dsl.IllegalArgument, "this node cannot look up keys")
 	}
-	found, warnings, err := keys.Lookup(ctx, l)
+	lookup := keys.Lookup
+	if q.values.Has("key") {
+		lookup = keys.LookupTyped
+	}
+	found, warnings, err := lookup(ctx, l)
 	if err != nil {
 		return reply{}, err
 	}
@@ -142,28 +153,48 @@ func (h *handler) warnings(ctx context.Context, q *request, topic string) []stri
 	return nil
 }
 
-// findDocument returns the record with an id, or nil. An id is the partition and offset that a hit shows, or else the
-// _id that the document was written with, which is its key. The warnings are those of the lookup of that key.
+// findDocument returns the document with an id, or nil. An id is the _id that a document was written with, or else the partition and
+// offset of a record, or else its key. The warnings are those of the lookup of that key.
 func (h *handler) findDocument(ctx context.Context, q *request, topic, id string, source dsl.Source) (*index.Hit, []string, error) {
+	keys, hasKeys := h.Searcher.(keySearcher)
+	var atPlace *index.Hit
+	var err error
+	if hasKeys {
+		topic, err = keys.OneTopic(ctx, q.who, topic)
+		if err != nil {
+			return nil, nil, err
+		}
+	}
 	place, isPlace := dsl.ParseID(id)
 	if isPlace {
 		ctx, cancel := context.WithTimeout(ctx, q.settings.Request.Timeout)
 		defer cancel()
-		hit, err := h.Searcher.Document(ctx, q.who, topic, place.Partition, place.Offset, source)
-		if hit != nil || err != nil {
-			return hit, nil, err
+		atPlace, err = h.Searcher.Document(ctx, q.who, topic, place.Partition, place.Offset, source)
+		if atPlace != nil && atPlace.Identified {
+			atPlace = nil
 		}
 	}
-	keys, ok := h.Searcher.(keySearcher)
-	if !ok {
-		return nil, nil, nil
+	hasIDs := hasKeys && keys.MayHaveIDs(q.who.Tenant, topic)
+	if err != nil || !hasKeys || atPlace != nil && !hasIDs {
+		return atPlace, nil, err
 	}
-	found, warnings, err := keys.Lookup(ctx, index.Lookup{Who: q.who, Topic: topic, Key: []byte(id), Source: source, Memory: q.memory})
+	l := index.Lookup{Who: q.who, Topic: topic, Key: []byte(id), IsID: true, Source: source, Memory: q.memory}
+	found, warnings, err := keys.Lookup(ctx, l)
+	_, isPartial := errors.AsType[*index.PartialError](err)
 	switch {
-	case err != nil && isPlace: // reading by position must not depend on the index
-		return nil, nil, q.memory.Err()
-	case len(found) == 0 || found[0].Value == nil:
-		return nil, warnings, err
+	case err != nil && isPlace && !(hasIDs && isPartial): // without ids, reading by position must not depend on the index
+		return atPlace, nil, q.memory.Err()
+	case err != nil:
+		return nil, nil, err
+	case len(found) == 0 || atPlace != nil && !replaces(&found[0].Hit, atPlace):
+		return atPlace, warnings, nil
+	case found[0].Value == nil:
+		return nil, warnings, nil
 	}
 	return &found[0].Hit, warnings, nil
+}
+
+// replaces reports whether a version comes after the record whose position is its id.
+func replaces(version, record *index.Hit) bool {
+	return version.Identified && (version.Partition != record.Partition || version.Offset > record.Offset)
 }

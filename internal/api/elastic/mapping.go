@@ -107,6 +107,8 @@ func (h *handler) exists(ctx context.Context, q *request) (reply, error) {
 	}
 	if t, ok := h.described(ctx, q, strings.Join(q.topics, ",")); t != nil {
 		return reply{status: http.StatusOK}, nil
+	} else if lister, lists := h.Searcher.(aliasLister); lists && len(lister.Aliases(ctx, q.who, strings.Join(q.topics, ","))) > 0 {
+		return reply{status: http.StatusOK}, nil
 	} else if ok {
 		return reply{status: http.StatusNotFound}, nil
 	}

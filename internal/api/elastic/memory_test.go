@@ -208,7 +208,10 @@ func (m *memory) named(patterns []string, options dsl.Options) (topics []*memory
 	if len(patterns) == 0 {
 		patterns = []string{"*"}
 	}
-	for _, pattern := range patterns {
+	patterns = slices.Clone(patterns)
+	for i := range patterns {
+		pattern := strings.Trim(patterns[i], `"`)
+		patterns[i] = pattern
 		if pattern == "secret" || pattern == m.forbidden {
 			return nil, &dsl.Error{Type: index.Forbidden, Reason: "somebody may not read topic [secret]"}
 		}

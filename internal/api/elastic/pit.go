@@ -121,7 +121,7 @@ func (h *handler) searchPIT(ctx context.Context, q *request, body members, room 
 	}
 	for i := range found.Hits {
 		if hit := &found.Hits[i]; len(s.Sort) > 0 && len(hit.Sort) == len(s.Sort) { // as in Elasticsearch, always
-			place := dsl.Place{Topic: hit.Topic, ID: dsl.ID{Partition: hit.Partition, Offset: hit.Offset}}
+			place := dsl.Place{Topic: hit.Topic, ID: hit.Position()}
 			hit.Sort = append(hit.Sort, place.String())
 		}
 	}

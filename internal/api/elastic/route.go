@@ -37,7 +37,10 @@ var endpoints = []endpoint{
 	{"cat", "/_cat/indices", reads, (*handler).catIndices, parsedHere},
 	{"cat", "/_cat/health", reads, (*handler).catHealth, parsedHere},
 	{"cat", "/_cat/nodes", reads, (*handler).catNodes, parsedHere},
-	{"cat", "/_cat/count", reads, (*handler).catCount, parsedHere},
+	{"cat", "/_cat/count", searches, (*handler).catCount, parsedHere},
+	{"cat", "/_cat/aliases", reads, (*handler).catAliases, parsedHere},
+	{"cat", "/_cat/aliases/{id}", reads, (*handler).catAliases, parsedHere},
+	{"alias", "/_resolve/index/{topics}", reads, (*handler).resolveIndex, parsedHere},
 	{"cat", "/_cat/shards", reads, (*handler).catShards, parsedHere},
 	{"health", "/_cluster/health", reads, (*handler).health, parsedHere},
 	{"authenticate", "/_security/_authenticate", reads, (*handler).authenticate, parsedHere},
@@ -74,10 +77,11 @@ var endpoints = []endpoint{
 	{"alias", "/{topics}/_alias/{id}", reads, (*handler).aliases, parsedHere},
 	{"alias", "/_alias/{id}", reads, (*handler).aliases, parsedHere},
 	{"cat", "/_cat/indices/{topics}", reads, (*handler).catIndices, parsedHere},
-	{"cat", "/_cat/count/{topics}", reads, (*handler).catCount, parsedHere},
+	{"cat", "/_cat/count/{topics}", searches, (*handler).catCount, parsedHere},
 	{"cat", "/_cat/shards/{topics}", reads, (*handler).catShards, parsedHere},
 	{"health", "/_cluster/health/{topics}", reads, (*handler).health, parsedHere},
 	{"doc", "/{topic}/_doc/{id}", reads, (*handler).document, parsedHere},
+	{"doc", "/{topic}/_source/{id}", reads, (*handler).source, parsedHere},
 	{"status", "/{topic}/_chronik/status", reads, (*handler).status, parsedHere},
 	{"rebuild", "/{topic}/_chronik/rebuild", "POST", (*handler).rebuild, parsedHere},
 	{"exists", "/{topics}", "HEAD", (*handler).exists, parsedHere},
@@ -195,17 +199,15 @@ func (e endpoint) matches(segments []string, to *target) bool {
 
 const (
 	noUpdates = "Chronik does not change records. Write the whole document again"
-	noDeletes = "this API does not delete records. Use `chronik topic erase` for a key, or the topic's retention"
-	noAliases = "Chronik has no aliases. Search a list or a pattern of topics instead"
+	noDeletes = "delete each document by its _id. To remove records from the disks, use `chronik topic erase` or the topic's retention"
 )
 
 // unsupportedWrites says for each of Elasticsearch's APIs that changes something what to do instead.
 var unsupportedWrites = map[string]string{
 	"_update": noUpdates, "_update_by_query": noUpdates, "_doc": noDeletes, "_delete_by_query": noDeletes,
-	"_alias": noAliases, "_aliases": noAliases,
 	"_ingest":   "Chronik has no ingest pipelines. Parse the lines in the shipper",
 	"_settings": "change a topic's configs with `chronik topic alter`",
-	"_reindex":  "a new mapping applies to all records of a topic by itself. To copy records, use `chronik consume` and `chronik produce`",
+	"_reindex":  "a new mapping applies to all records of a topic by itself. To copy documents, use a client's helper such as helpers.reindex, or elasticdump",
 }
 
 // adviceFor returns why a request that would change something in Elasticsearch is not supported, or "".

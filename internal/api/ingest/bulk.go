@@ -56,13 +56,24 @@ func (h *handler) bulk(ctx context.Context, q *request) (reply, error) {
 	return d.bulkResponse(h.Now().Sub(q.started))
 }
 
-// document writes the body as one record.
+func (h *handler) createDocument(ctx context.Context, q *request) (reply, error) {
+	q.values.Set("op_type", actionNames[actionCreate])
+	return h.document(ctx, q)
+}
+
+// document writes the body as one record, or deletes a document.
 func (h *handler) document(ctx context.Context, q *request) (reply, error) {
 	if err := q.acceptWrite("op_type"); err != nil {
 		return reply{}, err
 	}
 	d := newDelivery(q)
+	d.single = true
 	line := actionLine{index: []byte(q.index), routing: []byte(q.values.Get("routing"))}
+	if q.method == http.MethodDelete {
+		line.action = actionDelete
+	} else if q.values.Get("op_type") == actionNames[actionCreate] {
+		line.action = actionCreate
+	}
 	if q.id != "" {
 		line.id = []byte(q.id)
 	}
@@ -76,8 +87,12 @@ func (h *handler) document(ctx context.Context, q *request) (reply, error) {
 	if it.failure != nil {
 		return reply{}, it.failure
 	}
-	body := appendResult([]byte{'{'}, it, q.filter.fields()&^statusField)
-	return reply{status: http.StatusCreated, body: append(body, '}')}, nil
+	kept := q.filter.fields() &^ statusField
+	if shipper.ReturnsVersions(q.header) {
+		kept &^= termField
+	}
+	body := appendResult([]byte{'{'}, it, kept)
+	return reply{status: it.status(), body: append(body, '}')}, nil
 }
 
 // acceptWrite checks the parameters of a request that writes documents. Every write waits for all in-sync replicas, and
@@ -164,7 +179,7 @@ func startsItem(line []byte, after lines) bool {
 
 // addDocument adds an item, whose action is on a line of the body.
 func (d *delivery) addDocument(line *actionLine, document []byte, number int) error {
-	it := item{action: line.action, key: line.id, value: document}
+	it := item{action: line.action, key: line.id, value: document, copied: line.copied && line.action != actionDelete}
 	switch {
 	case line.malformed:
 		it.failure = invalid("Malformed action/metadata line [%d]: %s", number, line.failure.reason)
@@ -174,13 +189,23 @@ func (d *delivery) addDocument(line *actionLine, document []byte, number int) er
 		it.failure = errNoIndex
 	case len(line.id) > maxID:
 		it.failure = invalid("id is too long: it has %d bytes, %d are allowed", len(line.id), maxID)
+	case line.action == actionDelete:
+		it.value = nil
+		if line.id == nil {
+			it.failure = errNoID
+		}
 	default:
 		if err := jsonlex.CheckObject(document); err != nil {
 			it.failure = fail(http.StatusBadRequest, "document_parsing_exception", "failed to parse: %v", err)
 		}
 	}
+	if len(line.id) > maxID {
+		it.key = nil // the response would repeat it
+	}
+	d.creates = d.creates || it.action == actionCreate && it.key != nil
 	routing := line.routing
-	if len(routing) == 0 {
+	it.routed = len(routing) > 0
+	if !it.routed {
 		routing = line.id
 	}
 	return d.add(it, line.index, routing)
@@ -189,13 +214,16 @@ func (d *delivery) addDocument(line *actionLine, document []byte, number int) er
 var (
 	errNoIndex = fail(http.StatusBadRequest, "action_request_validation_exception",
 		"Validation Failed: 1: index is missing;")
-	errAppendOnly = invalid("[update] and [delete] are not supported: a topic only appends, so use [index] or [create]")
+	errNoID = fail(http.StatusBadRequest, "action_request_validation_exception",
+		"Validation Failed: 1: id is missing;")
+	errNoUpdates = invalid("[update] is not supported: write the whole document again with [index]")
 )
 
 // actionLine is the first line of an item.
 type actionLine struct {
 	action             action
 	index, id, routing []byte
+	copied             bool // its id may be a position in another topic, so it must not replace the record at that position here
 	failure            *failure
 	malformed          bool // it is not known to be an action at all; failure says why
 }
@@ -220,8 +248,8 @@ func parseAction(text []byte, a actionLine) actionLine {
 		a.failure, a.malformed = invalid("%v", err), true
 	case actions != 1:
 		a.failure, a.malformed = invalid("expected one of [create, delete, index, update]"), true
-	case a.action == actionUpdate || a.action == actionDelete:
-		a.failure = errAppendOnly
+	case a.action == actionUpdate:
+		a.failure = errNoUpdates
 	}
 	return a
 }
@@ -241,6 +269,7 @@ func (a *actionLine) set(key, value []byte) *failure {
 	case "_type", "op_type", "require_alias", "require_data_stream", "dynamic_templates", "list_executed_pipelines":
 		return nil
 	case "timestamp", "_timestamp": // elasticdump and helpers.reindex copy it from a hit; a record's is the time of arrival
+		a.copied = true
 		return nil
 	default:
 		return invalid("action parameter [%.100s] is not supported", key)

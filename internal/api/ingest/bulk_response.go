@@ -56,7 +56,7 @@ func (d *delivery) responseBytes() int {
 	size := resultBytes
 	for i := range d.items {
 		it := &d.items[i]
-		size += resultBytes + len(it.destination.quoted)
+		size += resultBytes + len(it.destination.quoted) + jsonlex.QuotedSize(it.key)
 		if it.failure != nil {
 			size += jsonlex.QuotedSize([]byte(it.failure.reason))
 		}
@@ -127,14 +127,14 @@ func appendResult(out []byte, it *item, kept fields) []byte {
 	if kept&indexField != 0 {
 		out = append(appendKey(out, "_index"), it.destination.quoted...)
 	}
-	status := http.StatusCreated
+	if kept&idField != 0 && it.key != nil {
+		out = jsonlex.AppendQuoted(appendKey(out, "_id"), it.key)
+	}
 	if it.failure == nil {
-		out = appendCreated(out, it, kept)
-	} else if status = it.failure.status; it.failure.retriable() {
-		status = http.StatusTooManyRequests // the only status for which all shippers send an item again
+		out = appendWritten(out, it, kept)
 	}
 	if kept&statusField != 0 {
-		out = strconv.AppendInt(appendKey(out, "status"), int64(status), 10)
+		out = strconv.AppendInt(appendKey(out, "status"), int64(it.status()), 10)
 	}
 	if it.failure != nil && kept&(typeField|reasonField) != 0 {
 		out = append(appendKey(out, "error"), '{')
@@ -149,18 +149,45 @@ func appendResult(out []byte, it *item, kept fields) []byte {
 	return out
 }
 
-func appendCreated(out []byte, it *item, kept fields) []byte {
+func (it *item) status() int {
+	switch {
+	case it.failure != nil && it.failure.retriable():
+		return http.StatusTooManyRequests // the only status for which all shippers send an item again
+	case it.failure != nil:
+		return it.failure.status
+	case it.missing:
+		return http.StatusNotFound
+	case it.existed || it.action == actionDelete:
+		return http.StatusOK
+	}
+	return http.StatusCreated
+}
+
+// result returns the member of that name.
+func (it *item) result() string {
+	switch {
+	case it.missing:
+		return `"result":"not_found"`
+	case it.action == actionDelete:
+		return `"result":"deleted"`
+	case it.existed:
+		return `"result":"updated"`
+	}
+	return `"result":"created"`
+}
+
+func appendWritten(out []byte, it *item, kept fields) []byte {
 	constant := func(field fields, member string) {
 		if kept&field != 0 {
 			out = append(appendComma(out), member...)
 		}
 	}
-	if kept&idField != 0 {
+	if kept&idField != 0 && it.key == nil {
 		out = strconv.AppendInt(append(appendKey(out, "_id"), '"'), int64(it.partition), 10)
 		out = append(strconv.AppendInt(append(out, '-'), it.offset, 10), '"')
 	}
 	constant(versionField, `"_version":1`)
-	constant(resultField, `"result":"created"`)
+	constant(resultField, it.result())
 	if kept&(totalField|successfulField|failedField) != 0 {
 		out = append(appendKey(out, "_shards"), '{')
 		constant(totalField, `"total":1`)

@@ -41,8 +41,8 @@ func TestAMalformedItemFailsAlone(t *testing.T) {
 		`not JSON`:                                            "Malformed action/metadata line [3]",
 		`{"upsert":{}}` + "\n{}":                              "expected one of",
 		`{"index":{},"create":{}}` + "\n{}":                   "expected one of",
-		`{"update":{"_id":"1"}}` + "\n" + `{"doc":{}}`:        "only appends",
-		`{"delete":{"_id":"1"}}`:                              "only appends",
+		`{"update":{"_id":"1"}}` + "\n" + `{"doc":{}}`:        "[update] is not supported",
+		`{"delete":{}}`:                                       "id is missing",
 		`{"index":{"pipeline":"geo"}}` + "\n{}":               "pipeline [geo]",
 		`{"index":{"if_seq_no":1}}` + "\n{}":                  "[if_seq_no]",
 		`{"index":{"_id":{}}}` + "\n{}":                       "must be a string",
@@ -105,7 +105,7 @@ func TestPartitioning(t *testing.T) {
 	got := w.send("/logs/_bulk?refresh=wait_for", `{"index":{"_id":"foobar"}}`, "{}",
 		`{"index":{"_id":"foobar","routing":"a-little-bit-long-string"}}`, "{}")
 	want := []dsl.PartitionOffset{{Topic: "logs", Partition: 0, Offset: 3}, {Topic: "logs", Partition: 2, Offset: 3}}
-	if got[0].ID != "0-2" || got[1].ID != "2-2" || !slices.Equal(w.ends, want) {
+	if got[0].ID != "foobar" || got[1].ID != "foobar" || !slices.Equal(w.ends, want) {
 		t.Errorf("items %+v, waited for %v", got, w.ends)
 	}
 }
@@ -252,7 +252,9 @@ func TestEveryEndpointReservesAndCanBeTurnedOff(t *testing.T) {
 	fill := strings.NewReplacer("{", "", "}", "")
 	for _, e := range endpoints {
 		for method := range strings.FieldsSeq(e.methods) {
-			if method == "DELETE" { // it has an allowance, and finds nothing to delete
+			if method == "DELETE" && e.name == "alias" { // it has an allowance, and the level is too low
+				tight.expect(method+" "+fill.Replace(e.path), "", 400, "feature level")
+			} else if method == "DELETE" { // it finds nothing to delete
 				tight.expect(method+" "+fill.Replace(e.path), "", 404, "")
 			} else {
 				tight.expect(method+" "+fill.Replace(e.path), "", 413, "")
@@ -267,7 +269,7 @@ func TestEveryEndpointReservesAndCanBeTurnedOff(t *testing.T) {
 func TestPathsOfOtherAPIsAreLeftAlone(t *testing.T) {
 	for _, request := range []string{
 		"POST /logs/_search", "POST /_search/scroll", "POST /_validate/query", "PUT /_security/api_key", "GET /logs",
-		"GET /logs/_doc/0-0", "DELETE /_all", "DELETE /logs/_doc/0-0", "POST /logs/_update/1", "GET /logs/_mapping",
+		"GET /logs/_doc/0-0", "DELETE /_all", "POST /logs/_update/1", "GET /logs/_mapping",
 		"POST /logs/_chronik/rebuild", "POST /logs/_search/point_in_time", "PUT /_ingest/pipeline/a", "PUT /",
 		"POST /logs/search", "POST /logs/count", "POST /search/scroll",
 	} {

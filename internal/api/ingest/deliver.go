@@ -9,6 +9,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/chronik-stream/chronik/index"
 	"github.com/chronik-stream/chronik/index/dsl"
 	"github.com/chronik-stream/chronik/internal/base/jsonlex"
 	"github.com/chronik-stream/chronik/raftmeta"
@@ -40,7 +41,10 @@ const (
 
 // delivery holds the records of one request while they are written to topics.
 type delivery struct {
-	allAgain bool // the sender retries all items if one has failed for now
+	allAgain  bool // the sender retries all items if one has failed for now
+	refreshes bool // the sender waits until they are searchable
+	single    bool // the request is about one document
+	creates   bool // some item is a create with an _id
 	*request
 	items        []item
 	destinations map[string]*destination
@@ -58,6 +62,12 @@ type item struct {
 	partition   int32
 	hash        uint32 // of the key or the routing, if keyed
 	keyed       bool
+	routed      bool // it has a routing
+	replaces    bool // its key may be the position of a record, which it replaces
+	unplaced    bool // its partition is that of its document, if that exists
+	copied      bool // it was a hit of another topic
+	existed     bool // its document is known to have existed
+	missing     bool // it deletes a document that searches do not find. It is still written, because an open transaction may hide one
 	action      action
 }
 
@@ -70,6 +80,9 @@ type destination struct {
 	rules   record.Rules
 	turn    int32 // the partition for items without a key
 	runs    map[int32]*run
+
+	ids   *idRules                  // nil until an item has an _id
+	known map[string]index.Existing // what is known of ids; the zero value means that there is no such document
 }
 
 // run is the items for one partition, in their order.
@@ -81,7 +94,7 @@ type run struct {
 }
 
 func newDelivery(q *request) *delivery {
-	return &delivery{request: q, destinations: map[string]*destination{}}
+	return &delivery{request: q, refreshes: q.flag("refresh"), destinations: map[string]*destination{}}
 }
 
 // add adds an item for a topic. With routing it goes where a Kafka producer would put a record with that key. An error
@@ -124,7 +137,11 @@ func (d *delivery) add(it item, topic, routing []byte) error {
 // deliver writes the items, and leaves an offset or a failure in each. After an error nothing was written.
 func (h *handler) deliver(ctx context.Context, d *delivery) error {
 	d.producer.Charge(d.bytes, h.Now().Sub(d.started))
-	runs, err := h.plan(ctx, d)
+	h.place(ctx, d)
+	if err := h.settleIDs(ctx, d); err != nil {
+		return err
+	}
+	runs, err := d.plan()
 	if err != nil {
 		return err
 	}
@@ -152,14 +169,47 @@ func (h *handler) deliver(ctx context.Context, d *delivery) error {
 	}
 	_ = producing.Wait() // failures are in the items
 	h.count(d)
-	if d.flag("refresh") {
+	if d.refreshes {
 		h.refresh(ctx, d, runs)
 	}
 	return nil
 }
 
-// plan finds or creates the topics, and groups the items by partition.
-func (h *handler) plan(ctx context.Context, d *delivery) (runs []*run, err error) {
+// place finds or creates the topics, and chooses the partition of each item.
+func (h *handler) place(ctx context.Context, d *delivery) {
+	for i := range d.items {
+		it := &d.items[i]
+		if it.failure != nil {
+			continue
+		}
+		to := it.destination
+		if to.topic == nil && to.failure == nil && it.action == actionDelete && !h.exists(ctx, d.request, to.name) {
+			it.failure = h.failureOf(noIndex(to.name, ""))
+			continue
+		}
+		if to.topic == nil && to.failure == nil {
+			h.resolve(ctx, d.request, to)
+		}
+		if it.key != nil && to.ids == nil && to.failure == nil {
+			h.resolveIDs(ctx, d.request, to)
+		}
+		switch {
+		case to.failure != nil:
+			it.failure = to.failure
+		case it.key != nil:
+			it.place()
+		case to.rules.Compacted:
+			it.failure = errNoKey
+		case it.keyed:
+			it.partition = murmur.Partition(it.hash, len(to.topic.Partitions))
+		default:
+			it.partition = to.turn
+		}
+	}
+}
+
+// plan groups the items by partition.
+func (d *delivery) plan() (runs []*run, err error) {
 	var r *run
 	for i := range d.items {
 		it := &d.items[i]
@@ -167,20 +217,6 @@ func (h *handler) plan(ctx context.Context, d *delivery) (runs []*run, err error
 			continue
 		}
 		to := it.destination
-		if to.topic == nil && to.failure == nil {
-			h.resolve(ctx, d.request, to)
-		}
-		it.failure = to.failure
-		if it.failure == nil && it.key == nil && to.rules.Compacted {
-			it.failure = errNoKey
-		}
-		if it.failure != nil {
-			continue
-		}
-		it.partition = to.turn
-		if it.keyed {
-			it.partition = murmur.Partition(it.hash, len(to.topic.Partitions))
-		}
 		if r == nil || r.destination != to || r.partition != it.partition {
 			r = to.runs[it.partition]
 			if r == nil {
@@ -205,7 +241,8 @@ func (h *handler) resolve(ctx context.Context, q *request, to *destination) {
 		return
 	}
 	to.topic, to.rules, to.runs = topic, q.producer.Rules(topic), map[int32]*run{}
-	for range topic.Partitions { // a partition without a leader loses its turn
+	to.quoted = jsonlex.AppendQuoted(nil, []byte(topic.Name)) // the request may name an alias
+	for range topic.Partitions {                              // a partition without a leader loses its turn
 		to.turn = int32(h.turns[topic.ID[0]].Add(1) % uint32(len(topic.Partitions)))
 		if topic.Partitions[to.turn].Leader != raftmeta.NoLeader {
 			break
@@ -224,6 +261,9 @@ var batchers = sync.Pool{New: func() any { return new(batcher) }}
 // build makes the batches of all runs. Their timestamp is the time of arrival, so that retention does not remove old
 // lines at once.
 func (d *delivery) build(runs []*run, now time.Time) error {
+	if len(runs) == 0 { // a deletion that finds no topic needs no memory
+		return nil
+	}
 	b, largest := batchers.Get().(*batcher), batchBytes
 	for i := range d.items {
 		largest = max(largest, len(d.items[i].value))
@@ -243,6 +283,9 @@ func (d *delivery) build(runs []*run, now time.Time) error {
 			n, size := 0, 0
 			for _, i := range rest {
 				next := recordBytes + len(d.items[i].key) + len(d.items[i].value)
+				if d.items[i].key != nil {
+					next += idHeaderBytes
+				}
 				if n > 0 && size+next > room {
 					break
 				}
@@ -274,7 +317,7 @@ func (d *delivery) buildBatch(b *batcher, r *run, items []int32, spec record.Spe
 	b.Reset(spec)
 	for n, i := range items {
 		it := &d.items[i]
-		next := record.Record{Offset: int64(n), Timestamp: now.UnixMilli(), Key: it.key, Value: it.value}
+		next := record.Record{Offset: int64(n), Timestamp: now.UnixMilli(), Key: it.key, Value: it.value, Headers: it.headers()}
 		if err := b.Add(&next); err != nil {
 			return err
 		}
@@ -311,18 +354,20 @@ func (h *handler) produce(ctx context.Context, d *delivery, r *run) {
 }
 
 func (h *handler) count(d *delivery) {
-	var created, retriable, bytes int
+	var created, retriable, rejected, bytes int
 	for i := range d.items {
 		if it := &d.items[i]; it.failure == nil {
 			created, bytes = created+1, bytes+len(it.key)+len(it.value)
 		} else if it.failure.retriable() {
 			retriable++
+		} else if it.failure.rejects() {
+			rejected++
 		}
 	}
 	h.metrics.created.Add(float64(created))
 	h.metrics.retriable.Add(float64(retriable))
 	h.metrics.bytes.Add(float64(bytes))
-	if rejected := len(d.items) - created - retriable; rejected > 0 {
+	if rejected > 0 {
 		h.metrics.rejected.Add(float64(rejected))
 		h.logItems(d)
 	}
@@ -333,7 +378,7 @@ func (h *handler) count(d *delivery) {
 func (h *handler) refresh(ctx context.Context, d *delivery, runs []*run) {
 	var ends []dsl.PartitionOffset
 	for _, r := range runs {
-		end := dsl.PartitionOffset{Topic: r.name, Partition: r.partition}
+		end := dsl.PartitionOffset{Topic: r.topic.Name, Partition: r.partition}
 		for _, i := range r.items {
 			if it := &d.items[i]; it.failure == nil {
 				end.Offset = max(end.Offset, it.offset+1)

@@ -37,6 +37,11 @@ func (f *failure) retriable() bool {
 	return f.status == http.StatusTooManyRequests || f.status >= http.StatusInternalServerError
 }
 
+// rejects reports whether f, which may be nil, loses a line. A conflict does not: the document is there.
+func (f *failure) rejects() bool {
+	return f != nil && !f.retriable() && f.status != http.StatusConflict
+}
+
 func fail(status int, kind, format string, args ...any) *failure {
 	reason := fmt.Sprintf(format, args...)
 	if len(reason) > maxReason {

@@ -5,8 +5,8 @@
 //     checked for a Kafka producer is checked by the Producer, which is the Kafka API's.
 //   - A temporary error has status 429 or 503, because shippers drop lines after any other 4xx.
 //   - A malformed or rejected item does not affect the others of its request.
-//   - An item that is reported as created is stored once. One that failed may have been written, and nothing detects that
-//     a client sends it again.
+//   - An item that is reported as created is stored once. One that failed may have been written, and if a client sends it
+//     again, only an _id keeps searches from finding both.
 //   - A request reserves its memory as it grows, after decompression.
 package ingest
 
@@ -22,6 +22,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/chronik-stream/chronik/cluster/liveconfig"
+	"github.com/chronik-stream/chronik/index"
 	"github.com/chronik-stream/chronik/index/dsl"
 	"github.com/chronik-stream/chronik/internal/api/ingest/shipper"
 	"github.com/chronik-stream/chronik/internal/api/rest"
@@ -45,6 +46,7 @@ type Producer interface {
 	MayCreate(name string) error
 	CreateTopic(ctx context.Context, t admin.NewTopic) (*raftmeta.Topic, error)
 	FollowPolicy(ctx context.Context, name string) error
+	FixIDPartitions(ctx context.Context, t *raftmeta.Topic) (int, error)
 	Rules(t *raftmeta.Topic) record.Rules
 	Produce(ctx context.Context, t *raftmeta.Topic, partition int32, batches [][]byte) (bases []int64, errs []error)
 }
@@ -72,6 +74,10 @@ type Options struct {
 	Producer      func(authz.Caller) Producer
 	// Await returns when searches find the records before some offsets.
 	Await func(ctx context.Context, tenant string, ends []dsl.PartitionOffset) error
+	// Existing returns the ids that name a document of a topic, or an error if that is not known.
+	Existing func(ctx context.Context, who authz.Caller, topic string, ids []string) (map[string]index.Existing, error)
+	// Spread returns when the other nodes have the metadata of this one.
+	Spread func(context.Context)
 
 	Meta     Metadata
 	Isolated func() bool // the metadata of this node, and so its ACLs, may be stale
@@ -157,7 +163,7 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if err != nil {
 		q.memory.Release()
 		f := q.asSent(h.failureOf(err))
-		if e.appends && !f.retriable() && !q.logged {
+		if e.appends && f.rejects() && !q.logged {
 			h.logRejection(q, "a request with lines was rejected", q.index, f, "route", e.name)
 		}
 		response = e.failed(q, f)

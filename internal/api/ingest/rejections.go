@@ -19,7 +19,7 @@ type rejectionRates [256]lograte.Gate
 // rejected returns the number of items whose failure is permanent, and the first failure.
 func (d *delivery) rejected() (count int, first *failure) {
 	for i := range d.items {
-		if f := d.items[i].failure; f != nil && !f.retriable() {
+		if f := d.items[i].failure; f.rejects() {
 			count, first = count+1, cmp.Or(first, f)
 		}
 	}
@@ -38,7 +38,7 @@ func (h *handler) logItems(d *delivery) {
 	}
 	byCause := map[cause]lines{}
 	for i := range d.items {
-		if it := &d.items[i]; it.failure != nil && !it.failure.retriable() {
+		if it := &d.items[i]; it.failure.rejects() {
 			key := cause{it.destination, it.failure.kind}
 			byCause[key] = lines{byCause[key].count + 1, cmp.Or(byCause[key].first, it.failure)}
 		}

@@ -35,12 +35,15 @@ var endpoints = []endpoint{
 	{otlp, "/v1/logs", "POST", true, (*handler).logs},
 	{otlp, "/{index}/v1/logs", "POST", true, (*handler).logs},
 	{"doc", "/{index}/_doc", "POST", true, (*handler).document},
-	{"doc", "/{index}/_doc/{id}", puts, true, (*handler).document},
-	{"doc", "/{index}/_create/{id}", puts, true, (*handler).document},
+	{"doc", "/{index}/_doc/{id}", puts + " DELETE", true, (*handler).document},
+	{"doc", "/{index}/_create/{id}", puts, true, (*handler).createDocument},
 	{"doc", "/{index}/{type}", "POST", true, (*handler).document},
 	{"index", "/{index}", "PUT", false, (*handler).createIndex},
 	{"index", "/{index}", "DELETE", false, (*handler).deleteIndex},
 	{"mapping", "/{index}/_mapping", "PUT POST", false, (*handler).putMapping},
+	{"alias", "/_aliases", "POST", false, (*handler).updateAliases},
+	{"alias", "/{index}/_alias/{name}", puts + " DELETE", false, (*handler).indexAlias},
+	{"alias", "/{index}/_aliases/{name}", puts + " DELETE", false, (*handler).indexAlias},
 	{"data_stream", "/_data_stream/{index}", "DELETE", false, (*handler).deleteIndex},
 	{"data_stream", "/_data_stream", reads, false, (*handler).dataStreams},
 	{"data_stream", "/_data_stream/{name}", reads, false, (*handler).dataStreams},
@@ -117,7 +120,7 @@ func (e *endpoint) match(segments []string) (to target, ok bool) {
 		segment := segments[i]
 		i++
 		switch {
-		case part == "{index}" && segment[0] != '_':
+		case part == "{index}" && (segment[0] != '_' || segment == "_all" && e.name == "alias"):
 			to.index = segment
 		case part == "{type}" && segment[0] != '_' && !slices.Contains(apiWords, segment) && !apiVersion.MatchString(to.index):
 		case part == "{id}":

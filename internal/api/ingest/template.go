@@ -32,7 +32,8 @@ type template struct {
 	components []string // of a composable template; its own settings and fields replace theirs
 	optional   []string // components that need not exist
 	legacy     bool     // it applies only if no composable template does
-	writeAlias string   // of PUT /{index}
+
+	aliases map[string]string // with their alias.Member.Write
 }
 
 const maxPatterns = 100
@@ -50,8 +51,13 @@ func (t *template) values() map[string]string {
 	if t.preferPolicy != "" {
 		values["prefer_ilm"] = t.preferPolicy
 	}
+	for name, write := range t.aliases {
+		values[aliasPrefix+name] = "write=" + write
+	}
 	return values
 }
+
+const aliasPrefix = "alias/"
 
 // templateOf is the inverse of values. A value that is missing is not set.
 func templateOf(values map[string]string) *template {
@@ -61,6 +67,12 @@ func templateOf(values map[string]string) *template {
 	t.partitions, _ = strconv.Atoi(values["partitions"])
 	ms, _ := strconv.ParseInt(values["retention.ms"], 10, 64)
 	t.retention = time.Duration(ms) * time.Millisecond
+	t.aliases = map[string]string{}
+	for key, value := range values {
+		if name, is := strings.CutPrefix(key, aliasPrefix); is {
+			t.aliases[name] = strings.TrimPrefix(value, "write=")
+		}
+	}
 	return t
 }
 
@@ -209,7 +221,7 @@ func (q *request) readTemplate() (*template, error) {
 			return r.setting(strings.TrimPrefix(name, "index."), value)
 		}
 		if name, ok := strings.CutPrefix(path, "aliases."); ok {
-			return r.alias(name, value, q.index != "")
+			return r.alias(q, name, value)
 		}
 		switch path {
 		case "template", "settings", "aliases", "lifecycle":
@@ -271,15 +283,26 @@ func (r *reading) setting(name string, value []byte) (err error) {
 	return err
 }
 
-// alias accepts only the write alias of a new index.
-func (r *reading) alias(name string, value []byte, ofIndex bool) error {
-	s := jsonlex.New(value)
-	if !ofIndex || r.writeAlias != "" || !s.Open('{', '}') ||
-		string(s.Key()) != "is_write_index" || string(s.Value(0)) != "true" || s.Next('}') {
-		return invalid("alias [%s] is not supported: a topic has only one name", name)
+func (r *reading) alias(q *request, name string, value []byte) error {
+	var options aliasOptions
+	if err := decodeStrictly(value, &options); err != nil {
+		return err
 	}
-	r.writeAlias = name
-	return nil
+	write, err := options.write()
+	if err != nil {
+		return err
+	}
+	if r.aliases == nil {
+		r.aliases = map[string]string{}
+	}
+	r.aliases[name] = write
+	switch {
+	case len(r.aliases) > maxPatterns:
+		return invalid("an index may be created with %d aliases", maxPatterns)
+	case q.index != "": // they are checked when it is created
+		return nil
+	}
+	return q.checkAliases(aliasesFor("index", []*template{{aliases: map[string]string{name: write}}}))
 }
 
 func (r *reading) readPatterns(value []byte) error {

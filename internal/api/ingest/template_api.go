@@ -14,6 +14,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/security/acl"
 	"github.com/chronik-stream/chronik/internal/security/audit"
 	"github.com/chronik-stream/chronik/internal/service/admin"
+	"github.com/chronik-stream/chronik/internal/service/alias"
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
@@ -136,15 +137,21 @@ func (k *kind) change(h *handler, ctx context.Context, q *request, e *audit.Entr
 	return h.applyPolicy(ctx, q)
 }
 
-// countTemplates leaves out the saved searches, which have the same resource type.
+// countTemplates leaves out the saved searches and the aliases, which have the same resource type.
 func countTemplates(img *raftmeta.Image, tenant string) int {
-	isSearch := func(name string) bool { return strings.HasPrefix(name, "search/") }
-	return len(slices.DeleteFunc(img.ConfigNames(tenant, raftmeta.TemplateResource), isSearch))
+	isOther := func(name string) bool { return strings.HasPrefix(name, "search/") || name == alias.ConfigName }
+	return len(slices.DeleteFunc(img.ConfigNames(tenant, raftmeta.TemplateResource), isOther))
 }
 
 func (h *handler) propose(ctx context.Context, cmd raftmeta.Command) error {
-	switch _, err := h.Meta.Propose(ctx, cmd); {
-	case errors.Is(err, raftmeta.ErrLimitExceeded):
+	_, err := h.Meta.Propose(ctx, cmd)
+	return proposalFailure(err)
+}
+
+// proposalFailure returns nil for nil.
+func proposalFailure(err error) error {
+	switch {
+	case errors.Is(err, raftmeta.ErrLimitExceeded), errors.Is(err, raftmeta.ErrTooLarge):
 		return invalid("%v", err)
 	case errors.Is(err, raftmeta.ErrDiskFull):
 		return unavailable("%v", err)
@@ -246,7 +253,21 @@ func (t *template) body() object {
 	if t.fields != "" {
 		body["mappings"] = describeMapping(t.fields)
 	}
+	if len(t.aliases) > 0 {
+		body["aliases"] = t.describeAliases()
+	}
 	return body
+}
+
+func (t *template) describeAliases() object {
+	all := object{}
+	for name, write := range t.aliases {
+		all[name] = object{}
+		if write != "" {
+			all[name] = object{"is_write_index": write == "true"}
+		}
+	}
+	return all
 }
 
 func describeComposable(names []string, found map[string]*template) object {
@@ -273,7 +294,7 @@ func describeLegacy(_ []string, found map[string]*template) object {
 	for name, t := range found {
 		all[name] = object{
 			"index_patterns": t.patterns, "order": t.priority, "settings": t.settings(),
-			"mappings": describeMapping(t.fields), "aliases": object{},
+			"mappings": describeMapping(t.fields), "aliases": t.describeAliases(),
 		}
 	}
 	return all

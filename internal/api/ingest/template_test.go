@@ -60,7 +60,7 @@ func TestTemplatesNameWhatTheyIgnoreOrReject(t *testing.T) {
 	for body, reason := range map[string]string{
 		`{}`: "[index_patterns] is missing", `{"index_patterns":`: "malformed", `{"index_patterns":["a,b"]}`: "[a,b]",
 		`{"index_patterns":"a","composed_of":["x"]}`: "[composed_of]", `{"colour":1}`: "[colour]", `{"template":1}`: "must be an object",
-		`{"template":{"aliases":{"x":{"is_write_index":true}}}}`:              "alias [x]",
+		`{"template":{"aliases":{"x":{"routing":"a"}}}}`:                      "filter or routing",
 		`{"template":{"settings":{"default_pipeline":"geo"}}}`:                "pipeline [geo]",
 		`{"template":{"settings":{"number_of_shards":10001}}}`:                "10000",
 		`{"template":{"lifecycle":{"data_retention":"long"}}}`:                "duration",

@@ -2,10 +2,11 @@ package ingest
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"net/http"
+	"regexp"
 	"strings"
 	"time"
 
@@ -14,6 +15,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/base/config"
 	"github.com/chronik-stream/chronik/internal/security/acl"
 	"github.com/chronik-stream/chronik/internal/service/admin"
+	"github.com/chronik-stream/chronik/internal/service/alias"
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
@@ -22,8 +24,7 @@ func (h *handler) topic(ctx context.Context, q *request, name string) (*raftmeta
 	if err := checkName(name); err != nil {
 		return nil, err
 	}
-	name = h.topicName(q, name)
-	topic, err := q.producer.Topic(ctx, name)
+	topic, err := h.find(ctx, q, name)
 	switch {
 	case !errors.Is(err, kerr.UnknownTopicOrPartition):
 		return topic, err
@@ -34,9 +35,28 @@ func (h *handler) topic(ctx context.Context, q *request, name string) (*raftmeta
 	}
 	topic, err = h.create(ctx, q, name, name, &template{})
 	if errors.Is(err, kerr.TopicAlreadyExists) { // another request was faster
-		return q.producer.Topic(ctx, name)
+		return h.find(ctx, q, name)
 	}
 	return topic, err
+}
+
+// find returns the existing topic that gets what is written to a name.
+func (h *handler) find(ctx context.Context, q *request, name string) (*raftmeta.Topic, error) {
+	target, err := h.writeTopic(q, name)
+	if err != nil {
+		return nil, err
+	}
+	topic, err := q.producer.Topic(ctx, target) // it waits for the metadata if there is none
+	if now, _ := h.writeTopic(q, name); err != nil && now != target {
+		return h.find(ctx, q, name)
+	}
+	return topic, err
+}
+
+// exists reports whether a write would find a topic without creating it. For a caller that may not write there, it is true in any case.
+func (h *handler) exists(ctx context.Context, q *request, name string) bool {
+	_, err := h.find(ctx, q, name)
+	return !errors.Is(err, kerr.UnknownTopicOrPartition)
 }
 
 // topicName returns the topic behind the name of an index that was created with a write alias, or else the name itself.
@@ -83,6 +103,9 @@ func (h *handler) create(
 		}
 		q.templates = loadTemplates(h.Meta.Image(), q.who.Tenant)
 	}
+	if alias.Of(h.Meta.Image(), q.who.Tenant).Members(name) != nil {
+		return nil, fmt.Errorf("[%s] is an alias: %w", name, kerr.TopicAlreadyExists)
+	}
 	t := admin.NewTopic{
 		Name: name, Partitions: admin.Default, ReplicationFactor: admin.Default,
 		Config: map[string]*string{"search.enable": new("true")},
@@ -104,12 +127,24 @@ func (h *handler) create(
 		}
 	}
 	h.setRetention(q, &t, templates)
+	aliases := aliasesFor(name, templates)
+	if err := h.checkNewAliases(q, aliases, own); err != nil {
+		return nil, err
+	}
 	topic, err := q.producer.CreateTopic(ctx, t)
 	if err != nil {
 		return nil, err
 	}
+	if len(aliases) > 0 {
+		if err := h.changeAliases(ctx, q, aliases, func(string, alias.Member) error { return nil }); err != nil {
+			return nil, fmt.Errorf("index [%s] was created without its aliases: %w", name, err)
+		}
+	}
 	return topic, q.producer.FollowPolicy(ctx, name) // which may have changed meanwhile
 }
+
+// rolloverName matches the name of an index that is meant to roll over, such as logs-000001.
+var rolloverName = regexp.MustCompile(`-[0-9]{6}$`)
 
 // createIndex creates a topic. Shippers that use index lifecycle management create their first index with a write
 // alias, and then use only the alias, so the topic gets that name.
@@ -122,7 +157,12 @@ func (h *handler) createIndex(ctx context.Context, q *request) (reply, error) {
 		return reply{}, err
 	}
 	index := withoutDateMath(q.index, h.Now())
-	name := cmp.Or(own.writeAlias, h.topicName(q, q.index))
+	name := h.topicName(q, q.index)
+	for writeAlias, write := range own.aliases {
+		if len(own.aliases) == 1 && write == "true" && (rolloverName.MatchString(index) || q.level < raftmeta.SafeDefaultsLevel) {
+			name, own.aliases = writeAlias, nil
+		}
+	}
 	if err := checkName(name); err != nil {
 		return reply{}, err
 	}
@@ -143,6 +183,12 @@ func (h *handler) changer(q *request, parameters ...string) (topicChanger, error
 	changer, ok := q.producer.(topicChanger)
 	if !ok {
 		return nil, invalid("this node cannot change topics")
+	}
+	switch members := alias.Of(h.Meta.Image(), q.who.Tenant).Members(q.index); {
+	case len(members) == 1 && q.method != http.MethodDelete:
+		q.index = members[0].Name
+	case len(members) > 0:
+		return nil, invalid("[%s] is an alias: name one of its indices", q.index)
 	}
 	q.index = h.topicName(q, q.index)
 	return changer, checkName(q.index)

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"errors"
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
@@ -15,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/chronik-stream/chronik/cluster/liveconfig"
+	"github.com/chronik-stream/chronik/index"
 	"github.com/chronik-stream/chronik/index/dsl"
 	"github.com/chronik-stream/chronik/internal/base/budget"
 	"github.com/chronik-stream/chronik/internal/base/tasks"
@@ -72,7 +74,11 @@ func newWorld(t testing.TB, configs ...string) *world {
 			w.ends = ends
 			return nil
 		},
-		Meta: w, Isolated: func() bool { return false }, Settings: configured, Memory: budget.NewPool("memory", 1<<30),
+		Existing: func(context.Context, authz.Caller, string, []string) (map[string]index.Existing, error) {
+			return nil, errors.ErrUnsupported // package broker tests what a search adds
+		},
+		Spread: func(context.Context) {},
+		Meta:   w, Isolated: func() bool { return false }, Settings: configured, Memory: budget.NewPool("memory", 1<<30),
 		Tasks: new(tasks.Group), Working: new(tasks.Group), Now: time.Now, Logger: logger,
 	}).(*handler)
 	return w
@@ -124,6 +130,10 @@ func (w *world) CreateTopic(ctx context.Context, t admin.NewTopic) (*raftmeta.To
 }
 
 func (w *world) FollowPolicy(context.Context, string) error { return nil } // package broker tests the real one
+
+func (w *world) FixIDPartitions(_ context.Context, t *raftmeta.Topic) (int, error) {
+	return len(t.Partitions), nil
+}
 
 func (w *world) DeleteTopic(ctx context.Context, name string) error {
 	t, err := w.Topic(ctx, name)

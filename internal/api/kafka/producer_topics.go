@@ -61,6 +61,11 @@ func (p *Producer) FollowPolicy(ctx context.Context, name string) error {
 	return p.audited("IncrementalAlterConfigs", name, "retention.ms="+retention+", from its lifecycle policy", err)
 }
 
+// FixIDPartitions returns search.id.partitions of a topic that the caller may write to, and sets it first if it is not set.
+func (p *Producer) FixIDPartitions(ctx context.Context, t *raftmeta.Topic) (int, error) {
+	return p.api.admin.FixIDPartitions(ctx, t)
+}
+
 // audited notes the outcome of a change in the audit log, and returns err with its Kafka code.
 func (p *Producer) audited(act, topic, change string, err error) error {
 	err = p.api.withCode(err)

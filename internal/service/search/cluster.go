@@ -3,6 +3,7 @@ package search
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 
 	"github.com/chronik-stream/chronik/index"
@@ -54,6 +55,17 @@ func (n *Node) Await(ctx context.Context, tenant string, ends []dsl.PartitionOff
 	return n.searcher.Await(ctx, tenant, ends)
 }
 
+// Existing is index.Searcher.Existing for a writer. If that may not read the topic, it fails without a note in the audit log.
+func (n *Node) Existing(ctx context.Context, c authz.Caller, topic string, ids []string) (map[string]index.Existing, error) {
+	ctx, leave := n.Enter(ctx)
+	defer leave()
+	who := index.Principal{Tenant: c.Tenant, Name: c.Principal, Address: c.Address, Scope: c.Scope}
+	if !(others{n}).MayInclude(who, topic) {
+		return nil, errors.New("the caller may not read the topic")
+	}
+	return n.searcher.Existing(ctx, who, topic, ids)
+}
+
 // Serve runs this node's part of a search that another node coordinates. Package index defines the request and the
 // response.
 func (n *Node) Serve(ctx context.Context, body []byte) ([]byte, error) {
@@ -61,6 +73,9 @@ func (n *Node) Serve(ctx context.Context, body []byte) ([]byte, error) {
 	defer leave()
 	if bytes.HasPrefix(body, []byte(savedsearch.PeerPrefix)) {
 		return n.saved.ServePeer(body)
+	}
+	if string(body) == catchUpRequest {
+		return nil, n.fresh.CatchUp(ctx)
 	}
 	return n.searcher.Serve(ctx, body)
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/chronik-stream/chronik/index/mapping"
 	"github.com/chronik-stream/chronik/internal/security/acl"
 	"github.com/chronik-stream/chronik/internal/service/savedsearch"
+	"github.com/chronik-stream/chronik/raftmeta"
 	"github.com/chronik-stream/chronik/wire/serde"
 	"github.com/chronik-stream/chronik/wire/serde/schemaid"
 )
@@ -95,11 +96,12 @@ func (s Searcher) IgnoresSchemas(tenant, topic string) bool {
 	return s.n.o.Schemas != nil && s.n.o.Schemas(tenant).State().Active && !c.Decodes() && !c.RawKey
 }
 
-// Lookup also accepts a key as a serializer wrote it, with the id of its schema. The index has only the decoded key.
+// Lookup also accepts a key as a serializer wrote it, with its schema or the id of that. The index has only the decoded key.
 func (s Searcher) Lookup(ctx context.Context, l index.Lookup) ([]index.Latest, []string, error) {
 	var headers schemaid.Headers
 	c, searchable := s.config(l.Who.Tenant, l.Topic)
-	if s.n.o.Schemas == nil || !headers.Names(l.Key, nil) || !searchable || !c.Decodes() || c.RawKey || !(others{s.n}).MayInclude(l.Who, l.Topic) {
+	envelope, wrapped := serde.OpenEnvelope(l.Key)
+	if s.n.o.Schemas == nil || !wrapped && !headers.Names(l.Key, nil) || !searchable || !c.Decodes() || c.RawKey || !(others{s.n}).MayInclude(l.Who, l.Topic) {
 		return s.Searcher.Lookup(ctx, l)
 	}
 	decoder := serde.NewDecoder(s.n.o.Schemas(l.Who.Tenant).Find, l.Memory.Fork())
@@ -107,6 +109,15 @@ func (s Searcher) Lookup(ctx context.Context, l index.Lookup) ([]index.Latest, [
 	decoded, err := decoder.Decode(ctx, l.Key, nil, headers)
 	if err != nil {
 		return nil, nil, err
+	}
+	if wrapped {
+		text, _, err := decoder.UnwrapKey(envelope)
+		if err != nil {
+			return nil, nil, err
+		}
+		if text != nil {
+			decoded.Key = text
+		}
 	}
 	given := hex.EncodeToString(l.Key)
 	l.Key = decoded.Key
@@ -125,6 +136,12 @@ func (s Searcher) Lookup(ctx context.Context, l index.Lookup) ([]index.Latest, [
 			"if the topic's keys have no schema, set search.key.raw=true and repeat this")
 	}
 	return found, warnings, err
+}
+
+// MayHaveIDs reports whether a topic may have documents that were written with an _id, under which PARTITION-OFFSET is an id like any other.
+func (s Searcher) MayHaveIDs(tenant, topic string) bool {
+	c, _ := s.config(tenant, topic)
+	return c.HasVersions() || s.n.o.Meta.Image().FeatureLevel() < raftmeta.SafeDefaultsLevel
 }
 
 // Compaction reports whether a topic is compacted, with its max.compaction.lag.ms and delete.retention.ms.

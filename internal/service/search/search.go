@@ -106,7 +106,7 @@ type ledPartition struct {
 // New opens the indexes. Searches end with life.
 func New(life context.Context, o Options) (*Node, error) {
 	n := &Node{
-		o: o, settings: &inForce{settings: o.Settings, maxOpen: o.MaxOpen - o.MaxOpen/2}, topics: newTopics(o.Meta),
+		o: o, settings: &inForce{settings: o.Settings, maxOpen: o.MaxOpen - o.MaxOpen/2}, topics: newTopics(o.Meta, o.Settings),
 		life: life, due: make(chan struct{}, 1), kept: map[manager.Key]bool{}, wanted: map[manager.Key]bool{},
 		fresh: fresh.New(life, o.Tasks, o.Meta.CatchUp),
 	}
@@ -125,6 +125,7 @@ func New(life context.Context, o Options) (*Node, error) {
 	n.searcher = index.New(index.Options{
 		Cluster: others{n}, Keeper: keeper, Allowance: o.Searching, Budget: o.Budget,
 		Settings: func() index.Settings { return n.settings.now().searching },
+		Mixed:    func() bool { return !o.Meta.Image().AllKnow(raftmeta.SafeDefaultsLevel) },
 		Now:      o.Now, Logger: o.Logger, Registerer: o.Registerer,
 	})
 	n.saved = savedsearch.New(savedsearch.Options{

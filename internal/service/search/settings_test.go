@@ -1,6 +1,7 @@
 package search
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -33,7 +34,7 @@ func TestSearchSettingsHaveTheirDefaults(t *testing.T) {
 func TestSearchConfigsAct(t *testing.T) {
 	defaults := map[string]string{}
 	for _, k := range config.Topic.Keys() {
-		if strings.HasPrefix(k.Name, "search.") && k.Name != "search.enable" && k.Name != config.SearchIndexName {
+		if strings.HasPrefix(k.Name, "search.") && !slices.Contains([]string{"search.enable", config.SearchIndexName, config.SearchLatest}, k.Name) {
 			defaults[k.Name] = k.Default
 		}
 	}
@@ -44,7 +45,7 @@ func TestSearchConfigsAct(t *testing.T) {
 	others := map[string]string{
 		"search.fields": "a:long", "search.format": "text", "search.headers": "true", "search.key": "false", "search.dynamic": "true",
 		"search.max.fields": "1000", "search.linger.ms": "10000", "search.start": "latest", "search.key.raw": "true",
-		config.SearchMapping: config.PackMapping("a:long"),
+		config.SearchMapping: config.PackMapping("a:long"), config.SearchIDPartitions: "2",
 	}
 	for name := range defaults {
 		other := map[string]string{name: others[name]}

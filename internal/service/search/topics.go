@@ -5,6 +5,7 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/chronik-stream/chronik/cluster/liveconfig"
 	"github.com/chronik-stream/chronik/index"
 	"github.com/chronik-stream/chronik/index/mapping"
 	"github.com/chronik-stream/chronik/internal/base/config"
@@ -15,6 +16,8 @@ import (
 // topics lists the searchable topics from the current metadata. It processes only the changes since the last call, so a
 // search does not scan thousands of topics.
 type topics struct {
+	settings *liveconfig.Settings
+
 	mu       sync.Mutex // guards the fields below
 	sub      *raftmeta.Subscription
 	byID     map[uuid.ID]*index.Topic
@@ -22,8 +25,8 @@ type topics struct {
 	unseen   bool                      // there are changes that all has not returned
 }
 
-func newTopics(meta *raftmeta.Node) *topics {
-	return &topics{sub: meta.Subscribe(), byID: map[uuid.ID]*index.Topic{}}
+func newTopics(meta *raftmeta.Node, settings *liveconfig.Settings) *topics {
+	return &topics{settings: settings, sub: meta.Subscribe(), byID: map[uuid.ID]*index.Topic{}}
 }
 
 func (s *topics) close() { s.sub.Close() }
@@ -62,7 +65,9 @@ func (s *topics) catchUpLocked() {
 		return
 	}
 	changed := false
-	if changes.All || changes.Brokers { // every Topic includes which brokers are up
+	ofBrokers := func(key raftmeta.ConfigKey) bool { return key.Type == raftmeta.BrokerResource }
+	// Every Topic includes which brokers are up, and follows log.cleanup.policy.
+	if changes.All || changes.Brokers || slices.ContainsFunc(changes.Configs, ofBrokers) {
 		clear(s.byID)
 		changed = true
 		for t := range img.AllTopics() {
@@ -85,7 +90,7 @@ func (s *topics) catchUpLocked() {
 
 func (s *topics) addLocked(img *raftmeta.Image, t *raftmeta.Topic) {
 	if config.Searchable(t.Config) {
-		s.byID[t.ID] = searchTopic(img, t)
+		s.byID[t.ID] = searchTopic(img, t, s.settings.Topic(t).Latest)
 	}
 }
 
@@ -101,8 +106,10 @@ func (s *topics) listLocked() {
 
 // searchTopic converts a topic for package index. As with every config, an invalid value, which only another release can
 // have written, is ignored.
-func searchTopic(img *raftmeta.Image, t *raftmeta.Topic) *index.Topic {
+func searchTopic(img *raftmeta.Image, t *raftmeta.Topic, latest bool) *index.Topic {
 	cfg, _ := mapping.ParseConfig(t.Config)
+	cfg = cfg.ForTopic(t.Name)
+	cfg.Latest, cfg.Key = latest, cfg.Key || latest
 	topic := &index.Topic{Tenant: t.Tenant, Name: t.Name, ID: t.ID, Config: cfg, Partitions: make([]index.Replicas, len(t.Partitions))}
 	topic.ReplicationFactor, topic.Copied = t.ReplicationFactor(), config.IsCopied(t.Config)
 	topic.Index = t.Config[config.SearchIndexName]

@@ -34,6 +34,7 @@ type searchCmd struct {
 	TimeField string `help:"Field by which matches are ordered, and which --from and --to apply to. Default: @timestamp for the order, and the record's _timestamp if --from or --to is given." env:"-" placeholder:"FIELD"`
 	Max       int    `short:"n" default:"20" help:"Number of matches to show, newest first. Default: ${default}." env:"-"`
 	Count     bool   `help:"Print only how many records match." env:"-"`
+	History   bool   `help:"Also find the versions of documents that were replaced or deleted, and tombstones." env:"-"`
 	Follow    bool   `short:"f" help:"Keep printing new matches until interrupted." env:"-"`
 }
 
@@ -46,6 +47,7 @@ func (*searchCmd) Help() string {
   chronik search logs 'level:error' --from -1h --time-field @timestamp
   chronik search logs 'ms:[500 TO *] NOT healthcheck' --follow
   chronik search logs '"connection reset" OR conn*' --count
+  chronik search orders '_id:1001' --history
 
 Matching ignores case. Combine words with AND, OR, NOT and parentheses; "…" is a phrase, and * a wildcard.`
 }
@@ -126,6 +128,9 @@ func (c *searchCmd) values(a *app, now time.Time) (url.Values, error) {
 		}
 		a.note(side.flag, span.note(at))
 		values.Set(side.name, at.UTC().Format(millisLayout))
+	}
+	if c.History {
+		values.Set("history", "true")
 	}
 	if c.TimeField != "" && c.From+c.To != "" {
 		values.Set("time_field", c.TimeField)

@@ -6,6 +6,7 @@ import (
 	"io"
 	"net/http"
 	"regexp"
+	"slices"
 	"strings"
 	"time"
 )
@@ -56,6 +57,13 @@ var shippers = []behavior{
 	{agent: "syslog-ng", retry: Request},
 	// It takes every response as final.
 	{agent: "rsyslog", retry: Connection},
+}
+
+// ReturnsVersions reports whether a client sends the _primary_term of a response back with its next write, as if_primary_term, which is
+// not supported. The class Document of the Python clients does.
+func ReturnsVersions(request http.Header) bool {
+	agent, _, _ := strings.Cut(request.Get("User-Agent"), "/")
+	return slices.Contains([]string{"elasticsearch-py", "elasticsearch-dsl-py"}, agent)
 }
 
 // collectorAgent matches the User-Agent of the OpenTelemetry Collector, in which each distribution has its own name. Its
