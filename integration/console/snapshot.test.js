@@ -359,3 +359,18 @@ browserTest("outside UTC, the screen says how it reads a time in the query", "ro
     await page.context().close();
   }
 });
+
+browserTest("History shows the versions that are replaced", "root", async (page) => {
+  create("orders", 1, "-c", "search.latest=true");
+  await produce(
+    "orders",
+    0,
+    ["open", "paid"].map((state) => ({ key: "1001", value: JSON.stringify({ state }) })),
+  );
+  await indexed("orders", 1);
+  await page.goto("search?topic=orders");
+  await counts(page, 1);
+  await press(page, "History");
+  await counts(page, 2);
+  await see(page, "open");
+});

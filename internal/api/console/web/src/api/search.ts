@@ -45,6 +45,8 @@ export interface SearchResponse {
   _chronik: {
     /** How far each partition was searched, by topic and partition. */
     snapshot: Record<string, Record<string, number>>;
+    /** A topic has documents that can be replaced. */
+    versioned?: boolean;
     topic_ids?: Record<string, string>;
     /** Hits that the page lacks because their records are gone, and where the next page then begins. */
     removed?: number;

@@ -139,6 +139,9 @@ export function Results({ search, fields, tailing }: { search: Search; fields?: 
         {reading && hasTimeInUtc(reading.query) && (
           <Notice tone="accent">In a query, a time without a zone is UTC. The rows show your own time zone.</Notice>
         )}
+        {search.history && (
+          <Notice tone="accent">History is on: replaced and deleted versions are shown and counted too.</Notice>
+        )}
         {warnings?.map((warning) => (
           <Notice key={warning} tone="warn">
             {neutral(warning)}
@@ -166,6 +169,16 @@ export function Results({ search, fields, tailing }: { search: Search; fields?: 
                 {!tailing && !search.pinned && unindexed > 0 && <span>{count(unindexed)} not indexed yet</span>}
                 {reading?.prefix && <span class="minor">last word as prefix; Enter for exact</span>}
               </p>
+              {(first?._chronik.versioned || search.history) && (
+                <Button
+                  kind="quiet"
+                  icon="replay"
+                  pressed={search.history}
+                  onClick={() => setParams({ history: search.history ? null : 1 })}
+                >
+                  History
+                </Button>
+              )}
               <Button
                 kind="quiet"
                 icon={search.oldestFirst ? "up" : "down"}

@@ -203,8 +203,8 @@ function SavedDialog({ search }: { search: Search }) {
         )}
       </Loaded>
       <div class="card-foot center">
-        {read_only ? (
-          <span class="muted">You cannot save a search, because {read_only}.</span>
+        {read_only || search.history ? (
+          <span class="muted">You cannot save a search, because {read_only || "History is on"}.</span>
         ) : (
           <Button icon="plus" disabled={!list.data} onClick={save}>
             Save this search

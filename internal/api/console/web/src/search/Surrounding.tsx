@@ -11,7 +11,7 @@ import type { FieldActions } from "../records/ValueView";
 import { Button, Card, Loaded, Page } from "../ui/basics";
 import { Filters, setFilters } from "./controls";
 import { toggled } from "./Sidebar";
-import { queryOf, resolve, type Search } from "./state";
+import { optionsOf, queryOf, resolve, type Search } from "./state";
 
 const step = 25;
 
@@ -21,24 +21,25 @@ const origins =
 
 async function load(at: Position, search: Search, sizes: number[], signal: AbortSignal) {
   const sort = (order: string) => [{ [search.timeField]: order }, { _partition: order }, { _offset: order }];
-  const ids = { values: [`${at.partition}-${at.offset}`] };
-  const own = await find(at.topic, { query: { ids }, sort: sort("asc") }, signal);
+  const filter = [{ term: { _partition: at.partition } }, { range: { _offset: { gte: at.offset, lte: at.offset } } }];
+  const own = await find(at.topic, { query: { bool: { filter } }, sort: sort("asc"), history: true }, signal);
   const [hit] = own.hits.hits;
   if (!hit)
     throw new Error(
       failuresOf(own)[0] ?? "The record is not in the index. Retention or compaction may have removed it",
     );
   const query = queryOf(await resolve(search));
+  const around = { ...optionsOf(search), search_after: hit.sort.slice(0, 3) };
   const sides = await Promise.all(
     ["desc", "asc"].map((order, side) =>
-      find(at.topic, { query, sort: sort(order), search_after: hit.sort.slice(0, 3), size: sizes[side] }, signal),
+      find(at.topic, { query, ...around, sort: sort(order), size: sizes[side] }, signal),
     ),
   );
   const [before = [], after = []] = sides.map((side) => side.hits.hits.map(rowOfHit));
   return {
     record: rowOfHit(hit),
     // When this changes, the page scrolls to the record. It stays the same when the user asks for more rows.
-    place: JSON.stringify([ids, query]),
+    place: JSON.stringify([filter, query]),
     rows: [...before.reverse(), rowOfHit(hit), ...after],
     more: [before.length === sizes[0], after.length === sizes[1]],
     failures: [...new Set(sides.flatMap(failuresOf))],

@@ -3,7 +3,7 @@
 import { failuresOf, type SearchResponse, search } from "../api/search";
 import { isObject, tryParse } from "../lib/json";
 import { hrefWith } from "../lib/router";
-import { type Resolved, resolve, type Search } from "./state";
+import { optionsOf, type Resolved, resolve, type Search } from "./state";
 
 /** By topic: the start of its id, and the end offset of each partition. Whatever is not listed has no records. */
 export type Offsets = Map<string, { id: string; ends: number[] }>;
@@ -66,7 +66,12 @@ export async function find(snapshot: Snapshot, body: object, signal: AbortSignal
   let limit = snapshot.offsets;
   for (let attempt = 0; attempt < 4; attempt++) {
     const max_offset = limit && Object.fromEntries([...limit].map(([topic, { ends }]) => [topic, { ...ends }]));
-    const response = await search(snapshot.topic, { ...body, max_offset }, signal, snapshot.now);
+    const response = await search(
+      snapshot.topic,
+      { ...body, ...optionsOf(snapshot), max_offset },
+      signal,
+      snapshot.now,
+    );
     const searched = offsetsOf(response);
     if (!snapshot.offsets) return { response, failures: failuresOf(response), offsets: searched };
     limit = limitTo(snapshot.offsets, searched);

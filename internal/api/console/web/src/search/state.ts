@@ -21,6 +21,8 @@ export interface Search {
   /** The field that from and to apply to, and that orders the records. */
   timeField: string;
   oldestFirst: boolean;
+  /** Replaced and deleted versions of documents are found too. */
+  history: boolean;
   /** Of a copied link, which leaves out the records that came later. See snapshot.ts. */
   pinned?: { offsets: string; now?: number };
 }
@@ -55,6 +57,7 @@ export function searchOf(params: URLSearchParams, topic: string): Search {
     to: params.get("to") ?? "",
     timeField: params.get("time") ?? eventTime,
     oldestFirst: params.get("order") === "oldest",
+    history: params.has("history"),
     pinned: offsets ? { offsets, now: timeOf(params.get("now") ?? "") } : undefined,
   };
 }
@@ -110,6 +113,9 @@ export function queryOf({ text, reading: { query }, filters, start, end, timeFie
     others.push({ range: { [timeField]: { gte: start, lt: end, format: "epoch_millis" } } });
   return filterQuery(filters, others);
 }
+
+/** The options of a search that every request for its records needs. */
+export const optionsOf = ({ history }: Search) => (history ? { history } : {});
 
 /** A line break gets its code, because the input field of a query would drop it. */
 const escaped = (text: string, special: RegExp) =>
