@@ -266,6 +266,7 @@ shippers: # Run real log shippers, Java clients, alerting and export tools again
 examples: clients # Type the README of each example, those with Java too (needs root)
 	./integration/setup.sh postgresql
 	$(TEST) -count=1 -v -timeout 20m -run '^Test(Examples|Demo)$$' ./integration
+	$(SUITE) -v -run '^TestDebezium' ./integration/backup
 
 .PHONY: mirror-test bench-mirror
 mirror-test: build # Mirror from Apache Kafka 4.4, 3.9 and 2.8 under faults, move real clients, and follow the migration guide (needs root)

@@ -120,6 +120,7 @@ var guidesOfOtherTests = map[string]string{
 	"start/install.md":                 "make dist-test, which needs systemd",
 	"develop/queues.md":                "TestQueuesPage",
 	"search/search.md":                 "TestSearchPage",
+	"search/current-state.md":          "TestCurrentStatePage",
 	"migrate/migrating.md":             "TestMigrationPage",
 	"operate/backup.md":                "TestDisasterRecovery and the tests beside it",
 	"operate/deleting.md":              "TestEraseFollowsTheManual",

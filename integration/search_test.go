@@ -48,9 +48,11 @@ func shellSteps(t *testing.T, page string) (steps []shellStep) {
 
 var anyTime = regexp.MustCompile(`\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}Z`)
 
-// TestSearchPage runs docs/search/search.md and checks that each command prints what the page shows, apart from the time of
-// day.
-func TestSearchPage(t *testing.T) {
+func TestSearchPage(t *testing.T)       { runSearchPage(t, "docs/search/search.md") }
+func TestCurrentStatePage(t *testing.T) { runSearchPage(t, "docs/search/current-state.md") }
+
+// runSearchPage checks that each command prints what the page shows, apart from the time of day.
+func runSearchPage(t *testing.T, page string) {
 	if isReference() {
 		t.Skip("Kafka does not search")
 	}
@@ -59,7 +61,7 @@ func TestSearchPage(t *testing.T) {
 	if err := os.Symlink(brokerBinary(t), filepath.Join(bin, "chronik")); err != nil {
 		t.Fatal(err)
 	}
-	steps := shellSteps(t, "docs/search/search.md")
+	steps := shellSteps(t, page)
 	if len(steps) < 10 {
 		t.Fatalf("the page has %d commands", len(steps))
 	}

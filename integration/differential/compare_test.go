@@ -46,7 +46,7 @@ func normalize(v any) any {
 			case key == "_source":
 			case key == "fields": // Chronik always adds the record's own
 				fields := inner.(obj)
-				for _, name := range []string{"_partition", "_offset", "_timestamp"} {
+				for _, name := range []string{"_key", "_partition", "_offset", "_timestamp"} {
 					delete(fields, name)
 				}
 				if len(fields) == 0 {

@@ -151,6 +151,10 @@ func TestElasticdump(t *testing.T) {
 		file := filepath.Join(r.dir, name+".json")
 		dump(r.url+"/source", file, flags...)
 		dump(file, r.url+"/"+name)
+		dump(file, r.url+"/"+name) // its documents have ids
+		if err := decode(t.Context(), r.node, "POST /"+name+"/_refresh", "", &struct{}{}); err != nil {
+			t.Fatal(err)
+		}
 		finds(t, r.node, name, "*", lines)
 		finds(t, r.node, name, fmt.Sprintf("n:(0 OR 900 OR %d)", lines-1), 3)
 	}

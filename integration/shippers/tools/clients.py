@@ -23,7 +23,7 @@ def load(url: str, topic: str, lines: int) -> None:
 
 def elasticsearch_py(url: str, lines: int) -> None:
     from elasticsearch import Elasticsearch, helpers
-    from elasticsearch.dsl import Search
+    from elasticsearch.dsl import Document, Search
 
     load(url, "python", lines)
     client = Elasticsearch(url)
@@ -36,6 +36,26 @@ def elasticsearch_py(url: str, lines: int) -> None:
     expect("reindex", helpers.reindex(client, "python", "python-copy"), (lines, 0))
     created = client.index(index="single", document={"n": 1})
     expect("mget", client.mget(index="single", ids=[created["_id"]])["docs"][0]["_source"], {"n": 1})
+
+    class Order(Document):
+        state: str
+
+        class Index:
+            name = "orders"
+
+    Order.init(using=client)
+    actions = [{"_index": "orders", "_id": n, "state": "open"} for n in range(lines)]
+    for _ in range(2):
+        expect("bulk", helpers.bulk(client, actions), (lines, []))
+    expect("bulk delete", helpers.bulk(client, [{"_op_type": "delete", "_index": "orders", "_id": 0}]), (1, []))
+    order = Order.get("1", using=client)
+    assert order is not None
+    order.state = "paid"
+    order.save(using=client)
+    order.save(using=client, refresh=True)
+    expect("saved", [hit.meta.id for hit in Order.search(using=client).query("match", state="paid")], ["1"])
+    order.delete(using=client, refresh=True)
+    expect("count", Order.search(using=client).count(), lines - 2)
 
 
 def opensearch_logger(url: str, lines: int) -> None:
