@@ -112,7 +112,12 @@ func TestWritesByIDReplaceOtherRecords(t *testing.T) {
 	n.expectWeb("", "GET /t/_doc/0-7", "", 404, "") // that record is k
 	n.expectCount("t", "n:*", 6, "max_offset=0:7")
 
-	n.expectWeb("", "POST /t/_bulk", `{"index":{"_id":"0-1","_timestamp":[5]}}`+"\n{\"n\":12}\n", 200, `"status":201`) // as helpers.reindex sends it
+	copyOf := func(timestamp string) string { // as helpers.reindex and elasticdump send a hit
+		return `{"index":{"_id":"0-1","_timestamp":[` + timestamp + "]}}\n" + `{"n":12}` + "\n"
+	}
+	n.expectWeb("", "POST /t/_bulk", copyOf("5"), 200, `"status":201`)
+	n.expectWeb("", "POST /t/_bulk", copyOf("5"), 200, `"status":200`)
+	n.expectWeb("", "POST /t/_bulk", copyOf("6"), 200, "would replace another document")
 	n.expectCount("t", "n:(1 OR 12)", 2)
 }
 

@@ -70,15 +70,17 @@ type Hit struct {
 	// value is a JSON object.
 	Wrapped string
 
-	value []byte // with Request.keepValues
+	value    []byte // with Request.keepValues
+	idHeader []byte
 }
 
 // newHit returns a Hit with what r has besides its value. It keeps no reference to r, which may be a part of a peer's whole message.
 func newHit(topic string, partition int32, r *mapping.Record, score float64) *Hit {
 	kept := cloneRecord(&mapping.Record{Key: r.Key, Headers: r.Headers})
+	idHeader, identified := kept.IDHeader()
 	return &Hit{
 		Topic: topic, Partition: partition, Offset: r.Offset, Score: score, Timestamp: r.Timestamp, Undecoded: r.Undecoded,
-		Key: kept.Key, Identified: r.ID() != nil, Headers: slices.DeleteFunc(kept.Headers, mapping.Header.IsID),
+		Key: kept.Key, Identified: identified, idHeader: idHeader, Headers: slices.DeleteFunc(kept.Headers, mapping.Header.IsID),
 	}
 }
 

@@ -26,7 +26,11 @@ const (
 type Existing struct {
 	Naming
 	Partition int32
+	IDHeader  []byte // the value of mapping.IDHeader
 }
+
+// hitsPerID leaves room for ids that name several records: one by its position, and others through their routing.
+const hitsPerID = 4
 
 // existingWait leaves a write most of its time.
 const existingWait = 3 * time.Second
@@ -44,7 +48,7 @@ func (s *Searcher) Existing(ctx context.Context, who Principal, topic string, id
 		list, _ := json.Marshal(ids) // strings cannot fail
 		values := url.Values{
 			"wait": {"hw"}, "wait_timeout": {existingWait.String()}, "allow_partial_search_results": {"false"}, "_source": {"false"}, "sort": {"_offset:desc"},
-			"size": {fmt.Sprint(min(2*len(ids), limits.MaxResultWindow))}, "track_total_hits": {"false"},
+			"size": {fmt.Sprint(min(hitsPerID*len(ids), limits.MaxResultWindow))}, "track_total_hits": {"false"},
 		}
 		raw := dsl.Raw{Form: dsl.SearchForm, Values: values, Body: fmt.Appendf(nil, body, list)}
 		answer, err := s.searchOnceOpen(ctx, Request{Who: who, Topics: []string{`"` + t.Name + `"`}, Raw: raw})
@@ -56,17 +60,17 @@ func (s *Searcher) Existing(ctx context.Context, who Principal, topic string, id
 		}
 		return answer.Hits, nil
 	}
-	for some := range slices.Chunk(ids, max(min(limits.MaxTerms, limits.MaxResultWindow/2), 1)) {
+	for some := range slices.Chunk(ids, max(min(limits.MaxTerms, limits.MaxResultWindow/hitsPerID), 1)) {
 		hits, err := search(`{"query":{"ids":{"values":%s}}}`, some)
 		if err != nil {
 			return nil, err
 		}
 		for _, h := range hits {
 			if position := h.Position().String(); !h.Identified && found[position].Naming == 0 {
-				found[position] = Existing{ByPosition, h.Partition}
+				found[position] = Existing{ByPosition, h.Partition, h.idHeader}
 			}
 			if h.Identified || t.Config.Latest {
-				found[string(h.Key)] = Existing{ByID, h.Partition}
+				found[string(h.Key)] = Existing{ByID, h.Partition, h.idHeader}
 			}
 		}
 		rest := slices.DeleteFunc(slices.Clone(some), func(id string) bool { return found[id].Naming != 0 })
@@ -78,7 +82,7 @@ func (s *Searcher) Existing(ctx context.Context, who Principal, topic string, id
 			return nil, err
 		}
 		for _, h := range hits {
-			found[string(h.Key)] = Existing{ByKey, h.Partition}
+			found[string(h.Key)] = Existing{ByKey, h.Partition, h.idHeader}
 		}
 	}
 	return found, nil

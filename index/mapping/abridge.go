@@ -59,7 +59,7 @@ func (r Record) Abridged() Record {
 		a.leaveOut(AnyPath)
 	}
 	if rest := (Record{Key: r.Key, Headers: r.Headers}); len(r.Headers) > maxLeftOut*16 || rest.cost() > recordByteCost*abridgedRecord {
-		value, identified := r.idHeader()
+		value, identified := r.IDHeader()
 		r.Headers = nil
 		if identified {
 			r.Headers = []Header{{[]byte(IDHeader), value}}

@@ -179,7 +179,10 @@ func startsItem(line []byte, after lines) bool {
 
 // addDocument adds an item, whose action is on a line of the body.
 func (d *delivery) addDocument(line *actionLine, document []byte, number int) error {
-	it := item{action: line.action, key: line.id, value: document, copied: line.copied && line.action != actionDelete}
+	it := item{action: line.action, key: line.id, value: document}
+	if _, isPosition := it.position(); isPosition && line.action != actionDelete && len(line.origin) <= maxOrigin {
+		it.origin = line.origin
+	}
 	switch {
 	case line.malformed:
 		it.failure = invalid("Malformed action/metadata line [%d]: %s", number, line.failure.reason)
@@ -223,7 +226,7 @@ var (
 type actionLine struct {
 	action             action
 	index, id, routing []byte
-	copied             bool // its id may be a position in another topic, so it must not replace the record at that position here
+	origin             []byte // see item
 	failure            *failure
 	malformed          bool // it is not known to be an action at all; failure says why
 }
@@ -269,7 +272,7 @@ func (a *actionLine) set(key, value []byte) *failure {
 	case "_type", "op_type", "require_alias", "require_data_stream", "dynamic_templates", "list_executed_pipelines":
 		return nil
 	case "timestamp", "_timestamp": // elasticdump and helpers.reindex copy it from a hit; a record's is the time of arrival
-		a.copied = true
+		a.origin = bytes.Trim(value, "[] ")
 		return nil
 	default:
 		return invalid("action parameter [%.100s] is not supported", key)

@@ -55,7 +55,10 @@ type delivery struct {
 
 // item is one record, or the reason why there is none.
 type item struct {
-	key, value  []byte
+	key, value []byte
+	// origin is the timestamp of the hit that it is a copy of, if its id is a position. Every topic has the same such ids.
+	origin []byte
+
 	destination *destination
 	failure     *failure
 	offset      int64
@@ -65,7 +68,6 @@ type item struct {
 	routed      bool // it has a routing
 	replaces    bool // its key may be the position of a record, which it replaces
 	unplaced    bool // its partition is that of its document, if that exists
-	copied      bool // it was a hit of another topic
 	existed     bool // its document is known to have existed
 	missing     bool // it deletes a document that searches do not find. It is still written, because an open transaction may hide one
 	action      action

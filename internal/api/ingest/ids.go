@@ -25,8 +25,11 @@ var (
 	positionHeaders = []record.Header{{Key: []byte(mapping.IDHeader), Value: []byte(mapping.IsPosition)}}
 )
 
-// idHeaderBytes is the most that the header adds to a record.
-const idHeaderBytes = len(mapping.IDHeader) + len(mapping.IsPosition) + 2
+const (
+	maxOrigin = 20 // digits
+	// idHeaderBytes is the most that the header adds to a record.
+	idHeaderBytes = len(mapping.IDHeader) + maxOrigin + 2
+)
 
 // idRules are the rules of a topic for documents with an _id.
 type idRules struct {
@@ -92,7 +95,9 @@ func (it *item) headers() []record.Header {
 	switch {
 	case it.key == nil:
 		return nil
-	case it.replaces && !it.copied:
+	case it.origin != nil:
+		return []record.Header{{Key: idHeaders[0].Key, Value: it.origin}}
+	case it.replaces:
 		return positionHeaders
 	}
 	return idHeaders
@@ -111,7 +116,7 @@ func (h *handler) settleIDs(ctx context.Context, d *delivery) error {
 			continue
 		}
 		_, isPosition := it.position()
-		if d.refreshes || d.single && it.action != actionIndex || it.unplaced || isPosition && it.destination.ids.latest {
+		if d.refreshes || d.single && it.action != actionIndex || it.unplaced || it.origin != nil || isPosition && it.destination.ids.latest {
 			wanted[it.destination] = append(wanted[it.destination], string(it.key))
 			_ = d.memory.Add(idCost + 4*int64(len(it.key)))
 		}
@@ -130,7 +135,7 @@ func (h *handler) settleIDs(ctx context.Context, d *delivery) error {
 		}
 	}
 	for i := range d.items {
-		if it := &d.items[i]; it.key != nil && it.failure == nil && (d.creates || it.unplaced || it.destination.known != nil) {
+		if it := &d.items[i]; it.key != nil && it.failure == nil && (d.creates || it.unplaced || it.origin != nil || it.destination.known != nil) {
 			it.settle()
 			_ = d.memory.Add(idCost)
 		}
@@ -152,12 +157,16 @@ func (it *item) settle() {
 		it.failure = invalid("id [%s] may name a record of a partition that was added later [%s]. To find that out needs the READ "+
 			"permission, and an index that is up to date", it.key, config.SearchIDPartitions)
 		return
+	case it.origin != nil && naming == index.ByID && !bytes.Equal(it.origin, existing.IDHeader):
+		it.failure = invalid("the copy would replace another document with the id [%s], because every topic gives its records such ids: "+
+			"copy the documents without their [_id]. To replace it after all, leave out [_timestamp]", it.key)
+		return
 	case it.unplaced && naming != 0:
 		it.partition = existing.Partition
 	case naming == index.ByPosition && to.ids.latest:
 		it.failure = invalid("[%s] is the position of a record, and this topic's documents are replaced and deleted by their keys", it.key)
 		return
-	case naming == index.ByPosition && (!it.replaces || it.copied):
+	case naming == index.ByPosition && (!it.replaces || it.origin != nil):
 		naming = 0
 	}
 	switch it.action {
@@ -173,5 +182,5 @@ func (it *item) settle() {
 	default:
 		it.existed = naming != 0
 	}
-	to.known[id] = index.Existing{Naming: index.ByID, Partition: it.partition}
+	to.known[id] = index.Existing{Naming: index.ByID, Partition: it.partition, IDHeader: it.origin}
 }
