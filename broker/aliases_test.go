@@ -126,3 +126,23 @@ func TestEveryNodeSeesAnAcknowledgedSwap(t *testing.T) {
 		}
 	}
 }
+
+// A name selects the same topics in the URL and in a query on _index, whichever node has the index.
+func TestIndexFieldMatchesAliases(t *testing.T) {
+	t.Parallel()
+	nodes := startCluster(t, 3, map[string]string{"default.replication.factor": "1"})
+	for _, topic := range []string{"x1", "x2", "y"} {
+		nodes[0].expectWeb("", "PUT /"+topic+"/_doc/a?refresh", "{}", 201, "")
+	}
+	nodes[0].expectWeb("", "PUT /x1/_alias/products", "", 200, "")
+	nodes[0].expectWeb("", "PUT /x*/_alias/both", "", 200, "")
+	for _, n := range nodes {
+		for name, count := range map[string]int{"products": 1, "prod*": 1, "both": 2, "x2": 1, "other*": 0} {
+			n.expectCount(name, "*", count)
+			n.expectCount("x*,y", "_index:"+name, count)
+			n.expectCount("x*,y", "NOT _index:"+name, 3-count)
+			body := fmt.Sprintf(`{"size":0,"aggs":{"a":{"filter":{"wildcard":{"_index":%q}}}}}`, name)
+			n.expectWeb("", "POST /x*,y/_search", body, 200, fmt.Sprintf(`"a":{"doc_count":%d}`, count))
+		}
+	}
+}

@@ -31,7 +31,7 @@ const (
 // gathering is a search that this node coordinates.
 type gathering struct {
 	s        *Searcher
-	tenant   string
+	who      Principal
 	settings Settings
 	raw      dsl.Raw
 	search   *dsl.Search
@@ -51,7 +51,7 @@ type gathering struct {
 
 // newGathering parses a request, and determines which nodes can serve it.
 func (s *Searcher) newGathering(ctx context.Context, r Request) (*gathering, error) {
-	g := &gathering{s: s, tenant: r.Who.Tenant, settings: s.settings(), raw: r.Raw, keepValues: r.keepValues}
+	g := &gathering{s: s, who: r.Who, settings: s.settings(), raw: r.Raw, keepValues: r.keepValues}
 	g.settings.Chunk.Memory = r.Memory
 	err := r.Memory.Add(r.Raw.Cost())
 	if err != nil {
@@ -178,6 +178,11 @@ func (g *gathering) plan() error {
 	plans := make([]*exec.Plan, len(g.topics))
 	for i, t := range g.topics {
 		plans[i] = g.plans[t.Name]
+	}
+	if g.search.Aliases == nil && slices.ContainsFunc(plans, (*exec.Plan).NeedsAliases) { // few searches do, and there may be many
+		g.search.Aliases = g.s.aliasesByTopic(g.who)
+		g.settings.Chunk.Memory.Rewind(g.unplanned)
+		return g.plan()
 	}
 	return exec.CheckTypes(plans)
 }
@@ -380,7 +385,8 @@ func (g *gathering) question(e *errand, deadline time.Time, counting bool, stati
 	}
 	for _, t := range e.targets { // they are sorted by topic
 		if n := len(q.Topics); n == 0 || q.Topics[n-1].ID != t.topic.ID {
-			q.Topics = append(q.Topics, topicPart{ID: t.topic.ID, Name: t.topic.Name, Learned: g.learned[t.topic]})
+			name := t.topic.Name
+			q.Topics = append(q.Topics, topicPart{ID: t.topic.ID, Name: name, Learned: g.learned[t.topic], Aliases: g.search.Aliases[name]})
 		}
 		last := &q.Topics[len(q.Topics)-1]
 		last.Partitions = append(last.Partitions, t.id.Partition)
@@ -390,7 +396,7 @@ func (g *gathering) question(e *errand, deadline time.Time, counting bool, stati
 
 // ask runs the search for a node's targets on that node.
 func (g *gathering) ask(ctx context.Context, e *errand, q *question) (*finding, error) {
-	f, err := g.s.askFor(ctx, g.tenant, e.node, q)
+	f, err := g.s.askFor(ctx, g.who.Tenant, e.node, q)
 	if err != nil {
 		return nil, err
 	}

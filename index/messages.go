@@ -31,6 +31,7 @@ type topicPart struct {
 	ID         uuid.ID
 	Name       string
 	Learned    []mapping.Field // by any partition, so that all nodes plan the search in the same way
+	Aliases    []string        // if the search needs them, and for the same reason
 	Partitions []int32
 }
 
@@ -57,6 +58,12 @@ func (q *question) code(c *coder) {
 	c.bool(&q.Counting)
 	c.bytes(&q.Statistics)
 	c.bool(&q.Spare)
+	// The aliases end the message, and are left out if there are none, because a node of 0.5 cannot read them.
+	if c.reading && len(c.buf) > 0 || slices.ContainsFunc(q.Topics, func(t topicPart) bool { return len(t.Aliases) > 0 }) {
+		for i := range q.Topics {
+			list(c, &q.Topics[i].Aliases, c.string)
+		}
+	}
 }
 
 func codeFields(c *coder, fields *[]mapping.Field) {

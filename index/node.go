@@ -34,6 +34,10 @@ func (s *Searcher) searchHere(ctx context.Context, q *question) (*finding, error
 		if err != nil {
 			return nil, err
 		}
+		search.Aliases = map[string][]string{}
+		for _, t := range q.Topics {
+			search.Aliases[t.Name] = t.Aliases
+		}
 	}
 	s.awaitCatalogs(ctx, q)
 	v := s.newVisit(q, search, memory)

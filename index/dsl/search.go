@@ -38,6 +38,9 @@ type Search struct {
 	Timeout    time.Duration
 	Partitions []int32 // search only these, of every topic; nil: all
 
+	// Aliases has the other names of each topic, which a query on _index also matches. The node that received the request sets it.
+	Aliases map[string][]string
+
 	History bool // also find the versions that are replaced, and tombstones
 
 	MinOffset         []PartitionOffset // respond only after the record at this offset is visible

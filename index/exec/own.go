@@ -56,14 +56,19 @@ func (c *compiler) own(f mapping.Field, leaf node) node {
 	case noneNode, allNode, droppedNode:
 		return leaf
 	}
-	switch {
-	case f.Path != indexField:
+	if f.Path != indexField {
 		return n
-	case n.matches(dsl.Place{Topic: c.topic}):
+	}
+	c.mapping.aliases = true
+	_, isRange := leaf.(rangeNode) // it compares the value that a sort would
+	if n.takes(c.topic) || !isRange && slices.ContainsFunc(c.search.Aliases[c.topic], n.takes) {
 		return constantNode{allNode{}}
 	}
 	return noneNode{}
 }
+
+// NeedsAliases reports whether the search has a query on _index, so that the plan depends on dsl.Search.Aliases.
+func (p *Plan) NeedsAliases() bool { return p.program.asked.aliases }
 
 func (n ownNode) matches(at dsl.Place) bool { return n.takes(ownTerm(n.field.Path, at)) }
 

@@ -20,6 +20,7 @@ type lookup struct {
 	expanded        map[string]bool // the paths that patterns other than * stand for
 	objects         []string        // the paths that Below was asked for
 	leftOut         error           // see Plan.LeftOut
+	aliases         bool            // see Plan.NeedsAliases
 }
 
 func (l *lookup) leaveOut(why error) { l.leftOut = cmp.Or(l.leftOut, why) }
