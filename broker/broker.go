@@ -159,6 +159,7 @@ type Options struct {
 	gossip     cluster.GossipTransport                                              // see cluster.Options
 	bootID     string                                                               // default the kernel's
 	levels     raftmeta.Levels                                                      // default those of this release
+	elections  raftmeta.Timeouts                                                    // default those of raftmeta
 	exit       func(error)                                                          // default ends the process; see stopFor
 	process    budget.Process                                                       // default the limits of this process
 }

@@ -37,6 +37,9 @@ func startCluster(t *testing.T, n int, config map[string]string, change ...func(
 	}
 	for _, node := range nodes {
 		node.options.Join = join
+		if raceEnabled { // it can stall a healthy leader for longer than the default lease
+			node.options.elections = raftmeta.Timeouts{Heartbeat: time.Second, Election: time.Second, Lease: time.Second}
+		}
 		for _, f := range change {
 			f(&node.options)
 		}

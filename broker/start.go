@@ -265,7 +265,7 @@ func (b *Broker) openMeta(ctx context.Context, identity *identity, source restor
 		Dir: b.raftDir(), ServerID: cluster.ServerID(b.nodeID, identity.directoryID),
 		Stream: b.cluster.Peers().Stream(), Forward: b.cluster.Forward, Bootstrap: formation.Founders,
 		SnapshotThreshold: uint64(b.settings.Broker().SnapshotEntries), Fatal: b.stopFor, Logger: b.logger, Registerer: b.options.Registry,
-		Budget: b.budget,
+		Budget: b.budget, Timeouts: b.options.elections,
 	})
 	if err != nil {
 		return fmt.Errorf("open metadata log: %w", err)
