@@ -30,15 +30,6 @@ func (s *Searcher) aliased(who Principal, pattern string) []AliasOf {
 	return slices.DeleteFunc(cluster.Aliases(who.Tenant, pattern), func(a AliasOf) bool { return !s.mayInclude(who, a.Topic.Name) })
 }
 
-// aliasesByTopic returns the aliases of the topics that who may read. The result is never nil.
-func (s *Searcher) aliasesByTopic(who Principal) map[string][]string {
-	names := map[string][]string{}
-	for _, a := range s.aliased(who, "*") {
-		names[a.Topic.Name] = append(names[a.Topic.Name], a.Alias)
-	}
-	return names
-}
-
 // topicsIn returns the topics of list as they are in all, which may be older or newer.
 func topicsIn(all []*Topic, list []AliasOf) (topics []*Topic) {
 	for _, a := range list {

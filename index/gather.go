@@ -26,6 +26,8 @@ const (
 	// field.
 	partitionCost = 1024
 	fieldCost     = 400
+	// aliasCost is the memory of one alias of one topic.
+	aliasCost = 80
 )
 
 // gathering is a search that this node coordinates.
@@ -180,11 +182,23 @@ func (g *gathering) plan() error {
 		plans[i] = g.plans[t.Name]
 	}
 	if g.search.Aliases == nil && slices.ContainsFunc(plans, (*exec.Plan).NeedsAliases) { // few searches do, and there may be many
-		g.search.Aliases = g.s.aliasesByTopic(g.who)
-		g.settings.Chunk.Memory.Rewind(g.unplanned)
-		return g.plan()
+		return g.planWithAliases()
 	}
 	return exec.CheckTypes(plans)
+}
+
+// planWithAliases plans again, with the aliases of the topics that the user may read.
+func (g *gathering) planWithAliases() error {
+	all, memory := g.s.aliased(g.who, "*"), g.settings.Chunk.Memory
+	memory.Rewind(g.unplanned)
+	if err := memory.Add(aliasCost * int64(len(all))); err != nil {
+		return err
+	}
+	g.unplanned, g.search.Aliases = memory.Used(), map[string][]string{}
+	for _, a := range all {
+		g.search.Aliases[a.Topic.Name] = append(g.search.Aliases[a.Topic.Name], a.Alias)
+	}
+	return g.plan()
 }
 
 // stillLearning reports whether t has records whose fields are not known yet, because a partition's index is being
