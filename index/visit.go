@@ -246,7 +246,8 @@ func (v *visit) order(pieces []piece) {
 		return cmp.Or(cmp.Compare(b.info.MaxTimestamp, a.info.MaxTimestamp), cmp.Compare(b.info.End, a.info.End))
 	}
 	sorts := v.search.Sort
-	if len(sorts) == 0 && v.search.Size > 0 { // by score, where the lowest offset wins a tie; log lines have many
+	byScore := len(sorts) == 0 && v.search.Size > 0 // where the lowest offset wins a tie; log lines have many
+	if byScore || len(sorts) > 0 && sorts[0] == (dsl.Sort{Field: "_index"}) {
 		slices.SortStableFunc(pieces, func(a, b piece) int { return cmp.Or(a.of-b.of, cmp.Compare(a.info.Base, b.info.Base)) })
 		return
 	}

@@ -69,7 +69,7 @@ func (p *parser) checkWhole(s *Search) (*Search, error) {
 func (p *parser) checkSearchAfter(s *Search) {
 	keys := max(len(s.Sort), 1)
 	if len(s.SearchAfter) == keys+1 {
-		if place, ok := parsePlace(s.SearchAfter[keys]); ok {
+		if place, ok := ParsePlace(s.SearchAfter[keys]); ok {
 			s.AfterPlace, s.SearchAfter = place, s.SearchAfter[:keys]
 		}
 	}

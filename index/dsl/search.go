@@ -88,8 +88,8 @@ func (p Place) String() string {
 	return fmt.Sprintf("%s:%d:%d", p.Topic, p.Partition, p.Offset)
 }
 
-// parsePlace reads what String wrote.
-func parsePlace(v Value) (*Place, bool) {
+// ParsePlace reads what String wrote.
+func ParsePlace(v Value) (*Place, bool) {
 	topic, rest, _ := strings.Cut(v.Text, ":")
 	partition, offset, _ := strings.Cut(rest, ":")
 	id, ok := ParseID(partition + "-" + offset)

@@ -19,7 +19,7 @@ type bucketCollector struct {
 	visit       uint64 // numbers the calls of find; see bucket.visit
 
 	classifier classifier // nil: the keys of each document are computed
-	values     *column    // that the keys come from, if there is a classifier
+	values     []*column  // that the keys come from, if there is a classifier; some may be nil
 	known      []knownClass
 
 	list    keyList
@@ -181,7 +181,7 @@ func (c *bucketCollector) learn(doc, class uint32) (*knownClass, error) {
 	err := c.listKeys(doc)
 	k.key = []byte{}
 	switch {
-	case c.values != nil && c.values.asked:
+	case slices.ContainsFunc(c.values, func(c *column) bool { return c != nil && c.asked }):
 	case len(c.list.keys) == 0:
 		k.ignored = true
 	case len(c.list.keys) == 1:

@@ -81,7 +81,7 @@ func (r *run) collector(p *aggPlan) (collector, error) {
 	}
 	switch a := p.agg.(type) {
 	case dsl.MetricAgg:
-		return r.numberCollector(p, values, a.Op), nil
+		return r.metricCollector(p, values, a.Op)
 	case dsl.CardinalityAgg:
 		return &sketchCollector{fieldValues: values, field: p.field, memory: r.limits.Memory}, nil
 	case dsl.PercentilesAgg:
@@ -118,7 +118,7 @@ func (r *run) collector(p *aggPlan) (collector, error) {
 	case dsl.DateRangeAgg:
 		b.keys = numberKeys{values, p.field, dateRangeKeys(a)}
 	}
-	b.values, b.classifier = values.column, r.classifierOf(values.column, round)
+	b.values, b.classifier = []*column{values.column}, r.classifierOf(values.column, round)
 	if a, is := p.agg.(dsl.TermsAgg); is && len(inner) == 0 && values.missing == nil && values.column.hasOrdinals() {
 		return &termCounter{b, r, a}, nil
 	}

@@ -5,11 +5,13 @@ import (
 	"cmp"
 	"fmt"
 	"math"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/chronik-stream/chronik/index/dsl"
 	"github.com/chronik-stream/chronik/index/mapping"
+	"github.com/chronik-stream/chronik/index/segment"
 )
 
 // The key of a composite bucket is a sort key with one part for each source, so buckets are in the order of their bytes.
@@ -50,10 +52,13 @@ type compositeCollector struct {
 	*bucketCollector
 	keyer *compositeKeys
 	size  int
+	step  int    // how many documents it takes before it drops buckets
+	state *state // of the last call
 }
 
 func (r *run) compositeCollector(b *bucketCollector, a dsl.CompositeAgg) (collector, error) {
-	k := &compositeKeys{plan: b.plan}
+	k, combined := &compositeKeys{plan: b.plan}, &combinedClasses{memory: r.limits.Memory}
+	c := &compositeCollector{bucketCollector: b, keyer: k, size: a.Size, step: segment.ManyDocs}
 	for i := range b.plan.sources {
 		s := &b.plan.sources[i]
 		values, err := r.fieldValues(&s.aggPlan)
@@ -66,22 +71,37 @@ func (r *run) compositeCollector(b *bucketCollector, a dsl.CompositeAgg) (collec
 			round = newRounding(h)
 		}
 		k.rounds = append(k.rounds, round)
+		b.values = append(b.values, values.column)
+		combined.sources = append(combined.sources, r.classifierOf(values.column, round))
+		if values.column.hasOrdinals() && values.column.indexed.Many() {
+			c.step = 1 // arrays multiply the keys of a document
+		}
 	}
 	b.keys = k
-	c := &compositeCollector{b, k, a.Size}
-	return oneByOne(c.collectOne), nil
+	if !slices.Contains(combined.sources, nil) {
+		b.classifier = combined
+	}
+	return c, nil
 }
 
-func (c *compositeCollector) collectOne(doc []uint32, s *state) error {
-	c.keyer.last = s.lastKey
-	err := c.bucketCollector.collect(doc, s)
-	if before := len(s.buckets); before > 2*c.size+manyTerms {
-		bytes := statesBytes([]*state{s})
-		s.keepFirstKeys(c.size)
-		*c.left += before - len(s.buckets)
-		c.limits.Memory.Sub(min(bytes-statesBytes([]*state{s}), int64(before-len(s.buckets))*c.bucketBytes))
+func (c *compositeCollector) collect(docs []uint32, s *state) error {
+	if s != c.state && c.keyer.last != nil {
+		clear(c.known) // the classes that were ignored may be on this page
 	}
-	return err
+	c.state = s
+	for some := range slices.Chunk(docs, c.step) {
+		c.keyer.last = s.lastKey
+		if err := c.bucketCollector.collect(some, s); err != nil {
+			return err
+		}
+		if before := len(s.buckets); before > 2*c.size+manyTerms {
+			bytes := statesBytes([]*state{s})
+			s.keepFirstKeys(c.size)
+			*c.left += before - len(s.buckets)
+			c.limits.Memory.Sub(min(bytes-statesBytes([]*state{s}), int64(before-len(s.buckets))*c.bucketBytes))
+		}
+	}
+	return nil
 }
 
 // keepFirstKeys drops all but the first n buckets of a composite aggregation.
@@ -91,6 +111,7 @@ func (s *state) keepFirstKeys(n int) {
 	}
 	keys := sortedKeys(s.buckets)
 	for _, key := range keys[n:] {
+		s.buckets[key].merged = true
 		delete(s.buckets, key)
 	}
 	s.lastKey = []byte(keys[n-1])
@@ -101,6 +122,7 @@ type compositeKeys struct {
 	values []fieldValues // by source
 	rounds []*rounding
 	last   []byte // later keys cannot be on the page; nil: any can
+	within keyRange
 	key    []byte
 	left   int // combinations that the document may still have
 }
@@ -120,7 +142,7 @@ func (k *compositeKeys) extend(doc uint64, i int, to *keyList) error {
 		if k.left < 0 {
 			return refusef(dsl.IllegalArgument, "a record has more than %d combinations of values for a composite aggregation", maxCombinations)
 		}
-		if (k.plan.after == nil || bytes.Compare(k.key, k.plan.after) > 0) && (k.last == nil || bytes.Compare(k.key, k.last) <= 0) {
+		if bytes.Compare(k.key, k.plan.after) > 0 && (k.last == nil || bytes.Compare(k.key, k.last) <= 0) && k.within.has(k.key) {
 			to.addBytes(k.key)
 		}
 		return nil

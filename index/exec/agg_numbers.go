@@ -26,7 +26,21 @@ type numberCollector struct {
 	numbers  []float64 // a buffer with room for as many
 }
 
-func (r *run) numberCollector(p *aggPlan, values fieldValues, op dsl.MetricOp) collector {
+func (r *run) metricCollector(p *aggPlan, values fieldValues, op dsl.MetricOp) (collector, error) {
+	plain := &numberCollector{fieldValues: values, field: p.field, op: op, memory: r.limits.Memory}
+	switch {
+	case !values.column.hasOrdinals():
+	case op == dsl.Min || op == dsl.Max:
+		return r.extremeCollector(r.numberCollector(p, values, op))
+	case op == dsl.ValueCount && values.repeats == nil:
+		if complete, err := r.dictionaryHasAll(p.field); err != nil || complete {
+			return valueCounter{plain}, err
+		}
+	}
+	return r.numberCollector(p, values, op), nil
+}
+
+func (r *run) numberCollector(p *aggPlan, values fieldValues, op dsl.MetricOp) *numberCollector {
 	c := &numberCollector{fieldValues: values, field: p.field, op: op, memory: r.limits.Memory}
 	if values.repeats == nil {
 		c.table = slices.Repeat([]float64{math.NaN()}, r.tableSize(values.column, 8))
@@ -73,6 +87,10 @@ func (c *numberCollector) collect(docs []uint32, s *state) error {
 func (c *numberCollector) add(numbers []float64, s *state) {
 	if s.digest != nil {
 		s.digest.addAll(numbers)
+		return
+	}
+	if c.op == dsl.ValueCount {
+		s.figures.count += int64(len(numbers))
 		return
 	}
 	s.figures.addAll(numbers, c.op == dsl.ExtendedStats)

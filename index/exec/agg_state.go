@@ -40,7 +40,7 @@ type bucket struct {
 	subs   []*state
 	visit  uint64 // the bucketCollector.visit that listed it last
 	group  int32  // one more than its index in bucketCollector.groups; 0 if it has none
-	merged bool   // another bucket has taken over its counts
+	merged bool   // its state no longer has it: it was dropped, or another bucket has taken over its counts
 }
 
 func newStates(plans []aggPlan) []*state {

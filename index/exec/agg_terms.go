@@ -219,7 +219,10 @@ func (r *run) eachTerm(p *aggPlan, visit func(term []byte) error) error {
 	if err != nil {
 		return err
 	}
-	docs := r.visibleOnly(every)
+	docs, err := r.visibleOnly(every)
+	if err != nil {
+		return err
+	}
 	for doc, err := docs.seek(0); doc != end || err != nil; doc, err = docs.seek(doc + 1) {
 		if err != nil {
 			return err

@@ -1,7 +1,6 @@
 package exec
 
 import (
-	"bytes"
 	"cmp"
 	"encoding/binary"
 	"math"
@@ -66,6 +65,7 @@ type topCollector struct {
 	size   int
 	scored bool
 	key    []byte
+	ranker *ranker
 
 	metrics []fieldValues // of top_metrics
 }
@@ -78,7 +78,10 @@ func (r *run) topCollector(p *aggPlan, a dsl.TopHitsAgg) (collector, error) {
 		metric, err = r.fieldValues(&p.metrics[i])
 		c.metrics = append(c.metrics, metric)
 	}
-	return oneByOne(c.collectOne), err
+	if err == nil {
+		c.ranker, err = r.newRanker(p.sorts, values)
+	}
+	return c, err
 }
 
 // metricsOf returns the smallest number of a document in each field of top_metrics, or NaN, as 8 bytes each. Buckets can
@@ -110,12 +113,22 @@ func topMetric(search *dsl.Search, hits []Hit, field string) float64 {
 	return math.Float64frombits(binary.BigEndian.Uint64([]byte(hits[0].Group[8*at:])))
 }
 
-func (c *topCollector) collectOne(one []uint32, s *state) (err error) {
-	r, doc, score := c.run, uint64(one[0]), math.NaN()
-	if c.scored {
-		score = r.score
+func (c *topCollector) collect(docs []uint32, s *state) error {
+	score := math.NaN()
+	if c.scored { // then there is one document
+		score = c.run.score
 	}
-	s.figures.merge(figures{count: 1, min: score, max: score})
+	s.figures.merge(figures{count: int64(len(docs)), min: score, max: score})
+	docs, err := c.ranker.contenders(docs, c.size)
+	for i := 0; i < len(docs) && err == nil; i++ {
+		err = c.offer(uint64(docs[i]), score, s)
+	}
+	return err
+}
+
+// offer keeps a document if it is among the first of s so far.
+func (c *topCollector) offer(doc uint64, score float64, s *state) (err error) {
+	r := c.run
 	c.key, err = r.appendKey(c.key[:0], c.keys, c.values, doc, score)
 	if err != nil {
 		return err
@@ -161,75 +174,4 @@ func topHitsOf(s *state, a dsl.TopHitsAgg, sortedBy mapping.Kind) *TopHits {
 	top.SortedByDate = isDate(sortedBy)
 	top.Hits = s.hits[min(a.Search.From, len(s.hits)):]
 	return top
-}
-
-// collapser keeps the first hit for each value of a field.
-type collapser struct {
-	values  *column // nil: no record has the field
-	groups  map[string]Hit
-	group   []byte
-	counted int // groups that the Meter knows of
-}
-
-// keep keeps a hit with the current key if it is the best of its group so far.
-func (c *collapser) keep(r *run, doc uint64, h Hit) error {
-	c.group = c.group[:0]
-	if c.values != nil {
-		terms, err := c.values.terms(doc)
-		if err != nil {
-			return err
-		}
-		for _, term := range terms {
-			first := len(c.group)
-			c.group = c.values.field.AppendIdentity(c.group, term)
-			if first == 0 {
-				continue
-			}
-			if !bytes.Equal(c.group[:first], c.group[first:]) {
-				return refusef(dsl.IllegalArgument, "failed to collapse on [%s]: record %d-%d has several values",
-					c.values.field.Path, h.Partition, h.Offset)
-			}
-			c.group = c.group[:first]
-		}
-	}
-	old, known := c.groups[string(c.group)]
-	if known && compareHits(&h, &old) > 0 {
-		return nil
-	}
-	h.Key, h.Group = append(old.Key[:0], h.Key...), old.Group
-	if !known {
-		h.Group = string(c.group)
-	}
-	c.groups[h.Group] = h
-	if len(c.groups) > 2*r.size+64 {
-		first := c.first(r.size)
-		clear(c.groups)
-		for _, h := range first {
-			c.groups[h.Group] = h
-		}
-		r.last = slices.Clone(first[len(first)-1].Key) // enough groups sort before any later hit
-	}
-	if more := len(c.groups) - c.counted; more > 0 {
-		c.counted += more
-		return r.limits.Memory.Add(2*hitCost + int64(len(h.Key)+len(h.Group)))
-	}
-	return nil
-}
-
-func (c *collapser) first(n int) []Hit {
-	hits := make([]Hit, 0, len(c.groups))
-	for _, h := range c.groups {
-		hits = append(hits, h)
-	}
-	return firstHits(hits, n)
-}
-
-// collapse removes all but the first hit of each group from sorted hits.
-func collapse(hits []Hit) []Hit {
-	seen := map[string]bool{}
-	return slices.DeleteFunc(hits, func(h Hit) bool {
-		again := seen[h.Group]
-		seen[h.Group] = true
-		return again
-	})
 }

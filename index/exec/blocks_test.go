@@ -66,6 +66,8 @@ func TestBlocksAgreeWithSingleDocuments(t *testing.T) {
 		nest(byLevel, `"top_hits":{"size":2,"sort":[{"n":"desc"}]}`),
 		`"post_filter":{"term":{"tags":"b"}},"sort":[{"@timestamp":"desc"}],` + nest(byTime),
 		`"sort":[{"_timestamp":"desc"},{"n":"asc"}]`, `"sort":[{"at":"asc"}]`, `"sort":[{"n":"desc"}],"search_after":[4000]`,
+		`"sort":["_index","_partition","_doc"],"search_after":["t",0,1500]`, `"sort":["_partition",{"at":"desc"}]`,
+		`"post_filter":{"range":{"_offset":{"gt":1000,"lte":1630}}},"sort":["_doc"]`, `"max_offset":{"t":{"0":1500}},` + nest(byLevel),
 		`"sort":[{"ms":"asc"},{"_doc":"desc"}]`, `"sort":[{"mixed":"desc"}]`, `"sort":[{"mixed":"asc"}]`, `"sort":[{"mixed.keyword":"asc"}]`,
 	}
 	records, info, deleted := blockRecords(count), Info{Topic: "t", End: count}, []int64{0, 1023, 1024, 2999}

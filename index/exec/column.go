@@ -58,7 +58,7 @@ func (o *opener) column(f mapping.Field) (*column, error) {
 func (o *opener) indexColumn(f mapping.Field) *column {
 	c := &column{field: f, memory: o.limits.Memory, buf: make([]byte, 0, 64)} // never nil, because an empty value is a value
 	if _, own := ownFields[f.Path]; own {
-		c.constant = f.Path == indexField || f.Path == partitionField
+		c.constant = sameInChunk(f)
 		c.own = o.ownTerms(f.Path)
 	} else {
 		c.indexed = o.snapshot.Column(f.IndexName())

@@ -1,5 +1,7 @@
 package exec
 
+import "slices"
+
 // A chunk is searched in up to two passes. The first counts and aggregates. It reads all matches, in blocks, and needs no
 // sort keys. The second finds the hits. It needs sort keys or scores, but only of the few documents that can be among
 // the first, and often of none because other chunks have filled the page. One pass for both would pay for each match
@@ -8,7 +10,9 @@ package exec
 // countsFirst reports whether the search needs the first pass. A search by score counts while it finds its hits, which
 // lets it skip the documents that neither needs.
 func (p *Plan) countsFirst() bool {
-	return p.search.Size == 0 || len(p.search.Aggs) > 0 || !p.scores() && !p.counted(0)
+	s := p.search
+	byDefault := s.TrackTotalHits == nil && s.Collapse != ""
+	return s.Size == 0 || len(s.Aggs) > 0 || !p.scores() && (byDefault || !p.counted(0))
 }
 
 // countsScores reports whether the first pass needs the score of each match. If hits are sorted by score, the second pass
@@ -18,28 +22,47 @@ func (r *run) countsScores() bool {
 	return r.plan.scores() && (r.size == 0 || !r.bestFirst() || s.MinScore != nil || aggsNeedScores(s.Aggs))
 }
 
-// countAll is the first pass. With remember, it leaves its matches in r.matches if opening the query again would cost
-// more.
-func (r *run) countAll(remember bool) error {
-	scores := r.countsScores()
-	if err := r.openQuery(scores); err != nil || isEmpty(r.query) {
+// aggregate is the first pass, followed by those of the composite aggregations that read only the documents of their page.
+func (r *run) aggregate(wantsHits bool) error {
+	if err := r.openQuery(r.countsScores()); err != nil || isEmpty(r.query) {
 		return err
 	}
 	aggs, err := r.collectors(r.program.aggs)
 	if err != nil {
 		return err
 	}
-	_, all := r.program.query.(allNode)
-	whole, done := r.whole(r.query) && r.plan.search.MinScore == nil, len(aggs) == 0
-	if whole {
-		done, err = collectWhole(aggs, r.states)
+	var paged []int
+	for i, c := range aggs {
+		if c, is := c.(*compositeCollector); is && r.readsPage(c) {
+			paged = append(paged, i)
+			aggs[i] = nil
+		}
 	}
+	err = r.countAll(aggs, !r.plan.scores() && (wantsHits || paged != nil && r.post == nil))
+	r.noteDates(r.program.aggs, r.found.kinds)
+	for i := 0; i < len(paged) && err == nil; i++ {
+		err = r.collectPage(&r.program.aggs[paged[i]], r.states[paged[i]])
+		r.noteDates(r.program.aggs, r.found.kinds)
+	}
+	return err
+}
+
+// countAll counts the documents of the open query, and gives them to aggs. With remember, it leaves them in r.matches if
+// opening the query again would cost more.
+func (r *run) countAll(aggs []collector, remember bool) (err error) {
+	scores := r.countsScores()
+	_, all := r.program.query.(allNode)
+	whole := r.whole(r.query) && r.plan.search.MinScore == nil
+	if whole {
+		_, err = collectWhole(aggs, r.states)
+	}
+	done := !slices.ContainsFunc(aggs, func(c collector) bool { return c != nil })
 	all = whole || all && !r.bounded()
 	if err != nil || done && all && r.post == nil && !scores {
 		r.found.Total = int64(r.docs)
 		return err
 	}
-	if term, is := documentsOf(r.query).(*termCursor); is && term.postings.Exact && len(aggs) == 0 && r.post == nil && !scores {
+	if term, is := documentsOf(r.query).(*termCursor); is && term.postings.Exact && done && r.post == nil && !scores {
 		r.found.Total = int64(term.postings.Count)
 		return nil
 	}
@@ -48,7 +71,7 @@ func (r *run) countAll(remember bool) error {
 	}
 	var buffer block
 	for from := uint64(0); from != end && err == nil; {
-		if len(aggs) == 0 && r.plan.search.TrackTotalHits != nil && r.plan.counted(r.found.Total) {
+		if done && r.plan.search.TrackTotalHits != nil && r.plan.counted(r.found.Total) {
 			r.found.AtLeast, r.matches = true, nil
 			return nil
 		}

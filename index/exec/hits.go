@@ -45,11 +45,14 @@ func (r *run) search(wide int) (enough bool, err error) {
 		return false, err
 	}
 	err = r.collectHits()
+	if err == nil && r.groups != nil {
+		err = r.groups.keepPostponed(r)
+	}
 	if err == nil && r.late {
 		s.enough, err = r.confirm(s.enough)
 	}
 	r.found.AtLeast = r.found.AtLeast || s.inside != nil || r.passed
-	return s.enough || len(r.top) == r.size, err
+	return s.enough || len(r.top) == r.size || r.groups != nil && len(r.groups.groups) >= r.size, err
 }
 
 // openOrder opens the values that hits are sorted and collapsed by.
@@ -62,8 +65,7 @@ func (r *run) openOrder() (err error) {
 	if r.program.group == nil {
 		return nil
 	}
-	values, err := r.fieldValues(r.program.group)
-	r.groups = &collapser{values: values.column, groups: map[string]Hit{}}
+	r.groups, err = r.newCollapser()
 	return err
 }
 
@@ -142,6 +144,16 @@ func (r *run) hit(doc uint64, score float64) error {
 	if r.sure == nil {
 		r.count(score)
 	}
+	if r.groups != nil {
+		if postponed, err := r.groups.postpone(r, doc, score); postponed || err != nil {
+			return err
+		}
+	}
+	return r.offer(doc, score)
+}
+
+// offer keeps a hit if it is among the first so far.
+func (r *run) offer(doc uint64, score float64) error {
 	wanted, err := r.wants(doc, score)
 	switch {
 	case err != nil:

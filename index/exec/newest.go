@@ -1,21 +1,19 @@
 package exec
 
 import (
+	"bytes"
 	"slices"
 	"sort"
 
+	"github.com/chronik-stream/chronik/index/dsl"
 	"github.com/chronik-stream/chronik/index/mapping"
 )
 
 // stretchGrowth is the factor by which a stretch grows after it had too few hits.
 const stretchGrowth = 16
 
-// A stretch of offsets is opened by terms, each of which costs about 15 µs in an index of ten segments. That pays off if
-// it avoids reading the sort keys of this many documents.
-const (
-	maxStretchTerms = 64
-	offsetsPerTerm  = 64
-)
+// fewMatches cost so little that a search by offset reads all, and has their exact number.
+const fewMatches = 1024
 
 // stretch is a part of a chunk whose hits all sort before the hits outside it.
 type stretch struct {
@@ -35,9 +33,16 @@ func (r *run) stretch(matches uint64, wide int) (stretch, error) {
 	if !ok || matches == 0 {
 		return whole, nil
 	}
-	k := &r.program.sorts[0]
+	k, prefix := r.program.leading(&r.chunk.Info)
+	if k.offset && matches <= fewMatches && r.plan.search.TrackTotalHits == nil {
+		return whole, nil
+	}
+	if r.plan.passed(r.chunk.Info) || r.last != nil && r.plan.sortsAfter(r.chunk.Info, r.last) {
+		return stretch{emptyCursor{}, true}, nil
+	}
+	after, filledTo := withoutPrefix(r.program.after, prefix), withoutPrefix(r.last, prefix)
 	length := float64(wide*2*r.size) / max(1, r.expected(r.query)) * float64(last-first)
-	from, to := r.program.after, r.last
+	from, to := after, filledTo
 	if k.desc {
 		from, to = to, from
 	}
@@ -47,10 +52,10 @@ func (r *run) stretch(matches uint64, wide int) (stretch, error) {
 	if at, ok := k.wholeNumber(to); ok {
 		last = min(last, at)
 	}
-	_, filled := k.wholeNumber(r.last)
+	_, filled := k.wholeNumber(filledTo)
 	all := length >= float64(last-first)
 	switch {
-	case all && !filled && (r.program.after == nil || !k.offset && r.chunk.Untimed):
+	case all && !filled && (after == nil || !k.offset && r.chunk.Untimed):
 		return whole, nil // it may have records without a timestamp
 	case first > last:
 		return stretch{emptyCursor{}, true}, nil
@@ -59,20 +64,36 @@ func (r *run) stretch(matches uint64, wide int) (stretch, error) {
 	case !all:
 		last = first + int64(length)
 	}
-	inside, err := r.between(first, last, matches)
-	if err != nil || inside == nil {
-		return whole, err
+	inside, err := r.between(k, first, last)
+	return stretch{inside, all}, err
+}
+
+// leading returns the first sort key that can differ among the records of a chunk, and the parts of their keys before it.
+// A scroll sorts by topic, partition and offset.
+func (g *program) leading(c *Info) (k *sortKey, prefix []byte) {
+	at := 0
+	for ; at < len(g.sorts)-1 && sameInChunk(g.sorts[at].field); at++ {
+		term := ownTerm(g.sorts[at].field.Path, dsl.Place{Topic: c.Topic, ID: dsl.ID{Partition: c.Partition}})
+		prefix = g.sorts[at].appendTerm(prefix, []byte(term))
 	}
-	return stretch{inside, all}, nil
+	return &g.sorts[at], prefix
+}
+
+// withoutPrefix returns the rest of a key, or nil if it has another prefix.
+func withoutPrefix(key, prefix []byte) []byte {
+	if rest, has := bytes.CutPrefix(key, prefix); has {
+		return rest
+	}
+	return nil
 }
 
 // extent returns the range of timestamps or offsets that can contain hits; records without a timestamp sort after it. ok
 // is false unless the search wants only the first hits in such an order.
 func (r *run) extent() (first, last int64, ok bool) {
-	if r.program.group != nil || !r.counted && !r.plan.counted(0) {
+	if !r.counted && !r.plan.counted(0) {
 		return 0, 0, false
 	}
-	k := &r.program.sorts[0]
+	k, _ := r.program.leading(&r.chunk.Info)
 	if k.offset {
 		from, to := r.plan.visible(&r.chunk.Info)
 		return from, to - 1, from < to
@@ -121,18 +142,10 @@ func (r *run) expected(c cursor) float64 {
 	return docs
 }
 
-// between opens the documents whose first sort key is in [first, last]. It returns nil if that costs more than reading
-// the sort keys of all matches.
-func (r *run) between(first, last int64, matches uint64) (cursor, error) {
-	if k := &r.program.sorts[0]; !k.offset {
-		return r.onField(fieldNode{field: k.field, node: rangeNode{k.field, k.field.DateRange(first, last)}}, false, maybe)
+// between opens the documents whose value of k is in [first, last].
+func (r *run) between(k *sortKey, first, last int64) (cursor, error) {
+	if k.offset {
+		return r.offsetsIn(first, last+1)
 	}
-	if uint64(last-first) >= min(maxStretchTerms, matches/offsetsPerTerm) {
-		return nil, nil
-	}
-	var terms []string
-	for offset := first; offset <= last; offset++ {
-		terms = append(terms, mapping.OffsetTerm(offset))
-	}
-	return r.opener.open(anyTermNode{mapping.Field{Path: mapping.IDField}, terms}, false, maybe)
+	return r.onField(fieldNode{field: k.field, node: rangeNode{k.field, k.field.DateRange(first, last)}}, false, maybe)
 }

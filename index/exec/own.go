@@ -1,7 +1,9 @@
 package exec
 
 import (
+	"cmp"
 	"slices"
+	"sort"
 
 	"github.com/chronik-stream/chronik/index/dsl"
 	"github.com/chronik-stream/chronik/index/mapping"
@@ -42,6 +44,9 @@ func ownTerm(path string, at dsl.Place) string {
 	}
 	return at.String()
 }
+
+// sameInChunk reports whether all records of a chunk have the same value of f.
+func sameInChunk(f mapping.Field) bool { return f.Path == indexField || f.Path == partitionField }
 
 // ownNode matches the documents whose built-in field matches the leaf node.
 type ownNode struct {
@@ -89,6 +94,12 @@ func (n ownNode) takes(term string) bool {
 func (o *opener) own(n ownNode) (cursor, error) {
 	if n.field.Path == partitionField && !n.matches(o.place(0)) {
 		return emptyCursor{}, nil
+	}
+	if r, is := n.node.(rangeNode); is && n.field.Path == offsetField {
+		from := func(term string) int64 { // the first offset that does not sort before term
+			return int64(sort.Search(int(o.chunk.End), func(offset int) bool { return mapping.LongTerm(int64(offset)) >= term }))
+		}
+		return o.offsetsIn(from(r.interval.Lo), from(cmp.Or(r.interval.End, "\xff")))
 	}
 	every, err := o.every()
 	if err != nil || n.field.Path == partitionField {

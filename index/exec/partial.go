@@ -68,10 +68,9 @@ func Merge(s *dsl.Search, limits Limits, parts ...*Partial) (*Partial, error) {
 		all.size = max(all.size, p.size)
 		all.AtLeast = all.AtLeast || p.AtLeast
 		all.MaxScore = maxScore(all.MaxScore, p.MaxScore)
-		all.Hits = append(all.Hits, p.Hits...)
+		all.Hits = mergeHits(all.Hits, p.Hits)
 		mergeKinds(s.Aggs, all.kinds, p.kinds)
 	}
-	slices.SortFunc(all.Hits, func(a, b Hit) int { return compareHits(&a, &b) })
 	if s.Collapse != "" {
 		all.Hits = collapse(all.Hits)
 	}
@@ -79,6 +78,22 @@ func Merge(s *dsl.Search, limits Limits, parts ...*Partial) (*Partial, error) {
 	var err error
 	all.aggs, err = mergeAggs(s, limits, parts)
 	return all, err
+}
+
+// mergeHits merges two sorted lists. It may change or return either.
+func mergeHits(a, b []Hit) []Hit {
+	if len(a) == 0 {
+		return b
+	}
+	left := len(a)
+	a = append(a, b...)
+	for i, h := range slices.Backward(b) {
+		at := left - gallop(left, func(j int) bool { return compareHits(&a[left-1-j], &b[i]) < 0 })
+		copy(a[at+i+1:], a[at:left])
+		a[at+i] = h
+		left = at
+	}
+	return a
 }
 
 func maxScore(a, b float64) float64 {

@@ -20,6 +20,7 @@ type Plan struct {
 	part    bool     // see compiler
 	program *program // for chunks that have the topic's mapping
 	marks   []marking
+	ends    map[int32]int64 // max_offset in this topic, by partition
 }
 
 // program is the plan for one mapping.
@@ -37,6 +38,9 @@ type program struct {
 	// positions. all means that every such document must be decided, not only those that may be shown.
 	unsure, all bool
 }
+
+// oneGroup reports whether collapse leaves at most one hit of a chunk.
+func (g *program) oneGroup() bool { return g.group != nil && sameInChunk(g.group.field) }
 
 // NewPlan validates a search against a topic's mapping, which should include the fields that the topic's chunks have
 // learned. The error is a *dsl.Error.
@@ -59,6 +63,12 @@ func newPlan(p *Plan) (*Plan, error) {
 }
 
 func (p *Plan) resolve() (err error) {
+	p.ends = map[int32]int64{}
+	for _, m := range p.search.MaxOffset {
+		if m.Topic == "" || m.Topic == p.topic {
+			p.ends[m.Partition] = p.End(m.Partition, m.Offset)
+		}
+	}
 	p.program, err = p.compile(p.newCompiler(p.mapping, p.part, p.limits.Memory))
 	if err != nil {
 		return err
@@ -196,10 +206,8 @@ func (p *Plan) visible(c *Info) (from, to int64) {
 
 // End returns the end of the offsets that the search sees of a partition whose index ends at end.
 func (p *Plan) End(partition int32, end int64) int64 {
-	for _, m := range p.search.MaxOffset {
-		if m.Partition == partition && (m.Topic == "" || m.Topic == p.topic) {
-			end = min(end, m.Offset)
-		}
+	if limit, is := p.ends[partition]; is {
+		return min(end, limit)
 	}
 	return end
 }
@@ -218,18 +226,28 @@ func (p *Plan) Prune(c Info) bool {
 
 // pagedPast reports whether a search that counts nothing has passed all records of a chunk with its earlier pages.
 func (p *Plan) pagedPast(c Info) bool {
-	s, after := p.search, p.program.after
-	if after == nil || len(s.Aggs) > 0 || s.TrackTotalHits == nil || *s.TrackTotalHits != 0 {
+	s := p.search
+	return len(s.Aggs) == 0 && s.TrackTotalHits != nil && *s.TrackTotalHits == 0 && p.passed(c)
+}
+
+// passed reports whether all records of a chunk are known to sort before search_after.
+func (p *Plan) passed(c Info) bool {
+	after := p.program.after
+	if after == nil {
 		return false
 	}
-	k := p.program.sorts[0]
+	k, worst := p.program.leading(&c)
 	first, last, timed := c.span(k.field)
-	if !timed || c.Untimed || first > last {
-		return false
-	}
-	worst := k.appendTerm(nil, lastTimeTerm(k.field, last))
-	if k.desc {
-		worst = k.appendTerm(nil, timeTerm(k.field, first))
+	switch from, to := p.visible(&c); {
+	case k.offset && k.desc:
+		worst = k.appendOffset(worst, from)
+	case k.offset:
+		worst = k.appendOffset(worst, to-1)
+	case !timed || c.Untimed || first > last:
+	case k.desc:
+		worst = k.appendTerm(worst, timeTerm(k.field, first))
+	default:
+		worst = k.appendTerm(worst, lastTimeTerm(k.field, last))
 	}
 	return compareKeys(worst, after[:min(len(worst), len(after))]) < 0
 }
@@ -278,6 +296,12 @@ func (p *Plan) Done(found *Partial, next Info) bool {
 	if len(p.search.Aggs) > 0 || p.search.MinScore != nil || !p.counted(found.Total) {
 		return false
 	}
+	if p.program.oneGroup() {
+		at := slices.IndexFunc(found.Hits, func(h Hit) bool { return h.Topic == next.Topic && h.Partition == next.Partition })
+		if at >= 0 && p.sortsAfter(next, found.Hits[at].Key) {
+			return true
+		}
+	}
 	size := p.window()
 	if len(found.Hits) < size {
 		return false
@@ -290,8 +314,8 @@ func (p *Plan) Done(found *Partial, next Info) bool {
 
 // sortsAfter reports whether all records of a chunk are known to sort after a key.
 func (p *Plan) sortsAfter(c Info, key []byte) bool {
-	best, ok := p.bestKey(c)
-	return ok && compareKeys(key[:min(len(best), len(key))], best) < 0
+	best := p.bestKey(c)
+	return compareKeys(key[:min(len(best), len(key))], best) < 0
 }
 
 // counted reports whether the total need not be counted any further.
@@ -309,27 +333,21 @@ func (p *Plan) exactly() int64 {
 	return 10_000
 }
 
-// bestKey returns a sort key prefix that no record of the chunk sorts before. ok is false if there is no known bound.
-func (p *Plan) bestKey(c Info) (key []byte, ok bool) {
-	if len(p.program.sorts) == 0 {
-		return nil, false
-	}
-	s := p.program.sorts[0]
-	first, last, timed := c.span(s.field)
-	switch {
-	case s.offset:
-		from, to := p.visible(&c)
-		at := from
-		if s.desc {
-			at = to - 1
-		}
-		return s.appendOffset(nil, at), true
-	case !timed || s.missing != nil || s.missingFirst && c.Untimed:
-		return nil, false
+// bestKey returns a sort key prefix that no record of the chunk sorts before. It is empty if there is no known bound.
+func (p *Plan) bestKey(c Info) []byte {
+	k, prefix := p.program.leading(&c)
+	first, last, timed := c.span(k.field)
+	switch from, to := p.visible(&c); {
+	case k.offset && k.desc:
+		return k.appendOffset(prefix, to-1)
+	case k.offset:
+		return k.appendOffset(prefix, from)
+	case !timed || k.missing != nil || k.missingFirst && c.Untimed:
+		return prefix
 	case first > last:
-		return s.appendMissing(nil), true
-	case s.desc:
-		return s.appendTerm(nil, lastTimeTerm(s.field, last)), true
+		return k.appendMissing(prefix)
+	case k.desc:
+		return k.appendTerm(prefix, lastTimeTerm(k.field, last))
 	}
-	return s.appendTerm(nil, timeTerm(s.field, first)), true
+	return k.appendTerm(prefix, timeTerm(k.field, first))
 }

@@ -48,10 +48,9 @@ func (p *Plan) Run(ctx context.Context, c *Chunk, stats *Statistics, last []byte
 	wantsHits := r.size > 0
 	if p.countsFirst() {
 		wantsHits = wantsHits && (last == nil || !p.sortsAfter(c.Info, last))
-		if err := r.countAll(wantsHits && !p.scores()); err != nil {
+		if err := r.aggregate(wantsHits); err != nil {
 			return nil, err
 		}
-		r.noteDates(r.program.aggs, r.found.kinds)
 		r.counted, wantsHits = true, wantsHits && (r.found.Total > 0 || r.found.AtLeast)
 	}
 	if wantsHits {
@@ -147,6 +146,9 @@ func (p *Plan) newRun(ctx context.Context, c *Chunk) (*run, error) {
 	r.optional = hasOptions(program.query)
 	r.limits.Memory = c.Memory
 	r.found = Partial{MaxScore: math.NaN(), size: r.size, kinds: shownKinds(program.aggs)}
+	if program.oneGroup() {
+		r.size = min(r.size, 1)
+	}
 	r.states = newStates(program.aggs)
 	if program.unsure && c.Record != nil {
 		r.wanted = []node{program.query}
@@ -188,23 +190,23 @@ func (r *run) openQuery(scores bool) (err error) {
 		}
 		r.query = newAllOf([]cursor{r.query}, []cursor{live})
 	}
-	r.query = r.visibleOnly(r.query)
-	if r.program.post != nil {
+	r.query, err = r.visibleOnly(r.query)
+	if err == nil && r.program.post != nil {
 		r.post, err = r.opener.open(r.program.post, false, maybe)
 	}
 	return err
 }
 
 // visibleOnly returns c without the documents that the search cannot see.
-func (r *run) visibleOnly(c cursor) cursor {
+func (r *run) visibleOnly(c cursor) (cursor, error) {
 	if !r.bounded() {
-		return c
+		return c, nil
 	}
-	from, to := r.plan.visible(&r.chunk.Info)
-	return newChecked(c, func(doc uint64) (bool, error) {
-		offset := r.offset(doc)
-		return offset >= from && offset < to, nil
-	})
+	visible, err := r.offsetsIn(r.plan.visible(&r.chunk.Info))
+	if err != nil {
+		return nil, err
+	}
+	return newAllOf([]cursor{c}, []cursor{visible}), nil
 }
 
 func (r *run) finish() (*Partial, error) {

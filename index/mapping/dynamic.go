@@ -234,6 +234,14 @@ func IsStrings(i Interval) bool { return i.Lo[0] == stringTag || i.Lo[0] == quot
 // IsNumber reports whether a term of a Dynamic field is a JSON number.
 func IsNumber(term []byte) bool { return len(term) > 0 && term[0] <= 'f' }
 
+// TypeEnd returns where the terms with the type of a term of a Dynamic field end.
+func TypeEnd(term []byte) []byte {
+	if len(term) == 0 || IsNumber(term) {
+		return []byte("g")
+	}
+	return []byte{term[0] + 1}
+}
+
 func hasTag(term []byte, tag byte) bool { return len(term) > 0 && term[0] == tag }
 
 // Spelling returns the text of a term of a Dynamic field. ok is false for a date and for LongValue.

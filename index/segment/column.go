@@ -70,6 +70,11 @@ func (c *Column) Terms(doc uint64) ([][]byte, error) {
 // Ordinals returns an exclusive upper bound for the results of Ordinal.
 func (c *Column) Ordinals() uint64 { return c.ordinals + 1 }
 
+// Many reports whether some document has several values.
+func (c *Column) Many() bool {
+	return slices.ContainsFunc(c.parts, func(p columnPart) bool { return p.Flags&HasMany != 0 })
+}
+
 // Ordinal returns a number for the value of a document, or 0 if it has none. Documents with the same ordinal have the
 // same value; in different segments one value has different ordinals. single is false if the document has several values.
 func (c *Column) Ordinal(doc uint64) (ordinal uint64, single bool) {

@@ -49,6 +49,25 @@ func (m *Marker) Add(field string, term []byte) (found bool, err error) {
 	return found, nil
 }
 
+// AddOrdinals adds the ordinals [from, end) of a column of the same snapshot. They are above 0, and of one segment.
+func (m *Marker) AddOrdinals(c *Column, from, end uint64) {
+	column := c.partOf(from)
+	at := slices.IndexFunc(m.snapshot.parts, func(p part) bool { return uint64(p.first) == column.first })
+	s := m.scanOf(&m.snapshot.parts[at], column.Field)
+	for ordinal := from; ordinal < end; ordinal++ {
+		s.add(ordinal - column.before)
+	}
+}
+
+func (m *Marker) scanOf(p *part, column *Field) partScan {
+	s, begun := m.scans[column]
+	if !begun {
+		s = partScan{newScan(column), p}
+		m.scans[column] = s
+	}
+	return s
+}
+
 // Selection describes terms of a field.
 type Selection struct {
 	Lo, End []byte                          // they are in [Lo, End). An empty End is unbounded
@@ -108,11 +127,7 @@ func (m *Marker) add(p *part, t *Terms) error {
 		l := t.Documents()
 		return m.mark(p, &l)
 	}
-	s, begun := m.scans[column]
-	if !begun {
-		s = partScan{newScan(column), p}
-		m.scans[column] = s
-	}
+	s := m.scanOf(p, column)
 	err := s.addTerm(t)
 	s.repeats = nil
 	return err

@@ -122,6 +122,21 @@ func (s *Snapshot) IDs(from, end int64) (ids []int64) {
 	return ids
 }
 
+// Span is the documents [From, End).
+type Span struct{ From, End uint64 }
+
+// Spans returns the documents with ids in [from, end), deleted ones included, in ascending order.
+func (s *Snapshot) Spans(from, end int64) (spans []Span) {
+	for _, p := range s.parts {
+		low, _ := p.Find(from)
+		high, _ := p.Find(end)
+		if low < high {
+			spans = append(spans, Span{uint64(p.first + low), uint64(p.first + high)})
+		}
+	}
+	return spans
+}
+
 // ID returns the id of a document, which must be below Docs.
 func (s *Snapshot) ID(doc uint64) int64 {
 	at := len(s.parts) - 1
