@@ -33,9 +33,8 @@ func (s *Searcher) aliased(who Principal, pattern string) []AliasOf {
 // topicsIn returns the topics of list as they are in all, which may be older or newer.
 func topicsIn(all []*Topic, list []AliasOf) (topics []*Topic) {
 	for _, a := range list {
-		at, found := slices.BinarySearchFunc(all, a.Topic.Name, func(t *Topic, name string) int { return strings.Compare(t.Name, name) })
-		if found {
-			topics = append(topics, all[at])
+		if t := withName(all, a.Topic.Name); t != nil {
+			topics = append(topics, t)
 		}
 	}
 	return topics

@@ -70,7 +70,10 @@ type Hit struct {
 	// value is a JSON object.
 	Wrapped string
 
-	value    []byte // with Request.keepValues
+	// These are set only by a Lookup, and Value only with Whole.
+	Tombstone bool
+	Value     []byte
+
 	idHeader []byte
 }
 

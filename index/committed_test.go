@@ -81,7 +81,7 @@ func TestUnconfirmedHighWatermark(t *testing.T) {
 				t.Errorf("node %d, %v: %d of 11 records are reported as complete", node, values, a.Total)
 			}
 		}
-		if hit, err := w.nodes[node].searcher.Document(t.Context(), Principal{}, "logs", 0, 10, dsl.Source{}); err == nil {
+		if hit, err := w.nodes[node].searcher.Documents(t.Context(), Principal{}, "logs", []dsl.ID{{Offset: 10}}, dsl.Source{}, nil); err == nil {
 			t.Errorf("node %d: the record above the high watermark is %v; want an error", node, hit)
 		}
 	}

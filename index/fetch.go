@@ -127,6 +127,7 @@ func (s *Searcher) fetch(ctx context.Context, targets []*target, places []place,
 	for _, t := range targets {
 		if len(wanted[t.id]) > 0 {
 			slices.Sort(wanted[t.id])
+			wanted[t.id] = slices.Compact(wanted[t.id])
 			source := &target{topic: t.topic, id: t.id, node: t.node, replicas: t.replicas}
 			sources, origins[source] = append(sources, source), t
 		}

@@ -45,7 +45,8 @@ type gathering struct {
 	needs    map[indexer.ID]int64 // the offsets that wait waits for; aim computes the missing ones
 	timedOut bool
 
-	keepValues bool // see Request
+	part   bool // see Request
+	lookup *Lookup
 
 	unplanned int64 // the memory in use before the plans
 	misfit    error // why the search fits no topic; set while it waits for new records that may change that
@@ -53,7 +54,7 @@ type gathering struct {
 
 // newGathering parses a request, and determines which nodes can serve it.
 func (s *Searcher) newGathering(ctx context.Context, r Request) (*gathering, error) {
-	g := &gathering{s: s, who: r.Who, settings: s.settings(), raw: r.Raw, keepValues: r.keepValues}
+	g := &gathering{s: s, who: r.Who, settings: s.settings(), raw: r.Raw, part: r.Part, lookup: r.lookup}
 	g.settings.Chunk.Memory = r.Memory
 	err := r.Memory.Add(r.Raw.Cost())
 	if err != nil {
@@ -161,7 +162,7 @@ func (g *gathering) plan() error {
 		g.plans[t.Name] = plan
 	}
 	g.misfit = nil
-	if refusal != nil && len(g.plans) == 0 && !slices.ContainsFunc(g.topics, g.s.stillLearning) {
+	if refusal != nil && len(g.plans) == 0 && !g.part && !slices.ContainsFunc(g.topics, g.s.stillLearning) {
 		g.misfit = refusal
 		if !g.search.WaitHighWatermark && len(g.search.MinOffset) == 0 {
 			return refusal
@@ -215,6 +216,9 @@ func (s *Searcher) stillLearning(t *Topic) bool {
 
 // unknown lists the fields that the search names and none of its topics has.
 func (g *gathering) unknown() (names []string) {
+	if g.part {
+		return nil
+	}
 	for i, t := range g.topics {
 		of := g.plans[t.Name].Unknown()
 		if i == 0 {

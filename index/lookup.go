@@ -1,12 +1,12 @@
 package index
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"net/url"
 	"slices"
 	"strings"
@@ -16,65 +16,103 @@ import (
 	"github.com/chronik-stream/chronik/internal/base/budget"
 )
 
-// maxLookupRounds bounds the searches of one lookup. It takes more than one only after compaction, or if two keys have
-// the same term.
-const maxLookupRounds = 64
+// maxIdleRounds bounds the searches of one lookup that find no record. It takes any only after compaction, or if two keys
+// have the same term.
+const maxIdleRounds = 64
 
-// Lookup asks for the latest committed record with a key.
+// Lookup asks for the latest committed records with some keys.
 type Lookup struct {
 	Who       Principal
 	Topic     string
-	Key       []byte
-	IsID      bool       // Key may be an _id, which can be found even without search.key
+	IsID      bool       // a key may be an _id, which can be found even without search.key
 	Partition *int32     // nil searches all: producers do not agree on the partition of a key
 	Before    string     // a date as in a range query; only records with an earlier timestamp count
 	Source    dsl.Source // for Hit.Source
+	Whole     bool       // Found has the records of all partitions, with their values; otherwise only the first, without
 	Memory    *budget.Meter
 }
 
-// Latest is the last record with a key in one partition.
-type Latest struct {
-	Hit
-	Value []byte // nil is a tombstone
+// Found is the result of a Lookup for one key. It is never stale: if a search is incomplete, Err is a *PartialError. Other
+// errors are those of Search.
+type Found struct {
+	Latest   []Hit // the last record with the key in each partition that has one, the latest timestamp first
+	Warnings []string
+	Err      error
 }
 
-// Lookup returns the last record with the key in each partition that has one, the latest timestamp first, and the
-// warnings of its search. The result is never stale: if the search is incomplete, the error is a *PartialError. Other errors
-// are those of Search.
-func (s *Searcher) Lookup(ctx context.Context, l Lookup) (_ []Latest, warnings []string, _ error) {
-	t, err := s.keyedTopic(ctx, l)
+// Lookup returns a result for each key. It finds all keys in the same few searches.
+func (s *Searcher) Lookup(ctx context.Context, l Lookup, keys ...[]byte) []Found {
+	k := &keySearch{Lookup: l, history: !s.o.Mixed(), latest: map[string][]Hit{}, decided: map[keyIn]bool{}, skipped: []string{}}
+	err := s.lookUp(ctx, k, keys)
+	results := make([]Found, len(keys))
+	for i, key := range keys {
+		switch latest := k.latest[string(key)]; {
+		case err != nil:
+			results[i].Err = err
+		case len(latest) == 0 && k.topic.Config.Start == mapping.StartLatest:
+			results[i].Err = incomplete(k.topic, "the key is not in the index, which leaves out older records [search.start=latest]")
+		default:
+			results[i] = Found{Latest: latest, Warnings: slices.Clip(k.warnings)}
+		}
+	}
+	return results
+}
+
+func (s *Searcher) lookUp(ctx context.Context, k *keySearch, keys [][]byte) (err error) {
+	k.topic, err = s.keyedTopic(ctx, k.Lookup)
 	if err != nil {
-		return nil, nil, err
+		return err
 	}
-	k := keySearch{Lookup: l, topic: t, history: !s.o.Mixed(), mapping: mapping.NewMapping(t.Config), skipped: []string{}}
-	for p := range int32(len(t.Partitions)) {
-		if l.Partition == nil || *l.Partition == p {
-			k.pending = append(k.pending, p)
+	for p := range int32(len(k.topic.Partitions)) {
+		if k.Partition == nil || *k.Partition == p {
+			k.partitions = append(k.partitions, p)
 		}
 	}
-	if len(k.pending) == 0 {
-		return nil, nil, refusef(dsl.IllegalArgument, "topic [%s] has no partition %d", t.Name, *l.Partition)
+	if len(k.partitions) == 0 {
+		return refusef(dsl.IllegalArgument, "topic [%s] has no partition %d", k.topic.Name, *k.Partition)
 	}
-	for round := 0; len(k.pending) > 0; round++ {
-		if round == maxLookupRounds {
-			return nil, nil, incomplete(t, "the index has not caught up with compaction; retry")
+	settings := s.settings()
+	for some := range slices.Chunk(keys, max(1, min(settings.Request.MaxTerms, settings.Request.MaxResultWindow-1, maxLookupKeys))) {
+		k.pending = map[string]bool{}
+		for _, key := range some {
+			k.pending[string(key)] = true
 		}
-		found, err := s.Search(ctx, k.request(s.settings().Request))
-		if err != nil {
-			return nil, nil, err
+		for idle := 0; len(k.pending) > 0; {
+			decided := len(k.decided)
+			if err := s.lookUpOnce(ctx, k, settings); err != nil {
+				return err
+			}
+			if len(k.decided) == decided && len(k.pending) > 0 {
+				idle++
+			}
+			if idle == maxIdleRounds {
+				return incomplete(k.topic, "the index has not caught up with compaction; retry")
+			}
 		}
-		warnings = append(warnings, found.Warnings...)
-		slices.Sort(warnings)
-		warnings = slices.Compact(warnings)
-		k.take(found)
 	}
-	if len(k.latest) == 0 && t.Config.Start == mapping.StartLatest {
-		return nil, nil, incomplete(t, "the key is not in the index, which leaves out older records [search.start=latest]")
+	return nil
+}
+
+// maxLookupKeys keeps a search for long keys within one message between nodes.
+const maxLookupKeys = 1024
+
+func (s *Searcher) lookUpOnce(ctx context.Context, k *keySearch, settings Settings) error {
+	r := k.request(settings.Request)
+	r.Memory = k.Memory.Fork()
+	defer r.Memory.Release()
+	found, err := s.Search(ctx, r)
+	if err != nil {
+		return err
 	}
-	slices.SortFunc(k.latest, func(a, b Latest) int {
-		return cmp.Or(cmp.Compare(b.Timestamp, a.Timestamp), cmp.Compare(a.Partition, b.Partition))
-	})
-	return k.latest, warnings, nil
+	k.warnings = append(k.warnings, found.Warnings...)
+	slices.Sort(k.warnings)
+	k.warnings = slices.Compact(k.warnings)
+	before := k.bytes
+	k.take(found)
+	if len(k.latest) > 1 && k.bytes > settings.AnswerBytes {
+		return tooManyBytes(settings)
+	}
+	return k.Memory.Add(int64(max(0, k.bytes-before)))
 }
 
 // keyedTopic returns the topic of a lookup if its keys are indexed.
@@ -96,26 +134,61 @@ func incomplete(t *Topic, reason string) error {
 	return &PartialError{&Answer{Shards: []Shard{{Topic: t.Name, Node: noNode, Failure: reason}}}}
 }
 
-// keySearch is the state of a lookup between its searches.
+// keySearch is the state of a lookup between its searches. Each search returns one more record for each key, or with a single
+// key for each partition.
 type keySearch struct {
 	Lookup
-	topic   *Topic
-	history bool // searches need that parameter to see every record
-	mapping *mapping.Mapping
-	pending []int32  // the partitions that are not decided yet
-	skipped []string // the places of hits whose record is gone, or has another key with the same term
-	latest  []Latest
+	topic      *Topic
+	partitions []int32
+	history    bool            // searches need that parameter to see every record
+	pending    map[string]bool // the keys that may have further records
+	decided    map[keyIn]bool  // the last record is known
+	skipped    []string        // the places of hits whose record is gone, or has another key with the same term
+	latest     map[string][]Hit
+	bytes      int // of latest
+	warnings   []string
+}
+
+// keyIn is a key in one partition.
+type keyIn struct {
+	key       string
+	partition int32
 }
 
 // request sorts by offset, as compaction and consumers do. Timestamps can go backward.
 func (k *keySearch) request(limits dsl.Limits) Request {
-	var partitions []string
-	for _, p := range k.pending {
+	field := mapping.KeyField
+	if !k.topic.Config.Key {
+		field = mapping.IDField
+	}
+	type object = map[string]any
+	var terms, partitions []string
+	decided := map[int32][]string{}
+	for key := range k.pending {
+		terms = append(terms, mapping.KeyTerm([]byte(key)))
+	}
+	for in := range k.decided {
+		if k.pending[in.key] {
+			decided[in.partition] = append(decided[in.partition], mapping.KeyTerm([]byte(in.key)))
+		}
+	}
+	unwanted := []object{{"terms": object{"_shard_doc": k.skipped}}}
+	for _, p := range k.partitions {
+		if len(decided[p]) == len(terms) {
+			continue
+		}
 		partitions = append(partitions, fmt.Sprint(p))
+		if len(decided[p]) > 0 {
+			unwanted = append(unwanted, object{"bool": object{"filter": []object{{"term": object{"_partition": p}}, {"terms": object{field: decided[p]}}}}})
+		}
+	}
+	group, size := field, len(terms)+1
+	if len(terms) == 1 {
+		group, size = "_partition", len(partitions)
 	}
 	values := url.Values{
 		"wait": {"hw"}, "allow_partial_search_results": {"false"}, "partition": {strings.Join(partitions, ",")},
-		"sort": {"_offset:desc"}, "size": {fmt.Sprint(min(len(k.pending), limits.MaxResultWindow))},
+		"sort": {"_offset:desc"}, "size": {fmt.Sprint(min(size, limits.MaxResultWindow))}, "track_total_hits": {"false"},
 	}
 	if k.Before != "" {
 		values.Set("before", k.Before)
@@ -123,38 +196,47 @@ func (k *keySearch) request(limits dsl.Limits) Request {
 	if k.history {
 		values.Set("history", "true")
 	}
-	field := mapping.KeyField
-	if !k.topic.Config.Key {
-		field = mapping.IDField
-	}
-	term, _ := json.Marshal(mapping.KeyTerm(k.Key)) // strings cannot fail
-	skipped, _ := json.Marshal(k.skipped)
-	body := fmt.Appendf(nil, `{"query":{"bool":{"filter":{"term":{%q:%s}},"must_not":{"terms":{"_shard_doc":%s}}}},`+
-		`"collapse":{"field":"_partition"}}`, field, term, skipped)
+	body, _ := json.Marshal(object{ // strings and numbers cannot fail
+		"query":    object{"bool": object{"filter": object{"terms": object{field: terms}}, "must_not": unwanted}},
+		"collapse": object{"field": group},
+	})
 	raw := dsl.Raw{Form: dsl.SearchForm, Values: values, Body: body}
-	return Request{Who: k.Who, Topics: []string{`"` + k.Topic + `"`}, Raw: raw, Memory: k.Memory, keepValues: true}
+	return Request{Who: k.Who, Topics: []string{`"` + k.Topic + `"`}, Raw: raw, lookup: &k.Lookup}
 }
 
-// take decides the partitions that a result allows to decide. If compaction has removed a hit, the next search finds
-// the record that replaced it.
+// take notes the records of a result, and ends the search for the keys that can have no further ones. If compaction has removed
+// a hit, the next search finds the record that replaced it.
 func (k *keySearch) take(found *Answer) {
-	decided, misses := map[int32]bool{}, found.gone
+	misses, hit := found.gone, map[string]bool{}
 	for _, h := range found.Hits {
-		if !bytes.Equal(h.Key, k.Key) {
+		in := keyIn{string(h.Key), h.Partition}
+		if !k.pending[in.key] || k.decided[in] {
 			misses = append(misses, h.Position())
 			continue
 		}
-		decided[h.Partition] = true
-		delete(h.Fields, "_partition") // collapse has added it
-		h.Source, h.Wrapped = sourceOf(k.mapping, &mapping.Record{Value: h.value}, k.Source)
-		k.latest = append(k.latest, Latest{h, h.value})
+		k.decided[in], hit[in.key] = true, true
+		k.keep(in.key, h)
 	}
 	for _, id := range misses {
-		decided[id.Partition], k.skipped = false, append(k.skipped, dsl.Place{Topic: k.topic.Name, ID: id}.String())
+		k.skipped = append(k.skipped, dsl.Place{Topic: k.topic.Name, ID: id}.String())
 	}
-	full := len(decided) == found.Search.Size // then a partition without a hit may have one on the next page
-	k.pending = slices.DeleteFunc(k.pending, func(p int32) bool {
-		done, hit := decided[p]
-		return done || !hit && !full
+	all := len(misses) == 0 && len(found.Hits) < found.Search.Size // no group is hidden behind a miss or on the next page
+	byPartition := len(k.pending) == 1
+	maps.DeleteFunc(k.pending, func(key string, _ bool) bool {
+		return all && (byPartition || !hit[key]) || !slices.ContainsFunc(k.partitions, func(p int32) bool { return !k.decided[keyIn{key, p}] })
 	})
+}
+
+// keep adds the last record of a key in one partition.
+func (k *keySearch) keep(key string, h Hit) {
+	latest := append(k.latest[key], h)
+	slices.SortFunc(latest, func(a, b Hit) int {
+		return cmp.Or(cmp.Compare(b.Timestamp, a.Timestamp), cmp.Compare(a.Partition, b.Partition))
+	})
+	k.bytes += shownCost + h.size()
+	if !k.Whole && len(latest) > 1 {
+		k.bytes -= shownCost + latest[1].size()
+		latest = slices.Delete(latest, 1, 2)
+	}
+	k.latest[key] = latest
 }

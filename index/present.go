@@ -239,7 +239,7 @@ func isDateValue(v any) bool {
 
 // size estimates the memory of a hit's record data.
 func (h *Hit) size() int {
-	size := len(h.Key) + len(h.Source) + len(h.value)
+	size := len(h.Key) + len(h.Source) + len(h.Value)
 	for _, header := range h.Headers {
 		const each = 48
 		size += each + len(header.Name) + len(header.Value)

@@ -145,8 +145,10 @@ type Request struct {
 	// Answer. If Memory is nil, the memory is released when the search ends.
 	Memory *budget.Meter
 	Now    time.Time // what "now" means in dates; zero is the present
+	// Part means that the topics are some of those for which the search was accepted before. It need not fit any of these.
+	Part bool
 
-	keepValues bool // hits have their values instead of a Source
+	lookup *Lookup // specifies what the hits have of their records; nil for other searches
 }
 
 // Search runs a search or a count. The error is a *dsl.Error for a client's mistake, ErrBusy, a *LimitError, or a

@@ -116,17 +116,11 @@ func TestDocument(t *testing.T) {
 	w.append(logs, 1, lines(0, 3)...)
 	w.indexed()
 	for _, n := range w.nodes {
-		h, err := n.searcher.Document(t.Context(), Principal{}, "logs", 1, 2, dsl.Source{Includes: []string{"n"}})
-		if err != nil || h == nil || string(h.Source) != `{"n":2}` || string(h.Key) != "k2" {
-			t.Errorf("node %d: %+v, %v", n.id, h, err)
-		}
-		for _, nowhere := range []struct {
-			partition int32
-			offset    int64
-		}{{0, 0}, {1, 3}, {2, 0}, {-1, 0}, {1, -1}} {
-			if h, err := n.searcher.Document(t.Context(), Principal{}, "logs", nowhere.partition, nowhere.offset, dsl.Source{}); h != nil || err != nil {
-				t.Errorf("node %d: %v is %+v, %v", n.id, nowhere, h, err)
-			}
+		there := dsl.ID{Partition: 1, Offset: 2}
+		ids := []dsl.ID{{}, there, {Partition: 1, Offset: 3}, {Partition: 2}, {Partition: -1}, {Partition: 1, Offset: -1}, there}
+		found, err := n.searcher.Documents(t.Context(), Principal{}, "logs", ids, dsl.Source{Includes: []string{"n"}}, nil)
+		if h := found[there]; err != nil || len(found) != 1 || string(h.Source) != `{"n":2}` || string(h.Key) != "k2" {
+			t.Errorf("node %d: %+v, %v", n.id, found, err)
 		}
 	}
 }

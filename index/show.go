@@ -53,7 +53,7 @@ func (g *gathering) show(ctx context.Context, found *exec.Partial) (*Answer, err
 		a.Shards = append(a.Shards, t.shard())
 		a.warnOfSchemas(t)
 		if !t.Absent {
-			a.Snapshot = append(a.Snapshot, dsl.PartitionOffset{Topic: t.topic.Name, Partition: t.id.Partition, Offset: seen(g.search, t)})
+			a.Snapshot = append(a.Snapshot, dsl.PartitionOffset{Topic: t.topic.Name, Partition: t.id.Partition, Offset: g.plans[t.topic.Name].End(t.id.Partition, t.End)})
 		}
 	}
 	for topic, plan := range g.plans {
@@ -94,17 +94,6 @@ func (t *target) shard() Shard {
 	return s
 }
 
-// seen returns the end of the offsets that the search covered in a partition.
-func seen(search *dsl.Search, t *target) int64 {
-	end := t.End
-	for _, p := range search.MaxOffset {
-		if p.Partition == t.id.Partition && (p.Topic == "" || p.Topic == t.topic.Name) {
-			end = min(end, p.Offset)
-		}
-	}
-	return end
-}
-
 // places returns the positions of the hits' records.
 func (g *gathering) places(hits []exec.Hit) (places []place) {
 	ids := map[string]indexer.ID{}
@@ -134,7 +123,10 @@ func (g *gathering) page(ctx context.Context, s *dsl.Search, hits []exec.Hit) (s
 	views := map[string]*presenter{}
 	memory := g.settings.Chunk.Memory
 	tied := s == g.search && g.tied()
-	values := !s.Source.Disabled || len(s.Fields)+len(s.DocvalueFields)+len(s.Highlight) > 0
+	if g.lookup != nil {
+		s = &dsl.Search{Source: g.lookup.Source}
+	}
+	values := g.lookup != nil || !s.Source.Disabled || len(s.Fields)+len(s.DocvalueFields)+len(s.Highlight) > 0
 	err = g.s.fetch(ctx, g.targets, places, values, func(p place, r *mapping.Record) error {
 		i, asked := at[p]
 		if !asked {
@@ -149,13 +141,17 @@ func (g *gathering) page(ctx context.Context, s *dsl.Search, hits []exec.Hit) (s
 		if err != nil {
 			return err
 		}
-		if g.keepValues { // it replaces the Source, for which memory is reserved
-			all[i].Source, all[i].value = nil, bytes.Clone(r.Value)
+		all[i].Tombstone = g.lookup != nil && r.Value == nil
+		if g.lookup != nil && g.lookup.Whole {
+			all[i].Value = bytes.Clone(r.Value)
+			if err := memory.Add(int64(len(r.Value))); err != nil {
+				return err
+			}
 		}
 		size += all[i].size() - sizes[i]
 		sizes[i] = all[i].size()
 		if size > g.settings.AnswerBytes {
-			return refusef(dsl.IllegalArgument, "the hits take more than %d bytes [search.max.response.bytes]: ask for fewer (size), or for less of them (_source)", g.settings.AnswerBytes)
+			return tooManyBytes(g.settings)
 		}
 		if len(s.Sort) == 0 {
 			return nil
@@ -180,6 +176,10 @@ func (g *gathering) page(ctx context.Context, s *dsl.Search, hits []exec.Hit) (s
 	}
 	g.s.metrics.stale.Add(float64(len(gone)))
 	return shown, gone, nil
+}
+
+func tooManyBytes(s Settings) error {
+	return refusef(dsl.IllegalArgument, "the hits take more than %d bytes [search.max.response.bytes]: ask for fewer (size), or for less of them (_source)", s.AnswerBytes)
 }
 
 // noteGone fails a partition with versions that has lost the record of a hit. Its document may still exist, in a later version.

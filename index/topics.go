@@ -12,6 +12,7 @@ import (
 	"github.com/chronik-stream/chronik/index/dsl"
 	"github.com/chronik-stream/chronik/index/indexer"
 	"github.com/chronik-stream/chronik/index/mapping"
+	"github.com/chronik-stream/chronik/internal/base/budget"
 )
 
 // resolve returns the topics that patterns name, sorted by name. Each name or pattern adds its topics, in order, and one
@@ -79,7 +80,7 @@ func (s *Searcher) expect(ctx context.Context, who Principal, patterns ...string
 			continue
 		}
 		name := strings.Trim(pattern, `"`)
-		missing := !slices.ContainsFunc(all, func(t *Topic) bool { return t.matches(name) })
+		missing := withName(all, name) == nil && !slices.ContainsFunc(all, func(t *Topic) bool { return t.matches(name) })
 		if missing && len(s.aliased(who, pattern)) == 0 && s.mayInclude(who, name) {
 			lagging.CatchUp(ctx)
 			return
@@ -145,6 +146,14 @@ func (s *Searcher) topic(ctx context.Context, who Principal, name string) (*Topi
 	return s.topicOf(who, s.o.Cluster.Topics(who.Tenant), name)
 }
 
+// withName returns the topic with a name among those of Cluster.Topics, or nil.
+func withName(all []*Topic, name string) *Topic {
+	if at, found := slices.BinarySearchFunc(all, name, func(t *Topic, name string) int { return strings.Compare(t.Name, name) }); found {
+		return all[at]
+	}
+	return nil
+}
+
 // topicOf finds the named topic in all. A principal that may not read the topic does not learn whether it exists.
 func (s *Searcher) topicOf(who Principal, all []*Topic, name string) (*Topic, error) {
 	if !who.Scope.Reads(name) {
@@ -153,8 +162,8 @@ func (s *Searcher) topicOf(who Principal, all []*Topic, name string) (*Topic, er
 	if !s.o.Cluster.MayRead(who, name) {
 		return nil, refusef(Forbidden, "%s may not read topic [%s]", who.Name, name)
 	}
-	if i := slices.IndexFunc(all, func(t *Topic) bool { return t.Name == name }); i >= 0 {
-		return all[i], nil
+	if t := withName(all, name); t != nil {
+		return t, nil
 	}
 	if s.o.Cluster.Exists(who.Tenant, name) {
 		return nil, refusef(IndexNotFound, "no such index [%s]: the topic is not searchable, which its config search.enable=true would change", name)
@@ -217,36 +226,58 @@ func (s *Searcher) statusOf(t *Topic) TopicStatus {
 	return st
 }
 
-// Document reads one record from the log. It returns nil if the record does not exist.
-func (s *Searcher) Document(ctx context.Context, who Principal, topic string, partition int32, offset int64, source dsl.Source) (*Hit, error) {
+// Documents reads records from the logs, each batch once. The result lacks those that do not exist, and is charged to memory.
+func (s *Searcher) Documents(
+	ctx context.Context, who Principal, topic string, ids []dsl.ID, source dsl.Source, memory *budget.Meter,
+) (map[dsl.ID]*Hit, error) {
 	t, err := s.topic(ctx, who, topic)
-	if err != nil || partition < 0 || int(partition) >= len(t.Partitions) || offset < 0 {
+	if err != nil {
 		return nil, err
 	}
 	if err := s.admit(who); err != nil {
 		return nil, err
 	}
-	from := &target{topic: t, id: indexer.ID{Topic: t.ID, Partition: partition}}
-	for _, node := range s.readers(t, partition, offset) {
-		from.replicas = append(from.replicas, replica{node: node})
+	var places []place
+	last := map[int32]int64{}
+	for _, id := range ids {
+		if id.Partition >= 0 && int(id.Partition) < len(t.Partitions) && id.Offset >= 0 {
+			places = append(places, place{indexer.ID{Topic: t.ID, Partition: id.Partition}, id.Offset})
+			last[id.Partition] = max(last[id.Partition], id.Offset)
+		}
 	}
-	if !from.next() {
-		from.finished = finished{Absent: true, Failure: "no replica of the partition is up"}
-		return nil, &PartialError{&Answer{Shards: []Shard{from.shard()}}}
+	var targets []*target
+	for partition, offset := range last {
+		from := &target{topic: t, id: indexer.ID{Topic: t.ID, Partition: partition}}
+		for _, node := range s.readers(t, partition, offset) {
+			from.replicas = append(from.replicas, replica{node: node})
+		}
+		if !from.next() {
+			from.finished = finished{Absent: true, Failure: "no replica of the partition is up"}
+			return nil, &PartialError{&Answer{Shards: []Shard{from.shard()}}}
+		}
+		targets = append(targets, from)
 	}
-	memory := s.memory.Meter(who.Tenant)
-	defer memory.Release()
-	var found *Hit
-	err = s.fetch(ctx, []*target{from}, []place{{from.id, offset}}, !source.Disabled, func(_ place, r *mapping.Record) error {
+	found, m, settings, size := map[dsl.ID]*Hit{}, mapping.NewMapping(t.Config), s.settings(), 0
+	err = s.fetch(ctx, targets, places, !source.Disabled, func(p place, r *mapping.Record) error {
+		id := dsl.ID{Partition: p.Partition, Offset: p.Offset}
+		if found[id] != nil {
+			return nil
+		}
 		if err := memory.Add(sourceCost(r)); err != nil {
 			return err
 		}
-		found = newHit(t.Name, partition, r, math.NaN())
-		found.Source, found.Wrapped = sourceOf(mapping.NewMapping(t.Config), r, source)
-		return nil
+		h := newHit(t.Name, p.Partition, r, math.NaN())
+		h.Source, h.Wrapped = sourceOf(m, r, source)
+		memory.Sub(sourceCost(r))
+		found[id] = h
+		size += h.size()
+		if len(found) > 1 && size > settings.AnswerBytes {
+			return tooManyBytes(settings)
+		}
+		return memory.Add(int64(shownCost + h.size()))
 	})
-	if err == nil && from.unread {
-		err = &PartialError{&Answer{Shards: []Shard{from.shard()}}}
+	if at := slices.IndexFunc(targets, func(t *target) bool { return t.unread }); err == nil && at >= 0 {
+		err = &PartialError{&Answer{Shards: []Shard{targets[at].shard()}}}
 	}
 	return found, err
 }

@@ -24,6 +24,8 @@ type cursor struct {
 	Version int           `json:"v"`
 	Topics  []frozenTopic `json:"t"` // by name
 	Scroll  *scrollState  `json:"s,omitempty"`
+
+	part bool // it has only some of the topics that were opened
 }
 
 // frozenTopic is the part of a topic that a cursor sees.
@@ -205,7 +207,7 @@ func (h *handler) page(
 	values = completeByDefault(values)
 	for used := q.memory.Used(); ctx.Err() == nil; q.memory.Rewind(used) {
 		raw := dsl.Raw{Form: dsl.SearchForm, Values: values, Body: marshal(edited)}
-		r := index.Request{Who: q.who, Topics: c.names(), Raw: raw, Memory: q.memory, Now: now}
+		r := index.Request{Who: q.who, Topics: c.names(), Raw: raw, Memory: q.memory, Now: now, Part: c.part}
 		found, err := h.Searcher.Search(ctx, r)
 		if refused := (*dsl.Error)(nil); errors.As(err, &refused) {
 			return nil, refuse(refused.Type, "%s", refused.Reason) // its position does not refer to the client's body
@@ -216,6 +218,39 @@ func (h *handler) page(
 		edited["search_after"] = sortValues(found.Next) // compaction or retention has removed the whole page
 	}
 	return nil, ctx.Err()
+}
+
+// byPlace is the order for a client that wants any. It reads one partition after the other, so a page unpacks only the batches
+// that it returns.
+var byPlace = json.RawMessage(`["_index","_partition","_doc"]`)
+
+// from returns the cursor for a topic and those after it.
+func (c *cursor) from(topic string) *cursor {
+	at := slices.IndexFunc(c.Topics, func(t frozenTopic) bool { return t.Name >= topic })
+	if at < 0 {
+		at = len(c.Topics)
+	}
+	return &cursor{Topics: c.Topics[at:], part: true}
+}
+
+// pageByPlace is page for a search in that order which counts nothing, and continues in the first topic of c. It searches only as
+// many topics as the page needs, because each costs about as much as 30 hits.
+func (h *handler) pageByPlace(
+	ctx context.Context, q *request, c *cursor, values url.Values, body members, now time.Time, size int,
+) (*index.Answer, error) {
+	n := 1
+	for records := int64(0); n < len(c.Topics) && records < int64(size); n++ {
+		for _, end := range c.Topics[n].Ends {
+			records += end
+		}
+	}
+	for used := q.memory.Used(); ; n *= 4 {
+		found, err := h.page(ctx, q, &cursor{Topics: c.Topics[:min(n, len(c.Topics))], part: true}, values, body, now)
+		if err != nil || n >= len(c.Topics) || len(found.Hits)+found.Removed >= found.Search.Size {
+			return found, err
+		}
+		q.memory.Rewind(used)
+	}
 }
 
 func sortValues(values []any) json.RawMessage {

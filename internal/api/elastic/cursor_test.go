@@ -73,6 +73,9 @@ func steps(first, last, step int) (all []int) {
 	return all
 }
 
+// byPartition is the values of ms, one partition after the other.
+var byPartition = append(steps(0, 180, 20), steps(10, 190, 20)...)
+
 // grow replaces the topic logs with one that has more records in more partitions, and the same id.
 func grow(m *memory) {
 	m.topics = nil
@@ -88,8 +91,8 @@ func grow(m *memory) {
 
 func TestScrollReturnsEveryHitOnce(t *testing.T) {
 	for body, want := range map[string][]int{
-		`{"size":3}`:               steps(0, 190, 10),
-		`{"size":1,"sort":"_doc"}`: steps(0, 190, 10),
+		`{"size":3}`:               byPartition,
+		`{"size":1,"sort":"_doc"}`: byPartition,
 		`{"size":7,"sort":[{"ms":"desc"}],"aggs":{"m":{"max":{"field":"ms"}}}}`: steps(190, 0, -10),
 		`{"size":2,"query":{"match":{"msg":"full"}}}`:                           steps(0, 160, 40),
 		`{"size":2,"sort":"level","query":{"term":{"level":"error"}}}`:          steps(0, 160, 40),
@@ -101,9 +104,42 @@ func TestScrollReturnsEveryHitOnce(t *testing.T) {
 	}
 }
 
+// A later page searches only some of the topics. It is still full, also if those have no match.
+func TestScrollOverManyTopics(t *testing.T) {
+	m := testMemory(t)
+	var want []int
+	for day := range 30 {
+		var lines []string
+		for i := range day % 4 * 3 {
+			lines = append(lines, fmt.Sprintf(`{"ms":%d,"rare":%t}`, 100*day+i, day%11 == 1))
+			if day%11 == 1 {
+				want = append(want, 100*day+i)
+			}
+		}
+		m.add(fmt.Sprintf("day-%02d", day), "ms:long,rare:boolean", 1, lines...)
+	}
+	h := New(testOptions(m))
+	const body = `{"size":4,"sort":["_doc"],"query":{"term":{"rare":true}}}`
+	var got []int
+	for page := readPage(t, h, "POST /day-*/_search?scroll=1m\n"+body); len(page.Hits.Hits) > 0; page = readPage(t, h, nextPage(page.ScrollID)) {
+		if len(page.Hits.Hits) != min(4, len(want)-len(got)) {
+			t.Fatalf("a page of %d hits after %v", len(page.Hits.Hits), got)
+		}
+		for _, hit := range page.Hits.Hits {
+			got = append(got, hit.Source.MS)
+			if offset := fmt.Sprintf("[%d]", hit.Source.MS%100); string(hit.Sort) != offset {
+				t.Errorf("sort values %s, want %s", hit.Sort, offset)
+			}
+		}
+	}
+	if !slices.Equal(got, want) {
+		t.Errorf("%v, want %v", got, want)
+	}
+}
+
 func TestScrollIgnoresLaterRecordsAndPartitions(t *testing.T) {
 	m := testMemory(t)
-	if got := scrollAll(t, New(testOptions(m)), `{"size":6}`, func() { grow(m) }); !slices.Equal(got, steps(0, 190, 10)) {
+	if got := scrollAll(t, New(testOptions(m)), `{"size":6}`, func() { grow(m) }); !slices.Equal(got, byPartition) {
 		t.Errorf("hits: %v", got)
 	}
 }
@@ -113,7 +149,7 @@ func TestScrollKeepsItsMeaningOfNow(t *testing.T) {
 	o.Now = func() time.Time { return clock }
 	const body = `{"size":2,"query":{"range":{"_timestamp":{"gte":"now-10m"}}}}`
 	got := scrollAll(t, New(o), body, func() { clock = clock.Add(time.Hour) })
-	if !slices.Equal(got, steps(100, 190, 10)) {
+	if !slices.Equal(got, append(steps(100, 180, 20), steps(110, 190, 20)...)) {
 		t.Errorf("hits: %v", got)
 	}
 }
@@ -126,7 +162,7 @@ func TestScrollSkipsPagesOfRemovedRecords(t *testing.T) {
 			records[i].Key = removedKey
 		}
 	}
-	if got := scrollAll(t, New(testOptions(m)), `{"size":2}`, func() {}); !slices.Equal(got, []int{0, 10, 180, 190}) {
+	if got := scrollAll(t, New(testOptions(m)), `{"size":2}`, func() {}); !slices.Equal(got, []int{0, 180, 10, 190}) {
 		t.Errorf("hits: %v", got)
 	}
 }
@@ -147,7 +183,7 @@ func TestAPageOfRemovedRecordsLeadsToTheNext(t *testing.T) {
 
 func TestPointInTime(t *testing.T) {
 	for sort, want := range map[string][]int{
-		`["_shard_doc"]`: steps(0, 190, 10), `[{"_doc":"asc"}]`: steps(0, 190, 10), `[{"ms":"desc"}]`: steps(190, 0, -10),
+		`["_shard_doc"]`: byPartition, `[{"_doc":"asc"}]`: steps(0, 190, 10), `[{"ms":"desc"}]`: steps(190, 0, -10),
 	} {
 		m := testMemory(t)
 		h := New(testOptions(m))

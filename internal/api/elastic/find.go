@@ -74,13 +74,13 @@ func (h *handler) document(ctx context.Context, q *request) (reply, error) {
 	if err != nil {
 		return reply{}, err
 	}
-	hit, ofKey, err := h.findDocument(ctx, q, q.topics[0], q.id, options.Source)
+	doc, err := h.findDocument(ctx, q, options.Source)
 	if err != nil {
 		return reply{}, err
 	}
 	w, status := &writer{memory: q.memory}, http.StatusOK
-	w.document(q.topics[0], q.id, hit, append(h.warnings(ctx, q, q.topics[0]), ofKey...))
-	if hit == nil {
+	w.document(q.topics[0], q.id, doc.hit, append(h.warnings(ctx, q, q.topics[0]), doc.warnings...))
+	if doc.hit == nil {
 		status = http.StatusNotFound
 	}
 	return reply{status: status, body: w.buf}, q.memory.Err()
@@ -93,15 +93,15 @@ func (h *handler) source(ctx context.Context, q *request) (reply, error) {
 		return reply{}, err
 	}
 	options.Source.Disabled = false
-	hit, _, err := h.findDocument(ctx, q, q.topics[0], q.id, options.Source)
+	doc, err := h.findDocument(ctx, q, options.Source)
 	if err != nil {
 		return reply{}, err
 	}
-	if hit == nil {
+	if doc.hit == nil {
 		reason := fmt.Sprintf("Document not found [%s]/[%.512s]", q.topics[0], q.id)
 		return reply{}, &refusal{status: http.StatusNotFound, kind: "resource_not_found_exception", reason: reason}
 	}
-	return reply{status: http.StatusOK, body: hit.Source}, nil
+	return reply{status: http.StatusOK, body: doc.hit.Source}, nil
 }
 
 func (w *writer) document(topic, id string, hit *index.Hit, warnings []string) {

@@ -24,7 +24,7 @@ import (
 type Searcher interface {
 	Search(ctx context.Context, r index.Request) (*index.Answer, error)
 	Topics(ctx context.Context, who index.Principal, patterns []string, options dsl.Options) ([]index.TopicStatus, error)
-	Document(ctx context.Context, who index.Principal, topic string, partition int32, offset int64, source dsl.Source) (*index.Hit, error)
+	Documents(ctx context.Context, who index.Principal, topic string, ids []dsl.ID, source dsl.Source, memory *budget.Meter) (map[dsl.ID]*index.Hit, error)
 	Rebuild(ctx context.Context, who index.Principal, topic string) error
 }
 

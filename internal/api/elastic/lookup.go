@@ -3,7 +3,6 @@ package elastic
 import (
 	"context"
 	"encoding/hex"
-	"errors"
 	"math"
 	"net/http"
 	"strconv"
@@ -16,9 +15,9 @@ import (
 
 // keySearcher is a Searcher that can look up keys.
 type keySearcher interface {
-	Lookup(ctx context.Context, l index.Lookup) (_ []index.Latest, warnings []string, _ error)
+	Lookup(ctx context.Context, l index.Lookup, keys ...[]byte) []index.Found
 	// LookupTyped is Lookup for a key as a person types it.
-	LookupTyped(ctx context.Context, l index.Lookup) (_ []index.Latest, warnings []string, _ error)
+	LookupTyped(ctx context.Context, l index.Lookup, key []byte) index.Found
 	// Compaction reports whether a topic is compacted, with its max.compaction.lag.ms and delete.retention.ms.
 	Compaction(tenant, topic string) (compacts bool, maxLag, deleteRetention time.Duration)
 	// Warnings says why topics may lack records that they are meant to have.
@@ -56,7 +55,7 @@ type otherPartition struct {
 
 // latestRecord returns the latest record with a key.
 func (h *handler) latestRecord(ctx context.Context, q *request) (reply, error) {
-	l, err := q.lookup()
+	l, key, err := q.lookup()
 	if err != nil {
 		return reply{}, err
 	}
@@ -64,16 +63,18 @@ func (h *handler) latestRecord(ctx context.Context, q *request) (reply, error) {
 	if !ok {
 		return reply{}, refuse(dsl.IllegalArgument, "this node cannot look up keys")
 	}
-	lookup := keys.Lookup
+	var ofKey index.Found
 	if q.values.Has("key") {
-		lookup = keys.LookupTyped
+		ofKey = keys.LookupTyped(ctx, l, key)
+	} else {
+		ofKey = keys.Lookup(ctx, l, key)[0]
 	}
-	found, warnings, err := lookup(ctx, l)
-	if err != nil {
-		return reply{}, err
+	if ofKey.Err != nil {
+		return reply{}, ofKey.Err
 	}
+	found := ofKey.Latest
 	result, status := lookupResult{Error: "no record has this key", Deleted: new(false)}, http.StatusNotFound
-	result.Warnings = append(keys.Warnings(ctx, q.who.Tenant, l.Topic), warnings...)
+	result.Warnings = append(keys.Warnings(ctx, q.who.Tenant, l.Topic), ofKey.Warnings...)
 	if keys.IgnoresSchemas(q.who.Tenant, l.Topic) {
 		result.Warnings = append(result.Warnings, "with this topic's search.format, only keys with exactly these bytes match; "+
 			"if its keys have a schema, set search.format=auto and repeat this")
@@ -89,7 +90,7 @@ func (h *handler) latestRecord(ctx context.Context, q *request) (reply, error) {
 		return reply{status: status, body: marshal(result)}, nil
 	}
 	first := &found[0]
-	if err := q.memory.Add(escapedByteCost * int64(len(first.Key)+len(first.Value)+headerBytes(&first.Hit))); err != nil {
+	if err := q.memory.Add(escapedByteCost * int64(len(first.Key)+len(first.Value)+headerBytes(first))); err != nil {
 		return reply{}, err
 	}
 	result.Record = new(recordjson.New(first.Topic, first.Partition, first.Offset, first.Timestamp, first.Key, first.Value))
@@ -119,31 +120,31 @@ func headerBytes(h *index.Hit) (n int) {
 	return n
 }
 
-func (q *request) lookup() (l index.Lookup, err error) {
+func (q *request) lookup() (l index.Lookup, key []byte, err error) {
 	if _, err := q.options("key", "key_hex", "partition", "before"); err != nil {
-		return l, err
+		return l, nil, err
 	}
 	l = index.Lookup{
-		Who: q.who, Topic: q.topics[0], Key: []byte(q.values.Get("key")), Before: q.values.Get("before"),
-		Source: dsl.Source{Disabled: true}, Memory: q.memory,
+		Who: q.who, Topic: q.topics[0], Before: q.values.Get("before"), Source: dsl.Source{Disabled: true}, Whole: true, Memory: q.memory,
 	}
 	if q.values.Has("key") == q.values.Has("key_hex") {
-		return l, refuse(dsl.IllegalArgument, "give exactly one of the parameters [key] and [key_hex]")
+		return l, nil, refuse(dsl.IllegalArgument, "give exactly one of the parameters [key] and [key_hex]")
 	}
+	key = []byte(q.values.Get("key"))
 	if q.values.Has("key_hex") {
-		l.Key, err = hex.DecodeString(q.values.Get("key_hex"))
+		key, err = hex.DecodeString(q.values.Get("key_hex"))
 		if err != nil {
-			return l, refuse(dsl.IllegalArgument, "[key_hex] must have two hexadecimal digits for each byte")
+			return l, nil, refuse(dsl.IllegalArgument, "[key_hex] must have two hexadecimal digits for each byte")
 		}
 	}
 	if q.values.Has("partition") {
 		partition, err := strconv.ParseUint(q.values.Get("partition"), 10, 31)
 		if err != nil {
-			return l, refuse(dsl.IllegalArgument, "[partition] must be the number of a partition")
+			return l, nil, refuse(dsl.IllegalArgument, "[partition] must be the number of a partition")
 		}
 		l.Partition = new(int32(partition))
 	}
-	return l, nil
+	return l, key, nil
 }
 
 func (h *handler) warnings(ctx context.Context, q *request, topic string) []string {
@@ -151,50 +152,4 @@ func (h *handler) warnings(ctx context.Context, q *request, topic string) []stri
 		return keys.Warnings(ctx, q.who.Tenant, topic)
 	}
 	return nil
-}
-
-// findDocument returns the document with an id, or nil. An id is the _id that a document was written with, or else the partition and
-// offset of a record, or else its key. The warnings are those of the lookup of that key.
-func (h *handler) findDocument(ctx context.Context, q *request, topic, id string, source dsl.Source) (*index.Hit, []string, error) {
-	keys, hasKeys := h.Searcher.(keySearcher)
-	var atPlace *index.Hit
-	var err error
-	if hasKeys {
-		topic, err = keys.OneTopic(ctx, q.who, topic)
-		if err != nil {
-			return nil, nil, err
-		}
-	}
-	place, isPlace := dsl.ParseID(id)
-	if isPlace {
-		ctx, cancel := context.WithTimeout(ctx, q.settings.Request.Timeout)
-		defer cancel()
-		atPlace, err = h.Searcher.Document(ctx, q.who, topic, place.Partition, place.Offset, source)
-		if atPlace != nil && atPlace.Identified {
-			atPlace = nil
-		}
-	}
-	hasIDs := hasKeys && keys.MayHaveIDs(q.who.Tenant, topic)
-	if err != nil || !hasKeys || atPlace != nil && !hasIDs {
-		return atPlace, nil, err
-	}
-	l := index.Lookup{Who: q.who, Topic: topic, Key: []byte(id), IsID: true, Source: source, Memory: q.memory}
-	found, warnings, err := keys.Lookup(ctx, l)
-	_, isPartial := errors.AsType[*index.PartialError](err)
-	switch {
-	case err != nil && isPlace && !(hasIDs && isPartial): // without ids, reading by position must not depend on the index
-		return atPlace, nil, q.memory.Err()
-	case err != nil:
-		return nil, nil, err
-	case len(found) == 0 || atPlace != nil && !replaces(&found[0].Hit, atPlace):
-		return atPlace, warnings, nil
-	case found[0].Value == nil:
-		return nil, warnings, nil
-	}
-	return &found[0].Hit, warnings, nil
-}
-
-// replaces reports whether a version comes after the record whose position is its id.
-func replaces(version, record *index.Hit) bool {
-	return version.Identified && (version.Partition != record.Partition || version.Offset > record.Offset)
 }

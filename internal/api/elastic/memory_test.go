@@ -18,6 +18,7 @@ import (
 	"github.com/chronik-stream/chronik/index/mapping"
 	"github.com/chronik-stream/chronik/index/segment"
 	segmentwriter "github.com/chronik-stream/chronik/index/segment/writer"
+	"github.com/chronik-stream/chronik/internal/base/budget"
 	"github.com/chronik-stream/chronik/internal/base/uuid"
 	"github.com/chronik-stream/chronik/internal/testkit/indextest"
 )
@@ -249,12 +250,15 @@ func (m *memory) Topics(_ context.Context, _ index.Principal, patterns []string,
 	return all, nil
 }
 
-func (m *memory) Document(_ context.Context, _ index.Principal, name string, partition int32, offset int64, source dsl.Source) (*index.Hit, error) {
+func (m *memory) Documents(_ context.Context, _ index.Principal, name string, ids []dsl.ID, source dsl.Source, _ *budget.Meter) (map[dsl.ID]*index.Hit, error) {
 	topics, err := m.named([]string{name}, dsl.Options{})
-	if err != nil || int(partition) >= len(topics[0].records) || offset >= int64(len(topics[0].records[partition])) {
-		return nil, err
+	found := map[dsl.ID]*index.Hit{}
+	for _, id := range ids {
+		if err == nil && int(id.Partition) < len(topics[0].records) && id.Offset < int64(len(topics[0].records[id.Partition])) {
+			found[id] = topics[0].document(id.Partition, &topics[0].records[id.Partition][id.Offset], source)
+		}
 	}
-	return topics[0].document(partition, &topics[0].records[partition][offset], source), nil
+	return found, err
 }
 
 func (m *memory) Rebuild(_ context.Context, _ index.Principal, topic string) error {

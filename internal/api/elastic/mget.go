@@ -22,6 +22,18 @@ type wantedDoc struct {
 	source dsl.Source
 }
 
+// docGroup identifies the entries that are read together.
+type docGroup struct{ topic, source string }
+
+func (d *wantedDoc) group() docGroup { return docGroup{d.Topic, string(d.Source)} }
+
+type groupResult struct {
+	ids      []string // nil once they are read
+	found    map[string]document
+	warnings []string // of the topic
+	err      error
+}
+
 // stringOrNumber reads 7 as "7", as Elasticsearch does with ids.
 type stringOrNumber string
 
@@ -39,23 +51,31 @@ func (h *handler) multiGet(ctx context.Context, q *request) (reply, error) {
 	if err != nil {
 		return reply{}, err
 	}
+	groups := map[docGroup]*groupResult{}
+	for _, doc := range docs {
+		if groups[doc.group()] == nil {
+			groups[doc.group()] = &groupResult{}
+		}
+		g := groups[doc.group()]
+		g.ids = append(g.ids, string(doc.ID))
+	}
 	w := &writer{memory: q.memory}
 	w.open('{')
 	w.key("docs").open('[')
-	warnings := map[string][]string{} // by topic, because they come from its leaders
 	for _, doc := range docs {
-		searching := *q
-		searching.memory = q.memory.Fork() // the search for one id is garbage before the next begins
-		hit, ofKey, err := h.findDocument(ctx, &searching, doc.Topic, string(doc.ID), doc.source)
-		searching.memory.Release()
-		var refused *dsl.Error
-		switch {
-		case err == nil:
-			if _, known := warnings[doc.Topic]; !known {
-				warnings[doc.Topic] = h.warnings(ctx, q, doc.Topic)
+		g := groups[doc.group()]
+		if g.ids != nil {
+			g.found, g.err = h.findDocuments(ctx, q, doc.Topic, g.ids, doc.source)
+			g.ids = nil
+			if g.err == nil {
+				g.warnings = h.warnings(ctx, q, doc.Topic)
 			}
-			w.document(doc.Topic, string(doc.ID), hit, slices.Concat(warnings[doc.Topic], ofKey))
-		case errors.As(err, &refused) && (refused.Type == index.IndexNotFound || refused.Type == index.Forbidden):
+		}
+		var refused *dsl.Error
+		switch found := g.found[string(doc.ID)]; {
+		case g.err == nil:
+			w.document(doc.Topic, string(doc.ID), found.hit, slices.Concat(g.warnings, found.warnings))
+		case errors.As(g.err, &refused) && (refused.Type == index.IndexNotFound || refused.Type == index.Forbidden):
 			w.open('{')
 			w.key("_index").string(doc.Topic)
 			w.key("_id").string(string(doc.ID))
@@ -64,7 +84,7 @@ func (h *handler) multiGet(ctx context.Context, q *request) (reply, error) {
 			w.close('}')
 			w.close('}')
 		default:
-			return reply{}, err
+			return reply{}, g.err
 		}
 		if int64(len(w.buf)) > q.settings.ResponseBytes {
 			return reply{}, errResponseTooLarge

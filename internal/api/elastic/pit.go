@@ -5,7 +5,9 @@ import (
 	"context"
 	"encoding/json"
 	"net/http"
+	"slices"
 
+	"github.com/chronik-stream/chronik/index"
 	"github.com/chronik-stream/chronik/index/dsl"
 )
 
@@ -109,11 +111,12 @@ func (h *handler) searchPIT(ctx context.Context, q *request, body members, room 
 			return reply{}, err
 		}
 	}
-	// Clients use it to mean any unique order. Offsets with the tiebreaker are unique, and a page then need not visit
-	// every record.
-	if len(s.Sort) == 1 && s.Sort[0] == (dsl.Sort{Field: "_shard_doc"}) {
-		delete(q.values, "sort")
-		body["sort"] = json.RawMessage(`"_doc"`)
+	if slices.Equal(s.Sort, []dsl.Sort{{Field: "_shard_doc"}}) {
+		found, err := h.pageOfAnyOrder(ctx, q, c, s, body)
+		if err != nil {
+			return reply{}, err
+		}
+		return q.cursorPage("pit_id", id, found, room, status)
 	}
 	found, err := h.page(ctx, q, c, q.values, body, q.now)
 	if err != nil {
@@ -126,6 +129,38 @@ func (h *handler) searchPIT(ctx context.Context, q *request, body members, room 
 		}
 	}
 	return q.cursorPage("pit_id", id, found, room, status)
+}
+
+// pageOfAnyOrder serves a search s that is sorted by _shard_doc, which clients use to mean any unique order. A hit's sort value is
+// its position.
+func (h *handler) pageOfAnyOrder(ctx context.Context, q *request, c *cursor, s *dsl.Search, body members) (found *index.Answer, err error) {
+	delete(q.values, "sort")
+	body["sort"] = byPlace
+	var after *dsl.Place
+	if s.SearchAfter != nil {
+		var ok bool
+		after, ok = dsl.ParsePlace(s.SearchAfter[0])
+		if !ok { // such as the offset from a node of the previous release, which has another order
+			return nil, refuse(dsl.IllegalArgument, "[search_after] is not the [sort] of a hit in this order: start at the first page again")
+		}
+		body["search_after"] = sortValues([]any{after.Topic, int64(after.Partition), after.Offset})
+	}
+	if after != nil && len(s.Aggs) == 0 && s.TrackTotalHits != nil && *s.TrackTotalHits == 0 {
+		found, err = h.pageByPlace(ctx, q, c.from(after.Topic), q.values, body, q.now, s.Size)
+	} else {
+		found, err = h.page(ctx, q, c, q.values, body, q.now)
+	}
+	if err != nil {
+		return nil, err
+	}
+	for i := range found.Hits {
+		hit := &found.Hits[i]
+		hit.Sort = []any{dsl.Place{Topic: hit.Topic, ID: hit.Position()}.String()}
+	}
+	if found.Next != nil {
+		found.Next = found.Next[len(found.Next)-1:]
+	}
+	return found, nil
 }
 
 func pitID(pit json.RawMessage) (id string, err error) {

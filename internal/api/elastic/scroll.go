@@ -8,6 +8,7 @@ import (
 	"maps"
 	"net/http"
 	"net/url"
+	"slices"
 	"time"
 
 	"github.com/chronik-stream/chronik/index"
@@ -22,6 +23,8 @@ type scrollState struct {
 	Total  int64      `json:"h"` // only the first page counts
 	Sorted bool       `json:"o"` // the client has asked for an order, so hits show their sort values
 	Done   bool       `json:"d,omitempty"`
+	// PlaceSize is the size of a page if the order is byPlace. The cursor then drops the topics that it has read.
+	PlaceSize int `json:"p,omitempty"`
 }
 
 // openScroll returns the first page of a search with the parameter scroll.
@@ -48,9 +51,10 @@ func (h *handler) openScroll(ctx context.Context, q *request) (reply, error) {
 	if err != nil {
 		return reply{}, err
 	}
-	if !state.Sorted {
+	if !state.Sorted || slices.Equal(s.Sort, []dsl.Sort{{Field: "_doc"}}) {
 		delete(values, "sort")
-		state.Body["sort"] = json.RawMessage(`"_doc"`)
+		state.Body["sort"] = byPlace
+		state.PlaceSize = s.Size
 	}
 	c.Scroll = state
 	values.Set("track_total_hits", "true")
@@ -100,7 +104,12 @@ func (h *handler) scroll(ctx context.Context, q *request) (reply, error) {
 	if state.Done {
 		values.Set("size", "0") // the search still checks the permissions
 	}
-	found, err := h.page(ctx, q, c, values, state.Body, time.UnixMilli(state.Now))
+	var found *index.Answer
+	if state.PlaceSize > 0 {
+		found, err = h.pageByPlace(ctx, q, c, values, state.Body, time.UnixMilli(state.Now), state.PlaceSize)
+	} else {
+		found, err = h.page(ctx, q, c, values, state.Body, time.UnixMilli(state.Now))
+	}
 	if err != nil {
 		return reply{}, err
 	}
@@ -148,9 +157,15 @@ func (q *request) scrollPage(c *cursor, found *index.Answer) (reply, error) {
 		}
 		state.Body["search_after"] = sortValues(found.Next)
 	}
+	hidden := 0
+	if state.PlaceSize > 0 && !state.Done {
+		topic, _ := found.Next[0].(string)
+		c.Topics = c.from(topic).Topics
+		hidden = max(0, len(found.Search.Sort)-1) // hits show only their offset
+	}
 	for i := range found.Hits {
 		if hit := &found.Hits[i]; state.Sorted {
-			hit.Sort = hit.Sort[:min(len(hit.Sort), len(found.Search.Sort))]
+			hit.Sort = hit.Sort[hidden:min(len(hit.Sort), len(found.Search.Sort))]
 		} else {
 			hit.Sort = nil
 		}

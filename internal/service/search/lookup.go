@@ -97,45 +97,58 @@ func (s Searcher) IgnoresSchemas(tenant, topic string) bool {
 }
 
 // Lookup also accepts a key as a serializer wrote it, with its schema or the id of that. The index has only the decoded key.
-func (s Searcher) Lookup(ctx context.Context, l index.Lookup) ([]index.Latest, []string, error) {
-	var headers schemaid.Headers
+func (s Searcher) Lookup(ctx context.Context, l index.Lookup, keys ...[]byte) []index.Found {
 	c, searchable := s.config(l.Who.Tenant, l.Topic)
-	envelope, wrapped := serde.OpenEnvelope(l.Key)
-	if s.n.o.Schemas == nil || !wrapped && !headers.Names(l.Key, nil) || !searchable || !c.Decodes() || c.RawKey || !(others{s.n}).MayInclude(l.Who, l.Topic) {
-		return s.Searcher.Lookup(ctx, l)
+	if s.n.o.Schemas == nil || !searchable || !c.Decodes() || c.RawKey || !(others{s.n}).MayInclude(l.Who, l.Topic) {
+		return s.Searcher.Lookup(ctx, l, keys...)
 	}
+	results := s.Searcher.Lookup(ctx, l, slices.DeleteFunc(slices.Clone(keys), isSerialized)...)
+	for i, key := range keys {
+		if isSerialized(key) {
+			results = slices.Insert(results, i, s.lookUpSerialized(ctx, l, key))
+		}
+	}
+	return results
+}
+
+func isSerialized(key []byte) bool {
+	var headers schemaid.Headers
+	_, wrapped := serde.OpenEnvelope(key)
+	return wrapped || headers.Names(key, nil)
+}
+
+func (s Searcher) lookUpSerialized(ctx context.Context, l index.Lookup, key []byte) index.Found {
 	decoder := serde.NewDecoder(s.n.o.Schemas(l.Who.Tenant).Find, l.Memory.Fork())
 	defer decoder.Close()
-	decoded, err := decoder.Decode(ctx, l.Key, nil, headers)
+	decoded, err := decoder.Decode(ctx, key, nil, schemaid.Headers{})
 	if err != nil {
-		return nil, nil, err
+		return index.Found{Err: err}
 	}
-	if wrapped {
+	if envelope, wrapped := serde.OpenEnvelope(key); wrapped {
 		text, _, err := decoder.UnwrapKey(envelope)
 		if err != nil {
-			return nil, nil, err
+			return index.Found{Err: err}
 		}
 		if text != nil {
 			decoded.Key = text
 		}
 	}
-	given := hex.EncodeToString(l.Key)
-	l.Key = decoded.Key
-	found, warnings, err := s.Searcher.Lookup(ctx, l)
+	l.Whole = true // the key of each record is checked
+	found := s.Searcher.Lookup(ctx, l, decoded.Key)[0]
 	verified := true
-	for _, latest := range found {
+	for _, latest := range found.Latest {
 		_, stored, uncertain := strings.Cut(latest.Undecoded, serde.KeyBytes)
-		if uncertain && stored != given {
-			return nil, nil, &dsl.Error{Type: dsl.IllegalArgument, Reason: fmt.Sprintf("the key %s decodes to the same text, and may be "+
-				"another one. If the topic's keys have a schema, register it in subject %s-key; otherwise set search.key.raw=true", stored, l.Topic)}
+		if uncertain && stored != hex.EncodeToString(key) {
+			return index.Found{Err: &dsl.Error{Type: dsl.IllegalArgument, Reason: fmt.Sprintf("the key %s decodes to the same text, and may be "+
+				"another one. If the topic's keys have a schema, register it in subject %s-key; otherwise set search.key.raw=true", stored, l.Topic)}}
 		}
 		verified = verified && uncertain
 	}
 	if decoded.KeyDecoded && !verified {
-		warnings = append(warnings, "the key begins with a schema id, so this record's key may be other bytes that decode to the same text; "+
+		found.Warnings = append(found.Warnings, "the key begins with a schema id, so this record's key may be other bytes that decode to the same text; "+
 			"if the topic's keys have no schema, set search.key.raw=true and repeat this")
 	}
-	return found, warnings, err
+	return found
 }
 
 // MayHaveIDs reports whether a topic may have documents that were written with an _id, under which PARTITION-OFFSET is an id like any other.

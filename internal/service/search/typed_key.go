@@ -15,23 +15,22 @@ import (
 
 // LookupTyped is Lookup for a key as a person types it. If no record has exactly that key, and the topic's keys are JSON objects, it tries the
 // objects that the text may stand for: 1001 finds {"id":1001}, and both find {"payload":{"id":1001}}.
-func (s Searcher) LookupTyped(ctx context.Context, l index.Lookup) ([]index.Latest, []string, error) {
-	found, warnings, err := s.Lookup(ctx, l)
-	if len(found) > 0 || err != nil {
-		return found, warnings, err
+func (s Searcher) LookupTyped(ctx context.Context, l index.Lookup, typed []byte) index.Found {
+	found := s.Lookup(ctx, l, typed)[0]
+	if len(found.Latest) > 0 || found.Err != nil {
+		return found
 	}
 	topics, err := s.Topics(ctx, l.Who, []string{`"` + l.Topic + `"`}, dsl.Options{})
 	if err != nil {
-		return nil, nil, err
+		return index.Found{Err: err}
 	}
-	for _, key := range spellings(l.Key, topics[0].Mapping.Expand(mapping.KeyField+".*")) {
-		l.Key = key
-		found, warnings, err = s.Lookup(ctx, l)
-		if len(found) > 0 || err != nil {
+	for _, key := range spellings(typed, topics[0].Mapping.Expand(mapping.KeyField+".*")) {
+		found = s.Lookup(ctx, l, key)[0]
+		if len(found.Latest) > 0 || found.Err != nil {
 			break
 		}
 	}
-	return found, warnings, err
+	return found
 }
 
 // spellings returns the other keys that typed may stand for, in a topic whose keys have these fields.
