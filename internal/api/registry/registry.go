@@ -27,6 +27,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/api/rest"
 	"github.com/chronik-stream/chronik/internal/base/budget"
 	"github.com/chronik-stream/chronik/internal/base/config"
+	"github.com/chronik-stream/chronik/internal/base/fresh"
 	"github.com/chronik-stream/chronik/internal/base/tasks"
 	"github.com/chronik-stream/chronik/internal/security/audit"
 	"github.com/chronik-stream/chronik/internal/security/authz"
@@ -141,6 +142,9 @@ func (a *api) serve(w http.ResponseWriter, q *request) error {
 	q.ctx, cancel = context.WithTimeout(q.Context(), maxWait)
 	defer cancel()
 	defer context.AfterFunc(a.life, cancel)()
+	if q.Header.Get(confluent.CaughtUpHeader) == "true" {
+		q.ctx = fresh.Already(q.ctx)
+	}
 	result, err := a.run(q, rt)
 	if err != nil {
 		return err

@@ -46,6 +46,9 @@ var errStopping = errors.New("the node is stopping")
 
 // CatchUp returns once this node has applied everything that was committed before the call.
 func (f *Metadata) CatchUp(ctx context.Context) error {
+	if ctx.Value(alreadyKey{}) != nil {
+		return nil
+	}
 	f.mu.Lock()
 	if f.next == nil {
 		if !f.tasks.Enter() {
@@ -91,6 +94,11 @@ func (f *Metadata) Try(ctx context.Context) {
 	defer cancel()
 	_ = f.CatchUp(ctx)
 }
+
+type alreadyKey struct{}
+
+// Already returns a context in which nothing waits. It is for a request that need not see more than an earlier one has.
+func Already(ctx context.Context) context.Context { return context.WithValue(ctx, alreadyKey{}, true) }
 
 type triedKey struct{}
 

@@ -76,6 +76,7 @@ func readRegistry(a *app, from *confluent.Client) (*schemaExport, error) {
 	if err := from.Get(a.ctx, "/subjects?deleted=true", &subjects); err != nil {
 		return nil, err
 	}
+	from.CaughtUp = true
 	listed, progress := len(subjects), a.progressOf(len(subjects), "subjects read")
 	for i, subject := range append(slices.DeleteFunc(subjects, all.leavesOut), "") {
 		progress(i)
@@ -300,7 +301,9 @@ func inImportMode(a *app, to *confluent.Client, work func() error) error {
 	if err := to.Call(ctx, http.MethodPut, "/mode?force=true", confluent.Mode{Mode: confluent.Import}, nil); err != nil {
 		return err
 	}
+	to.CaughtUp = true
 	err := work()
+	to.CaughtUp = false
 	if failed := to.Call(context.WithoutCancel(ctx), http.MethodPut, "/mode?force=true", old, nil); failed != nil {
 		return errors.Join(err, fmt.Errorf("the registry is still in IMPORT mode: %w\nRun %s", failed, readWrite))
 	}

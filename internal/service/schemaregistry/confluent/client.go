@@ -29,7 +29,13 @@ type Client struct {
 	Timeout  time.Duration // of one request
 	MaxBytes int64         // of one response
 	BuiltIn  bool          // the registry is known to be Chronik's, so requests may use more than the public API
+	// CaughtUp is for a task of many requests, after one that has made the built-in registry catch up with the cluster. It
+	// then does not wait for that again, as it otherwise does before each list, each write, and each "not found".
+	CaughtUp bool
 }
+
+// CaughtUpHeader is how a request says Client.CaughtUp.
+const CaughtUpHeader = "Chronik-Caught-Up"
 
 // Transport returns a Client.Do for another registry. It follows no redirect, so credentials go only to the given URL.
 // userInfo is USER:PASSWORD. Both may be empty.
@@ -73,6 +79,9 @@ func (c *Client) Call(ctx context.Context, method, path string, body, result any
 	}
 	r.Header.Set("Content-Type", ContentType)
 	r.Header.Set("Accept", ContentType+", application/json")
+	if c.BuiltIn && c.CaughtUp {
+		r.Header.Set(CaughtUpHeader, "true")
+	}
 	resp, err := c.Do(r)
 	if err != nil {
 		return err
