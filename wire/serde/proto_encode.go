@@ -20,7 +20,7 @@ import (
 )
 
 // encode reads Protobuf's JSON mapping, and also what the walker writes where that differs: decimals as numbers, and
-// the fields of an Any, a Timestamp, a Duration or a FieldMask. It leaves scalars to protojson.
+// the fields of an Any, a Timestamp, a Duration or a FieldMask. It leaves unusual scalars to protojson.
 func (f *protoFile) encode(dst []byte, v *value, name string) ([]byte, error) {
 	m, indexes := f.messageNamed(name)
 	own, content := f.unwrap(v)
@@ -97,11 +97,18 @@ func (f *protoFile) messageNamed(name string) (*protoMessage, []int64) {
 	return findMessage(f.messages, string(f.main.Package())+"."+name)
 }
 
+// protoEncoder encodes one message.
+type protoEncoder struct {
+	*protoFile
+	irregular bool // the bytes so far may not be those that Protobuf's library writes, or may lack a required field
+}
+
 // marshal returns the fields in their usual order, so that equal keys have equal bytes.
 func (f *protoFile) marshal(m *protoMessage, v *value) ([]byte, error) {
-	raw, err := f.encodeMessage(m, v)
-	if err != nil {
-		return nil, err
+	e := &protoEncoder{protoFile: f}
+	raw, err := e.encodeMessage(m, v)
+	if err != nil || !e.irregular {
+		return raw, err
 	}
 	message := dynamicpb.NewMessage(m.descriptor)
 	if err := (proto.UnmarshalOptions{Resolver: f.resolver}).Unmarshal(raw, message); err != nil {
@@ -113,9 +120,11 @@ func (f *protoFile) marshal(m *protoMessage, v *value) ([]byte, error) {
 // specialJSON matches the messages that protojson recognizes by their names, in whichever file they are defined.
 var specialJSON = regexp.MustCompile(`^google\.protobuf\.(Any|Duration|FieldMask|Struct|Timestamp|(List|Bool|Bytes|Double|Float|String|U?Int(32|64))?Value)$`)
 
-func (f *protoFile) encodeMessage(m *protoMessage, v *value) ([]byte, error) {
+func (f *protoEncoder) encodeMessage(m *protoMessage, v *value) ([]byte, error) {
+	f.irregular = f.irregular || m.required > 0
 	switch {
 	case m.shape == asDecimal && v.is(numberValue):
+		f.irregular = true
 		return encodeProtoDecimal(m, v.text), nil
 	case m.shape == asValue:
 		return f.encodeValue(m, v)
@@ -127,44 +136,64 @@ func (f *protoFile) encodeMessage(m *protoMessage, v *value) ([]byte, error) {
 		return f.encodeAny(m, v)
 	case m.shape != asObject && m.shape != asDecimal:
 		return f.encodeWellKnownFields(m, v)
-	case specialJSON.MatchString(string(m.descriptor.FullName())): // the walker has written it as an ordinary message
+	case strings.HasPrefix(string(m.descriptor.FullName()), "google.") && specialJSON.MatchString(string(m.descriptor.FullName())):
+		// the walker has written it as an ordinary message
 		return nil, fmt.Errorf("%s cannot be encoded from its fields, because the schema has its own definition of it; "+
 			"copy such records without decoding them", m.descriptor.FullName())
 	}
-	var nested []byte
-	scalars, taken := &value{kind: objectValue}, map[protoreflect.Descriptor]bool{}
+	return f.encodeObject(m, v)
+}
+
+func (f *protoEncoder) encodeObject(m *protoMessage, v *value) (dst []byte, _ error) {
+	type setField struct {
+		*protoField
+		value *value
+	}
+	set, taken := make([]setField, 0, len(v.members)), make([]bool, len(m.fields)+m.descriptor.Oneofs().Len())
 	for _, member := range v.members {
-		field := m.fieldNamed(member.key)
-		if field == nil {
+		at := m.fieldIndex(member.key)
+		if at < 0 {
 			return nil, fmt.Errorf("%s has no field %.100q", m.descriptor.FullName(), member.key)
 		}
+		field := &m.fields[at]
 		absent := member.is(nullValue) && (field.repeated || !field.takesNull())
 		var slot protoreflect.Descriptor = field.descriptor
 		if o := field.descriptor.ContainingOneof(); o != nil && !absent {
-			slot = o
+			slot, at = o, len(m.fields)+o.Index()
 		}
-		if taken[slot] {
+		if taken[at] {
 			return nil, fmt.Errorf("%s is set twice", slot.FullName())
 		}
-		taken[slot] = true
-		if absent {
-			continue
-		} else if field.message == nil {
-			scalars.members = append(scalars.members, member)
-			continue
+		taken[at] = true
+		if !absent {
+			set = append(set, setField{field, member})
 		}
-		raw, err := f.encodeField(field, member)
-		if err != nil {
-			return nil, fmt.Errorf("%s: %w", member.key, err)
-		}
-		nested = append(nested, raw...)
 	}
-	raw, err := f.encodeStandard(m, scalars)
-	return append(raw, nested...), err
+	f.irregular = f.irregular || m.mapEntry && len(set) != 2
+	slices.SortFunc(set, func(a, b setField) int { return cmp.Compare(a.order(), b.order()) })
+	for _, field := range set {
+		f.irregular = f.irregular || field.descriptor.IsExtension()
+		if field.message != nil {
+			raw, err := f.encodeField(field.protoField, field.value)
+			if err != nil {
+				return nil, fmt.Errorf("%s: %w", field.value.key, err)
+			}
+			dst = append(dst, raw...)
+		} else if longer, ok := field.appendPlain(dst, field.value, m.mapEntry); ok {
+			dst = longer
+		} else {
+			raw, err := f.encodeStandard(m, &value{kind: objectValue, members: []*value{field.value}})
+			if err != nil {
+				return nil, err
+			}
+			dst, f.irregular = append(dst, raw...), f.irregular || m.mapEntry
+		}
+	}
+	return dst, nil
 }
 
 // encodeValue is the reverse of walker.value.
-func (f *protoFile) encodeValue(m *protoMessage, v *value) ([]byte, error) {
+func (f *protoEncoder) encodeValue(m *protoMessage, v *value) ([]byte, error) {
 	switch {
 	case v.is(arrayValue):
 		return f.encodeField(m.fieldNamed("list_value"), v)
@@ -192,36 +221,50 @@ func (f *protoField) takesNull() bool {
 }
 
 func (m *protoMessage) fieldNamed(name string) *protoField {
-	fields := m.descriptor.Fields()
-	if d := cmp.Or(fields.ByName(protoreflect.Name(name)), fields.ByJSONName(name)); d != nil {
-		return &m.fields[d.Index()]
-	}
-	for i := fields.Len(); i < len(m.fields); i++ {
-		if extensionKey(m.fields[i].descriptor) == name {
-			return &m.fields[i]
-		}
+	if at := m.fieldIndex(name); at >= 0 {
+		return &m.fields[at]
 	}
 	return nil
 }
 
-func (f *protoFile) encodeStandard(m *protoMessage, v *value) ([]byte, error) {
+// fieldIndex returns the index of a field in m.fields, or -1.
+func (m *protoMessage) fieldIndex(name string) int {
+	fields := m.descriptor.Fields()
+	d := fields.ByName(protoreflect.Name(name))
+	if d == nil {
+		d = fields.ByJSONName(name)
+	}
+	if d != nil {
+		return d.Index()
+	}
+	for i := fields.Len(); i < len(m.fields); i++ {
+		if extensionKey(m.fields[i].descriptor) == name {
+			return i
+		}
+	}
+	return -1
+}
+
+func (f *protoEncoder) encodeStandard(m *protoMessage, v *value) ([]byte, error) {
 	message := dynamicpb.NewMessage(m.descriptor)
 	reader := protojson.UnmarshalOptions{Resolver: f.resolver, AllowPartial: true}
 	if err := reader.Unmarshal(v.append(nil, false), message); err != nil {
 		return nil, err
 	}
-	return proto.MarshalOptions{AllowPartial: true}.Marshal(message)
+	return proto.MarshalOptions{AllowPartial: true, Deterministic: true}.Marshal(message)
 }
 
 // encodeField encodes a field whose type is a message or a map.
-func (f *protoFile) encodeField(field *protoField, v *value) (dst []byte, _ error) {
+func (f *protoEncoder) encodeField(field *protoField, v *value) (dst []byte, _ error) {
 	elements := v.members
 	switch {
+	case field.message.mapEntry && v.is(objectValue):
+		elements = f.inKeyOrder(field, elements)
 	case !field.repeated:
 		elements = []*value{v}
-	case field.message.mapEntry && !v.is(objectValue):
+	case field.message.mapEntry:
 		return nil, errors.New("expected an object")
-	case !field.message.mapEntry && !v.is(arrayValue):
+	case !v.is(arrayValue):
 		return nil, errors.New("expected an array")
 	}
 	for _, element := range elements {
@@ -247,7 +290,22 @@ func (f *protoFile) encodeField(field *protoField, v *value) (dst []byte, _ erro
 	return dst, nil
 }
 
-func (f *protoFile) encodeAny(m *protoMessage, v *value) ([]byte, error) {
+// inKeyOrder sorts the entries of a map.
+func (f *protoEncoder) inKeyOrder(field *protoField, entries []*value) []*value {
+	if field.message.fields[0].kind != protoreflect.StringKind {
+		f.irregular = true
+		return entries
+	}
+	entries = slices.Clone(entries)
+	slices.SortStableFunc(entries, func(a, b *value) int { return strings.Compare(a.key, b.key) })
+	for i, entry := range entries {
+		f.irregular = f.irregular || i > 0 && entries[i-1].key == entry.key
+	}
+	return entries
+}
+
+func (f *protoEncoder) encodeAny(m *protoMessage, v *value) ([]byte, error) {
+	f.irregular = true
 	url := v.get("@type").string()
 	packed := m.packedType([]byte(url))
 	if packed == nil {
@@ -268,7 +326,8 @@ func appendBytesField(dst []byte, number protowire.Number, b []byte) []byte {
 }
 
 // encodeWellKnownFields encodes a message for which protojson accepts only its special form.
-func (f *protoFile) encodeWellKnownFields(m *protoMessage, v *value) (dst []byte, _ error) {
+func (f *protoEncoder) encodeWellKnownFields(m *protoMessage, v *value) (dst []byte, _ error) {
+	f.irregular = true
 	for _, member := range v.members {
 		field, elements := m.fieldNamed(member.key), []*value{member}
 		if field == nil {

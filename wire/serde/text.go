@@ -10,6 +10,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"github.com/chronik-stream/chronik/internal/base/jsonlex"
 	"github.com/chronik-stream/chronik/wire/serde/schemaid"
 )
 
@@ -33,21 +34,15 @@ func (s *Schema) EncodeText(id int32, text []byte, message string) ([]byte, erro
 	return nil, err
 }
 
-var (
-	errNotUnicode = errors.New("the text is not valid Unicode")
-	// escapes matches each escape sequence of JSON. Its group is half of a surrogate pair that stands alone.
-	escapes = regexp.MustCompile(`(?i)\\(?:ud[89ab]..\\ud[c-f]..|(ud[89a-f][0-9a-f]{2})|.)`)
-)
+var errNotUnicode = errors.New("the text is not valid Unicode")
 
 // CheckUnicode rejects a JSON text whose strings a consumer could not read, or would read with replacement characters.
 func CheckUnicode(text []byte) error {
 	if !utf8.Valid(text) {
 		return fmt.Errorf("%w: save or convert it as UTF-8", errNotUnicode)
 	}
-	for _, escape := range escapes.FindAllSubmatch(text, -1) {
-		if escape[1] != nil {
-			return fmt.Errorf("%w: %s is half of a surrogate pair", errNotUnicode, escape[0])
-		}
+	if half := jsonlex.LoneSurrogate(text); half != nil {
+		return fmt.Errorf("%w: %s is half of a surrogate pair", errNotUnicode, half)
 	}
 	return nil
 }
@@ -142,7 +137,7 @@ func (f *protoFile) takes(message string, member *value) bool {
 	if m == nil {
 		return false
 	}
-	_, err := f.encodeMessage(m, &value{kind: objectValue, members: []*value{member}})
+	_, err := (&protoEncoder{protoFile: f}).encodeMessage(m, &value{kind: objectValue, members: []*value{member}})
 	return err == nil
 }
 

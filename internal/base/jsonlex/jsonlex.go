@@ -285,6 +285,25 @@ func AppendUnescaped(dst, text []byte) []byte {
 	}
 }
 
+// LoneSurrogate returns the first escape in a JSON text that is half of a surrogate pair without the other, or nil.
+func LoneSurrogate(text []byte) []byte {
+	if !bytes.Contains(text, []byte(`\u`)) {
+		return nil
+	}
+	for at := bytes.IndexByte(text, '\\'); at >= 0; at = bytes.IndexByte(text, '\\') {
+		text = text[at:]
+		length := 2
+		if r, ok := codeUnit(text); ok && utf16.IsSurrogate(r) {
+			if low, _ := codeUnit(text[6:]); utf16.DecodeRune(r, low) == utf8.RuneError {
+				return text[:6]
+			}
+			length = 12
+		}
+		text = text[min(length, len(text)):]
+	}
+	return nil
+}
+
 // Scalar returns the content of a string, and the text of any other value.
 func Scalar(value []byte) []byte {
 	if len(value) >= 2 && value[0] == '"' {
