@@ -26,6 +26,7 @@ type produceCmd struct {
 	KeySeparator string   `help:"Split each line into key and value at the first occurrence." placeholder:"STRING" env:"-"`
 	KeyColumn    string   `help:"Column of a CSV file that is also the key of each record." placeholder:"NAME" env:"-"`
 	Delimiter    string   `help:"Character between the cells of a CSV file, or tab. Default: tab for a .tsv file, else guessed from the header row." placeholder:"CHAR" env:"-"`
+	Decimal      string   `default:"auto" enum:"auto,point,comma,none" help:"Decimal mark of the numbers in a CSV file: point, comma, or none to keep cells such as 12,5 and 1,250 as text. Default: as the cells show." placeholder:"MARK" env:"-"`
 	NoQuotes     bool     `help:"Quotation marks in a CSV file are ordinary characters, as in most TSV files." env:"-"`
 	HeaderRow    bool     `help:"The first row of a CSV file has the column names, even if they look like data." env:"-"`
 	Tombstones   bool     `short:"Z" aliases:"tombstone" help:"Produce a tombstone (a null value) where the value is empty." env:"-"`
@@ -51,7 +52,7 @@ func (c *produceCmd) Run(a *app) error {
 	typed := c.readsStdin() && cmdline.HasTerminal(a.stdin)
 	c.reader = &load.Reader{
 		Input: c.Input, File: c.File, KeySeparator: c.KeySeparator, KeyColumn: c.KeyColumn, Delimiter: c.Delimiter, NoQuotes: c.NoQuotes,
-		HeaderRow: c.HeaderRow, Tombstones: c.Tombstones, HasKeySchema: c.KeySchema != "", Typed: typed,
+		HeaderRow: c.HeaderRow, Decimal: c.Decimal, Tombstones: c.Tombstones, HasKeySchema: c.KeySchema != "", Typed: typed,
 		DetectJSON: !typed && (c.Input == "json" || !a.given["input"] && c.KeySeparator == ""),
 	}
 	options, err := c.options()
@@ -66,6 +67,8 @@ func (c *produceCmd) Run(a *app) error {
 		}
 		defer func() { _ = file.Close() }() // it was only read
 		from = file
+		info, err := file.Stat()
+		c.reader.Regular = err == nil && info.Mode().IsRegular()
 	}
 	var batchBytes atomic.Int32 // the client asks for it with the first record
 	batchBytes.Store(defaultBatchBytes)
@@ -107,9 +110,7 @@ func (c *produceCmd) printNotes(a *app, sent *ledger) {
 	for _, text := range c.reader.Warnings() {
 		a.note("warning", text)
 	}
-	if c.Input == "text" && c.Schema == "" {
-		a.note("warning", sent.odd)
-	}
+	a.note("warning", sent.odd)
 }
 
 // defaultBatchBytes is the default of max.message.bytes.
@@ -187,11 +188,20 @@ func (c *produceCmd) produce(a *app, client *kgo.Client, in <-chan inputRecord, 
 		case <-sent.failed:
 			return errors.Join(client.AbortBufferedRecords(ctx), sent.failure())
 		case next, more := <-in:
-			if !more || next.err != nil {
-				sent.read = max(sent.read, next.line-1)
-				return errors.Join(client.Flush(ctx), sent.failure(), next.err)
+			for waiting := len(in); ; waiting-- { // a select for each record would be a tenth of the cost
+				if !more || next.err != nil {
+					sent.read = max(sent.read, next.line-1)
+					return errors.Join(client.Flush(ctx), sent.failure(), next.err)
+				}
+				if sent.odd == "" && c.Input == "text" && c.Schema == "" {
+					sent.odd = load.Oddity(next.line, next.record.Value)
+				}
+				c.send(ctx, client, c.completed(next.record), sent.add(next.line, next.record.Value))
+				if waiting == 0 || sent.failure() != nil {
+					break
+				}
+				next, more = <-in
 			}
-			c.send(ctx, client, c.completed(next.record), sent.add(next.line, next.record.Value))
 		}
 	}
 }
@@ -264,8 +274,8 @@ func (c *produceCmd) options() ([]kgo.Opt, error) {
 	if structured := c.Input == "json" || c.Input == "csv"; structured && c.KeySeparator != "" || c.KeyColumn != "" && c.Input != "csv" {
 		return nil, cmdline.WrongUse("--key-separator is for lines of text, and --key-column for --input csv")
 	}
-	if (c.Delimiter != "" || c.NoQuotes) && c.Input != "csv" || len(c.Delimiter) > 1 || strings.ContainsAny(c.Delimiter, "\"\r\n") {
-		return nil, cmdline.WrongUse("--delimiter and --no-quotes are for --input csv, and the delimiter is one ASCII character")
+	if (c.Delimiter != "" || c.NoQuotes || c.Decimal != "auto") && c.Input != "csv" || len(c.Delimiter) > 1 || strings.ContainsAny(c.Delimiter, "\"\r\n") {
+		return nil, cmdline.WrongUse("--delimiter, --decimal and --no-quotes are for --input csv, and the delimiter is one ASCII character")
 	}
 	for _, h := range c.Header {
 		if !strings.Contains(h, "=") {
@@ -299,7 +309,7 @@ type inputRecord struct {
 // readInput opens and reads the input on a goroutine of its own, because a read from a terminal cannot be interrupted.
 // If the records are no longer taken, it ends with the process.
 func readInput(open func() load.Next) <-chan inputRecord {
-	records := make(chan inputRecord, 64)
+	records := make(chan inputRecord, 256)
 	go func() {
 		defer close(records)
 		for next := open(); ; {

@@ -7,8 +7,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
-
-	"github.com/chronik-stream/chronik/cmd/chronik/internal/load"
 )
 
 // ledger tracks which lines are stored, so that the user can resume if producing a file fails partway.
@@ -30,9 +28,6 @@ func newLedger() *ledger { return &ledger{failed: make(chan struct{}), open: map
 func (l *ledger) add(line int, value []byte) func(*kgo.Record, error) {
 	l.read = line
 	l.records++
-	if l.odd == "" {
-		l.odd = load.Oddity(line, value)
-	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.open[line] = true

@@ -5,7 +5,6 @@ import (
 	"bytes"
 	"cmp"
 	"encoding/csv"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -16,33 +15,41 @@ import (
 	"unicode/utf8"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/chronik-stream/chronik/internal/base/jsonlex"
 )
 
-// csvSample is how much of a file is looked at, at most, to find its delimiter.
-const csvSample = 64 << 10
+// csvSample is how much of a file is looked at, at most, to find its delimiter and its decimal marks.
+const csvSample = 1 << 20
 
 // csvRecords turns the rows of a CSV file into JSON objects, with the names in its header row as keys.
 type csvRecords struct {
 	in        *bufio.Reader
-	rows      *csv.Reader // reads from in
-	noQuotes  bool        // rows only knows the delimiter
-	skipped   int         // lines that rows has not read
-	untyped   bool        // all cells stay strings, because a schema decides their types
-	anyHeader bool        // the first row has the names, whatever it looks like
+	rows      *csv.Reader   // reads from in
+	noQuotes  bool          // rows only knows the delimiter
+	skipped   int           // lines that rows has not read
+	numbers   *numberReader // nil if all cells stay strings, because a schema decides their types
+	anyHeader bool          // the first row has the names, whatever it looks like
 	source    *returnSpotter
 	warn      func(string)
 	keyColumn string
 	header    []string // as written
 	columns   []string
+	members   []string // for each column, its name as JSON, between a brace or a comma and a colon
 	isColumn  map[string]bool
-	unsure    bool // another delimiter would fit too
-	hasData   bool // a row has become a record
+	unsure    bool   // another delimiter would fit too
+	hasData   bool   // a row has become a record
+	value     []byte // a buffer
 }
 
 // newCSVRecords guesses the delimiter if that is empty.
-func newCSVRecords(r io.Reader, keyColumn, delimiter string, noQuotes bool) *csvRecords {
-	c := &csvRecords{source: &returnSpotter{Reader: r}, warn: func(string) {}, keyColumn: keyColumn, noQuotes: noQuotes}
+func newCSVRecords(r io.Reader, o *Reader) *csvRecords {
+	c := &csvRecords{source: &returnSpotter{Reader: r}, warn: o.Warn, keyColumn: o.KeyColumn, noQuotes: o.NoQuotes, anyHeader: o.HeaderRow}
 	c.in = bufio.NewReaderSize(c.source, csvSample)
+	if o.Regular {
+		_, _ = c.in.Peek(csvSample) // an error comes again with the rows
+	}
+	delimiter := o.Delimiter
 	sample := sampleOf(c.in)
 	if hint := excelDelimiter.FindSubmatch(sample); hint != nil {
 		delimiter, sample, c.skipped = cmp.Or(delimiter, string(hint[1])), sample[len(hint[0]):], 1
@@ -57,7 +64,11 @@ func newCSVRecords(r io.Reader, keyColumn, delimiter string, noQuotes bool) *csv
 	header, _, _ := bytes.Cut(bytes.TrimSpace(sample), []byte("\n"))
 	header = quotedCell.ReplaceAll(header, nil)
 	c.rows.FieldsPerRecord = -1
+	c.rows.ReuseRecord = true
 	c.rows.TrimLeadingSpace = !unicode.IsSpace(c.rows.Comma) && bytes.Contains(header, []byte(string(c.rows.Comma)+" "))
+	if !o.hasSchema() {
+		c.numbers = &numberReader{given: decimalMarks[o.Decimal], plain: o.Decimal == "none", delimiter: c.rows.Comma, warn: o.Warn}
+	}
 	return c
 }
 
@@ -66,12 +77,14 @@ var quotedCell = regexp.MustCompile(`"[^"]*"`)
 // returnSpotter notices carriage returns, which csv.Reader silently removes from the line breaks inside cells.
 type returnSpotter struct {
 	io.Reader
-	seen bool
+	seen  bool
+	ended bool
 }
 
 func (r *returnSpotter) Read(p []byte) (int, error) {
 	n, err := r.Reader.Read(p)
 	r.seen = r.seen || bytes.IndexByte(p[:n], '\r') >= 0
+	r.ended = err == io.EOF
 	return n, err
 }
 
@@ -152,6 +165,9 @@ func (c *csvRecords) next() (*kgo.Record, int, error) {
 			if err := c.readHeader(row); err != nil {
 				return nil, line, err
 			}
+			if err := c.readAhead(); err != nil {
+				return nil, 0, err
+			}
 		case len(c.columns) > 1 && slices.EqualFunc(trimCells(row), c.header, func(a, b string) bool { return strings.TrimSpace(a) == b }):
 			// The header row is repeated, as in concatenated files.
 		case !c.hasData && c.header[0] == "" && row[0] == "" && !c.anyHeader:
@@ -203,6 +219,9 @@ func trimCells(row []string) []string {
 }
 
 func (c *csvRecords) readHeader(row []string) error {
+	if strings.ContainsRune(strings.TrimSpace(strings.Join(row, "")), '\r') {
+		return errors.New("lines end with carriage returns only: save the file with line feeds")
+	}
 	if err := c.checkNames(row); err != nil {
 		return err
 	}
@@ -221,17 +240,41 @@ func (c *csvRecords) readHeader(row []string) error {
 		switch {
 		case name == "":
 			return fmt.Errorf("column %d has no name in the header row", i+1)
-		case strings.ContainsRune(name, '\r'):
-			return errors.New("lines end with carriage returns only: save the file with line feeds")
 		case c.isColumn[name]:
 			return fmt.Errorf("the header row has two columns named %q", name)
 		}
 		c.columns, c.isColumn[name] = append(c.columns, name), true
+		c.members = append(c.members, "{,"[min(i, 1):][:1]+string(jsonlex.AppendQuoted(nil, []byte(name)))+":")
 	}
 	if c.keyColumn != "" && !c.isColumn[c.keyColumn] {
 		return fmt.Errorf("--key-column: the header row has no column %q, only %q", c.keyColumn, c.columns)
 	}
 	return nil
+}
+
+// readAhead lets the rows that have arrived decide the decimal marks. It fails if they leave a number ambiguous, so that nothing is stored.
+func (c *csvRecords) readAhead() error {
+	if c.numbers == nil {
+		return nil
+	}
+	c.numbers.columns = make([]numberColumn, len(c.columns))
+	for i, name := range c.columns {
+		c.numbers.columns[i].name = name
+	}
+	sample, _ := c.in.Peek(c.in.Buffered())
+	if !c.source.ended { // the last row may go on
+		sample = sample[:bytes.LastIndexByte(sample, '\n')+1]
+	}
+	ahead := csvRecords{in: bufio.NewReader(bytes.NewReader(sample)), noQuotes: c.noQuotes}
+	ahead.rows = csv.NewReader(ahead.in)
+	ahead.rows.Comma, ahead.rows.TrimLeadingSpace = c.rows.Comma, c.rows.TrimLeadingSpace
+	ahead.rows.FieldsPerRecord = -1
+	for row, _, err := ahead.read(); err == nil; row, _, err = ahead.read() {
+		for i, cell := range row[:min(len(row), len(c.columns))] {
+			c.numbers.columns[i].learn(strings.TrimSpace(cell))
+		}
+	}
+	return c.numbers.check()
 }
 
 // dataCell matches the cells that are rarely the name of a column: numbers, dates, IP addresses, UUIDs and mail addresses.
@@ -256,40 +299,28 @@ func (c *csvRecords) checkNames(row []string) error {
 	return fmt.Errorf("the first row looks like data, not like column names: it has %.50q. Put a header row before it, or add --header-row", row[first])
 }
 
-// plainNumber matches the cells that become JSON numbers. 007, +1, 1,5 and 12e3, which may be a hash, stay text.
-var plainNumber = regexp.MustCompile(`^-?(0|[1-9]\d*)(\.\d+)?([eE][+-][12]?\d\d?)?$`)
-
 func (c *csvRecords) record(row []string) (*kgo.Record, error) {
 	if n := len(trimCells(row)); n > len(c.columns) {
 		return nil, fmt.Errorf("%d cells, but the header row names only %q. The header must be the first row, and a cell that contains %q must be quoted",
 			n, c.columns, c.rows.Comma)
 	}
-	r, value := &kgo.Record{Partition: -1}, bytes.NewBufferString("{")
-	text := json.NewEncoder(value)
-	text.SetEscapeHTML(false)
-	write := func(s string) {
-		_ = text.Encode(s) // a string into a buffer
-		value.Truncate(value.Len() - 1)
-	}
+	r, value := &kgo.Record{Partition: -1}, c.value[:0]
 	for i, name := range c.columns {
-		if i > 0 {
-			value.WriteByte(',')
-		}
-		write(name)
-		value.WriteByte(':')
-		switch {
-		case i >= len(row) || row[i] == "":
-			value.WriteString("null")
+		value = append(value, c.members[i]...)
+		if i >= len(row) || row[i] == "" {
+			value = append(value, "null"...)
 			continue
-		case !c.untyped && plainNumber.MatchString(strings.TrimSpace(row[i])):
-			value.WriteString(strings.TrimSpace(row[i]))
-		default:
-			write(row[i])
+		}
+		if number := c.numbers.read(i, strings.TrimSpace(row[i])); number != "" {
+			value = append(value, number...)
+		} else {
+			value = jsonlex.AppendQuoted(value, []byte(row[i]))
 		}
 		if name == c.keyColumn {
 			r.Key = []byte(row[i])
 		}
 	}
-	r.Value = append(value.Bytes(), '}')
+	c.value = append(value, '}')
+	r.Value = bytes.Clone(c.value)
 	return r, nil
 }

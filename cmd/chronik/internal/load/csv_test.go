@@ -35,7 +35,7 @@ func TestCSVAsItIsSaved(t *testing.T) {
 		}
 	}
 	for text, want := range map[string]string{
-		"Preis, netto;Menge\n1,5;3\n": `{"Preis, netto":"1,5","Menge":3}`, "a, b\tc\nx, y\tz\n": `{"a, b":"x, y","c":"z"}`,
+		"Preis, netto;Menge\n1,5;3\n": `{"Preis, netto":1.5,"Menge":3}`, "a, b\tc\nx, y\tz\n": `{"a, b":"x, y","c":"z"}`,
 		"word\nfoo|\nword\n": `{"word":"foo|"}{"word":"word"}`, "a,b\n x,y\n": `{"a":" x","b":"y"}`, "a, b\nx, \"y\"\n": `{"a":"x","b":"y"}`,
 		"a,b;c,d\n1,2;3,4\n": `{"a":1,"b;c":"2;3","d":4}`, "\"a, b\",c\n1, x\n": `{"a, b":1,"c":" x"}`,
 		",a|b\n0,x|y\n,1e-120\n": `{"index":0,"a|b":"x|y"}{"index":null,"a|b":1e-120}`,

@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"cmp"
 	"encoding/json"
+	"encoding/json/jsontext"
+	jsonv2 "encoding/json/v2"
 	"errors"
 	"fmt"
 	"maps"
@@ -38,6 +40,11 @@ func (e *exportReader) checkHit(r *kgo.Record) error {
 	return nil
 }
 
+// exportOptions leave invalid Unicode to parse, which tolerates it in a source.
+var exportOptions = jsonv2.JoinOptions(
+	jsonv2.RejectUnknownMembers(true), jsonv2.MatchCaseInsensitiveNames(true), jsontext.AllowDuplicateNames(true), jsontext.AllowInvalidUTF8(true),
+)
+
 // parse reads one line. The partition is -1 if the line has none.
 func (e *exportReader) parse(line []byte) (*kgo.Record, error) {
 	if r, is, err := parseForeign(line); is {
@@ -54,12 +61,8 @@ func (e *exportReader) parse(line []byte) (*kgo.Record, error) {
 		Wrapped, Undecoded string
 		Time               json.RawMessage
 	}
-	in := json.NewDecoder(bytes.NewReader(line))
-	in.DisallowUnknownFields()
-	err := in.Decode(&p)
+	err := jsonv2.Unmarshal(line, &p, exportOptions)
 	switch {
-	case err == nil && in.More():
-		err = errors.New("more than one JSON value")
 	case err == nil && !utf8.Valid(line):
 		err = errors.New("invalid UTF-8")
 	case err == nil && p.Source == nil && serde.CheckUnicode(line) != nil:

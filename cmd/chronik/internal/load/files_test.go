@@ -96,7 +96,7 @@ func TestAmbiguousInputGetsAWarning(t *testing.T) {
 	for input, want := range map[string]string{
 		"id,a|b|c\n1,1|2|3\n": "another delimiter", "k,v,w\n,sum,max\n": "second header row", "a;b\n1,5;2\n": "", "a,b\n,2\n": "",
 	} {
-		got, rows := "", newCSVRecords(strings.NewReader(input), "", "", false)
+		got, rows := "", newCSVRecords(strings.NewReader(input), &Reader{})
 		rows.warn = func(text string) { got += text }
 		if _, _, err := rows.next(); err != nil || !strings.Contains(got, want) || (got == "") != (want == "") {
 			t.Errorf("%q: %q, %v", input, got, err)

@@ -6,11 +6,12 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"regexp"
 	"time"
 	"unicode/utf8"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/chronik-stream/chronik/internal/base/jsonlex"
 )
 
 // foreignRecord is a record as `kcat -J` or `rpk topic consume` prints it. Unlike Chronik, both give the time in milliseconds.
@@ -28,13 +29,23 @@ type foreignRecord struct {
 	KeyError     *string `json:"key_error"`
 }
 
-// numericTime is a quick test that spares Chronik's own lines a second parse.
-var numericTime = regexp.MustCompile(`"(ts|timestamp)": ?-?\d`)
+// hasNumericTime is a quick test that spares Chronik's own lines a second parse.
+func hasNumericTime(line []byte) bool {
+	l := jsonlex.New(line)
+	for more := l.Open('{', '}'); more; more = l.Next('}') {
+		if key := l.Key(); string(key) == "ts" || string(key) == "timestamp" {
+			first := l.Peek()
+			return first == '-' || '0' <= first && first <= '9'
+		}
+		l.Value(0)
+	}
+	return false
+}
 
 // parseForeign reads a line, if it is a foreignRecord.
 func parseForeign(line []byte) (_ *kgo.Record, is bool, _ error) {
 	var f foreignRecord
-	if !numericTime.Match(line) || json.Unmarshal(line, &f) != nil || f.Topic == "" || f.Offset == nil || f.TS == nil && f.Timestamp == nil {
+	if !hasNumericTime(line) || json.Unmarshal(line, &f) != nil || f.Topic == "" || f.Offset == nil || f.TS == nil && f.Timestamp == nil {
 		return nil, false, nil
 	}
 	if !utf8.Valid(line) {

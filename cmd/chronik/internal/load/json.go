@@ -15,7 +15,8 @@ import (
 type jsonShape string
 
 const (
-	byLines  jsonShape = "" // any text, and JSON with one value on each line
+	byLines  jsonShape = "" // any text
+	inLines  jsonShape = "JSON Lines"
 	inArrays jsonShape = "a JSON array"
 	indented jsonShape = "JSON objects that span several lines"
 )
@@ -48,7 +49,9 @@ func shapeOf(r io.Reader, splits func(array []byte) bool) (_ jsonShape, whole io
 		return shape, whole, nil
 	case err != nil:
 		return byLines, whole, brokenJSON(seen.Bytes())
-	case bytes.IndexByte(first, '\n') < 0 && (shape != inArrays || !splits(first)):
+	case bytes.IndexByte(first, '\n') < 0 && shape != inArrays:
+		return inLines, whole, nil
+	case bytes.IndexByte(first, '\n') < 0 && !splits(first):
 		return byLines, whole, nil
 	}
 	in.More()

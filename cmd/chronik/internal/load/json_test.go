@@ -35,7 +35,7 @@ func TestJSONShapes(t *testing.T) {
 		"{\n  \"a\": 1\n}":                                           `{"a":1}`,
 		"[]\n":                                                       "",
 
-		"{\"a\": 1}\n\n{\"a\": 2}\n":          asLines,
+		"{\"a\": 1}\n\n{\"a\": 2}\n":          `{"a": 1}|{"a": 2}`,
 		"[{\"a\":1}]\n[{\"a\":2}]\n":          asLines,
 		"[1, 2, 3]\n":                         asLines,
 		"[INFO] up\n[WARN] down\n":            asLines,

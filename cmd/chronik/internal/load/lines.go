@@ -3,7 +3,6 @@ package load
 import (
 	"bufio"
 	"bytes"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -11,6 +10,8 @@ import (
 	"unicode/utf8"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/chronik-stream/chronik/internal/base/jsonlex"
 )
 
 // lineRecords makes a record of each line. kind is the value of --input.
@@ -23,7 +24,7 @@ func lineRecords(r io.Reader, kind string, skipBlank bool, parse func(line []byt
 		split = scanWhole
 	}
 	scanner, n := bufio.NewScanner(r), 0
-	scanner.Buffer(nil, MaxLine)
+	scanner.Buffer(make([]byte, readSize), MaxLine)
 	scanner.Split(func(data []byte, atEOF bool) (int, []byte, error) {
 		return split(data, atEOF && scanner.Err() == nil) // after a failed read, the rest is only a part of a line
 	})
@@ -76,6 +77,12 @@ func startsAsJSON(line []byte) bool {
 	return string(line) == "[" || object && (len(rest) == 0 || rest[0] == '"' || rest[0] == '\'')
 }
 
+func isJSON(text []byte) bool {
+	l := jsonlex.New(text)
+	l.Value(0)
+	return l.End() == nil
+}
+
 // Oddity describes content that suggests a wrong file encoding or --input. The bytes are still stored unchanged,
 // because they may be intended.
 func Oddity(line int, value []byte) string {
@@ -86,7 +93,7 @@ func Oddity(line int, value []byte) string {
 		return fmt.Sprintf("Line %d is not UTF-8 text, and its bytes are stored as they are. To store text, save or convert it as UTF-8 first.", line)
 	case bytes.IndexByte(value, '\r') >= 0:
 		return fmt.Sprintf("Line %d contains carriage returns, which do not end a record, and is stored as it is. Convert them to line feeds to get one record per line.", line)
-	case startsAsJSON(value) && !json.Valid(value):
+	case startsAsJSON(value) && !isJSON(value):
 		return fmt.Sprintf("Line %d starts as JSON, but is not one valid JSON value. Such lines are stored as text, so a search finds none "+
 			"of their fields. Remove comments, NaN and single quotes; `jq -c` prints one value on each line.", line)
 	}

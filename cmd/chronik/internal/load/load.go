@@ -35,6 +35,8 @@ type Reader struct {
 	KeySeparator  string
 	KeyColumn     string
 	Delimiter     string
+	Decimal       string // point, comma or none; otherwise the cells decide
+	Regular       bool   // the input is a file, so reading ahead holds no record back
 	NoQuotes      bool
 	HeaderRow     bool
 	Tombstones    bool
@@ -67,10 +69,15 @@ func (c *Reader) Warnings() (all []string) {
 	return all
 }
 
-// Records reads an input. Blank lines are records only where a line is nothing but a value.
+// Records reads an input. Blank lines are records only in plain text.
 func (c *Reader) Records(from io.Reader) Next {
+	ext := Extension(c.File)
+	jsonLines := c.DetectJSON && (ext == ".jsonl" || ext == ".ndjson")
 	if c.Input != "bytes" && c.Input != "whole" && !c.Typed {
 		text, err := decoded(from)
+		if err == nil && (c.Input == "csv" || c.Input == "json" || jsonLines) {
+			text, err = withLineFeeds(text)
+		}
 		if err != nil {
 			return failing(err)
 		}
@@ -79,9 +86,7 @@ func (c *Reader) Records(from io.Reader) Next {
 	parse, skipBlank := c.splitLine, c.KeySeparator != "" || c.hasSchema() && !c.Tombstones
 	switch c.Input {
 	case "csv":
-		rows := newCSVRecords(from, c.KeyColumn, c.Delimiter, c.NoQuotes)
-		rows.untyped, rows.anyHeader, rows.warn = c.hasSchema(), c.HeaderRow, c.Warn
-		return rows.next
+		return newCSVRecords(from, c).next
 	case "json":
 		parse, skipBlank = c.parseExported(), true
 	}
@@ -92,11 +97,22 @@ func (c *Reader) Records(from io.Reader) Next {
 	switch {
 	case err != nil:
 		return failing(err)
-	case shape == byLines:
-		return lineRecords(from, c.Input, skipBlank, parse)
+	case shape != byLines && shape != inLines:
+		c.shape.Store(&shape)
+		return jsonRecords(from, shape, parse)
+	case (jsonLines || shape == inLines) && !skipBlank && !c.Tombstones:
+		return lineRecords(from, c.Input, true, jsonLine)
 	}
-	c.shape.Store(&shape)
-	return jsonRecords(from, shape, parse)
+	return lineRecords(from, c.Input, skipBlank, parse)
+}
+
+var errBlank = errors.New("the line is blank") // lineRecords skips it
+
+func jsonLine(line []byte) (*kgo.Record, error) {
+	if len(bytes.TrimSpace(line)) == 0 {
+		return nil, errBlank
+	}
+	return &kgo.Record{Value: line}, nil
 }
 
 func (c *Reader) parseExported() func(line []byte) (*kgo.Record, error) {
@@ -142,7 +158,7 @@ func (c *Reader) splitLine(line []byte) (*kgo.Record, error) {
 	if c.KeySeparator == "" {
 		if c.hasSchema() && !c.Tombstones && len(bytes.TrimSpace(line)) == 0 {
 			c.Warn("Blank lines were skipped. If they stand for tombstones, add -Z, or copy with `consume --json` to keep the keys too.")
-			return nil, errors.New("the line is blank") // lineRecords skips it
+			return nil, errBlank
 		}
 		return &kgo.Record{Value: line}, nil
 	}

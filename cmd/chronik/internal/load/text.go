@@ -54,9 +54,35 @@ func decoded(r io.Reader) (io.Reader, error) {
 	return text, err
 }
 
+// readSize is how much of an input is read at once.
+const readSize = 64 << 10
+
+// withLineFeeds converts a text whose first line ends with only a carriage return, as in Excel's "CSV (Macintosh)". It is for the formats
+// in which that character has no other use. In other text it may redraw a progress bar.
+func withLineFeeds(r io.Reader) (io.Reader, error) {
+	in, start, err := peek(r)
+	start = bytes.TrimLeft(start, "\r\n")
+	if at := bytes.IndexAny(start, "\r\n"); at < 0 || at == len(start)-1 || start[at] == '\n' || bytes.HasPrefix(bytes.TrimLeft(start[at:], "\r"), []byte("\n")) {
+		return in, err
+	}
+	return returnReplacer{in}, err
+}
+
+type returnReplacer struct{ io.Reader }
+
+func (r returnReplacer) Read(p []byte) (int, error) {
+	n, err := r.Reader.Read(p)
+	for i, c := range p[:n] {
+		if c == '\r' {
+			p[i] = '\n'
+		}
+	}
+	return n, err
+}
+
 // peek returns the whole input again, and its start. It reads once, so that a line from a pipe is not held back.
 func peek(r io.Reader) (whole io.Reader, start []byte, err error) {
-	in := bufio.NewReader(r)
+	in := bufio.NewReaderSize(r, readSize)
 	if _, err := in.Peek(1); err != nil && err != io.EOF {
 		return nil, nil, err
 	}
