@@ -17,6 +17,9 @@ import (
 // escape replaces control characters other than those in keep, text direction overrides and invalid UTF-8 by escape
 // sequences. Within a JSON string they mean the same as the characters.
 func escape(text, keep string) string {
+	if isPlainASCII(text) {
+		return text
+	}
 	var out strings.Builder
 	for len(text) > 0 {
 		r, size := utf8.DecodeRuneInString(text)
@@ -35,6 +38,16 @@ func escape(text, keep string) string {
 		text = text[size:]
 	}
 	return out.String()
+}
+
+// isPlainASCII reports whether a text has only characters that are safe to print, as most do.
+func isPlainASCII(text string) bool {
+	for i := range len(text) {
+		if text[i]-' ' > '~'-' ' {
+			return false
+		}
+	}
+	return true
 }
 
 // inline keeps user text on one line of a terminal. Pipes and files get it as it is.

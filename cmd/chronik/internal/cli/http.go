@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"net/netip"
 	"strings"
 	"time"
 
@@ -19,6 +20,7 @@ type httpFlags struct {
 
 	client      *http.Client                            `kong:"-"`
 	credentials func() (user, password string, _ error) `kong:"-"` // nil for anonymous requests
+	now         time.Time                               `kong:"-"` // what "now" means in searches; zero is the node's clock
 	unreachable error                                   `kong:"-"` // set if HTTP is not the address of the selected cluster
 }
 
@@ -66,6 +68,9 @@ func (f *httpFlags) do(req *http.Request) (*http.Response, error) {
 			return nil, err
 		}
 		req.SetBasicAuth(user, password)
+	}
+	if address, err := netip.ParseAddr(req.URL.Hostname()); err == nil && address.IsLoopback() || req.URL.Hostname() == "localhost" {
+		req.Header.Set("Accept-Encoding", "identity") // gzip would cost more than the search
 	}
 	resp, err := cmp.Or(f.client, http.DefaultClient).Do(req)
 	if err != nil {

@@ -147,9 +147,11 @@ func TestTimestampsThatOverflowInTheClient(t *testing.T) {
 			t.Errorf("%d became %d", millis, got)
 		}
 	}
-	hit := foundRecord{}
-	hit.Fields.Timestamp = []int64{1_700_000_000_123_456}
-	if text, err := json.Marshal(hit.line()); err != nil || !bytes.Contains(text, []byte("9999-12-31")) {
+	var found foundAnswer
+	if err := found.decode([]byte(`{"hits":{"hits":[{"_source":{},"fields":{"_timestamp":[1700000000123456]}}]}}`)); err != nil {
+		t.Fatal(err)
+	}
+	if text, err := json.Marshal(found.Hits.Hits[0].foundLine); err != nil || !bytes.Contains(text, []byte("9999-12-31")) {
 		t.Errorf("%s, %v", text, err)
 	}
 }

@@ -2,7 +2,6 @@ package cli
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -15,48 +14,6 @@ import (
 	"strings"
 	"time"
 )
-
-// foundRecord is a hit in a search response.
-type foundRecord struct {
-	Topic  string          `json:"_index"`
-	Source json.RawMessage `json:"_source"`
-	Fields struct {
-		Partition []int32  `json:"_partition"`
-		Offset    []int64  `json:"_offset"`
-		Timestamp []int64  `json:"_timestamp"`
-		Key       []string `json:"_key"`
-		Undecoded []string `json:"_undecoded"`
-		Wrapped   []string `json:"_wrapped"`
-		Headers   []struct {
-			Name  string `json:"name"`
-			Value string `json:"value"`
-		} `json:"_headers"`
-	} `json:"fields"`
-	Highlight map[string][]string `json:"highlight"`
-
-	values map[string][]json.RawMessage // all of Fields
-}
-
-// UnmarshalJSON implements json.Unmarshaler.
-func (r *foundRecord) UnmarshalJSON(text []byte) error {
-	type plain foundRecord
-	var all struct{ Fields map[string][]json.RawMessage }
-	err := cmp.Or(json.Unmarshal(text, (*plain)(r)), json.Unmarshal(text, &all))
-	r.values = all.Fields
-	return err
-}
-
-// timeOf returns the value of a time field that was requested in milliseconds, or nil.
-func (r *foundRecord) timeOf(field string) *time.Time {
-	if field == recordTime || len(r.values[field]) == 0 {
-		return nil
-	}
-	ms, err := strconv.ParseInt(strings.Trim(string(r.values[field][0]), `"`), 10, 64)
-	if at := time.UnixMilli(ms).UTC(); err == nil && at.Year() >= 0 && at.Year() <= 9999 {
-		return &at
-	}
-	return nil
-}
 
 // foundAnswer is the part of a search response that the CLI uses.
 type foundAnswer struct {
@@ -76,13 +33,16 @@ type foundAnswer struct {
 			Value    int64  `json:"value"`
 			Relation string `json:"relation"`
 		} `json:"total"`
-		Hits []foundRecord `json:"hits"`
+		Hits []foundRecord `json:"-"` // see decode
 	} `json:"hits"`
 	Chronik struct {
-		Snapshot map[string]map[int32]int64 `json:"snapshot"` // up to which offset each partition was searched
-		Unknown  []string                   `json:"unknown_fields"`
-		Reading  string                     `json:"reading"`
-		Warnings []string                   `json:"warnings"`
+		Snapshot    map[string]map[int32]int64 `json:"snapshot"` // up to which offset each partition was searched
+		Unknown     []string                   `json:"unknown_fields"`
+		Reading     string                     `json:"reading"`
+		Warnings    []string                   `json:"warnings"`
+		TopicIDs    map[string]string          `json:"topic_ids"`
+		Removed     int                        `json:"removed"`      // hits that the page lacks
+		SearchAfter json.RawMessage            `json:"search_after"` // set with Removed
 	} `json:"_chronik"`
 }
 
@@ -146,19 +106,28 @@ func (f *httpFlags) send(ctx context.Context, wait time.Duration, method, path s
 		return err
 	}
 	req.Header.Set("Content-Type", "application/json")
+	if !f.now.IsZero() {
+		req.Header.Set("Chronik-Now", strconv.FormatInt(f.now.UnixMilli(), 10))
+	}
 	resp, err := f.do(req)
 	if err != nil {
 		return err
 	}
 	defer func() { _ = resp.Body.Close() }() // the body has been read or is not needed
-	answer, err := io.ReadAll(io.LimitReader(resp.Body, maxHTTP))
-	if err != nil {
+	read := bytes.NewBuffer(make([]byte, 0, min(max(0, resp.ContentLength), maxHTTP)+bytes.MinRead))
+	if _, err := read.ReadFrom(io.LimitReader(resp.Body, maxHTTP)); err != nil {
 		return fmt.Errorf("%s: %w", f.HTTP, err)
 	}
+	answer := read.Bytes()
 	if resp.StatusCode/100 != 2 {
 		return refusedBy(f.HTTP, resp, answer)
 	}
-	if err := json.Unmarshal(answer, into); err != nil {
+	if found, is := into.(*foundAnswer); is {
+		err = found.decode(answer)
+	} else {
+		err = json.Unmarshal(answer, into)
+	}
+	if err != nil {
 		return fmt.Errorf("%s did not respond like a Chronik node: %w", f.HTTP, err)
 	}
 	return nil

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"errors"
 	"maps"
 	"net/http"
@@ -65,19 +66,27 @@ func (c *searchCmd) follow(a *app, values url.Values, out *foundPrinter) error {
 // not know which of that partition's records are new.
 func (t *tail) begin() error {
 	for t.a.ctx.Err() == nil {
-		found, err := t.page(t.a, t.values, t.out)
-		if err != nil {
-			return err
+		var hits []foundRecord
+		missing := ""
+		t.seen = nil
+		for found, err := range t.pages(t.a, t.values, t.out) {
+			if err != nil {
+				return err
+			}
+			if t.seen == nil {
+				t.seen = found.Chronik.Snapshot
+			}
+			hits = append(hits, found.Hits.Hits...)
+			missing = cmp.Or(missing, found.missing())
 		}
-		if missing := found.missing(); missing != "" {
+		if missing != "" {
 			t.trouble(missing)
 			_ = deadline.Sleep(t.a.ctx, lostPause)
 			continue
 		}
-		t.seen = found.Chronik.Snapshot
 		t.values.Del("wait") // from here on, records that are indexed late are printed late
-		slices.Reverse(found.Hits.Hits)
-		return t.out.print(found.Hits.Hits)
+		slices.Reverse(hits)
+		return t.out.print(hits)
 	}
 	return nil
 }
@@ -148,7 +157,7 @@ func (t *tail) advance(topic string, partition int32) (more bool, err error) {
 	}
 	next := found.Chronik.Snapshot[topic][partition]
 	if len(hits) == tailPage {
-		next = hits[len(hits)-1].line().Offset + 1
+		next = hits[len(hits)-1].Offset + 1
 	}
 	if t.seen[topic] == nil { // a new topic of a pattern
 		t.seen[topic] = map[int32]int64{}

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"encoding/json"
+	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -67,6 +68,37 @@ func TestSearchCommand(t *testing.T) {
 	if got := ok(t, "", with("topic", "describe", "logs")...); !strings.Contains(got, "Search:   green, 3 records") {
 		t.Errorf("describe: %s", got)
 	}
+}
+
+// The matches need several pages, first for their number, and then also for their size.
+func TestSearchForAllMatches(t *testing.T) {
+	_, flags := node(t)
+	with := func(args ...string) []string { return append(args, flags...) }
+	ok(t, "", with("topic", "create", "logs", "-p", "3", "-c", "search.enable=true")...)
+	const count = maxPage + 500
+	var input strings.Builder
+	for i := range count {
+		fmt.Fprintf(&input, "%d:{\"@timestamp\":%d,\"n\":%[1]d}\n", i, 1767225600000+i/700)
+	}
+	ok(t, input.String(), with("produce", "logs", "--key-separator", ":")...)
+	check := func(want int, args ...string) {
+		t.Helper()
+		seen, last := map[string]bool{}, time.Now().AddDate(1000, 0, 0)
+		for text := range strings.Lines(ok(t, "", append([]string{"search", "logs", "--json"}, args...)...)) {
+			var line foundLine
+			if err := json.Unmarshal([]byte(text), &line); err != nil || seen[*line.Key] || line.Time.After(last) {
+				t.Fatalf("%s: %s is repeated or out of order: %v", args, text, err)
+			}
+			seen[*line.Key], last = true, *line.Time
+		}
+		if len(seen) != want {
+			t.Errorf("%s: %d matches, want %d", args, len(seen), want)
+		}
+	}
+	check(count, "--all")
+	check(maxPage+1, "-n", fmt.Sprint(maxPage+1))
+	ok(t, "", with("cluster", "config", "set", "search.max.result.window=300")...)
+	check(2000, "n:<2000", "--all")
 }
 
 func TestGetAndSearchShowWhatWasWritten(t *testing.T) {

@@ -1,0 +1,118 @@
+package cli
+
+import (
+	"errors"
+	"fmt"
+	"iter"
+	"math"
+	"net/http"
+	"net/url"
+	"strconv"
+	"time"
+
+	"github.com/chronik-stream/chronik/index/dsl"
+)
+
+// maxPage is the most matches that a node returns at once by default.
+const maxPage = 10_000
+
+// newest prints the newest matches, the newest first.
+func (c *searchCmd) newest(a *app, values url.Values, out *foundPrinter) error {
+	progress := c.All && a.attended && a.terminal == nil // on the screen, the matches are the progress
+	if c.All {
+		values = with(values, "allow_partial_search_results", "false", "track_total_hits", strconv.FormatBool(progress))
+	}
+	var first *foundAnswer
+	var shown int64
+	var noted time.Time
+	missing := ""
+	for found, err := range c.pages(a, values, out) {
+		switch {
+		case err != nil && shown > 0:
+			return fmt.Errorf("%w\nThe output ends after %d matches, and is incomplete", err, shown)
+		case err != nil:
+			return err
+		case first == nil:
+			first = found
+			a.warnMissing(found)
+		case found.missing() != "" && found.missing() != missing:
+			a.caution("Incomplete: %s", found.missing())
+		}
+		missing = found.missing()
+		if err := out.print(found.Hits.Hits); err != nil {
+			return err
+		}
+		shown += int64(len(found.Hits.Hits))
+		if progress && time.Since(noted) >= progressEvery {
+			noted = time.Now()
+			fmt.Fprintf(a.stderr, "progress: %d of %d matches\n", shown, first.Hits.Total.Value)
+		}
+	}
+	switch total := first.Hits.Total; {
+	case progress:
+		fmt.Fprintf(a.stderr, "Printed all %d.\n", shown)
+	case !a.json && !c.All && (total.Value > shown || total.Relation == "gte" && shown == int64(c.Max)):
+		fmt.Fprintf(a.stderr, "These are the %d newest. There are more: -n or --all shows them, --count counts them.\n", shown)
+	}
+	return nil
+}
+
+// pages yields the newest matches that the flags ask for, in at least one response or error. Later pages see the records that
+// the first has seen.
+func (c *searchCmd) pages(a *app, values url.Values, out *foundPrinter) iter.Seq2[*foundAnswer, error] {
+	return func(yield func(*foundAnswer, error) bool) {
+		left, body := c.Max, out.body()
+		if c.All {
+			left = math.MaxInt
+		}
+		size, flags := min(left, maxPage), c.httpFlags
+		values := with(values, "sort", out.timeField+":desc,_offset:desc")
+		var first *foundAnswer
+		for {
+			if size < left && flags.now.IsZero() {
+				flags.now = time.Now()
+			}
+			asked := min(size, left)
+			found, err := flags.search(a.ctx, c.Timeout, c.Topic, "_search", with(values, "size", strconv.Itoa(asked)), body)
+			if asked > 1 && mayBeTooLarge(err) {
+				size = max(1, asked/8)
+				continue
+			}
+			if err == nil && first != nil {
+				err = checkSameTopics(first, found)
+			}
+			if !yield(found, err) || err != nil {
+				return
+			}
+			hits := found.Hits.Hits
+			left -= len(hits)
+			if left == 0 || len(hits)+found.Chronik.Removed < asked {
+				return
+			}
+			body["search_after"] = found.Chronik.SearchAfter
+			if found.Chronik.Removed == 0 {
+				body["search_after"] = hits[len(hits)-1].sort
+			}
+			if first == nil {
+				first = found
+				body["max_offset"] = found.Chronik.Snapshot
+				values.Set("track_total_hits", "false")
+			}
+		}
+	}
+}
+
+// mayBeTooLarge reports whether a node may have rejected a page for its number of hits, its bytes or its memory.
+func mayBeTooLarge(err error) bool {
+	refused, is := errors.AsType[*refusedError](err)
+	return is && (refused.kind == dsl.IllegalArgument || refused.status == http.StatusTooManyRequests && refused.kind == "circuit_breaking_exception")
+}
+
+func checkSameTopics(first, later *foundAnswer) error {
+	for name, id := range first.Chronik.TopicIDs {
+		if later.Chronik.TopicIDs[name] != id {
+			return fmt.Errorf("topic %s was deleted during the search", name)
+		}
+	}
+	return nil
+}
