@@ -48,6 +48,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/service/backup"
 	"github.com/chronik-stream/chronik/internal/service/leaderstats"
 	"github.com/chronik-stream/chronik/internal/service/mirror"
+	"github.com/chronik-stream/chronik/internal/service/notify"
 	"github.com/chronik-stream/chronik/internal/service/schemaregistry"
 	"github.com/chronik-stream/chronik/internal/service/search"
 	"github.com/chronik-stream/chronik/internal/service/status"
@@ -127,6 +128,8 @@ type Options struct {
 	BackupStore string
 	// MirrorSources is a directory with a file NAME.yaml for each cluster that topics may be mirrored from.
 	MirrorSources string
+	// NotifyTargets is a directory with a file NAME.yaml for each webhook that alerts may be sent to.
+	NotifyTargets string
 	// Restore applies while the node belongs to no cluster.
 	Restore Restore
 	// Rack is this node's failure domain.
@@ -214,6 +217,7 @@ type Broker struct {
 	tenants   *tenants.Keeper
 	backups   *backup.Node
 	mirrors   *mirror.Node
+	notifier  *notify.Service
 	tier      *tier.Node
 	open      chan struct{} // closed once the services exist; other nodes can send requests earlier
 
@@ -373,10 +377,11 @@ func (b *Broker) initServices(background, requests context.Context) (err error) 
 	if err != nil {
 		return err
 	}
+	b.notifier = b.newNotifier()
 	indexDir := filepath.Join(b.options.DataDir, "index")
 	b.searching, err = search.New(requests, search.Options{
 		NodeID: b.nodeID, Dir: indexDir, MaxOpen: b.files.chunks,
-		Budget: b.budget, Schemas: b.schemas.Of, Tier: b.tier,
+		Budget: b.budget, Schemas: b.schemas.Of, Tier: b.tier, Notify: b.notifier,
 		Warnings: func(ctx context.Context, tenant string, topics []string) []string {
 			return b.mirrors.Warnings(ctx, tenant, topics)
 		},
@@ -410,7 +415,7 @@ func (b *Broker) initServices(background, requests context.Context) (err error) 
 	})
 	b.status = status.New(status.Options{
 		NodeID: b.nodeID, Meta: b.meta, Cluster: b.cluster, Host: b.host, Groups: b.groups, Txns: b.txns, Index: b.searching.IndexOf,
-		Logger: b.logger, Logs: b.logs, Inspect: []func(finding.Report){b.inspect, b.inspectClock, b.inspectRetention, b.searching.Inspect, b.api.Inspect, b.mirrors.Inspect},
+		Logger: b.logger, Logs: b.logs, Inspect: []func(finding.Report){b.inspect, b.inspectClock, b.inspectRetention, b.searching.Inspect, b.api.Inspect, b.mirrors.Inspect, b.notifier.Inspect},
 		StartupWarnings: b.startupWarnings, StoreHealth: b.backups.Health, MaxGroups: func() int { return b.settings.Broker().MetricsMaxGroups }, Now: b.now, Registerer: b.options.Registry,
 	})
 	b.status.SetBounds(leaderstats.Node{
@@ -470,6 +475,7 @@ func (b *Broker) startServices(background context.Context) (*errgroup.Group, err
 	work.Go(func() error { return b.groups.Run(requests) })
 	work.Go(func() error { return b.backups.Run(requests) })
 	work.Go(func() error { return b.mirrors.Run(requests) })
+	work.Go(func() error { return b.notifier.Run(requests) })
 	work.Go(func() error { return b.console.Run(requests) })
 	return work, nil
 }

@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"github.com/chronik-stream/chronik/cluster"
+	"github.com/chronik-stream/chronik/internal/api/alerts"
 	"github.com/chronik-stream/chronik/internal/api/apikey"
 	"github.com/chronik-stream/chronik/internal/api/console"
 	"github.com/chronik-stream/chronik/internal/api/elastic"
@@ -75,6 +76,7 @@ func (b *Broker) openHTTP(life context.Context, gate *httpserver.Gate, apiKeys *
 	b.searchAPI = b.newSearchAPI(apiKeys)
 	b.web.Open(httpserver.APIs{
 		Gate: gate, Console: b.console, Search: b.searchAPI, Tenants: b.tenants, Backups: b.backups, Mirrors: b.mirrors, Audit: b.audit,
+		Alerts: alerts.New(alerts.Options{Searches: b.searching.Searcher().SavedSearches(), Who: b.searching.Who}),
 		Status: func(tenant string) rest.Source { return b.status.In(tenant) },
 		Registry: registry.New(life, registry.Options{
 			Schemas: b.schemas, Who: gate.Caller, Rights: b.rights, Settings: b.settings, Isolated: b.cluster.Isolated,

@@ -9,6 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/chronik-stream/chronik/internal/api/alerts"
 	"github.com/chronik-stream/chronik/internal/api/console"
 	"github.com/chronik-stream/chronik/internal/api/elastic"
 	"github.com/chronik-stream/chronik/internal/api/ingest"
@@ -27,7 +28,7 @@ func TestRequiredAuthenticationCoversEveryRoute(t *testing.T) {
 	n.createTopic("t", 1, "search.enable", "true")
 	public := []string{"GET /metrics", "GET /console/api/session", "DELETE /console/api/session"}
 	closedInSearch := []string{"GET /_security/_authenticate", "GET /_security/api_key", "POST /{topic}/_chronik/rebuild"}
-	routes := slices.Concat(rest.Routes(), elastic.Endpoints(), ingest.Endpoints(), console.Routes(), registry.Routes())
+	routes := slices.Concat(rest.Routes(), elastic.Endpoints(), ingest.Endpoints(), console.Routes(), registry.Routes(), alerts.Routes())
 	for _, security := range []Security{{KafkaAuth: "required"}, {KafkaAuth: "required", AnonymousSearch: true}} {
 		n.stop()
 		n.options.Security = security

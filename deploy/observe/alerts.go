@@ -113,6 +113,8 @@ var Alerts = []Alert{
 		`max by (job, namespace, cluster, tenant, topic) (max_over_time(chronik_mirror_stopped_partitions[2m]) > 0 or max_over_time(chronik_mirror_inconsistent[2m]) > 0` +
 			` or chronik_mirror_behind_seconds > seconds(1h) or increase(chronik_mirror_skipped_offsets_total[1h]) > 0)`, 10 * time.Minute,
 		"A mirror topic of JOB has stopped, is an hour behind, or differs from its source"},
+	{"ChronikNotificationsFail", ticket, `chronik_notify_failing_targets > 0`, 5 * time.Minute,
+		"INSTANCE cannot send notifications to a target"},
 	{"ChronikCertificateEnds", ticket, `chronik_tls_expiry_seconds < 14 * 86400`, 5 * time.Minute,
 		"The certificate of LISTENER on INSTANCE expires within 14 days"},
 	{"ChronikHandlerBug", ticket,

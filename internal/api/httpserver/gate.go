@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/chronik-stream/chronik/cluster/liveconfig"
+	"github.com/chronik-stream/chronik/internal/api/alerts"
 	"github.com/chronik-stream/chronik/internal/api/elastic"
 	"github.com/chronik-stream/chronik/internal/api/rest"
 	"github.com/chronik-stream/chronik/internal/base/config"
@@ -68,7 +69,8 @@ func (g *Gate) identify(r *http.Request, strict bool) (authz.Caller, error) {
 	}
 	anonymous, mode := authn.Anonymous(r), g.Settings.Broker().Security
 	strict = strict || mode == config.SecurityEnforcing || g.Authn.IsRestricted(r)
-	owned := strings.HasPrefix(r.URL.Path, "/v1/searches/") // a saved search needs its owner once ACLs are enforced
+	// A saved search needs its owner once ACLs are enforced.
+	owned := strings.HasPrefix(r.URL.Path, "/v1/searches/") || strings.HasPrefix(r.URL.Path, alerts.Prefix)
 	if mode == config.SecurityOpen && !strict && !owned || r.Header.Get("Authorization") == "" {
 		return anonymous, nil
 	}

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"sync/atomic"
 
+	"github.com/chronik-stream/chronik/internal/api/alerts"
 	"github.com/chronik-stream/chronik/internal/api/console"
 	"github.com/chronik-stream/chronik/internal/api/ingest"
 	"github.com/chronik-stream/chronik/internal/api/ingest/shipper"
@@ -27,15 +28,15 @@ import (
 
 // APIs are the handlers that a node serves once it has loaded its metadata. All are required, except Audit.
 type APIs struct {
-	Gate                     *Gate
-	Console                  *console.Console
-	Registry, Ingest, Search http.Handler
-	Status                   func(tenant string) rest.Source
-	Tenants                  rest.Tenants
-	Backups                  *backup.Node
-	Mirrors                  *mirror.Node
-	Audit                    *audit.Log
-	Link                     func() endpoint.Link // tells clients of /readyz where the Kafka port is
+	Gate                             *Gate
+	Console                          *console.Console
+	Registry, Ingest, Search, Alerts http.Handler
+	Status                           func(tenant string) rest.Source
+	Tenants                          rest.Tenants
+	Backups                          *backup.Node
+	Mirrors                          *mirror.Node
+	Audit                            *audit.Log
+	Link                             func() endpoint.Link // tells clients of /readyz where the Kafka port is
 }
 
 // Port serves the probes and the metrics from the start, and the APIs once the node is ready.
@@ -79,6 +80,8 @@ func (p *Port) route(w http.ResponseWriter, r *http.Request) {
 	switch apis := p.apis.Load(); {
 	case apis.Console.Serves(r):
 		apis.Console.ServeHTTP(w, r)
+	case strings.HasPrefix(r.URL.Path, alerts.Prefix):
+		apis.Alerts.ServeHTTP(w, r)
 	case registry.Serves(r):
 		apis.Registry.ServeHTTP(w, r)
 	case ingest.Serves(r):

@@ -15,6 +15,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/security/audit"
 	"github.com/chronik-stream/chronik/internal/service/admin"
 	"github.com/chronik-stream/chronik/internal/service/alias"
+	"github.com/chronik-stream/chronik/internal/service/notify"
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
@@ -137,9 +138,11 @@ func (k *kind) change(h *handler, ctx context.Context, q *request, e *audit.Entr
 	return h.applyPolicy(ctx, q)
 }
 
-// countTemplates leaves out the saved searches and the aliases, which have the same resource type.
+// countTemplates leaves out the saved searches, their alerts and the aliases, which have the same resource type.
 func countTemplates(img *raftmeta.Image, tenant string) int {
-	isOther := func(name string) bool { return strings.HasPrefix(name, "search/") || name == alias.ConfigName }
+	isOther := func(name string) bool {
+		return strings.HasPrefix(name, "search/") || strings.HasPrefix(name, notify.ConfigPrefix) || name == alias.ConfigName
+	}
 	return len(slices.DeleteFunc(img.ConfigNames(tenant, raftmeta.TemplateResource), isOther))
 }
 

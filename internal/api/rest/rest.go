@@ -156,7 +156,7 @@ func New(o Options) http.Handler {
 		mux.HandleFunc(one.pattern, serve)
 	}
 	mux.HandleFunc("/", whenReady(o.Health, o.Search.ServeHTTP))
-	for _, pattern := range []string{"POST /v1/logs", "GET /v1/topics/{topic}/record", "/v1/searches", "/v1/searches/{name}"} {
+	for _, pattern := range []string{"POST /v1/logs", "GET /v1/topics/{topic}/record", "/v1/searches", "/v1/searches/{name}", "/v1/alerts/"} {
 		mux.HandleFunc(pattern, whenReady(o.Health, o.Search.ServeHTTP))
 	}
 	mux.HandleFunc("/v1/", func(w http.ResponseWriter, r *http.Request) {

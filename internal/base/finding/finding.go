@@ -29,6 +29,7 @@ const (
 	SearchBehind       Kind = "search_behind"
 	SearchIncomplete   Kind = "search_incomplete"
 	SavedSearchFails   Kind = "saved_search_fails"
+	NotificationsFail  Kind = "notifications_fail"
 	ShortRetention     Kind = "short_retention"
 	RecordsMissed      Kind = "records_missed"
 	GroupBehind        Kind = "group_behind"

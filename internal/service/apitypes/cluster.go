@@ -46,7 +46,8 @@ type Cluster struct {
 // Problem is something that needs an operator's attention. Its lists have at most MaxListed entries, and name a tenant's
 // topic or group as in acme/orders.
 type Problem struct {
-	Severity string   `json:"severity"` // error, which makes the cluster unhealthy, or warning
+	Kind     string   `json:"kind,omitempty"` // such as disk_full; it stays the same while the summary changes
+	Severity string   `json:"severity"`       // error, which makes the cluster unhealthy, or warning
 	Summary  string   `json:"summary"`
 	Runbook  string   `json:"runbook,omitempty"` // a page in docs/runbooks; without one, the summary says what to do
 	Nodes    []int32  `json:"nodes,omitempty"`

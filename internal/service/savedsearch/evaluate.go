@@ -3,7 +3,6 @@ package savedsearch
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
@@ -15,12 +14,11 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/chronik-stream/chronik/cluster/fanout"
 	"github.com/chronik-stream/chronik/index"
-	"github.com/chronik-stream/chronik/index/dsl"
 	"github.com/chronik-stream/chronik/index/mapping"
 	"github.com/chronik-stream/chronik/internal/base/deadline"
 	"github.com/chronik-stream/chronik/internal/base/finding"
+	"github.com/chronik-stream/chronik/internal/service/notify"
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
@@ -35,7 +33,6 @@ const (
 	tenantsAtOnce = 4
 	// staleAfter is the age at which a count no longer stands for the present.
 	staleAfter = 3 * interval
-	peerWait   = 2 * time.Second
 )
 
 // Result is the outcome of an evaluation: a count or an error.
@@ -45,11 +42,16 @@ type Result struct {
 	Error string    `json:"error,omitempty"`
 	// Warning says why the search may not mean what its author meant. The count is right for the search as it is.
 	Warning string `json:"warning,omitempty"`
+
+	Alerts   []Alert         `json:"alerts,omitempty"` // that are firing; a failed evaluation keeps them
+	Delivery notify.Delivery `json:"delivery,omitzero"`
+	Topics   []string        `json:"topics,omitempty"` // that the values of Alerts come from; only for other nodes
 }
 
 type result struct {
 	Result
 	definition string // that was evaluated
+	silence    string // that it was judged with
 	took       time.Duration
 }
 
@@ -63,6 +65,9 @@ func (s *Service) Run(ctx context.Context) error {
 	running.SetLimit(tenantsAtOnce)
 	var busy sync.Map // the tenants that are being evaluated
 	for deadline.Sleep(ctx, tick) == nil {
+		if s.o.Ready() == nil {
+			s.endAlerts(ctx)
+		}
 		for tenant, due := range s.due() { // in random order, so that no tenant is always last
 			if _, taken := busy.LoadOrStore(tenant, true); taken {
 				continue
@@ -82,17 +87,22 @@ func (s *Service) Run(ctx context.Context) error {
 	return running.Wait()
 }
 
-// due returns the searches to evaluate now, by tenant, and drops the results of those that this node no longer has.
-func (s *Service) due() map[string][]string {
-	img, now := s.o.Meta.Image(), s.o.Now()
-	tenants, due, kept := []string{""}, map[string][]string{}, map[raftmeta.ConfigKey]bool{}
+func tenantsOf(img *raftmeta.Image) []string {
+	tenants := []string{""}
 	for t := range img.Tenants() {
 		tenants = append(tenants, t.Name)
 	}
+	return slices.Compact(tenants)
+}
+
+// due returns the searches to evaluate now, by tenant, and drops the results of those that this node no longer has.
+func (s *Service) due() map[string][]string {
+	img, now := s.o.Meta.Image(), s.o.Now()
+	due, kept := map[string][]string{}, map[raftmeta.ConfigKey]bool{}
 	ready := s.o.Ready() == nil
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for _, tenant := range slices.Compact(tenants) {
+	for _, tenant := range tenantsOf(img) {
 		for _, name := range names(img, tenant) {
 			key := keyOf(tenant, name)
 			text := img.ConfigOf(key)[valueKey]
@@ -101,7 +111,7 @@ func (s *Service) due() map[string][]string {
 			}
 			last := s.results[key]
 			kept[key] = true
-			if ready && (last.definition != text || now.Sub(last.At).Abs() >= last.pause()) {
+			if ready && (last.definition != text || last.silence != img.ConfigOf(key)[silenceKey] || now.Sub(last.At).Abs() >= last.pause()) {
 				due[tenant] = append(due[tenant], name)
 			}
 		}
@@ -122,29 +132,50 @@ func (r *result) pause() time.Duration {
 	return interval - tick
 }
 
-func (s *Service) evaluate(ctx context.Context, tenant, name string) {
+func (s *Service) evaluate(life context.Context, tenant, name string) {
 	img := s.o.Meta.Image()
 	saved, text := load(img, tenant, name)
-	r := result{Result: Result{At: s.o.Now()}, definition: text}
-	ctx, cancel := context.WithTimeout(ctx, s.timeLeft(tenant, name))
+	r := result{Result: Result{At: s.o.Now()}, definition: text, silence: img.ConfigOf(keyOf(tenant, name))[silenceKey]}
+	if saved.Window == "" { // it has just been changed
+		return
+	}
+	ctx, cancel := context.WithTimeout(life, s.timeLeft(tenant, name))
 	defer cancel()
-	found, err := s.count(ctx, img, tenant, &saved)
+	found, err := s.count(ctx, tenant, &saved, r.At)
 	undated := ""
 	if err == nil {
 		undated, err = s.checkTimeField(ctx, tenant, &saved, found.Total)
 	}
 	r.took = s.o.Now().Sub(r.At)
+	var counted *tally
 	switch {
+	case life.Err() != nil:
+		return
 	case err == nil:
+		counted = tallyOf(found)
+		r.Topics = topicsOf(found)
 		r.Count, r.Warning = new(found.Total), cmp.Or(undated, strings.Join(saved.reading().Notices, " "), warningOf(found))
 	case ctx.Err() != nil:
 		r.Error = fmt.Sprintf("the saved searches of this tenant take more than %v a minute: make them narrower, or delete some", tenantTime)
 	default:
 		r.Error = fmt.Sprintf("%.500s", err)
 	}
+	if saved.isSet() {
+		s.judge(life, tenant, name, &saved, &r, counted)
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if last := s.results[keyOf(tenant, name)]; counted == nil && last.definition == text {
+		r.Topics = last.Topics
+	}
 	s.results[keyOf(tenant, name)] = r
+}
+
+func topicsOf(found *index.Answer) (topics []string) {
+	for _, shard := range found.Shards {
+		topics = append(topics, shard.Topic)
+	}
+	return slices.Compact(topics)
 }
 
 func warningOf(found *index.Answer) string {
@@ -167,7 +198,9 @@ func (s *Service) timeLeft(tenant, name string) time.Duration {
 	return left
 }
 
-func (s *Service) count(ctx context.Context, img *raftmeta.Image, tenant string, saved *stored) (*index.Answer, error) {
+// searchAsOwner runs a search unless the owner of a saved search has lost its access to the cluster.
+func (s *Service) searchAsOwner(ctx context.Context, tenant string, saved *stored, r index.Request) (*index.Answer, error) {
+	img := s.o.Meta.Image()
 	t, isTenant := img.Tenant(tenant)
 	_, isUser := img.User(tenant, strings.TrimPrefix(saved.Owner, "User:"))
 	switch {
@@ -180,8 +213,13 @@ func (s *Service) count(ctx context.Context, img *raftmeta.Image, tenant string,
 	case saved.HasPassword && !isUser:
 		return nil, fmt.Errorf("its owner %s was deleted: save the search again as another user", saved.Owner)
 	}
-	window, _ := dsl.ParseDuration(saved.Window) // Save has checked it
-	found, err := complete(s.o.Search(ctx, saved.request(saved.owner(tenant)), window))
+	return s.o.Search(ctx, r, saved.window())
+}
+
+func (s *Service) count(ctx context.Context, tenant string, saved *stored, at time.Time) (*index.Answer, error) {
+	request := saved.request(saved.owner(tenant))
+	request.Now = at
+	found, err := complete(s.searchAsOwner(ctx, tenant, saved, request))
 	switch {
 	case err != nil:
 		return nil, err
@@ -208,8 +246,7 @@ func (s *Service) checkTimeField(ctx context.Context, tenant string, saved *stor
 	if saved.TimeField == "@timestamp" || saved.TimeField == mapping.TimestampField { // every record has these
 		return "", nil
 	}
-	window, _ := dsl.ParseDuration(saved.Window) // Save has checked it
-	undated, err := complete(s.o.Search(ctx, saved.undatedRequest(saved.owner(tenant)), window))
+	undated, err := complete(s.o.Search(ctx, saved.undatedRequest(saved.owner(tenant)), saved.window()))
 	if err != nil || undated.Total == 0 {
 		return "", err
 	}
@@ -248,61 +285,4 @@ func (s *Service) Inspect(report finding.Report) {
 	if len(failing) > 0 {
 		report.Explain(finding.SavedSearchFails, slices.Min(failing))
 	}
-}
-
-// PeerPrefix begins a request for ServePeer. No message of package index begins with it.
-const PeerPrefix = "\xffsaved:"
-
-// ServePeer returns the results of a tenant's searches on this node.
-func (s *Service) ServePeer(body []byte) ([]byte, error) {
-	tenant, byName := strings.TrimPrefix(string(body), PeerPrefix), map[string]Result{}
-	for key, r := range s.current() {
-		if key.Tenant == tenant {
-			byName[strings.TrimPrefix(key.Name, namePrefix)] = r
-		}
-	}
-	return json.Marshal(byName)
-}
-
-// addResults asks the nodes that evaluate the searches of a list.
-func (s *Service) addResults(ctx context.Context, img *raftmeta.Image, tenant string, list []Search) {
-	ctx, cancel := context.WithTimeout(ctx, peerWait)
-	defer cancel()
-	byNode := map[int32][]*Search{}
-	for i := range list {
-		if one := &list[i]; one.Window != "" {
-			node := evaluatorOf(img, tenant, one.Name)
-			one.AlertRule, byNode[node] = alertRule(tenant, one.Name), append(byNode[node], one)
-		}
-	}
-	results := map[int32]map[string]Result{}
-	ask := func(ctx context.Context, node int32) (map[string]Result, error) {
-		return s.resultsOf(ctx, node, tenant)
-	}
-	failed := fanout.Ask(ctx, slices.Collect(maps.Keys(byNode)), ask, func(node int32, r map[string]Result) { results[node] = r })
-	for node, searches := range byNode {
-		for _, one := range searches {
-			r, evaluated := results[node][one.Name]
-			if failed[node] != nil {
-				r.Error = fmt.Sprintf("node %d, which evaluates this search, does not respond", node)
-			} else if !evaluated {
-				r.Error = "it has not been evaluated yet"
-			}
-			one.Last = &r
-		}
-	}
-}
-
-func (s *Service) resultsOf(ctx context.Context, node int32, tenant string) (results map[string]Result, err error) {
-	body := []byte(PeerPrefix + tenant)
-	if node == s.o.NodeID {
-		body, err = s.ServePeer(body)
-	} else {
-		body, err = s.o.Call(ctx, node, body)
-	}
-	if err != nil {
-		return nil, err
-	}
-	err = json.Unmarshal(body, &results)
-	return results, err
 }

@@ -1,10 +1,10 @@
-// Package savedsearch stores named searches in the metadata, and counts the matches of those that have a window.
-// Invariants:
+// Package savedsearch stores named searches in the metadata, and counts the matches of those that have a window. One
+// with a Rule is an alert, whose state and messages package notify keeps. Invariants:
 //
 //   - A count is exact. An evaluation that fails or is incomplete has an error and no count, so it cannot pass for 0.
 //   - An evaluation has the permissions that the owner has at that moment, and uses the tenant's search quota.
 //   - One node evaluates each search: the one that would coordinate a consumer group with its name.
-//   - A user sees only the searches whose topics it may read.
+//   - A user sees only the searches whose topics it may read, and the values of their alerts only if it may read what was counted.
 package savedsearch
 
 import (
@@ -15,7 +15,6 @@ import (
 	"fmt"
 	"math"
 	"net/netip"
-	"net/url"
 	"regexp"
 	"slices"
 	"strconv"
@@ -32,6 +31,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/security/acl"
 	"github.com/chronik-stream/chronik/internal/security/audit"
 	"github.com/chronik-stream/chronik/internal/security/authz"
+	"github.com/chronik-stream/chronik/internal/service/notify"
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
@@ -44,6 +44,9 @@ const (
 	maxWindow    = 24 * time.Hour
 )
 
+// defaultWindow is that of a search with a Rule.
+const defaultWindow = "5m"
+
 // Definition is what a user saves.
 type Definition struct {
 	Topics  []string `json:"topics"` // names and patterns
@@ -55,6 +58,7 @@ type Definition struct {
 	// From and To are the time range that the console opens the search with: ms since the epoch, or a time before now such as -1h.
 	From string `json:"from,omitempty"`
 	To   string `json:"to,omitempty"`
+	Rule
 }
 
 // stored is a search as the metadata has it. See docs/internals/format/metadata.md.
@@ -74,6 +78,9 @@ type Search struct {
 	CanChange bool    `json:"can_change"`
 	Last      *Result `json:"last_evaluation,omitempty"` // with a window
 	AlertRule string  `json:"alert_rule,omitempty"`      // with a window
+	// State is firing, ok or unknown, for a search with a Rule.
+	State         string    `json:"state,omitempty"`
+	SilencedUntil time.Time `json:"silenced_until,omitzero"`
 }
 
 // Options are what a Service needs of its node. All are required, except Audit.
@@ -86,6 +93,8 @@ type Options struct {
 	Call     func(ctx context.Context, node int32, body []byte) ([]byte, error) // passes body to ServePeer on another node
 	Ready    func() error
 	Isolated func() bool
+	Stale    func() bool // the cluster may have given the searches of this node to another
+	Notify   *notify.Service
 	Now      func() time.Time
 
 	Audit      *audit.Log
@@ -114,6 +123,7 @@ func New(o Options) *Service {
 const (
 	namePrefix = "search/"
 	valueKey   = "definition"
+	silenceKey = "silenced.until"
 )
 
 func keyOf(tenant, name string) raftmeta.ConfigKey {
@@ -151,16 +161,21 @@ func (s *Service) mayChange(who index.Principal, saved *stored) bool {
 
 // mayRead reports whether a user may read every topic that a search covers.
 func (s *Service) mayRead(img *raftmeta.Image, who index.Principal, saved *stored) bool {
-	may, some := s.rightsOf(who), false
+	some := false
 	for t := range img.Topics(who.Tenant) {
 		if slices.ContainsFunc(saved.Topics, func(pattern string) bool { return mapping.Matches(strings.Trim(pattern, `"`), t.Name) }) {
-			if !who.Scope.Reads(t.Name) || !may.Super() && !may.Has(acl.Read, acl.Topic, t.Name) {
+			if !s.mayReadTopic(who, t.Name) {
 				return false
 			}
 			some = true
 		}
 	}
 	return some
+}
+
+func (s *Service) mayReadTopic(who index.Principal, topic string) bool {
+	may := s.rightsOf(who)
+	return who.Scope.Reads(topic) && (may.Super() || may.Has(acl.Read, acl.Topic, topic))
 }
 
 // List returns the searches that a user may see, by name. With a name it returns only that one, or an error.
@@ -173,13 +188,17 @@ func (s *Service) List(ctx context.Context, who index.Principal, only string) ([
 		}
 		saved, _ := load(img, who.Tenant, name)
 		if changes := s.mayChange(who, &saved); changes || s.mayRead(img, who, &saved) {
-			list = append(list, Search{Name: name, Definition: saved.Definition, Owner: saved.Owner, CanChange: changes})
+			one := Search{Name: name, Definition: saved.Definition, Owner: saved.Owner, CanChange: changes}
+			if until := silencedUntil(img, who.Tenant, name); until.After(s.o.Now()) {
+				one.SilencedUntil = until
+			}
+			list = append(list, one)
 		}
 	}
 	if only != "" && len(list) == 0 {
-		return nil, reject(index.IndexNotFound, "no such saved search: %.100s", only)
+		return nil, noSuchSearch(only)
 	}
-	s.addResults(ctx, img, who.Tenant, list)
+	s.addResults(ctx, img, who, list)
 	return list, nil
 }
 
@@ -200,72 +219,126 @@ func inOneUnit(text string) string {
 	return fmt.Sprintf("%ds", d/time.Second)
 }
 
+// prepare fills in the defaults of a definition, and checks it.
+func (d *Definition) prepare() error {
+	d.TimeField = cmp.Or(d.TimeField, "@timestamp")
+	d.Columns = append([]string{}, d.Columns...)
+	d.Window = inOneUnit(d.Window)
+	if d.isSet() {
+		d.Window = cmp.Or(d.Window, defaultWindow)
+	}
+	if d.isSet() && d.Above == nil && d.Below == nil {
+		d.Above = new(int64(0))
+	}
+	switch {
+	case len(d.Topics) == 0:
+		return reject(dsl.IllegalArgument, "a saved search needs [topics]")
+	case d.Window != "" && (d.window() < minWindow || d.window() > maxWindow):
+		return reject(dsl.IllegalArgument, "[window] must be a duration from 1m to 24h, found [%.100s]", d.Window)
+	case !validTime.MatchString(d.From) || !validTime.MatchString(d.To):
+		return reject(dsl.IllegalArgument, "[from] and [to] must be milliseconds since the epoch, or a time before now such as -1h")
+	case d.Above != nil && d.Below != nil:
+		return reject(dsl.IllegalArgument, "an alert has either [above] or [below]: save a second search for the other")
+	case d.Above != nil && *d.Above < 0:
+		return reject(dsl.IllegalArgument, "[above] must be at least 0, which alerts on any match")
+	case d.Below != nil && *d.Below < 1:
+		return reject(dsl.IllegalArgument, "[below] must be at least 1, which alerts when nothing matches")
+	case len(d.By) > maxValueBytes:
+		return reject(dsl.IllegalArgument, "[by] must be the name of a field, with up to %d bytes", maxValueBytes)
+	}
+	return nil
+}
+
 // Save creates or replaces a search, whose owner the user becomes.
 func (s *Service) Save(ctx context.Context, who index.Principal, name string, d Definition) (err error) {
-	d.TimeField, d.Columns = cmp.Or(d.TimeField, "@timestamp"), append([]string{}, d.Columns...)
-	d.Window = inOneUnit(d.Window)
-	_, hasPassword := s.o.Meta.Image().User(who.Tenant, strings.TrimPrefix(who.Name, "User:"))
-	saved := stored{d, who.Name, who.Address, hasPassword}
-	text, _ := json.Marshal(saved) // strings cannot fail
-	defer func() { s.audit(who, "SaveSearch", name, string(text), err) }()
-	window, _ := dsl.ParseDuration(d.Window)
+	invalid := d.prepare()
+	img := s.o.Meta.Image()
+	_, hasPassword := img.User(who.Tenant, strings.TrimPrefix(who.Name, "User:"))
+	text, _ := json.Marshal(stored{d, who.Name, who.Address, hasPassword}) // strings cannot fail
+	defer func() { s.audit(who, "SaveSearch", "saved search "+name, string(text), err) }()
 	switch {
 	case !validName.MatchString(name):
 		return reject(dsl.IllegalArgument, "the name of a saved search has up to 100 letters, digits, spaces, '.', '_' and '-'")
-	case len(d.Topics) == 0 || len(text) > maxBytes:
-		return reject(dsl.IllegalArgument, "a saved search needs [topics], and may have %d bytes", maxBytes)
-	case d.Window != "" && (window < minWindow || window > maxWindow):
-		return reject(dsl.IllegalArgument, "[window] must be a duration from 1m to 24h, found [%s]", d.Window)
-	case !validTime.MatchString(d.From) || !validTime.MatchString(d.To):
-		return reject(dsl.IllegalArgument, "[from] and [to] must be milliseconds since the epoch, or a time before now such as -1h")
+	case invalid != nil:
+		return invalid
+	case len(text) > maxBytes:
+		return reject(dsl.IllegalArgument, "a saved search may have %d bytes", maxBytes)
+	case d.isSet() && img.FeatureLevel() < raftmeta.SafeDefaultsLevel:
+		return reject(dsl.IllegalArgument, "thresholds and notifications need feature level %d: upgrade all nodes, then run `chronik cluster upgrade`",
+			raftmeta.SafeDefaultsLevel)
 	}
 	check := d.request(who)
 	check.Raw.Values.Set("partition", strconv.Itoa(math.MaxInt32)) // no topic has it, so the search ends after planning
-	if _, err := s.o.Search(ctx, check, window); err != nil {
+	if _, err := s.o.Search(ctx, check, d.window()); err != nil {
 		return err
 	}
-	return s.change(ctx, who, name, string(text), d.Window != "")
+	if d.Notify != "" {
+		if err := s.o.Notify.CheckTarget(who.Tenant, d.Notify); err != nil {
+			return reject(dsl.IllegalArgument, "%v", err)
+		}
+	}
+	old, oldText, err := s.loadForChange(ctx, who, name)
+	if err != nil {
+		return err
+	}
+	if all, windows := s.countOthers(who.Tenant, name); oldText == "" && all >= maxSearches || d.Window != "" && old.Window == "" && windows >= maxEvaluated {
+		return reject(dsl.IllegalArgument, "a tenant may have %d saved searches, %d of them with a window: delete some", maxSearches, maxEvaluated)
+	}
+	return s.propose(ctx, keyOf(who.Tenant, name), oldText, raftmeta.ConfigOp{Key: valueKey, Value: string(text)})
+}
+
+// countOthers counts the searches of a tenant with another name, and those of them that have a window.
+func (s *Service) countOthers(tenant, name string) (all, windows int) {
+	img := s.o.Meta.Image()
+	for _, other := range names(img, tenant) {
+		if other == name {
+			continue
+		}
+		all++
+		if saved, _ := load(img, tenant, other); saved.Window != "" {
+			windows++
+		}
+	}
+	return all, windows
 }
 
 // Delete deletes a search.
-func (s *Service) Delete(ctx context.Context, who index.Principal, name string) error {
-	err := s.change(ctx, who, name, "", false)
-	s.audit(who, "DeleteSavedSearch", name, "", err)
-	return err
+func (s *Service) Delete(ctx context.Context, who index.Principal, name string) (err error) {
+	defer func() { s.audit(who, "DeleteSavedSearch", "saved search "+name, "", err) }()
+	_, oldText, err := s.loadForChange(ctx, who, name)
+	switch {
+	case err != nil:
+		return err
+	case oldText == "":
+		return noSuchSearch(name)
+	}
+	return s.propose(ctx, keyOf(who.Tenant, name), oldText,
+		raftmeta.ConfigOp{Kind: raftmeta.ConfigDelete, Key: valueKey}, raftmeta.ConfigOp{Kind: raftmeta.ConfigDelete, Key: silenceKey})
+}
+
+func noSuchSearch(name string) error {
+	return reject(index.IndexNotFound, "no such saved search: %.100s", name)
 }
 
 // UnavailableError is a change that the cluster cannot make now.
 type UnavailableError struct{ error }
 
-// change stores the text of a search, or deletes the search if text is empty.
-func (s *Service) change(ctx context.Context, who index.Principal, name, text string, evaluated bool) error {
+// loadForChange is load with the current metadata. It fails if the search exists, and the user may not change it.
+func (s *Service) loadForChange(ctx context.Context, who index.Principal, name string) (old stored, text string, _ error) {
 	if err := s.o.Meta.CatchUp(ctx); err != nil {
-		return UnavailableError{fmt.Errorf("the metadata cannot be changed now: %w", err)}
+		return old, "", UnavailableError{fmt.Errorf("the metadata cannot be changed now: %w", err)}
 	}
-	img := s.o.Meta.Image()
-	old, oldText := load(img, who.Tenant, name)
-	others, windows := 0, 0
-	for _, other := range names(img, who.Tenant) {
-		if saved, _ := load(img, who.Tenant, other); other != name && saved.Window != "" {
-			others, windows = others+1, windows+1
-		} else if other != name {
-			others++
-		}
+	old, text = load(s.o.Meta.Image(), who.Tenant, name)
+	if text != "" && !s.mayChange(who, &old) {
+		return old, "", reject(index.Forbidden, "saved search [%s] belongs to another user; changing it needs the ALTER permission on the cluster", name)
 	}
-	switch {
-	case oldText == "" && text == "":
-		return reject(index.IndexNotFound, "no such saved search: %.100s", name)
-	case oldText != "" && !s.mayChange(who, &old):
-		return reject(index.Forbidden, "saved search [%s] belongs to another user; changing it needs the ALTER permission on the cluster", name)
-	case oldText == "" && others >= maxSearches, evaluated && old.Window == "" && windows >= maxEvaluated:
-		return reject(dsl.IllegalArgument, "a tenant may have %d saved searches, %d of them with a window: delete some", maxSearches, maxEvaluated)
-	}
-	key := keyOf(who.Tenant, name)
+	return old, text, nil
+}
+
+// propose changes the config of a search, unless its definition is no longer oldText.
+func (s *Service) propose(ctx context.Context, key raftmeta.ConfigKey, oldText string, ops ...raftmeta.ConfigOp) error {
 	cmd := &raftmeta.SetConfig{Type: key.Type, Name: key.Name, Tenant: key.Tenant}
-	cmd.Change = raftmeta.ConfigChange{Replace: true, Ops: []raftmeta.ConfigOp{{Kind: raftmeta.ConfigExpect, Key: valueKey, Value: oldText}}}
-	if text != "" {
-		cmd.Change.Ops = append(cmd.Change.Ops, raftmeta.ConfigOp{Key: valueKey, Value: text})
-	}
+	cmd.Change.Ops = append([]raftmeta.ConfigOp{{Kind: raftmeta.ConfigExpect, Key: valueKey, Value: oldText}}, ops...)
 	switch _, err := s.o.Meta.Propose(ctx, cmd); {
 	case errors.Is(err, raftmeta.ErrLimitExceeded):
 		return reject(dsl.IllegalArgument, "%v", err)
@@ -275,55 +348,13 @@ func (s *Service) change(ctx context.Context, who index.Principal, name, text st
 	return nil
 }
 
-func (s *Service) audit(who index.Principal, act, name, change string, err error) {
+func (s *Service) audit(who index.Principal, act, resource, change string, err error) {
 	e := audit.Entry{
 		Tenant: who.Tenant, Principal: who.Name, Address: who.Address, Act: act,
-		Resource: fmt.Sprintf("saved search %.100s", name), Change: fmt.Sprintf("%.500s", change), Outcome: "ok",
+		Resource: fmt.Sprintf("%.120s", resource), Change: fmt.Sprintf("%.500s", change), Outcome: "ok",
 	}
 	if err != nil {
 		e.Outcome = fmt.Sprintf("%.500s", err)
 	}
 	s.o.Audit.Note(e)
-}
-
-type object = map[string]any
-
-// request returns the search that counts the matches in the window.
-func (d *Definition) request(who index.Principal) index.Request {
-	return d.requestWith(who, d.inWindow(d.TimeField))
-}
-
-// undatedRequest returns the search that counts the matches that arrived in the window, and have no plausible date in the time
-// field. No window counts those. The bounds rule out numbers that are not times, and no keyword lies between them.
-func (d *Definition) undatedRequest(who index.Principal) index.Request {
-	dated := object{"range": object{d.TimeField: object{"gte": "now-20y", "lte": "now+20y"}}}
-	return d.requestWith(who, append(d.inWindow(mapping.TimestampField), object{"bool": object{"must_not": dated}}))
-}
-
-// inWindow returns the filters that apply the window to a field.
-func (d *Definition) inWindow(field string) []object {
-	window, ok := dsl.ParseDuration(d.Window)
-	if !ok {
-		return []object{}
-	}
-	// The clock of a sender may be a little ahead.
-	return []object{{"range": object{field: object{"gte": fmt.Sprintf("now-%ds", window/time.Second), "lte": "now+1m"}}}}
-}
-
-// reading returns how the query is understood. A query above a limit stays as it is, and the search decides.
-func (d *Definition) reading() dsl.Reading {
-	reading, err := dsl.Read(d.Query, false, dsl.DefaultLimits(), time.Time{})
-	if err != nil {
-		return dsl.Reading{Query: d.Query}
-	}
-	return reading
-}
-
-func (d *Definition) requestWith(who index.Principal, filters []object) index.Request {
-	if query := d.reading().Query; query != "" {
-		filters = append(filters, object{"query_string": object{"query": query, "default_operator": "AND"}})
-	}
-	body, _ := json.Marshal(object{"query": object{"bool": object{"filter": filters}}}) // strings cannot fail
-	values := url.Values{"wait": {"hw"}, "wait_timeout": {"5s"}, "allow_partial_search_results": {"false"}, "allow_no_indices": {"false"}}
-	return index.Request{Who: who, Topics: d.Topics, Raw: dsl.Raw{Form: dsl.CountForm, Values: values, Body: body}}
 }

@@ -27,6 +27,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/security/audit"
 	"github.com/chronik-stream/chronik/internal/security/authz"
 	"github.com/chronik-stream/chronik/internal/service/apitypes"
+	"github.com/chronik-stream/chronik/internal/service/notify"
 	"github.com/chronik-stream/chronik/internal/service/savedsearch"
 	"github.com/chronik-stream/chronik/partition/manager"
 	"github.com/chronik-stream/chronik/partition/tier"
@@ -54,6 +55,7 @@ type Options struct {
 	Tasks    *tasks.Group                                                           // of the searches
 	Who      func(*http.Request) (authz.Caller, error)                              // an error means wrong credentials
 	Rights   *authz.Judge
+	Notify   *notify.Service
 	Audit    *audit.Log // nil if there is none
 
 	// Warnings says which of a tenant's topics may lack records that they are meant to have. CheckWindow fails if that
@@ -130,7 +132,7 @@ func New(life context.Context, o Options) (*Node, error) {
 	})
 	n.saved = savedsearch.New(savedsearch.Options{
 		NodeID: o.NodeID, Meta: o.Meta, CatchUp: others{n}.CatchUp, Rights: o.Rights, Search: n.search, Call: others{n}.Call,
-		Ready: o.Ready, Isolated: o.Isolated, Now: o.Now, Audit: o.Audit, Registerer: o.Registerer,
+		Ready: o.Ready, Isolated: o.Isolated, Stale: o.Stale, Notify: o.Notify, Now: o.Now, Audit: o.Audit, Registerer: o.Registerer,
 	})
 	return n, nil
 }

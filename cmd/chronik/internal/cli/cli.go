@@ -35,7 +35,7 @@ type cli struct {
 	Consume     consumeCmd     `cmd:"" section:"Records" help:"Print the records of a topic."`
 	Search      searchCmd      `cmd:"" section:"Records" help:"Search the records of a searchable topic."`
 	Get         getCmd         `cmd:"" section:"Records" help:"Print the latest record with a key."`
-	SavedSearch savedSearchCmd `cmd:"" section:"Records" aliases:"saved-searches" help:"Save searches, and count their matches for alerts."`
+	SavedSearch savedSearchCmd `cmd:"" section:"Records" aliases:"saved-searches" help:"Save searches, and turn them into alerts."`
 	Schema      schemaCmd      `cmd:"" section:"Topics and clients" aliases:"schemas" help:"Manage the Avro, Protobuf and JSON schemas of the schema registry."`
 	Group       groupCmd       `cmd:"" section:"Topics and clients" aliases:"groups" help:"List, describe, reset and delete consumer groups."`
 	Txn         txnCmd         `cmd:"" section:"Topics and clients" aliases:"txns,transaction,transactions" help:"List, describe and abort transactions."`

@@ -93,9 +93,13 @@ chronik produce orders orders.json
 chronik produce orders-copy records.jsonl --input json
 chronik consume orders --tail 10 --json
 chronik consume orders --from -1h --follow --format '%k %v\n'
-chronik saved-search save errors logs level:error --window 5m
+chronik saved-search save errors logs level:error --window 5m --above 20 --by service --notify oncall
 chronik saved-search list
 chronik saved-search describe errors
+chronik saved-search silence errors --for 2h
+chronik saved-search unsilence errors
+chronik saved-search targets
+chronik saved-search test oncall
 chronik saved-search rule errors
 chronik saved-search delete errors
 chronik schema list orders-value

@@ -64,6 +64,7 @@ type Command struct {
 	ObjectStore       string            `help:"Where backups and tiered storage go, the same on all nodes: s3://BUCKET/PREFIX?endpoint=URL&region=NAME, or a directory. Default: objects in --data-dir." placeholder:"LOCATION"`
 	BackupStore       string            `help:"A second store for backups, the same on all nodes. It also gets a copy of the tiered records. Default: --object-store." placeholder:"LOCATION"`
 	MirrorSources     string            `help:"Directory with a file NAME.yaml for each cluster that topics may be mirrored from, the same on all nodes." placeholder:"DIR"`
+	NotifyTargets     string            `help:"Directory with a file NAME.yaml for each webhook that alerts may be sent to, the same on all nodes. Reloaded when it changes." placeholder:"DIR"`
 	Restore           string            `help:"Form the cluster from a backup in this object store. All nodes need it, and empty data directories." placeholder:"LOCATION"`
 	RestoreSkipBroken bool              `help:"Instead of failing, restore a partition as empty if its backup has lost an object, and log its name."`
 	RestorePoint      string            `help:"ID of the point or cluster to restore, from 'chronik backup list'. Default: the newest complete point." placeholder:"ID"`
@@ -181,6 +182,7 @@ func (c *Command) options(ctx context.Context, p Process) (o broker.Options, err
 		Console: c.Console, ConsoleHosts: c.ConsoleHost, AdvertiseFile: c.AdvertiseFile,
 	}
 	o.BackupStore, o.MirrorSources = c.BackupStore, c.MirrorSources
+	o.NotifyTargets = c.NotifyTargets
 	o.Kept = c.resolved.keptNames()
 	o.Unset = c.resolved.unset
 	o.Copied = c.resolved.copied

@@ -25,6 +25,12 @@ const (
 	Warning = "warning"
 )
 
+// The kinds of the problems whose Nodes have made no report, so that what is wrong with them is missing from the list.
+const (
+	BrokersInactive = "brokers_inactive"
+	NodesSilent     = "nodes_silent"
+)
+
 // Nodes is what the brokers that are not fenced have said about themselves.
 type Nodes struct {
 	Reports map[int32]finding.Report
@@ -52,10 +58,10 @@ func Assess(c *apitypes.Cluster, setup Setup, nodes Nodes) []apitypes.Problem {
 	l.addSetup(c, setup)
 	l.addMoves(c)
 	if c.DeadLettersOwed > 0 && !slices.ContainsFunc(l, func(p apitypes.Problem) bool { return p.Runbook == deadLetters }) {
-		l.add(Warning, deadLetters, "dead letters that share groups have not written yet: %d", c.DeadLettersOwed)
+		l.add("dead_letters", Warning, deadLetters, "dead letters that share groups have not written yet: %d", c.DeadLettersOwed)
 	}
 	for _, text := range c.StartupWarnings {
-		l.add(Warning, "", "%s", text)
+		l.add("startup_warning", Warning, "", "%s", text)
 	}
 	slices.SortStableFunc(l, func(a, b apitypes.Problem) int { return cmp.Compare(a.Severity, b.Severity) })
 	return l
@@ -64,8 +70,8 @@ func Assess(c *apitypes.Cluster, setup Setup, nodes Nodes) []apitypes.Problem {
 type list []apitypes.Problem
 
 // add returns the new problem, which is valid until the next call.
-func (l *list) add(severity, runbook, format string, args ...any) *apitypes.Problem {
-	*l = append(*l, apitypes.Problem{Severity: severity, Runbook: runbook, Summary: fmt.Sprintf(format, args...)})
+func (l *list) add(kind, severity, runbook, format string, args ...any) *apitypes.Problem {
+	*l = append(*l, apitypes.Problem{Kind: kind, Severity: severity, Runbook: runbook, Summary: fmt.Sprintf(format, args...)})
 	return &(*l)[len(*l)-1]
 }
 
@@ -75,15 +81,15 @@ func (l *list) addSetup(c *apitypes.Cluster, s Setup) {
 		if len(s.SingleReplica) > 0 {
 			names = " (" + some(s.SingleReplica) + ")"
 		}
-		l.add(Warning, "", "topics with a single replica: %d%s. They lose their records if one disk fails; add replicas with `chronik topic alter --replication-factor`",
+		l.add("single_replica", Warning, "", "topics with a single replica: %d%s. They lose their records if one disk fails; add replicas with `chronik topic alter --replication-factor`",
 			c.SingleReplicaTopics, names).Topics = distinct(s.SingleReplica)
 	}
 	if len(s.OneInSync) > 0 {
-		l.add(Warning, "", "min.insync.replicas is not set, so acks=all may mean a single replica for %s; run `chronik cluster config set min.insync.replicas=2`",
+		l.add("min_insync_unset", Warning, "", "min.insync.replicas is not set, so acks=all may mean a single replica for %s; run `chronik cluster config set min.insync.replicas=2`",
 			some(s.OneInSync)).Topics = distinct(s.OneInSync)
 	}
 	if s.Throttle != "" && c.Counts.UnderReplicated > 0 {
-		l.add(Warning, "", "replicas may catch up slowly, because follower.replication.throttled.rate is %s; `chronik cluster config delete` removes it", s.Throttle)
+		l.add("throttled", Warning, "", "replicas may catch up slowly, because follower.replication.throttled.rate is %s; `chronik cluster config delete` removes it", s.Throttle)
 	}
 }
 
@@ -91,9 +97,9 @@ func (l *list) addSetup(c *apitypes.Cluster, s Setup) {
 func (l *list) addMoves(c *apitypes.Cluster) {
 	for _, b := range c.Brokers {
 		if b.DrainBlocked != "" {
-			l.add(Warning, "", "the drain of broker %d cannot finish: %s", b.ID, b.DrainBlocked).Nodes = []int32{b.ID}
+			l.add("drain_blocked", Warning, "", "the drain of broker %d cannot finish: %s", b.ID, b.DrainBlocked).Nodes = []int32{b.ID}
 		} else if b.Draining && b.Immovable > 0 {
-			l.add(Warning, "", "broker %d is draining, but no other broker can take %d of its replicas; add a node, or run `chronik cluster drain %[1]d --undo`",
+			l.add("drain_blocked", Warning, "", "broker %d is draining, but no other broker can take %d of its replicas; add a node, or run `chronik cluster drain %[1]d --undo`",
 				b.ID, b.Immovable).Nodes = []int32{b.ID}
 		}
 		var topics []string
@@ -104,7 +110,7 @@ func (l *list) addMoves(c *apitypes.Cluster) {
 		}
 		if len(topics) > 0 {
 			topics = distinct(topics)
-			p := l.add(Warning, "", "reassignments of %s wait for broker %d, which is down; start it, drain it, or run `chronik cluster reassign --cancel`", some(topics), b.ID)
+			p := l.add("reassignment_waits", Warning, "", "reassignments of %s wait for broker %d, which is down; start it, drain it, or run `chronik cluster reassign --cancel`", some(topics), b.ID)
 			p.Topics, p.Nodes = topics, []int32{b.ID}
 		}
 	}
@@ -114,17 +120,17 @@ func (l *list) addQuorum(c *apitypes.Cluster) {
 	v := c.Votes
 	if v == nil { // from a node of an early release
 		if c.Controller < 0 {
-			l.add(Error, "ChronikNoController", "there is no controller: too few nodes are up")
+			l.add("no_controller", Error, "ChronikNoController", "there is no controller: too few nodes are up")
 		}
 		return
 	}
 	voters := slices.Concat(v.Up, v.Away)
 	switch {
 	case c.Controller < 0:
-		l.add(Error, "ChronikNoController", "there is no controller: most of the voters (nodes %s) must be up, each with the data directory that it had; "+
+		l.add("no_controller", Error, "ChronikNoController", "there is no controller: most of the voters (nodes %s) must be up, each with the data directory that it had; "+
 			"if those are lost, see `chronik cluster recover --help`", some(voters)).Nodes = v.Away
 	case !v.Safe:
-		p := l.add(Error, notReady, "only %d of %d voters are up, stop no other node", len(v.Up), v.Wanted)
+		p := l.add("voters_missing", Error, notReady, "only %d of %d voters are up, stop no other node", len(v.Up), v.Wanted)
 		p.Nodes = slices.Concat(v.Away, v.Waiting)
 		if len(v.Away) > 0 {
 			p.Summary += fmt.Sprintf(": the vote of node %s is not cast (down, removed, or back on another directory)", some(v.Away))
@@ -146,10 +152,10 @@ func (l *list) addQuorum(c *apitypes.Cluster) {
 		remedy = "Add a node in a third rack"
 	}
 	for _, rack := range v.CriticalRacks {
-		l.add(Warning, "", "rack %q has half of the voters or more, so its loss stops the cluster. %s", rack, remedy)
+		l.add("critical_rack", Warning, "", "rack %q has half of the voters or more, so its loss stops the cluster. %s", rack, remedy)
 	}
 	if n := len(voters); n > 0 && n%2 == 0 {
-		l.add(Warning, "", "%d voters survive no more failures than %d. The controller adds or removes a vote once all nodes are up", n, n-1)
+		l.add("even_voters", Warning, "", "%d voters survive no more failures than %d. The controller adds or removes a vote once all nodes are up", n, n-1)
 	}
 }
 
@@ -166,18 +172,18 @@ func (l *list) addBrokers(c *apitypes.Cluster, nodes Nodes) {
 		}
 	}
 	if len(inactive) > 0 {
-		l.add(Error, notReady, "brokers not active: %d (%s)", len(inactive), onNodes(inactive)).Nodes = inactive
+		l.add(BrokersInactive, Error, notReady, "brokers not active: %d (%s)", len(inactive), onNodes(inactive)).Nodes = inactive
 	}
 	if len(nodes.Silent) > 0 {
-		l.add(Error, notReady, "no response from %s, so this list may be incomplete", onNodes(nodes.Silent)).Nodes = nodes.Silent
+		l.add(NodesSilent, Error, notReady, "no response from %s, so this list may be incomplete", onNodes(nodes.Silent)).Nodes = nodes.Silent
 	}
 	if len(nodes.Older) > 0 {
-		l.add(Warning, "", "an earlier release runs on %s, and does not report a full disk or corrupt records", onNodes(nodes.Older)).Nodes = nodes.Older
+		l.add("older_release", Warning, "", "an earlier release runs on %s, and does not report a full disk or corrupt records", onNodes(nodes.Older)).Nodes = nodes.Older
 	}
 }
 
 func (l *list) addPartitions(c *apitypes.Cluster) {
-	add := func(runbook, state string, count int, partitions []apitypes.ClusterPartition) {
+	add := func(kind, runbook, state string, count int, partitions []apitypes.ClusterPartition) {
 		if count == 0 {
 			return
 		}
@@ -193,17 +199,17 @@ func (l *list) addPartitions(c *apitypes.Cluster) {
 				}
 			}
 		}
-		p := l.add(Error, runbook, "partitions %s: %d (%s)", state, count, some(names))
+		p := l.add(kind, Error, runbook, "partitions %s: %d (%s)", state, count, some(names))
 		p.Topics, p.Nodes = distinct(topics), distinct(nodes)
 	}
-	add("ChronikPartitionsOffline", "without a leader", c.Counts.Offline, c.Offline)
-	add("ChronikBelowMinISR", "with too few replicas in sync for acks=all", c.Counts.UnderMinISR, c.UnderMinISR)
-	add("ChronikUnderReplicated", "with replicas out of sync", c.Counts.UnderReplicated, c.UnderReplicated)
+	add("partitions_offline", "ChronikPartitionsOffline", "without a leader", c.Counts.Offline, c.Offline)
+	add("below_min_isr", "ChronikBelowMinISR", "with too few replicas in sync for acks=all", c.Counts.UnderMinISR, c.UnderMinISR)
+	add("under_replicated", "ChronikUnderReplicated", "with replicas out of sync", c.Counts.UnderReplicated, c.UnderReplicated)
 	if len(c.Incomplete) == 0 {
 		return
 	}
 	first := c.Incomplete[0]
-	p := l.add(Error, "ChronikRecordsMissing", "partitions that lack records which no replica has: %d, listed in missing-records.json in a data directory; "+
+	p := l.add("records_missing", Error, "ChronikRecordsMissing", "partitions that lack records which no replica has: %d, listed in missing-records.json in a data directory; "+
 		"one is %s:%d on node %d, so check that node's --data-dir and its mount", c.Counts.Incomplete, first.Topic, first.Partition, first.Broker)
 	for _, lost := range c.Incomplete {
 		p.Topics = append(p.Topics, lost.Topic)
@@ -214,10 +220,10 @@ func (l *list) addPartitions(c *apitypes.Cluster) {
 
 func (l *list) addStores(c *apitypes.Cluster, kindOf map[string]finding.Kind) {
 	for _, text := range c.StoreProblems {
-		l.add(Error, storeRunbooks[kindOf[text]], "%s", text)
+		l.add(cmp.Or(string(kindOf[text]), "store"), Error, storeRunbooks[kindOf[text]], "%s", text)
 	}
 	for _, text := range c.StoreWarnings {
-		l.add(Warning, storeRunbooks[kindOf[text]], "%s", text)
+		l.add(cmp.Or(string(kindOf[text]), "store"), Warning, storeRunbooks[kindOf[text]], "%s", text)
 	}
 }
 
@@ -239,7 +245,7 @@ func (l *list) addReports(reports map[int32]finding.Report) {
 		}
 		topics, groups := distinct(all.Topics), distinct(all.Groups)
 		fill := strings.NewReplacer("NODES", onNodes(nodes), "TOPICS", some(topics), "GROUPS", some(groups))
-		p := l.add(k.severity, k.runbook, "%s", fill.Replace(k.summary))
+		p := l.add(string(k.kind), k.severity, k.runbook, "%s", fill.Replace(k.summary))
 		p.Nodes, p.Topics, p.Groups = nodes, topics, groups
 		if all.Detail != "" {
 			p.Summary += ": " + all.Detail

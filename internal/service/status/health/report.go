@@ -26,6 +26,7 @@ var kinds = []struct {
 	{finding.SearchBehind, Warning, "ChronikSearchBehind", "the search index of TOPICS is more than 15 s behind on NODES"},
 	{finding.SearchIncomplete, Warning, "ChronikSearchBehind", "some searches of TOPICS are incomplete on NODES, because the index is being rebuilt, or lacks values that are too large or cannot be read"},
 	{finding.SavedSearchFails, Warning, "", "saved searches fail, so their alerts cannot fire; `chronik saved-search list` says why. One of them"},
+	{finding.NotificationsFail, Warning, "ChronikNotificationsFail", "notifications cannot be sent from NODES"},
 	{finding.ShortRetention, Warning, "", "topics that delete records which their lifecycle policy keeps (TOPICS)"},
 	{finding.RecordsMissed, Warning, "ChronikGroupFallsBehind", "records of TOPICS were deleted before these groups read them: GROUPS"},
 	{finding.GroupBehind, Warning, "ChronikGroupFallsBehind", "groups that are more than a minute behind in TOPICS: GROUPS"},

@@ -1,0 +1,267 @@
+package broker
+
+import (
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/chronik-stream/chronik/internal/service/notify"
+	"github.com/chronik-stream/chronik/internal/testkit/webhook"
+	"github.com/chronik-stream/chronik/raftmeta"
+)
+
+// alerting is a cluster in virtual time, with the topic logs and a receiver.
+type alerting struct {
+	*virtualCluster
+	*webhook.Receiver
+}
+
+// withAlerts runs a test on a cluster that has a target for each name, with more lines for its file.
+func withAlerts(t *testing.T, nodes int32, targets map[string]string, test func(t *testing.T, c alerting), tune ...func(*Options)) {
+	t.Parallel()
+	dir := t.TempDir()
+	for name, more := range targets {
+		text := fmt.Sprintf("url: http://%s:80/%s\nconsole-url: https://chronik.example.org\n%s", clientIP, name, more)
+		if err := os.WriteFile(filepath.Join(dir, name+".yaml"), []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	inBubble(t, func(t *testing.T) {
+		tune = append(tune, func(o *Options) {
+			o.NotifyTargets = dir
+			if nodes == 1 {
+				o.BootstrapExpect = 1
+				o.Join = nil
+			}
+		})
+		c := alerting{startVirtualOf(t, nodes, 1, map[string]string{"min.insync.replicas": "1"}, tune...), new(webhook.Receiver)}
+		server := &http.Server{Handler: c.Receiver}
+		listener := c.client.listen(80)
+		go server.Serve(listener)
+		t.Cleanup(func() { server.Close() })
+		c.request("PUT /logs", fmt.Sprintf(`{"settings":{"number_of_replicas":%d}}`, nodes-1))
+		test(t, c)
+	})
+}
+
+func (c alerting) try(request, body string) *httptest.ResponseRecorder {
+	method, path, _ := strings.Cut(request, " ")
+	r, w := httptest.NewRequest(method, path, strings.NewReader(body)), httptest.NewRecorder()
+	r.Header.Set("Content-Type", "application/json")
+	c.running()[0].web.ServeHTTP(w, r)
+	return w
+}
+
+func (c alerting) request(request, body string) string {
+	c.t.Helper()
+	w := c.try(request, body)
+	if w.Code/100 != 2 {
+		c.t.Fatalf("%s: %d %s", request, w.Code, w.Body)
+	}
+	return w.Body.String()
+}
+
+func (c alerting) log(service string, lines int) {
+	c.t.Helper()
+	for i := range lines {
+		c.request("POST /logs/_doc", fmt.Sprintf(`{"level":"error","service":%q,"message":"timeout %d in %[1]s"}`, service, i))
+		time.Sleep(time.Millisecond)
+	}
+}
+
+// gets waits until a target has accepted messages with these statuses and labels.
+func (c alerting) gets(within time.Duration, target, statuses string, labels ...string) webhook.Message {
+	c.t.Helper()
+	for deadline := time.Now().Add(within); c.Statuses(target, labels...) != statuses; time.Sleep(time.Second) {
+		if time.Now().After(deadline) {
+			c.t.Fatalf("%s has %q for %v, want %q; all: %+v", target, c.Statuses(target, labels...), labels, statuses, c.Accepted(target))
+		}
+	}
+	if all := c.Accepted(target, labels...); len(all) > 0 {
+		return all[len(all)-1]
+	}
+	return webhook.Message{}
+}
+
+func (c alerting) evaluator(search string) *virtualNode {
+	return c.node(c.running()[0].meta.Image().Shard(raftmeta.ShardOf("", search)).Owner)
+}
+
+func hasParts(t *testing.T, text string, parts ...string) {
+	t.Helper()
+	for _, part := range parts {
+		if !strings.Contains(text, part) {
+			t.Errorf("%q is missing in %s", part, text)
+		}
+	}
+}
+
+func TestVirtualAlertFiresRepeatsAndResolves(t *testing.T) {
+	withAlerts(t, 1, map[string]string{"oncall": "repeat: 3m"}, func(t *testing.T, c alerting) {
+		c.log("api", 4)
+		c.log("api-gateway", 2)
+		const definition = `{"topics":["logs"],"query":"level:error","window":"10m","above":2,"by":"service","notify":"oncall"}`
+		hasParts(t, c.request("POST /v1/alerts/preview", definition), `"fired":1,`, `"highest":4`)
+		c.request("PUT /v1/searches/errors", definition)
+		m := c.gets(5*time.Second, "oncall", "firing")
+		hasParts(t, m.Text, "[FIRING] errors: 4 records with service api in the last 10m", "```\ntimeout 3 in api\ntimeout 2 in api\ntimeout 1 in api\n```",
+			"<https://chronik.example.org/console/search?f=%5B%22service%22%2C%22api%22%5D&")
+		hasParts(t, c.request("GET /v1/searches/errors", ""), `"state":"firing"`, `"alerts":[{"value":"api","count":4,`)
+		hasParts(t, c.request("GET /metrics", ""), `chronik_saved_search_firing{search="errors",tenant=""} 1`, `chronik_saved_search_matches{search="errors",tenant=""} 6`)
+		hasParts(t, c.gets(4*time.Minute, "oncall", "firing firing").Text, "STILL FIRING")
+
+		c.request("PUT /v1/alerts/silences/errors", `{"for":"4m"}`)
+		c.log("db", 3)
+		time.Sleep(4*time.Minute - time.Second)
+		c.gets(0, "oncall", "firing firing")
+		c.gets(time.Minute, "oncall", "firing", "service", "db")
+		resolved := c.gets(4*time.Minute, "oncall", "firing firing firing resolved", "service", "api")
+		if a := resolved.Alerts[0]; a.Fingerprint != m.Alerts[0].Fingerprint || !a.StartsAt.Equal(m.Alerts[0].StartsAt) || !a.EndsAt.After(a.StartsAt) {
+			t.Errorf("%s does not resolve %s", resolved.Body, m.Body)
+		}
+
+		before := c.Statuses("oncall", "service", "db")
+		c.request("DELETE /v1/searches/errors", "")
+		hasParts(t, c.gets(5*time.Second, "oncall", before+" resolved", "service", "db").Text, "changed or deleted")
+		time.Sleep(time.Second)
+		if left := c.running()[0].meta.Image().ConfigNames("", raftmeta.TemplateResource); len(left) > 0 {
+			t.Errorf("the metadata still has %v", left)
+		}
+	})
+}
+
+func TestVirtualSilentSourceIsNoticedThroughARestart(t *testing.T) {
+	withAlerts(t, 1, map[string]string{"oncall": ""}, func(t *testing.T, c alerting) {
+		c.log("api", 1)
+		c.log("db", 1)
+		c.request("PUT /v1/searches/quiet", `{"topics":["logs"],"window":"2m","below":1,"by":"service","notify":"oncall"}`)
+		time.Sleep(time.Minute)
+		c.node(1).crash()
+		time.Sleep(2 * time.Minute)
+		c.node(1).start()
+		c.log("api", 1)
+		hasParts(t, c.gets(time.Minute, "oncall", "firing", "service", "db").Text, "0 records with service db", "timeout 0 in db")
+		c.log("db", 1)
+		c.gets(time.Minute, "oncall", "firing resolved", "service", "db")
+	})
+}
+
+func TestVirtualFailedEvaluationIsNotResolved(t *testing.T) {
+	withAlerts(t, 1, map[string]string{"oncall": ""}, func(t *testing.T, c alerting) {
+		c.log("api", 1)
+		c.request("PUT /v1/searches/errors", `{"topics":["logs"],"window":"1m","notify":"oncall"}`)
+		c.gets(5*time.Second, "oncall", "firing")
+		c.request("DELETE /logs", "")
+		time.Sleep(5 * time.Minute)
+		c.gets(0, "oncall", "firing")
+		hasParts(t, c.gets(90*time.Second, "oncall", "firing", "alertname", "SavedSearchFails").Text, "cannot be evaluated", "logs")
+		c.gets(0, "oncall", "firing", "alertname", "SavedSearchMatches")
+		c.request("PUT /logs", "")
+		c.gets(time.Minute, "oncall", "firing resolved", "alertname", "SavedSearchFails")
+		c.gets(time.Second, "oncall", "firing resolved", "alertname", "SavedSearchMatches")
+	})
+}
+
+// The alerts of one search change while their target fails, and their evaluator crashes or is cut off.
+func TestVirtualAlertsOutlastTheirNodeAndTarget(t *testing.T) {
+	withAlerts(t, 3, map[string]string{"flaky": "", "dead": "", "sound": ""}, func(t *testing.T, c alerting) {
+		c.Fail("dead", webhook.Hang)
+		for _, target := range []string{"dead", "flaky", "sound"} {
+			c.request("PUT /v1/searches/"+target, `{"topics":["logs"],"window":"1m","by":"service","notify":"`+target+`"}`)
+		}
+		for _, status := range []int{http.StatusInternalServerError, http.StatusTooManyRequests, webhook.Hang} {
+			service := fmt.Sprint("during", status)
+			c.Fail("flaky", status)
+			c.log(service, 1)
+			c.gets(62*time.Second, "sound", "firing", "service", service)
+			time.Sleep(3 * time.Second)
+			victim := c.evaluator("flaky")
+			if status == webhook.Hang {
+				c.cutOff(victim, true, true)
+				time.Sleep(2 * time.Minute)
+				c.net.heal()
+			} else {
+				victim.crash()
+				time.Sleep(2 * time.Minute)
+				victim.start()
+			}
+			time.Sleep(10 * time.Second)
+			c.Fail("flaky", 0)
+			c.gets(75*time.Second, "flaky", "firing resolved", "service", service)
+			c.gets(0, "sound", "firing resolved", "service", service)
+		}
+		time.Sleep(time.Minute)
+		hasParts(t, c.request("GET /v1/cluster", ""), "ChronikNotificationsFail", "target dead: it does not respond within 10s")
+		hasParts(t, c.request("GET /v1/searches/dead", ""), `"delivery":{"queued":6,"error":"target dead`)
+		c.Fail("dead", 0)
+		c.gets(75*time.Second, "dead", "firing resolved firing resolved firing resolved")
+		if problems := c.request("GET /v1/cluster", ""); strings.Contains(problems, "ChronikNotificationsFail") {
+			t.Errorf("the target is still a problem: %s", problems)
+		}
+	})
+}
+
+func TestVirtualClusterProblemsAreSent(t *testing.T) {
+	withAlerts(t, 3, map[string]string{"ops": "cluster-problems: all", "beat": "heartbeat: 30s", "other": ""}, func(t *testing.T, c alerting) {
+		for _, n := range c.nodes {
+			n.shutDown()
+			n.start()
+			time.Sleep(20 * time.Second)
+		}
+		time.Sleep(time.Minute)
+		c.gets(0, "ops", "")
+
+		victim := c.node(c.controller())
+		victim.crash()
+		m := c.gets(2*time.Minute, "ops", "firing", "kind", "brokers_inactive")
+		hasParts(t, m.Text, fmt.Sprintf("brokers not active: 1 (node %d)", victim.id), "<https://chronik.example.org/console/cluster?runbook=ChronikNodeNotReady|Runbook>")
+
+		second := c.node(c.controller())
+		second.crash()
+		c.gets(2*time.Minute, "ops", "firing", "kind", "no_controller")
+		beats := len(c.Accepted("beat"))
+		time.Sleep(time.Minute)
+		if now := len(c.Accepted("beat")); beats < 6 || now != beats {
+			t.Errorf("%d heartbeats with a controller, and %d without one", beats, now-beats)
+		}
+
+		victim.launch()
+		second.start()
+		victim.await()
+		c.gets(time.Minute, "ops", "firing resolved", "kind", "no_controller")
+		c.gets(3*time.Minute, "ops", "firing resolved", "kind", "brokers_inactive")
+		if len(c.Accepted("beat")) == beats || len(c.Accepted("other")) > 0 {
+			t.Error("the heartbeat has not resumed, or a target has got what it did not ask for")
+		}
+	})
+}
+
+func TestVirtualFullDiskIsSent(t *testing.T) {
+	withAlerts(t, 1, map[string]string{"ops": "cluster-problems: errors"}, func(t *testing.T, c alerting) {
+		usage, err := c.node(1).disk.Usage("/")
+		if err != nil {
+			t.Fatal(err)
+		}
+		c.node(1).disk.SetCapacity(usage.Total - usage.Free)
+		hasParts(t, c.gets(2*time.Minute, "ops", "firing", "kind", "disk_full").Text, "the disk is full on node 1", "ChronikDiskFull")
+		time.Sleep(time.Minute)
+		c.node(1).disk.SetCapacity(usage.Total)
+		c.gets(3*time.Minute, "ops", "firing resolved", "kind", "disk_full")
+	})
+}
+
+func TestVirtualAlertsWaitForTheFeatureLevel(t *testing.T) {
+	withAlerts(t, 1, map[string]string{"ops": "cluster-problems: all", "broken": "heartbeat: often"}, func(t *testing.T, c alerting) {
+		c.request("PUT /v1/searches/errors", `{"topics":["logs"],"window":"1m"}`)
+		hasParts(t, c.try("PUT /v1/searches/errors", `{"topics":["logs"],"above":1}`).Body.String(), "need feature level 7")
+		hasParts(t, c.gets(6*time.Minute, "ops", "firing", "kind", "notifications_fail").Annotation("summary"), "broken.yaml: heartbeat must be a duration")
+		if stored := c.running()[0].meta.Image().ConfigNames("", raftmeta.TemplateResource); strings.Contains(fmt.Sprint(stored), notify.ConfigPrefix) {
+			t.Errorf("release 0.5 would count %v as templates", stored)
+		}
+	}, func(o *Options) { o.levels = upTo(raftmeta.MinLevel) })
+}

@@ -1,0 +1,124 @@
+package savedsearch
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"net/url"
+	"regexp"
+	"strings"
+	"time"
+
+	"github.com/chronik-stream/chronik/index"
+	"github.com/chronik-stream/chronik/index/dsl"
+	"github.com/chronik-stream/chronik/index/exec"
+	"github.com/chronik-stream/chronik/index/mapping"
+)
+
+type object = map[string]any
+
+// clockSlack is how far the clock of a sender may be ahead.
+const clockSlack = time.Minute
+
+func (d *Definition) window() time.Duration {
+	window, _ := dsl.ParseDuration(d.Window) // Save has checked it
+	return window
+}
+
+// request returns the search that counts the matches in the window.
+func (d *Definition) request(who index.Principal) index.Request {
+	if d.By == "" {
+		return d.requestWith(who, d.inWindow(d.TimeField), nil)
+	}
+	return d.requestWith(who, d.inWindow(d.TimeField), object{"size": 0, "track_total_hits": true, "aggs": d.byValue(maxValues, object{})})
+}
+
+// The names of the aggregations of byValue.
+const (
+	valuesAgg  = "values"
+	missingAgg = "missing"
+)
+
+// byValue returns the aggregations that divide the matches by the field of the rule.
+func (d *Definition) byValue(size int, inner object) object {
+	return object{
+		valuesAgg:  object{"terms": object{"field": d.By, "size": size}, "aggs": inner},
+		missingAgg: object{"missing": object{"field": d.By}, "aggs": inner},
+	}
+}
+
+func tallyOf(found *index.Answer) *tally {
+	t := &tally{total: found.Total}
+	for _, agg := range found.Aggs {
+		if agg.Name == missingAgg {
+			t.missing = agg.DocCount
+			continue
+		}
+		for _, b := range agg.Buckets {
+			t.values = append(t.values, valueCount{valueOf(&b), b.DocCount})
+		}
+		t.slack = max(agg.DocCountErrorUpperBound, 0)
+		if agg.SumOtherDocCount > 0 {
+			t.unlisted = min(agg.SumOtherDocCount, t.values[len(t.values)-1].count+t.slack)
+		}
+	}
+	return t
+}
+
+func valueOf(b *exec.Bucket) string { return labelValue(cmp.Or(b.KeyText, fmt.Sprint(b.Key))) }
+
+var bucketDate = regexp.MustCompile(`^\d{4}-\d\d-\d\dT[\d:]{8}\.\d{3}Z$`)
+
+// withValue returns the filter for the records that a value of the rule has counted.
+func (d *Definition) withValue(text string) object {
+	field := strings.TrimSuffix(d.By, ".keyword")
+	if field != "_key" && field != "_index" && !bucketDate.MatchString(text) { // the field itself would be compared by its words
+		field += ".keyword"
+	}
+	return object{"term": object{field: text}}
+}
+
+// undatedRequest returns the search that counts the matches that arrived in the window, and have no plausible date in the time
+// field. No window counts those. The bounds rule out numbers that are not times, and no keyword lies between them.
+func (d *Definition) undatedRequest(who index.Principal) index.Request {
+	dated := object{"range": object{d.TimeField: object{"gte": "now-20y", "lte": "now+20y"}}}
+	return d.requestWith(who, append(d.inWindow(mapping.TimestampField), object{"bool": object{"must_not": dated}}), nil)
+}
+
+// inWindow returns the filters that apply the window to a field.
+func (d *Definition) inWindow(field string) []object {
+	if d.Window == "" {
+		return []object{}
+	}
+	from, to := fmt.Sprintf("now-%ds", d.window()/time.Second), fmt.Sprintf("now+%ds", clockSlack/time.Second)
+	return []object{{"range": object{field: object{"gte": from, "lte": to}}}}
+}
+
+// between returns the filter for the records from one time up to another.
+func (d *Definition) between(from, to time.Time) object {
+	return object{"range": object{d.TimeField: object{"gte": from.UnixMilli(), "lt": to.UnixMilli(), "format": "epoch_millis"}}}
+}
+
+// reading returns how the query is understood. A query above a limit stays as it is, and the search decides.
+func (d *Definition) reading() dsl.Reading {
+	reading, err := dsl.Read(d.Query, false, dsl.DefaultLimits(), time.Time{})
+	if err != nil {
+		return dsl.Reading{Query: d.Query}
+	}
+	return reading
+}
+
+// requestWith returns a search with the other members of its body, or without any a count.
+func (d *Definition) requestWith(who index.Principal, filters []object, members object) index.Request {
+	if query := d.reading().Query; query != "" {
+		filters = append(filters, object{"query_string": object{"query": query, "default_operator": "AND"}})
+	}
+	raw := dsl.Raw{Values: url.Values{"wait": {"hw"}, "wait_timeout": {"5s"}, "allow_partial_search_results": {"false"}, "allow_no_indices": {"false"}}}
+	if members == nil {
+		raw.Form = dsl.CountForm
+		members = object{}
+	}
+	members["query"] = object{"bool": object{"filter": filters}}
+	raw.Body, _ = json.Marshal(members) // strings and numbers cannot fail
+	return index.Request{Who: who, Topics: d.Topics, Raw: raw}
+}
