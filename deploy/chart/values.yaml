@@ -8,6 +8,7 @@ createCluster: true
 cluster: {}
   # nodes: 3
   # storage: {size: 100Gi}
+  # notifyTargets: targets # a Secret with a key NAME.yaml for each webhook
 
 operator:
   enabled: true # one operator serves all clusters of its namespaces

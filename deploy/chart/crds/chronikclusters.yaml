@@ -269,6 +269,11 @@ spec:
                   description: >-
                     A Secret with a key NAME.yaml for each cluster that topics may be mirrored from, and the passwords
                     and certificates that those files name.
+                notifyTargets:
+                  <<: *name
+                  description: >-
+                    A Secret with a key NAME.yaml for each webhook that alerts may be sent to, and the certificates
+                    that those files name.
                 backup:
                   description: The schedule of backups.
                   type: object

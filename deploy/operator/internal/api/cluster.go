@@ -32,6 +32,7 @@ type ClusterSpec struct {
 	Backup        *Backup          `json:"backup,omitempty"`
 	Restore       *Restore         `json:"restore,omitempty"`
 	MirrorSources string           `json:"mirrorSources,omitempty"`
+	NotifyTargets string           `json:"notifyTargets,omitempty"`
 	Pod           Pod              `json:"pod"`
 	Upgrade       string           `json:"upgrade"`
 	Rebalance     string           `json:"rebalance"`

@@ -27,6 +27,7 @@ const (
 	bootstrapVariable  = "CHRONIK_BOOTSTRAP_EXPECT"
 	objectsDir         = "/objects"
 	mirrorSourcesDir   = "/mirror-sources"
+	notifyTargetsDir   = "/notify-targets"
 )
 
 func setSpec(c *api.ChronikCluster, template corev1.PodTemplateSpec) appsv1.StatefulSetSpec {
@@ -138,6 +139,11 @@ func addVolumes(spec *corev1.PodSpec, c *api.ChronikCluster) {
 		sources.Secret.Optional = new(true) // a missing Secret stops the mirror topics, and must not stop the nodes
 		mount(mirrorSourcesDir[1:], sources)
 	}
+	if c.Spec.NotifyTargets != "" {
+		targets := secret(c.Spec.NotifyTargets)
+		targets.Secret.Optional = new(true) // likewise
+		mount(notifyTargetsDir[1:], targets)
+	}
 }
 
 func nodeContainer(c *api.ChronikCluster, replicated bool) corev1.Container {
@@ -231,6 +237,9 @@ func arguments(c *api.ChronikCluster, replicated bool) []string {
 	}
 	if c.Spec.MirrorSources != "" {
 		args = append(args, "--mirror-sources="+mirrorSourcesDir)
+	}
+	if c.Spec.NotifyTargets != "" {
+		args = append(args, "--notify-targets="+notifyTargetsDir)
 	}
 	return append(args, listenerArguments(c)...)
 }

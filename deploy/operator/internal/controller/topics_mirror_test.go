@@ -27,6 +27,17 @@ func TestMirrorSourcesAreMounted(t *testing.T) {
 	}
 }
 
+func TestNotifyTargetsAreMounted(t *testing.T) {
+	c := sampleCluster()
+	c.Spec.NotifyTargets = "targets"
+	pod := podTemplate(c, true).Spec
+	volume, node := pod.Volumes[len(pod.Volumes)-1], pod.Containers[0]
+	mount := node.VolumeMounts[len(node.VolumeMounts)-1]
+	if volume.Secret.SecretName != "targets" || mount.Name != volume.Name || !slices.Contains(node.Args, "--notify-targets="+mount.MountPath) {
+		t.Errorf("volume %+v, mounts %+v, arguments %q", volume, node.VolumeMounts, node.Args)
+	}
+}
+
 // The pass has no session, so any request to the cluster fails the test.
 func TestMirrorTopicIsLeftToItsSource(t *testing.T) {
 	for want, spec := range map[string]api.TopicSpec{
