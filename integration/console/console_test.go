@@ -11,6 +11,7 @@ import (
 	"io"
 	"math/rand/v2"
 	"net/http"
+	"net/http/httptest"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -25,6 +26,7 @@ import (
 
 	"github.com/chronik-stream/chronik/integration/fleet"
 	"github.com/chronik-stream/chronik/internal/testkit/testutil"
+	"github.com/chronik-stream/chronik/internal/testkit/webhook"
 )
 
 const password = "correct horse" // as in helpers.js
@@ -163,6 +165,25 @@ func TestMirrorInBrowser(t *testing.T) {
 	must(t, client.ProduceSync(c.patience(), kgo.StringRecord("one"), kgo.StringRecord("two")).FirstErr())
 	t.Setenv("CHRONIK_SOURCE", fmt.Sprintf(`{"kafka": %q, "pid": %d}`, source.Kafka, source.Process().PID()))
 	c.run("mirror.test.js")
+}
+
+func TestAlertsInBrowser(t *testing.T) {
+	receiver, targets := new(webhook.Receiver), t.TempDir()
+	receiver.Fail("broken", http.StatusInternalServerError)
+	mux := http.NewServeMux()
+	mux.Handle("POST /", receiver)
+	mux.HandleFunc("GET /", func(w http.ResponseWriter, _ *http.Request) {
+		_ = json.NewEncoder(w).Encode(receiver.Accepted("oncall"))
+	})
+	server := httptest.NewServer(mux)
+	defer server.Close()
+	for _, name := range []string{"oncall", "broken"} {
+		must(t, os.WriteFile(filepath.Join(targets, name+".yaml"), []byte("url: "+server.URL+"/"+name), 0o600))
+	}
+	c := start(t, "--notify-targets", targets)
+	c.enforce()
+	t.Setenv("CHRONIK_RECEIVER", server.URL)
+	c.run("alerts.test.js")
 }
 
 func TestShareGroupsInBrowser(t *testing.T) {

@@ -355,6 +355,7 @@ export interface Incomplete {
 }
 
 export interface Problem {
+  kind?: string;
   severity: string;
   summary: string;
   runbook?: string;

@@ -1,4 +1,6 @@
+import { useEffect } from "preact/hooks";
 import type { Cluster, ClusterPartition } from "../api/types";
+import { useParams } from "../lib/router";
 import { Button, Notice } from "../ui/basics";
 import { openDialog } from "../ui/Dialog";
 import { Runbook } from "./Runbook";
@@ -8,6 +10,10 @@ export const nameOf = (p: Pick<ClusterPartition, "tenant" | "topic" | "partition
 
 /** Shows the node's verdict, as `chronik status` does. An outdated one must not call the cluster healthy. */
 export function Problems({ cluster: { problems, counts }, outdated }: { cluster: Cluster; outdated: boolean }) {
+  const linked = useParams().get("runbook"); // from a notification
+  useEffect(() => {
+    if (linked && /^\w+$/.test(linked)) openDialog(<Runbook name={linked} />);
+  }, [linked]);
   return (
     <div class="prose">
       {!outdated && problems.every(({ severity }) => severity !== "error") && (

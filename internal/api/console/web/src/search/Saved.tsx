@@ -1,33 +1,16 @@
-import { useState } from "preact/hooks";
 import { call, get } from "../api/client";
-import { clip, count } from "../lib/format";
-import { live, useResource } from "../lib/resource";
+import { clip, count, toSecond } from "../lib/format";
+import { live, reloadAll, useResource } from "../lib/resource";
 import { href, useParams } from "../lib/router";
-import { Badge, Button, Loaded, Notice } from "../ui/basics";
-import { closeDialog, confirm, Dialog, FormDialog, Input, openDialog, type Values } from "../ui/Dialog";
-import { Table } from "../ui/Table";
-import { copy } from "../ui/toast";
 import { useSession } from "../session";
+import { Badge, Button, Loaded } from "../ui/basics";
+import { closeDialog, confirm, Dialog, Input, openDialog } from "../ui/Dialog";
+import { Table } from "../ui/Table";
+import { copy, toast } from "../ui/toast";
 import { rangeLabel } from "./controls";
+import { SaveDialog } from "./SaveDialog";
+import { type Definition, pathOf, type SavedSearch, summaryOf } from "./savedSearch";
 import { eventTime, queryStringOf, type Search, typedFor } from "./state";
-
-interface SavedSearch {
-  name: string;
-  topics: string[];
-  query: string;
-  columns: string[];
-  window?: string;
-  time_field: string;
-  from?: string;
-  to?: string;
-  owner: string;
-  can_change: boolean;
-  last_evaluation?: { count: number | null; error?: string; warning?: string };
-  alert_rule?: string;
-}
-
-const pathOf = (name: string) => `searches/${encodeURIComponent(name)}`;
-const summaryOf = ({ topics, query }: SavedSearch) => clip(`${topics.join(",")}: ${query}`, 120);
 
 /** Without a time range of its own, a search opens with the one that its alert counts. */
 const rangeOf = ({ from = "", to = "", window }: SavedSearch): [string, string] =>
@@ -46,49 +29,15 @@ function linkOf(saved: SavedSearch) {
   });
 }
 
-function SaveDialog({ search, query, existing }: { search: Search; query: string; existing: SavedSearch[] }) {
+/** Returns a function that opens the dialog which saves the search on the screen. */
+function useSave(search: Search) {
   const columns = useParams().getAll("column");
-  const [name, setName] = useState("");
-  const [typedWindow, setWindow] = useState<string>();
-  const replaced = existing.find((one) => one.name === name);
-  const window = typedWindow ?? replaced?.window ?? "";
-  const save = async (values: Values) => {
-    const body = {
-      topics: search.topic.split(","),
-      query: values("query"),
-      columns,
-      window: window.trim(),
-      time_field: search.timeField,
-      from: search.from,
-      to: search.to,
-    };
-    await call("PUT", pathOf(name), { body });
-    return `${replaced ? "Replaced" : "Saved"} the search ${name}`;
+  return async (title: string, more: Partial<Definition> = {}) => {
+    const query = await queryStringOf(search).catch(() => search.text); // saving it shows the error
+    const { topic, timeField, from, to } = search;
+    const initial = { topics: topic.split(","), query, columns, time_field: timeField, from, to, ...more };
+    openDialog(<SaveDialog title={title} initial={initial} />);
   };
-  return (
-    <FormDialog title="Save this search" submit="Save" keepsPage onSubmit={save}>
-      <Input label="Name" required maxLength={100} onInput={(event) => setName(event.currentTarget.value.trim())} />
-      {replaced && (
-        <Notice tone="warn">
-          This replaces the search <code>{summaryOf(replaced)}</code>
-          {replaced.window && !window.trim() && ". Without a window, its alert stops."}
-        </Notice>
-      )}
-      <Input
-        label="Query"
-        name="query"
-        defaultValue={query}
-        hint={`It opens with this time range: ${search.from || search.to ? rangeLabel(search.from, search.to) : "the window, or else all time"}.`}
-      />
-      <Input
-        label="Window"
-        value={window}
-        onInput={(event) => setWindow(event.currentTarget.value)}
-        placeholder="None"
-        hint="With a window such as 5m, the cluster counts the matches every minute, so that Prometheus can alert on them."
-      />
-    </FormDialog>
-  );
 }
 
 const RuleDialog = ({ name, rule }: { name: string; rule: string }) => (
@@ -131,17 +80,82 @@ function Matches({ window, last_evaluation: last }: SavedSearch) {
   );
 }
 
-function Actions({ name, alert_rule, can_change }: SavedSearch) {
+function State({ state, above, below, by, notify, silenced_until, last_evaluation: last }: SavedSearch) {
+  if (!state) return <span class="muted">No alert</span>;
+  const values = (last?.alerts ?? []).filter(({ value }) => value);
+  return (
+    <>
+      {state === "firing" && <Badge tone="bad">Firing</Badge>}
+      {state === "ok" && <Badge tone="good">OK</Badge>}
+      {state === "unknown" && <Badge tone="warn">Not evaluated</Badge>}
+      <small>
+        {below === undefined ? `Above ${count(above)}` : `Below ${count(below)}`}
+        {by && ` for each ${clip(by, 40)}`}, {notify ? `to ${notify}` : "no messages"}
+      </small>
+      {values.length > 0 && (
+        <small>{values.map((a) => `${clip(a.value ?? "", 40)}: ${count(a.count)}`).join(", ")}</small>
+      )}
+      {silenced_until && <small>Silenced until {toSecond(Date.parse(silenced_until))}</small>}
+      {last?.delivery?.error && (
+        <>
+          <Badge tone="warn">Messages do not arrive</Badge>
+          <small>{last.delivery.error}</small>
+        </>
+      )}
+    </>
+  );
+}
+
+function Silence({ name, silenced_until }: SavedSearch) {
+  const path = `alerts/silences/${encodeURIComponent(name)}`;
+  const begin = () =>
+    confirm({
+      title: `Silence the alert ${name}`,
+      submit: "Silence",
+      harmless: true,
+      body: (
+        <Input
+          label="For"
+          name="for"
+          defaultValue="1h"
+          required
+          hint="Up to 30d. An alert that is firing when the silence ends sends its message then."
+        />
+      ),
+      run: (values) => call("PUT", path, { body: { for: values("for") } }),
+      done: `Silenced the alert ${name}`,
+    });
+  const end = () => call("DELETE", path).then(reloadAll, (error: Error) => toast(error.message));
+  return silenced_until ? (
+    <Button kind="quiet" label={`End the silence of ${name}`} onClick={end}>
+      End the silence
+    </Button>
+  ) : (
+    <Button kind="quiet" label={`Silence ${name}`} onClick={begin}>
+      Silence
+    </Button>
+  );
+}
+
+function Actions(saved: SavedSearch) {
+  const { name, alert_rule, can_change, notify } = saved;
+  const edit = () => openDialog(<SaveDialog title={`Edit the saved search ${name}`} initial={saved} edits={name} />);
   const remove = () =>
     confirm({
       title: `Delete the saved search ${name}`,
       submit: "Delete",
-      body: "Its metric disappears too. The records stay.",
+      body: "Its alerts and its metric end too. The records stay.",
       run: () => call("DELETE", pathOf(name)),
       done: `Deleted the saved search ${name}`,
     });
   return (
     <>
+      {can_change && (
+        <Button kind="quiet" label={`Edit ${name}`} onClick={edit}>
+          Edit
+        </Button>
+      )}
+      {can_change && notify && <Silence {...saved} />}
       {alert_rule && (
         <Button
           kind="quiet"
@@ -167,10 +181,7 @@ function SavedDialog({ search }: { search: Search }) {
     [],
     live,
   );
-  const save = async () => {
-    const query = await queryStringOf(search).catch(() => search.text); // saving it shows the error
-    openDialog(<SaveDialog search={search} query={query} existing={list.data ?? []} />);
-  };
+  const save = useSave(search);
   return (
     <Dialog wide title="Saved searches">
       <Loaded from={list}>
@@ -193,6 +204,7 @@ function SavedDialog({ search }: { search: Search }) {
                 ),
               },
               { title: "Matches", cell: (s) => <Matches {...s} /> },
+              { title: "State", cell: (s) => <State {...s} /> },
               {
                 title: "Actions",
                 kind: "actions",
@@ -206,7 +218,7 @@ function SavedDialog({ search }: { search: Search }) {
         {read_only || search.history ? (
           <span class="muted">You cannot save a search, because {read_only || "History is on"}.</span>
         ) : (
-          <Button icon="plus" disabled={!list.data} onClick={save}>
+          <Button icon="plus" onClick={() => save("Save this search")}>
             Save this search
           </Button>
         )}
@@ -215,6 +227,17 @@ function SavedDialog({ search }: { search: Search }) {
   );
 }
 
-export const SavedButton = ({ search }: { search: Search }) => (
-  <Button onClick={() => openDialog(<SavedDialog search={search} />)}>Saved</Button>
-);
+export function SavedButton({ search }: { search: Search }) {
+  const { read_only } = useSession();
+  const save = useSave(search);
+  return (
+    <>
+      <Button onClick={() => openDialog(<SavedDialog search={search} />)}>Saved</Button>
+      {!read_only && !search.history && (
+        <Button onClick={() => save("Create an alert", { window: "5m", above: 0, from: "", to: "" })}>
+          Create alert
+        </Button>
+      )}
+    </>
+  );
+}
