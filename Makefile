@@ -46,7 +46,7 @@ RELEASE += fuzz drills differential shippers bucket-test store-upgrade-test comp
 RELEASE += upgrade-test scale-test
 # CHRONIK_FULL turns on the tests and sizes that are too slow for CI.
 FULL := chaos exactly-once security-matrix examples schema-test mirror-test queue-test drills differential shippers bucket-test scale-test
-$(FULL) bench-console bench-tier bench-stalls: export CHRONIK_FULL = 1
+$(FULL) bench-console bench-tier bench-stalls bench-alerts: export CHRONIK_FULL = 1
 
 # The same random numbers every time, so that only a change turns a run red. For others: make test CHRONIK_SEED=$RANDOM
 test test-all test-race $(AREAS): export CHRONIK_SEED ?= 1
@@ -67,8 +67,9 @@ build: ## Build bin/chronik, static
 operator: # Build bin/chronik-operator, static
 	$(GO) build -C deploy/operator -ldflags '$(LDFLAGS)' -o $(CURDIR)/bin/chronik-operator .
 
-run: build ## Run a broker on 127.0.0.1:9092, data in ./data
-	$(BIN) serve
+run: build ## Run a broker on 127.0.0.1:9092, data in ./data, notification targets in ./targets
+	mkdir -p targets
+	$(BIN) serve --notify-targets targets
 
 cluster: build ## Run three nodes on loopback that form a cluster, data in ./data/cluster, until Ctrl-C
 	./deploy/cluster.sh
@@ -125,9 +126,9 @@ test-console: build # The web console in Chromium
 	$(SUITE) ./integration/console
 	$(MAKE) lint-scripts
 
-test-deploy: build test-modules # The operator, the packages, and the alerts in Prometheus
+test-deploy: build test-modules # The operator, the packages, notifications, and the alerts in Prometheus
 	./integration/setup.sh monitoring
-	$(SUITE) ./integration/drills
+	$(SUITE) ./integration/drills ./integration/alerts
 
 test-bench: build benchmarks # Run the benchmarks briefly, so that they keep working
 	./integration/setup.sh search
@@ -319,6 +320,10 @@ bench-tenants: build # What one tenant notices while another pushes a small node
 
 failover-bench: build # Measure what a producer notices of FAILOVERS faults of each kind, and 1,000 partitions on three nodes
 	$(GO) run ./bench/failover -samples $(FAILOVERS) -fewer $(OTHER_FAULTS) -modes kill,both,pause,cut,restart,partitions $(FAILOVERFLAGS)
+
+.PHONY: bench-alerts
+bench-alerts: build # Measure the CPU time of 50 alerts on a topic of 10 million lines: 10 minutes
+	$(SUITE) -v -run '^TestTimingsOfAlerts$$' ./integration/alerts
 
 .PHONY: bench-stalls
 bench-stalls: clients # Measure how long Java and librdkafka consumers stall when a node is partitioned from the others: 7 minutes

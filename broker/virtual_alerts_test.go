@@ -7,10 +7,12 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/service/notify"
+	"github.com/chronik-stream/chronik/internal/testkit/memfs"
 	"github.com/chronik-stream/chronik/internal/testkit/webhook"
 	"github.com/chronik-stream/chronik/raftmeta"
 )
@@ -252,6 +254,15 @@ func TestVirtualFullDiskIsSent(t *testing.T) {
 		time.Sleep(time.Minute)
 		c.node(1).disk.SetCapacity(usage.Total)
 		c.gets(3*time.Minute, "ops", "firing resolved", "kind", "disk_full")
+	})
+}
+
+func TestVirtualFailedDiskIsSent(t *testing.T) {
+	withAlerts(t, 1, map[string]string{"ops": "cluster-problems: errors"}, func(t *testing.T, c alerting) {
+		c.node(1).disk.OnOp(func(memfs.Op) error { return syscall.EIO })
+		c.try("POST /logs/_doc", "{}")
+		hasParts(t, c.gets(2*time.Minute, "ops", "firing", "kind", "directory_failed").Text, "a write or sync has failed on node 1")
+		c.node(1).crash()
 	})
 }
 

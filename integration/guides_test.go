@@ -29,6 +29,9 @@ const (
 	threeNodes   = "node 1; node 2; node 3; healthy"
 	thirdIsEmpty = `eventually prints '^3\*\? .* 0  *0  *yes' chronik cluster brokers`
 	errorLogs    = `chronik topic create logs -c search.enable=true; printf '{"level":"%s"}\n' error info error | chronik produce logs`
+	// webhookOn8080 appends the body of each request for /NAME to the file NAME.posts.
+	webhookOn8080 = `env node -e 'http.createServer((q, r) => q.on("end", () => r.end()).pipe(fs.createWriteStream("." + q.url + ".posts", {flags: "a"}))).listen(8080, "127.0.0.1")' &
+		`
 )
 
 var guides = map[string]guide{
@@ -67,9 +70,13 @@ var guides = map[string]guide{
 	"search/logs.md":    {setup: oneNode, before: map[string]string{"http.ingest.enable": "stop"}},
 	"search/grafana.md": {setup: oneNode},
 	"search/alerts.md": {
-		setup:  oneNode + "; " + errorLogs,
-		before: map[string]string{"saved-search list": "eventually prints ' 2$' chronik saved-search list"},
-		check:  "grep SavedSearchMatches errors.rules.yml",
+		setup:   webhookOn8080 + `eval "$(make -s -n -o build run | sed 's,^bin/,,')"`,
+		replace: []string{"https://hooks.example.org", "http://127.0.0.1:8080"},
+		before: map[string]string{
+			"saved-search targets": `eventually grep -F '[FIRING] errors: 1 record in the last 5m (the alert fires above 0).' oncall.posts; grep 'payment timeout' oncall.posts`,
+			"saved-search list":    "eventually prints '^silent.* ok$' chronik saved-search list; eventually prints '^errors.* ok$' chronik saved-search list",
+		},
+		check: "grep SavedSearchMatches errors.rules.yml; eventually grep ChronikHeartbeat heartbeat.posts",
 	},
 	"migrate/elasticsearch.md": {setup: oneNode, check: "curl -s http://127.0.0.1:6092/_cat/health | grep 'chronik green'"},
 	"migrate/mirrors.md": {

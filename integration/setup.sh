@@ -139,6 +139,18 @@ gosearch() {
   (cd "$here/clients/go" && go build -gcflags='github.com/elastic/...=-N -l' -o "$cache/gosearch" .)
 }
 
+# unpack_alertmanager takes the program and its templates out of Debian's package. Installing that would start a server.
+unpack_alertmanager() {
+  local sudo=()
+  ((EUID == 0)) || sudo=(sudo)
+  rm -rf "$cache/alertmanager"
+  mkdir "$cache/alertmanager"
+  cd "$cache/alertmanager"
+  apt-get download -q prometheus-alertmanager || { "${sudo[@]}" apt-get update -q && apt-get download -q prometheus-alertmanager; }
+  dpkg-deb -x prometheus-alertmanager_*.deb .
+  rm prometheus-alertmanager_*.deb
+}
+
 # unpack_prometheus takes two programs out of Debian's packages. Installing those would start a server.
 unpack_prometheus() {
   local sudo=()
@@ -160,6 +172,9 @@ if wants search; then
 fi
 if wants monitoring; then
   hash prometheus promtool 2>/dev/null || part prometheus /etc/os-release -- unpack_prometheus
+  part alertmanager /etc/os-release -- unpack_alertmanager
+  templates=/usr/share/prometheus/alertmanager # Debian's build looks for them only there
+  [[ -e $templates/default.tmpl ]] || $( ((EUID == 0)) || echo sudo) install -D -m 644 -t "$templates" "$cache/alertmanager$templates"/*.tmpl
 fi
 if wants console; then
   part console "$here/console/package-lock.json" -- node_modules "$here/console" "$cache/console"

@@ -200,6 +200,15 @@ groups:
         annotations:
           summary: "A mirror topic of {{ $labels.job }} has stopped, is an hour behind, or differs from its source"
           runbook_url: https://github.com/chronik-stream/chronik/blob/main/docs/runbooks/ChronikMirrorUnhealthy.md
+      - alert: ChronikNotificationsFail
+        expr: >-
+          chronik_notify_failing_targets > 0
+        for: 5m
+        labels:
+          severity: ticket
+        annotations:
+          summary: "{{ $labels.instance }} cannot send notifications to a target"
+          runbook_url: https://github.com/chronik-stream/chronik/blob/main/docs/runbooks/ChronikNotificationsFail.md
       - alert: ChronikCertificateEnds
         expr: >-
           chronik_tls_expiry_seconds < 14 * 86400

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -16,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/chronik-stream/chronik/integration/fleet"
+	"github.com/chronik-stream/chronik/internal/testkit/webhook"
 )
 
 const (
@@ -46,6 +48,7 @@ var drills = map[string]drill{
 	"ChronikStoreNotOwned":        {fault: emptyStore, shows: `not the object store that the cluster has used`, byHand: mountStore},
 	"ChronikCompactionOverdue":    {fault: holdCompaction, shows: `(?s)forgotten.*overdue_seconds [1-9]`, byHand: func(s *site) { s.run("chronik txn abort forgotten --yes") }},
 	"ChronikMirrorUnhealthy":      {fault: killSource, shows: `events, all partitions: unreachable`, byHand: func(s *site) { must(s.t, s.source.Start(s.bounded())) }},
+	"ChronikNotificationsFail":    {fault: mistypeTarget, shows: `oncall.yaml: it needs the line`, byHand: correctTarget},
 	"ChronikCertificateEnds":      {fault: shortCertificate, shows: `will expire`},
 	"ChronikHandlerBug":           {buggy: true, fault: meetBug, shows: `panics_total\{listener="PLAINTEXT"\} [1-9]`, byHand: (*site).restart},
 }
@@ -219,6 +222,17 @@ func holdCompaction(s *site) {
 func killSource(s *site) {
 	s.mirror()
 	must(s.t, s.source.Kill())
+}
+
+func mistypeTarget(s *site) {
+	s.vars["TARGET"] = "oncall"
+	must(s.t, os.WriteFile(filepath.Join(s.targets(), "oncall.yaml"), []byte("url: hooks"), 0o600))
+}
+
+func correctTarget(s *site) {
+	receiver := httptest.NewServer(new(webhook.Receiver))
+	s.t.Cleanup(receiver.Close)
+	must(s.t, os.WriteFile(filepath.Join(s.targets(), "oncall.yaml"), []byte("url: "+receiver.URL+"/oncall"), 0o600))
 }
 
 func stopConsumer(s *site) {

@@ -150,6 +150,10 @@ var ruleCases = map[string][]ruleCase{
 		silent("they were skipped long ago", 70, "chronik_mirror_skipped_offsets_total@a 0 7x70"),
 		silent("the source restarts", 11, "chronik_mirror_stopped_partitions@a 0 1x4 0x30", "chronik_mirror_behind_seconds@a 0+60x5 0x30"),
 	},
+	"ChronikNotificationsFail": {
+		fires("a target is down", 6, "chronik_notify_failing_targets@a 1x30"),
+		silent("it restarts", 6, "chronik_notify_failing_targets@a 0 1x2 0x30"),
+	},
 	"ChronikCertificateEnds": {
 		fires("13 days", 5, "chronik_tls_expiry_seconds@a 1123200-60x5"),
 		silent("15 days", 5, "chronik_tls_expiry_seconds@a 1296000-60x5"),

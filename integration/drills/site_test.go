@@ -42,10 +42,11 @@ func startSite(t *testing.T, broker string, diskBytes int64) *site {
 	if diskBytes == 0 {
 		settings = append(settings, fmt.Sprint("log.retention.check.interval.ms=", 300_000/faster), fmt.Sprint("log.segment.delete.delay.ms=", 60_000/faster))
 	}
+	must(t, os.Mkdir(s.targets(), 0o700))
 	var err error
 	s.Fleet, err = fleet.New(fleet.Options{
 		Binary: broker, Dir: s.dir,
-		Flags:    []string{"--tls-cert", s.vars["CERT"], "--tls-key", s.vars["KEY"], "--object-store", s.store(), "--mirror-sources", s.dir},
+		Flags:    []string{"--tls-cert", s.vars["CERT"], "--tls-key", s.vars["KEY"], "--object-store", s.store(), "--mirror-sources", s.dir, "--notify-targets", s.targets()},
 		Settings: settings,
 	})
 	must(t, err)
@@ -70,6 +71,8 @@ func startSite(t *testing.T, broker string, diskBytes int64) *site {
 	t.Cleanup(s.client.Close)
 	return s
 }
+
+func (s *site) targets() string { return filepath.Join(s.dir, "targets") }
 
 func (s *site) store() string { return filepath.Join(s.dir, "objects") }
 

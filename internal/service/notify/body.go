@@ -172,21 +172,21 @@ func oneLine(text string, most int) string {
 // inert returns text that a chat service shows without a mention or a link, and that cannot end a code block.
 //
 // Slack's own syntax is in angle brackets, which are escaped. Both services also find addresses and names in plain text, Slack even
-// in a code block, and no setting of a message turns that off in both. So a zero-width space follows the character that would make one.
+// in a code block, and no setting of a message turns that off in both. So a zero-width space breaks what would make one.
 func inert(text string) string {
-	var out strings.Builder
-	var last rune
-	for _, r := range text {
-		letter := unicode.IsLetter(r)
-		word := letter || unicode.IsDigit(r) || r == '_'
-		if strings.ContainsRune("@#~", last) && word || strings.ContainsRune(".。．｡", last) && letter ||
-			last == ':' && (letter || r == '/') || last == ']' && (r == '(' || r == '[' || r == ':') {
-			out.WriteRune('\u200b')
-		}
-		out.WriteString(cmp.Or(escapes[r], string(r)))
-		last = r
+	for _, sign := range linking {
+		text = sign.ReplaceAllString(text, "$1\u200b$2")
 	}
-	return out.String()
+	return escapes.Replace(text)
 }
 
-var escapes = map[rune]string{'&': "&amp;", '<': "&lt;", '>': "&gt;", '`': "'"}
+var (
+	linking = []*regexp.Regexp{
+		regexp.MustCompile(`([@#~])([\pL\pN_])`),          // a user or a channel
+		regexp.MustCompile(`([.。．｡])(\pL)`),               // a domain
+		regexp.MustCompile(`(:)(/)`),                      // a URL
+		regexp.MustCompile(`(?i)(mailto|\btel|\bsms)(:)`), // one without slashes
+		regexp.MustCompile(`(\])([(\[:])`),                // a link of Markdown
+	}
+	escapes = strings.NewReplacer("&", "&amp;", "<", "&lt;", ">", "&gt;", "`", "'")
+)

@@ -74,7 +74,8 @@ func TestMessageForAFormerTargetExpires(t *testing.T) {
 	if len(state.Queue) != 2 || !state.Queue[1].Resolved || state.Queue[1].Target != "old" || len(state.Alerts) > 0 {
 		t.Errorf("after a change of the target: %+v", state)
 	}
-	if state = state.watching(Watch{}, epoch.Add(formerTargetWait+1)); state.encode() != "" {
+	state = state.watching(Watch{}, epoch.Add(formerTargetWait+1))
+	if state.encode() != "" {
 		t.Errorf("later: %+v", state)
 	}
 }

@@ -164,7 +164,8 @@ func lineOf(hit *index.Hit) string {
 		if json.Unmarshal(members[name], &text) != nil && name == "body" && json.Unmarshal(members[name], &otlp) == nil {
 			text = otlp.Text
 		}
-		if text = strings.TrimSpace(text); text != "" {
+		text = strings.TrimSpace(text)
+		if text != "" {
 			return text
 		}
 	}

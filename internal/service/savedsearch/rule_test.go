@@ -94,7 +94,8 @@ func TestRemovedSourceIsForgottenAfterADay(t *testing.T) {
 	state, counted := notify.State{Known: []string{"gone"}}, &tally{total: 1, values: []valueCount{{"up", 1}}}
 	for i, want := range []int{1, 1, 0, 0} {
 		now := epoch.Add(time.Duration(i) * forgetAfter / 2)
-		if state, _ = apply(state, j.counted(state, counted, now), now); len(state.Alerts) != want {
+		state, _ = apply(state, j.counted(state, counted, now), now)
+		if len(state.Alerts) != want {
 			t.Errorf("at %v: %+v", now, state)
 		}
 	}
