@@ -14,6 +14,7 @@ require (
 	github.com/blevesearch/zapx/v17 v17.2.5
 	github.com/bufbuild/protocompile v0.14.1
 	github.com/dustin/go-humanize v1.1.0
+	github.com/elastic/go-grok v0.3.1
 	github.com/go-jose/go-jose/v4 v4.1.9
 	github.com/google/go-cmp v0.7.0
 	github.com/hashicorp/go-hclog v1.6.3

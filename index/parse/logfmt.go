@@ -1,0 +1,75 @@
+package parse
+
+import (
+	"bytes"
+	"unicode/utf8"
+
+	"github.com/chronik-stream/chronik/internal/base/jsonlex"
+)
+
+// readLogfmt reads the pairs of a text, and skips whatever else it has. A text without a pair does not fit.
+//
+//	12:00:00 INFO level=info msg="payment \"7\" done" url=/cart?id=7 ms=12
+//
+// go-logfmt is not used: it rejects the = in that URL, which Heroku and others do not quote, and allocates for each line.
+func readLogfmt(p *Parser, text []byte) (fits bool) {
+	for !p.tooManyFields() {
+		text = bytes.TrimLeft(text, " \t\r\n")
+		if len(text) == 0 {
+			return fits
+		}
+		key := text[:keyLength(text)]
+		value, isPair := bytes.CutPrefix(text[len(key):], []byte("="))
+		if len(key) == 0 || !isPair {
+			_, text, _ = cutQuoted(text)
+			text = text[wordLength(text):]
+			continue
+		}
+		fits = true
+		if !bytes.HasPrefix(value, []byte(`"`)) {
+			text = value[wordLength(value):]
+			p.addNumber(key, value[:len(value)-len(text)])
+			continue
+		}
+		content, rest, closed := cutQuoted(value)
+		if !closed { // the line was cut off
+			content, rest = value[1:], nil
+		}
+		p.addQuoted(key, content, value[:len(value)-len(rest)])
+		text = rest
+	}
+	return false
+}
+
+// addQuoted adds a string. Most loggers escape it as JSON does. Otherwise only its quotation marks are taken to be escaped.
+func (p *Parser) addQuoted(key, content, quoted []byte) {
+	if bytes.IndexByte(content, '\\') >= 0 {
+		l := jsonlex.New(quoted)
+		l.Text()
+		if !l.Failed() {
+			p.add(key, quoted, encoded)
+			return
+		}
+	}
+	p.add(key, p.unescape(content, `"\`), plain)
+}
+
+// keyLength returns the length of the name that a text starts with.
+func keyLength(text []byte) int {
+	for i, c := range text {
+		isLetter := 'a' <= c|0x20 && c|0x20 <= 'z' || c == '_' || c == '@' || c >= utf8.RuneSelf
+		if !isLetter && (i == 0 || !isDigit(c) && c != '.' && c != '-' && c != '/' && c != '#') {
+			return i
+		}
+	}
+	return len(text)
+}
+
+func wordLength(text []byte) int {
+	for i, c := range text {
+		if c == ' ' || c == '\t' || c == '\r' || c == '\n' {
+			return i
+		}
+	}
+	return len(text)
+}
