@@ -146,7 +146,7 @@ func worstOfConsole() map[string][]worstRequest {
 		"DELETE tenants/{tenant}", "GET keys", "POST keys", "DELETE keys", "GET backups", "POST backups",
 		"GET subjects", "GET subjects/{subject}/config", "GET subjects/{subject}/versions",
 		"GET subjects/{subject}/versions/{version}", "GET topics/{topic}/deletion", "POST config/preview", "GET drains",
-		"GET users/super", "POST query",
+		"GET users/super", "POST query", "POST parse/{topic}", "GET index/{topic}",
 	} {
 		byRoute[strings.Replace(route, " ", " "+consoleAPI, 1)] = nil
 	}
@@ -179,6 +179,10 @@ func worstByRoute() map[string][]worstRequest {
 		"GET /_mget":         {{"sources", "", `{"docs":[` + list(1000, `{"_index":"t","_id":"0-2","_source":["#"]}`) + `]}`}},
 
 		"GET /{topics}/_validate/query": worstQueries()[:2], "GET /_validate/query": nil,
+		"POST /{topic}/_chronik/parse": {
+			{"suggestion", "", `{}`}, {"most groups", "", `{"parse":"_value:grok(` + strings.Repeat("(?<a>", 8) + `.*` + strings.Repeat(")", 9) + `"}`},
+			{"largest patterns", "", `{"parse":"` + list(16, `a:grok(%{IP:a}{9})`) + `"}`},
+		},
 		"GET /_chronik/query": {
 			{"most repairs", "", `{"text":"` + strings.Repeat("[a] ", 60_000) + `"}`},
 			{"longest words", "", `{"text":"` + strings.Repeat(strings.Repeat("a", 250)+" ", 1000) + `","typing":true}`},

@@ -70,7 +70,7 @@ type Hit struct {
 	// value is a JSON object.
 	Wrapped string
 
-	// These are set only by a Lookup, and Value only with Whole.
+	// These are set only by a Lookup or a Preview, and Value only with Whole.
 	Tombstone bool
 	Value     []byte
 

@@ -130,6 +130,7 @@ func (f *finding) codeResult(c *coder) {
 type report struct {
 	Shards  []shardReport
 	Learned []learnedFields // for topics that learn fields from their records
+	Short   bool            // it lacks Degraded and Outdated, because release 0.5 rejects a longer message
 }
 
 type shardReport struct {
@@ -151,6 +152,13 @@ func (r *report) code(c *coder) {
 		c.id(&l.Topic)
 		codeFields(c, &l.Fields)
 	})
+	if c.reading {
+		r.Short = len(c.buf) == 0
+	}
+	for i := 0; i < len(r.Shards) && !r.Short; i++ {
+		c.bool(&r.Shards[i].Degraded)
+		c.int64(&r.Shards[i].Outdated)
+	}
 }
 
 func codeID(c *coder, id *indexer.ID) {

@@ -154,7 +154,7 @@ func (k *knowledge) take(r *commitReport) {
 
 // report returns the status of this node's indexes.
 func (s *Searcher) report() *report {
-	r := &report{}
+	r := &report{Short: s.o.Mixed()}
 	learned := map[uuid.ID][]mapping.Field{}
 	for _, shard := range s.o.Keeper.Shards() {
 		id := shard.Partition().ID

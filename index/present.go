@@ -107,7 +107,7 @@ func (p *presenter) present(found *exec.Hit, r *mapping.Record) *Hit {
 		h.Ignored = p.whole.Texts(mapping.IgnoredField)
 	}
 	if len(p.unmapped) > 0 {
-		h.Fields = p.mapping.Unmapped(p.mapping.Source(r.Value), p.unmapped)
+		h.Fields = p.mapping.Unmapped(p.mapping.Source(r), p.unmapped)
 	}
 	if p.extractor != nil {
 		h.Fields = p.values(r, h.Fields)
@@ -135,7 +135,7 @@ func (p *presenter) addUnlisted(h *Hit, r *mapping.Record) {
 	for _, f := range p.unlisted {
 		patterns = append(patterns, f.Field)
 	}
-	for path, values := range p.mapping.Unmapped(r.Value, patterns) {
+	for path, values := range p.mapping.Unmapped(p.mapping.Source(r), patterns) {
 		if f, ok := p.mapping.Resolve(path); !ok || f.Kind != mapping.Dynamic || h.Fields[path] != nil {
 			continue
 		}
@@ -164,7 +164,7 @@ func ignorable(m *mapping.Mapping) (paths []string) {
 			paths = append(paths, f.Path)
 		}
 	}
-	if f, _ := m.Resolve("@timestamp"); f.IsEventTime() {
+	if f, _ := m.Resolve("@timestamp"); f.IsEventTime() || m.Config().Parse != "" {
 		paths = append(paths, f.Path)
 	}
 	for _, f := range m.Learned() {
@@ -180,7 +180,7 @@ func sourceOf(m *mapping.Mapping, r *mapping.Record, wanted dsl.Source) (source 
 	if wanted.Disabled {
 		return nil, ""
 	}
-	source, wrapped = m.WrappedSource(r.Value)
+	source, wrapped = m.WrappedSource(r)
 	if len(wanted.Includes)+len(wanted.Excludes) > 0 {
 		source = mapping.FilterSource(source, wanted.Includes, wanted.Excludes)
 	}

@@ -156,6 +156,9 @@ func (v *visit) addShard(shard *indexer.Shard, plan *exec.Plan, m *mapping.Mappi
 		info.Base, info.End = part.Base, part.End
 		info.MinTimestamp, info.MaxTimestamp, info.Untimed = part.MinTimestamp, part.MaxTimestamp, part.Untimed
 		info.EventTimes, info.HasIDs = part.EventTimes, part.HasIDs()
+		if part.Mapping.String() != current && part.Mapping.Config().TimeForm() != m.Config().TimeForm() {
+			info.EventTimes = info.EventTimes.Doubted(part.MaxTimestamp)
+		}
 		if part.StaleSchemas {
 			info.EventTimes = mapping.TimeSpan{} // decoding may reveal others
 		}

@@ -52,6 +52,7 @@ func (s *Searcher) awaitCatalogs(ctx context.Context, q *question) {
 
 // addStored adds the chunks in tiered storage that may have hits.
 func (v *visit) addStored(f *finished, c *indexer.Cover, of piece, m *mapping.Mapping) {
+	timeForm := m.Config().TimeForm()
 	for _, stored := range c.Stored {
 		f.End = max(f.End, stored.End)
 		_ = v.memory.Add(partitionCost) // searchHere checks the Meter
@@ -64,6 +65,9 @@ func (v *visit) addStored(f *finished, c *indexer.Cover, of piece, m *mapping.Ma
 		f.DoubtsSchemas = f.DoubtsSchemas || stored.Schemas != nil && stored.Schemas.Doubts.Affect(p.plan.UsesKey)
 		if !stored.StaleSchemas { // otherwise decoding may reveal other times
 			p.info.EventTimes = stored.EventTimes
+		}
+		if stored.TimeForm != timeForm {
+			p.info.EventTimes = p.info.EventTimes.Doubted(stored.MaxTimestamp)
 		}
 		if p.plan.Prune(p.info) {
 			v.s.metrics.pruned.Inc()

@@ -37,8 +37,10 @@ func messages() []message {
 		&report{
 			Shards: []shardReport{{id, indexer.Status{
 				From: 1, IndexedTo: 2, HighWatermark: -3, Lag: 4, Active: true, Missing: []chunk.Range{{From: 5, End: 6}}, Chunks: 7, Docs: 8, IndexBytes: 9, InputBytes: 10,
+				Degraded: true, Outdated: 11,
 			}}}, Learned: []learnedFields{{id.Topic, fields}},
 		},
+		&report{Shards: []shardReport{{id, indexer.Status{Docs: 8}}}, Short: true},
 		&reading{Parts: []offsets{{id, []int64{1, 1 << 60}}}, Values: true},
 		&reads{Records: []readRecord{{1, mapping.Record{Offset: 1, Timestamp: -1, Value: []byte("v"), Headers: []mapping.Header{{Name: []byte("n")}}}}}, Next: 1, Offset: 2},
 	}
@@ -54,7 +56,9 @@ func TestMessagesArriveAsTheyWereSent(t *testing.T) {
 			t.Errorf("%+v arrives as %+v, %v", m, got, err)
 		}
 		for i := range data {
-			if decode(data[:i], empty(m)) == nil {
+			cut := empty(m)
+			err := decode(data[:i], cut)
+			if r, is := cut.(*report); err == nil && !(is && r.Short) { // that is the whole message of release 0.5
 				t.Errorf("%T is read from %d of its %d bytes", m, i, len(data))
 			}
 		}

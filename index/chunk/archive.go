@@ -31,9 +31,10 @@ type Summary struct {
 	MaxTimestamp int64            `json:"max_timestamp"`
 	Untimed      bool             `json:"untimed,omitempty"`
 	EventTimes   mapping.TimeSpan `json:"event_times,omitzero"`
-	Schemas      *schemaid.Uses   `json:"schemas,omitempty"` // nil unless its records were decoded
-	HasIDs       bool             `json:"has_ids,omitempty"` // some records were written with an _id
-	Keys         string           `json:"keys,omitempty"`    // mapping.Config.KeyForm
+	TimeForm     string           `json:"time_form,omitempty"` // the mapping.Config.TimeForm of EventTimes
+	Schemas      *schemaid.Uses   `json:"schemas,omitempty"`   // nil unless its records were decoded
+	HasIDs       bool             `json:"has_ids,omitempty"`   // some records were written with an _id
+	Keys         string           `json:"keys,omitempty"`      // mapping.Config.KeyForm
 }
 
 // unnamedLayout is that of a Summary without one. Releases 0.3 to 0.5 uploaded no other.
@@ -108,7 +109,7 @@ func (s *Set) Export(offset int64) *Export {
 				Base: p.Base, End: p.End, Fingerprint: s.fingerprintLocked(), Layout: ownLayout,
 				Docs: p.Docs, Omitted: p.Omitted, Omission: p.Omission,
 				MinTimestamp: p.MinTimestamp, MaxTimestamp: p.MaxTimestamp, Untimed: p.Untimed, EventTimes: p.EventTimes,
-				HasIDs: p.HasIDs(), Keys: c.config.KeyForm(),
+				HasIDs: p.HasIDs(), Keys: c.config.KeyForm(), TimeForm: c.config.TimeForm(),
 			},
 			Epoch: c.state.Epoch, Learned: c.state.Learned, set: s, manifest: c.manifestLocked(),
 		}

@@ -40,6 +40,7 @@ func (c *chunk) fill(b *Batch, st *state, done *Indexed) (_ *index.Batch, n int,
 		st.Fields = map[string]mapping.FieldCount{}
 	}
 	mapping.CountBatch(piece, st.Fields)
+	st.TimeForm = c.config.TimeForm()
 	batch := index.NewBatch()
 	all, err := piece.Document()
 	if all != nil {
@@ -67,7 +68,7 @@ func (c *chunk) addRecords(piece *writer.Batch, b *Batch, st *state, done *Index
 			return n, nil
 		case budget.IsPermanent(err) && r.LeftOut == nil:
 			b.Memory.Rewind(used)
-			*r = r.Abridged()
+			*r = c.mapping.Abridged(*r)
 			n-- // try it again
 		case budget.IsPermanent(err):
 			b.Memory.Rewind(used)

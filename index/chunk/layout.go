@@ -35,12 +35,15 @@ type Gap struct {
 func (s *Set) Gap(c *Summary) Gap {
 	e := extent{
 		MinTimestamp: c.MinTimestamp, MaxTimestamp: c.MaxTimestamp, Untimed: c.Untimed, EventTimes: c.EventTimes,
-		Omitted: c.Omitted, Omission: c.Omission,
+		Omitted: c.Omitted, Omission: c.Omission, TimeForm: c.TimeForm,
 	}
 	if !c.Readable() {
 		e.doubtEventTimes()
 	}
-	return e.gap(Range{c.Base, c.End}, s.StaleSchemas(c))
+	s.mu.Lock()
+	config := s.opt.Config
+	s.mu.Unlock()
+	return e.gap(Range{c.Base, c.End}, config, s.StaleSchemas(c))
 }
 
 // doubtEventTimes is for an extent of another layout. That may have failed to read a record's @timestamp, and used the time of its
@@ -56,11 +59,11 @@ func (c *chunk) gapLocked(r Range) Gap {
 	if c.kept == nil {
 		return Gap{Range: r}
 	}
-	return c.kept.gap(r, c.decodedOtherwise(c.kept))
+	return c.kept.gap(r, c.set.opt.Config, c.decodedOtherwise(c.kept))
 }
 
 // gap describes a range within e. With staleSchemas, decoding may reveal other values of @timestamp.
-func (e *extent) gap(r Range, staleSchemas bool) Gap {
+func (e *extent) gap(r Range, config mapping.Config, staleSchemas bool) Gap {
 	g := Gap{Range: r}
 	if e.Omitted.From < e.Omitted.End && e.Omission.Paths == nil { // the bounds lack the records without a document
 		return g
@@ -70,6 +73,9 @@ func (e *extent) gap(r Range, staleSchemas bool) Gap {
 	}
 	if !staleSchemas {
 		g.EventTimes = e.EventTimes
+	}
+	if e.TimeForm != config.TimeForm() {
+		g.EventTimes = g.EventTimes.Doubted(e.MaxTimestamp)
 	}
 	return g
 }

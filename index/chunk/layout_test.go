@@ -147,11 +147,12 @@ func TestGapHasOnlyReliableTimes(t *testing.T) {
 		"abridged record":   {func(e *extent) { *e = abridged }, false, Gap{r, span, span}},
 		"omitted record":    {func(e *extent) { e.Omitted = r }, false, Gap{Range: r}},
 		"untimed record":    {func(e *extent) { e.Untimed = true }, false, Gap{Range: r, EventTimes: span}},
+		"parsed otherwise":  {func(e *extent) { e.TimeForm = "other" }, false, Gap{r, span, span.Doubted(2)}},
 		"decoded otherwise": {func(*extent) {}, true, Gap{Range: r, Timestamps: span}},
 	} {
 		e := extent{MinTimestamp: 1, MaxTimestamp: 2, EventTimes: span}
 		c.change(&e)
-		if got := e.gap(r, c.staleSchemas); got != c.want {
+		if got := e.gap(r, mapping.DefaultConfig(), c.staleSchemas); got != c.want {
 			t.Errorf("%s: %+v, want %+v", name, got, c.want)
 		}
 	}

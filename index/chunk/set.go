@@ -226,6 +226,23 @@ func (s *Set) Degraded() bool {
 	})
 }
 
+// Outdated counts the offsets that must still be indexed again, because the topic's mapping or a schema has changed.
+func (s *Set) Outdated() (offsets int64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, c := range s.row {
+		switch {
+		case c.outdatedLocked() && c.old == nil:
+			offsets += c.state.Next - max(c.base, c.state.Low)
+		case c.outdatedLocked():
+			offsets += c.end - max(c.base, c.state.Low)
+		case c.old != nil && c.old.outdatedLocked():
+			offsets += max(c.end-c.state.Next, 1) // the old chunk serves searches until this one is sealed
+		}
+	}
+	return offsets
+}
+
 func (s *Set) hollowLocked(c *chunk) bool {
 	return c.state.Deleted*100 > s.opt.RebuildShare*(c.state.Docs+c.state.Deleted)
 }

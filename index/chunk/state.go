@@ -34,6 +34,7 @@ type extent struct {
 	MaxTimestamp int64            `json:"max_timestamp"`
 	Untimed      bool             `json:"untimed,omitempty"`    // a document has no timestamp
 	EventTimes   mapping.TimeSpan `json:"event_times,omitzero"` // of @timestamp
+	TimeForm     string           `json:"time_form,omitempty"`  // the mapping.Config.TimeForm of EventTimes
 	Epochs       []EpochStart     `json:"epochs,omitempty"`     // below Next, ascending
 	Omitted      Range            `json:"omitted,omitzero"`     // covers the records that have no document, or an abridged one
 	Omission     mapping.Omission `json:"omission,omitzero"`    // of the records in Omitted

@@ -33,6 +33,7 @@ type (
 		ShowDocCountError bool        // show_term_doc_count_error
 		Include, Exclude  *TermFilter // nil: not given
 		MaxDocCount       int         // of rare_terms; 0 in a terms aggregation
+		Categorize        bool        // it is categorize_text, whose terms are the patterns of the field's values
 	}
 
 	// DateHistogramAgg has a bucket for each time interval. Exactly one of Calendar and Fixed is set.
@@ -203,8 +204,11 @@ func (FiltersAgg) Type() string       { return "filters" }
 func (m MetricAgg) Type() string      { return string(m.Op) }
 func (CardinalityAgg) Type() string   { return "cardinality" }
 func (a TermsAgg) Type() string {
-	if a.MaxDocCount > 0 {
+	switch {
+	case a.MaxDocCount > 0:
 		return "rare_terms"
+	case a.Categorize:
+		return "categorize_text"
 	}
 	return "terms"
 }

@@ -23,6 +23,7 @@ func init() {
 		"missing":             (*parser).missingAgg,
 		"percentile_ranks":    (*parser).percentiles,
 		"rare_terms":          (*parser).rareTerms,
+		"categorize_text":     (*parser).categorizeText,
 		"multi_terms":         (*parser).multiTerms,
 		"bucket_script":       (*parser).bucketScript,
 		"bucket_selector":     (*parser).bucketScript,

@@ -71,6 +71,34 @@ func (p *parser) rareTerms(kind string, n node) Agg {
 	return a
 }
 
+// categorizeText accepts order, which Elasticsearch lacks, so that a client can ask for the patterns that appeared last.
+func (p *parser) categorizeText(kind string, n node) Agg {
+	a := TermsAgg{Categorize: true, Size: 10, MinDocCount: 1}
+	for _, o := range p.options(kind, n) {
+		switch o.name {
+		case "field":
+			a.Field = p.string(o)
+		case "size":
+			a.Size = p.bucketSize(o)
+		case "min_doc_count":
+			a.MinDocCount = max(p.integer(o, 0, math.MaxInt32), 1)
+		case "order":
+			a.Order = p.orders(o)
+		case "shard_size", "shard_min_doc_count", "max_unique_tokens", "max_matched_tokens": // every part returns all its patterns
+			p.integer(o, 0, math.MaxInt32)
+		case "similarity_threshold":
+			p.only(o, "70")
+		case "categorization_filters", "categorization_analyzer":
+			p.unsupported(o, "extract the part that matters with the topic config search.parse, and name that field")
+		default:
+			p.unknown(o)
+		}
+	}
+	a.Order = total(a.Order, BucketOrder{Path: []string{"_count"}, Desc: true})
+	p.needsField(kind, n, a.Field)
+	return a
+}
+
 func (p *parser) termFilter(o option) *TermFilter {
 	switch o.kind {
 	case '"':

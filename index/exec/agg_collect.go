@@ -108,6 +108,9 @@ func (r *run) collector(p *aggPlan) (collector, error) {
 	case dsl.AutoDateHistogramAgg:
 		return newAutoCollector(b, a, values), nil
 	case dsl.TermsAgg:
+		if a.Categorize {
+			return r.categoryCollector(b)
+		}
 		b.keys = termKeys{values, p.field, p.filter}
 	case dsl.HistogramAgg:
 		b.keys = numberKeys{values, p.field, histogramKeys(a)}

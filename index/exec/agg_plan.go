@@ -28,6 +28,8 @@ type aggPlan struct {
 	metrics []aggPlan    // of top_metrics: they have the fields
 	sources []sourcePlan // of composite
 	after   []byte
+
+	messages messageField // of categorize_text
 }
 
 func (c *compiler) aggs(named []dsl.NamedAgg) ([]aggPlan, error) {
@@ -49,6 +51,10 @@ func (c *compiler) agg(n dsl.NamedAgg) (p aggPlan, err error) {
 	}
 	switch a := n.Agg.(type) {
 	case dsl.TermsAgg:
+		if a.Categorize {
+			p.messages, err = c.messageField(a.Field)
+			break
+		}
 		err = c.aggField(&p, n.Name, a.Field, a.Missing, anyKind)
 		include, includeErr := c.keyMatcher(p.field, a.Include)
 		exclude, excludeErr := c.keyMatcher(p.field, a.Exclude)

@@ -370,6 +370,10 @@ func trimAggs(aggs []dsl.NamedAgg, states []*state) {
 	if !anyAgg(aggs, func(a dsl.Agg) bool { _, is := a.(dsl.TermsAgg); return is }) {
 		return
 	}
+	if anyAgg(aggs, func(a dsl.Agg) bool { terms, _ := a.(dsl.TermsAgg); return terms.Categorize }) {
+		truncateAggs(aggs, states, exactTerms) // masks have their own limit
+		return
+	}
 	for keep := exactTerms; keep > 0 && statesBytes(states) > exactBytes; {
 		keep /= trimFactor
 		truncateAggs(aggs, states, keep)
@@ -383,7 +387,11 @@ func truncateAggs(aggs []dsl.NamedAgg, states []*state, keep int) {
 		s := states[i]
 		switch a := named.Agg.(type) {
 		case dsl.TermsAgg:
-			s.truncate(named, a, keptTerms(a, keep))
+			if a.Categorize {
+				s.limitMasks(named, a)
+			} else {
+				s.truncate(named, a, keptTerms(a, keep))
+			}
 		case dsl.CompositeAgg:
 			s.keepFirstKeys(a.Size)
 		}

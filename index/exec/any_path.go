@@ -103,7 +103,8 @@ func (a *anyPath) decide(doc uint64) (verdict, error) {
 			return notJudged, err
 		}
 	}
-	if v, err := a.lines.decide(doc); err != nil || v != inRecord {
+	// The parsed fields of a line may have what it lacks, such as its text without escapes.
+	if v, err := a.lines.decide(doc); err != nil || v == passes || v == fails && a.o.made.Config().Parse == "" {
 		return v, err
 	}
 	unsure := a.partly

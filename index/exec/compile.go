@@ -273,6 +273,9 @@ func (c *compiler) leaf(q dsl.Leaf) (node, error) {
 	if slices.Contains(notSearched, path) {
 		return nil, refusef(dsl.IllegalArgument, "field [%s] cannot be searched by a query", path)
 	}
+	if of, is := strings.CutSuffix(path, patternSuffix); is {
+		return c.hasPattern(of, q)
+	}
 	_, isRange := q.(dsl.Range)
 	if err := c.checkType(path, isRange); err != nil {
 		return nil, err

@@ -2,6 +2,7 @@ package exec
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/chronik-stream/chronik/index/dsl"
 	"github.com/chronik-stream/chronik/index/mapping"
@@ -20,7 +21,7 @@ func (c *compiler) named(q dsl.Named) (node, error) {
 	}
 	_, own := ownFields[q.Name]
 	f, known := c.mapping.mapping.Resolve(q.Name)
-	if err != nil || own || known && f.Kind != mapping.Dynamic || len(q.Pattern) > maxPattern {
+	if err != nil || own || strings.HasSuffix(q.Name, patternSuffix) || known && f.Kind != mapping.Dynamic || len(q.Pattern) > maxPattern {
 		return n, err
 	}
 	if _, seen := c.mapping.mapping.Field(q.Name); mutant.On(mutant.TextOnlyWithoutField) && seen {

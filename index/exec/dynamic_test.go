@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"testing"
@@ -21,6 +22,7 @@ type layout struct {
 	configs map[string]string
 	size    int // of a chunk, in records
 	how     storage
+	topic   map[string]string // configs that do change results, and that the coordinator has too
 }
 
 var layouts = []layout{
@@ -35,11 +37,17 @@ var layouts = []layout{
 
 // open indexes values, and returns the mapping that a coordinator has of a topic that indexes every field.
 func (l layout) open(t cleanTB, values []string) (*mapping.Mapping, []*Chunk) {
-	config, err := mapping.ParseConfig(l.configs)
-	if err != nil {
-		t.Fatal(err)
+	mappingOf := func(configs map[string]string) *mapping.Mapping {
+		all := map[string]string{}
+		maps.Copy(all, configs)
+		maps.Copy(all, l.topic)
+		config, err := mapping.ParseConfig(all)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return mapping.NewMapping(config)
 	}
-	made, topic := mapping.NewMapping(config), mapping.NewMapping(mapping.DefaultConfig())
+	made, topic := mappingOf(l.configs), mappingOf(nil)
 	var records []mapping.Record
 	for i, v := range values {
 		records = append(records, mapping.Record{Offset: int64(i), Timestamp: recordTime + int64(i), Value: []byte(v)})

@@ -94,9 +94,14 @@ type topic struct {
 	chunks  []*Chunk
 }
 
-func drawTopic(t *rapid.T, records ...string) topic {
+// drawRule returns a value of search.parse. The laws hold with and without one.
+func drawRule(t *rapid.T) string { return rapid.SampledFrom([]string{"", parseRule}).Draw(t, "rule") }
+
+func drawTopic(t *rapid.T, records ...string) topic { return drawParsed(t, drawRule(t), records...) }
+
+func drawParsed(t *rapid.T, rule string, records ...string) topic {
 	l := rapid.SampledFrom([]layout{layouts[0], layouts[1], layouts[2], layouts[6]}).Draw(t, "layout")
-	m, chunks := l.open(t, records)
+	m, chunks := l.with(mapping.KeyParse, rule).open(t, records)
 	return topic{m, chunks}
 }
 
@@ -113,10 +118,11 @@ func TestLawAMatchIsLocal(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		records := rapid.SliceOfN(rapid.Custom(logRecord), 1, 5).Draw(t, "records")
 		records = append(records, "at status:500 level:error", `{"status":"zzz"}`, `{"status":7}`)
-		together := drawTopic(t, records...)
+		rule := drawRule(t)
+		together := drawParsed(t, rule, records...)
 		var alone []topic
 		for _, r := range records {
-			alone = append(alone, drawTopic(t, r))
+			alone = append(alone, drawParsed(t, rule, r))
 		}
 		for _, query := range rapid.SliceOfN(rapid.Custom(logQuery), 8, 8).Draw(t, "queries") {
 			found := together.find(t, query)
@@ -132,11 +138,15 @@ func TestLawAMatchIsLocal(t *testing.T) {
 func TestLawWhatYouCopyFindsItsLine(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		line := logLine(t) + " " + logLine(t)
-		c, tokens := drawTopic(t, asRecord(t, line), "unrelated"), strings.Fields(line)
+		record, tokens := asRecord(t, line), strings.Fields(line)
+		c := drawTopic(t, record, "unrelated")
 		from := rapid.IntRange(0, len(tokens)-1).Draw(t, "from")
 		run := strings.Join(tokens[from:rapid.IntRange(from+1, len(tokens)).Draw(t, "to")], " ")
 		for _, text := range append(tokens, `"`+strings.NewReplacer(`\`, `\\`, `"`, `\"`).Replace(run)+`"`) {
 			query := readTyped(t, text)
+			if name, _, named := strings.Cut(query, ":"); named && c.mapping.Config().Parse != "" && strings.Contains(line, name+"=") {
+				continue // by the first law, NAME:VALUE asks for the field of a record that has one
+			}
 			if found := c.find(t, query); !slices.Equal(found, []string{"0"}) && !(text == "***" && len(found) == 2) {
 				t.Fatalf("%s, read as %s, finds %v", text, query, found)
 			}
@@ -239,7 +249,13 @@ func TestLawThereIsOneReaderOfTimes(t *testing.T) {
 		for _, s := range spellings(at) {
 			written = append(written, s)
 		}
-		c := drawTopic(t, inJSON(field, rapid.SampledFrom(written).Draw(t, "written")), inJSON(field, at.Add(time.Second).Format(time.RFC3339)))
+		value, later := rapid.SampledFrom(written).Draw(t, "written"), inJSON(field, at.Add(time.Second).Format(time.RFC3339))
+		c := drawTopic(t, inJSON(field, value), later)
+		if rapid.Bool().Draw(t, "parsed") {
+			text, _ := json.Marshal(value)
+			l := layouts[0].with(mapping.KeyParse, parseRule, mapping.KeyTimeField, "ts")
+			c.mapping, c.chunks = l.open(t, []string{"at ts=" + string(text), later})
+		}
 		asked := rapid.SampledFrom(spellings(at)).Draw(t, "asked")
 		local := at.In(time.FixedZone("", 8*3600)).Format(time.DateTime)
 		for _, query := range []string{
@@ -263,12 +279,18 @@ func TestLawWhatIsShownCanBeSearched(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		record := asRecord(t, logLine(t))
 		c := drawTopic(t, record, inJSON("other", "at"))
-		var source map[string]string
-		if err := json.Unmarshal(c.mapping.Source([]byte(record)), &source); err != nil {
+		var source map[string]any
+		if err := json.Unmarshal(c.mapping.Source(&mapping.Record{Value: []byte(record)}), &source); err != nil {
 			t.Fatal(err)
 		}
 		for name, value := range source {
-			for _, query := range []string{name + ":at", "_exists_:" + name, inJSON("query", map[string]any{"match_phrase": map[string]string{name: value}})} {
+			queries := []string{"_exists_:" + name}
+			if name == "value" || name == "message" {
+				queries = append(queries, name+":at", inJSON("query", map[string]any{"match_phrase": map[string]any{name: value}}))
+			} else if _, isList := value.([]any); !isList { // a parsed field, which the console filters by its whole value
+				queries = append(queries, inJSON("query", map[string]any{"term": map[string]any{name + ".keyword": value}}))
+			}
+			for _, query := range queries {
 				if found := c.find(t, query); !slices.Equal(found, []string{"0"}) {
 					t.Fatalf("%s finds %v", query, found)
 				}

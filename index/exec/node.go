@@ -7,7 +7,7 @@ import (
 )
 
 // node is a query compiled for the fields and values of one topic. Nodes are used to open cursors, to check records
-// (decider), and to find the words to highlight. This file defines all node types except valueNode.
+// (decider), and to find the words to highlight. This file defines all node types except valueNode and hasPatternNode.
 type node interface {
 	matchedBy(x *recordReader) bool // whether the record that x has read matches
 }

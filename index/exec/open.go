@@ -74,6 +74,8 @@ func (o *opener) open(n node, scores bool, how certainty) (cursor, error) {
 		return o.onField(n, scores, how)
 	case valueNode:
 		return o.values(n)
+	case hasPatternNode:
+		return o.hasPattern(n)
 	case textNode:
 		return o.text(n)
 	case boolNode:

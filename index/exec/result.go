@@ -58,7 +58,8 @@ type Bucket struct {
 	DocCount int64
 	ErrorMax int64 // of terms: an upper bound for uncounted documents
 	ShowErr  bool
-	From, To *Number // of ranges
+	From, To *Number   // of ranges
+	Category *Category // of categorize_text
 	Aggs     []AggResult
 }
 
@@ -158,7 +159,11 @@ func (f *finisher) one(p part) AggResult {
 	case dsl.FiltersAgg:
 		f.filters(&r, p, a)
 	case dsl.TermsAgg:
-		f.terms(&r, p, a)
+		if a.Categorize {
+			f.categories(&r, p, a)
+		} else {
+			f.terms(&r, p, a)
+		}
 	case dsl.RangeAgg:
 		f.ranges(&r, p, a)
 	case dsl.DateRangeAgg:
@@ -245,6 +250,15 @@ func (f *finisher) terms(r *AggResult, p part, a dsl.TermsAgg) {
 		p.ensure([]byte(key))
 	}
 	p.joinEqualTerms(p.named, quotesMissing(a) && (isNumeric(p.kind) || p.kind == mapping.Boolean || isDate(p.kind)))
+	f.firstTerms(r, p, a)
+	r.Type = termsType(p.kind, r.Buckets)
+	if a.MaxDocCount > 0 { // there is no type for fractions, and clients read the keys of strings as any value
+		r.Type = map[bool]string{true: "lrareterms", false: "srareterms"}[r.Type == "lterms"]
+	}
+}
+
+// firstTerms builds the buckets that the size and the order of a select.
+func (f *finisher) firstTerms(r *AggResult, p part, a dsl.TermsAgg) {
 	r.SumOtherDocCount, r.DocCountErrorUpperBound = p.other, p.missed
 	if p.unsure {
 		r.DocCountErrorUpperBound = -1
@@ -272,10 +286,6 @@ func (f *finisher) terms(r *AggResult, p part, a dsl.TermsAgg) {
 			b.Key = float64(v)
 		}
 		r.Buckets = append(r.Buckets, b)
-	}
-	r.Type = termsType(p.kind, r.Buckets)
-	if a.MaxDocCount > 0 { // there is no type for fractions, and clients read the keys of strings as any value
-		r.Type = map[bool]string{true: "lrareterms", false: "srareterms"}[r.Type == "lterms"]
 	}
 }
 

@@ -97,6 +97,8 @@ func nodeFields(n node) []mapping.Field {
 		return []mapping.Field{n.field}
 	case existsNode:
 		return n.fields
+	case hasPatternNode:
+		return n.fields()
 	}
 	return nil
 }

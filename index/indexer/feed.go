@@ -212,7 +212,7 @@ func (f *feed) add(r *record.Record) error {
 		size += headerBytes + len(h.Key) + len(h.Value)
 		named.Add(h.Key, h.Value)
 	}
-	text := mapping.Record{Key: r.Key, Value: r.Value}
+	text := mapping.Record{Offset: r.Offset, Timestamp: r.Timestamp, Key: r.Key, Value: r.Value}
 	err := f.decoder.decode(f.shard.life, f.shard, &text, named)
 	if err != nil && !budget.IsPermanent(err) {
 		return err
@@ -224,7 +224,7 @@ func (f *feed) add(r *record.Record) error {
 		return nil
 	}
 	if int64(size+len(text.Key)+len(text.Value)) > most {
-		text = text.Abridged()
+		text = mapping.NewMapping(f.shard.Partition().Config).Abridged(text)
 	}
 	if len(f.records) >= 2*f.maxDocs || f.keptBytes() >= 2*f.maxBytes {
 		if err := f.commit(r.Offset); err != nil {
@@ -235,10 +235,10 @@ func (f *feed) add(r *record.Record) error {
 	for _, h := range r.Headers {
 		f.headers = append(f.headers, mapping.Header{Name: f.keep(h.Key), Value: f.keep(h.Value)})
 	}
-	f.records = append(f.records, mapping.Record{
-		Offset: r.Offset, Timestamp: r.Timestamp, Key: f.keep(text.Key), Value: f.keep(text.Value),
-		Headers: f.headers[first:len(f.headers):len(f.headers)], LeftOut: text.LeftOut,
-	})
+	text.Key = f.keep(text.Key)
+	text.Value = f.keep(text.Value)
+	text.Headers = f.headers[first:len(f.headers):len(f.headers)]
+	f.records = append(f.records, text)
 	return nil
 }
 

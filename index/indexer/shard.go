@@ -124,6 +124,7 @@ type Status struct {
 	Active        bool
 	Missing       []chunk.Range // gaps being rebuilt, and the rest of the initial indexing or of a catch-up; newest first
 	Degraded      bool          // some searches are incomplete: see chunk.Set.Degraded
+	Outdated      int64         // see chunk.Set.Outdated
 	Chunks        int
 	Docs          int64
 	IndexBytes    int64
@@ -144,7 +145,7 @@ func (s *Shard) Status() Status {
 	}
 	st := Status{
 		From: max(set.Start(), offsets.Start), IndexedTo: agreed(set, p.Replica.History()), HighWatermark: offsets.LastStable, Lag: age,
-		Active: p.Active, Missing: missing, Degraded: set.Degraded(), Chunks: stats.Chunks, Docs: stats.Docs,
+		Active: p.Active, Missing: missing, Degraded: set.Degraded(), Outdated: set.Outdated(), Chunks: stats.Chunks, Docs: stats.Docs,
 		IndexBytes: stats.IndexBytes, InputBytes: stats.InputBytes,
 	}
 	s.addArchive(&st, set)

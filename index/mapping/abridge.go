@@ -48,8 +48,8 @@ func (s TimeSpan) union(other TimeSpan) TimeSpan {
 	return TimeSpan{true, min(s.Min, other.Min), max(s.Max, other.Max)}
 }
 
-// Abridged returns r without its large values, and with their paths in LeftOut, which is never empty.
-func (r Record) Abridged() Record {
+// abridged is Mapping.Abridged for a topic that parses nothing.
+func (r Record) abridged() Record {
 	a := abridger{}
 	if beginsObject(r.Value) && jsonlex.CheckObject(r.Value) == nil {
 		a.object(r.Value, "", 0)

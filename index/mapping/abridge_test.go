@@ -33,7 +33,7 @@ func TestAbridgedNamesAllThatItLeavesOut(t *testing.T) {
 		whole := object(t, 0)
 		text, _ := json.Marshal(whole)
 		text = slices.Concat([]byte(`{"o":`), text, []byte(`,"@timestamp":"2026-01-15"}`))
-		short := Record{Value: text}.Abridged()
+		short := Record{Value: text}.abridged()
 		var got map[string]any
 		if err := json.Unmarshal(short.Value, &got); err != nil || len(short.Value) > 2*abridgedRecord || got["@timestamp"] != "2026-01-15" {
 			t.Fatalf("%d bytes, time %v: %v", len(short.Value), got["@timestamp"], err)

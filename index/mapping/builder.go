@@ -10,6 +10,7 @@ import (
 
 	"github.com/blevesearch/bleve/v2/analysis"
 
+	"github.com/chronik-stream/chronik/index/parse"
 	"github.com/chronik-stream/chronik/index/segment"
 	"github.com/chronik-stream/chronik/index/segment/writer"
 	"github.com/chronik-stream/chronik/internal/base/budget"
@@ -33,6 +34,8 @@ type Record struct {
 	Undecoded string
 	// LeftOut has the paths of the values that Abridged has removed. It is nil in a whole record.
 	LeftOut []string
+
+	parsedTime []byte // with LeftOut: parse.Result.Time of the whole record
 }
 
 // Header is one header of a record.
@@ -47,12 +50,13 @@ const (
 	TooManyFields               // search.max.fields is reached; searches read the value from the record
 	BadName                     // of a header or a path; searches read the value from the record if they can name it
 	NotJSON                     // the whole value, under search.format=json
+	NotParsed                   // a text fits no format of search.parse; it is still indexed as it is
 	reasons
 )
 
 var reasonNames = [reasons]string{
 	WrongType: "wrong_type", TooManyValues: "too_many_values",
-	TooManyFields: "too_many_fields", BadName: "bad_name", NotJSON: "not_json",
+	TooManyFields: "too_many_fields", BadName: "bad_name", NotJSON: "not_json", NotParsed: "not_parsed",
 }
 
 // String returns r as a metric label.
@@ -104,6 +108,7 @@ type Builder struct {
 	eventTime int64  // if event has a value
 	name      []byte // of a header's field
 	scanner   scanner
+	parser    *parse.Parser // nil if the topic parses nothing
 	sets      fieldSets
 	words     wordList
 	readings  []reading
@@ -168,7 +173,7 @@ func (m *Mapping) NewBuilder() *Builder {
 // newBuilder makes a Builder of the learned fields of m and of those that every document has.
 func newBuilder(m *Mapping) *Builder {
 	b := &Builder{
-		mapping: m, byPath: map[string]int{}, sets: fieldSets{terms: map[string]string{}},
+		mapping: m, byPath: map[string]int{}, sets: fieldSets{terms: map[string]string{}}, parser: m.newParser(),
 		key: none, value: none, event: none, overflow: none, line: none, latest: none,
 	}
 	b.time = b.plan(Field{Path: TimestampField, Kind: Timestamp})
@@ -255,7 +260,9 @@ func (b *Builder) collect(r *Record) {
 	if b.mapping.config.Headers {
 		b.addHeaders(r.Headers)
 	}
-	if r.Value != nil {
+	if b.parser != nil && r.Value != nil {
+		b.addParsedValue(r)
+	} else if r.Value != nil {
 		b.addValue(r.Value)
 	}
 	b.addKeyFields(r.Key)

@@ -150,7 +150,7 @@ func (l *wordList) addASCII(text []byte) bool {
 	compound := -1 // the start of the current compound
 	for i := 0; i < len(text); i++ {
 		if class[text[i]] == separator {
-			if mayBeginCode[text[i]] && colorCodeLength(text[i:]) > 0 {
+			if mayBeginCode[text[i]] && ColorCodeLength(text[i:]) > 0 {
 				return false
 			}
 			continue
@@ -169,7 +169,7 @@ func (l *wordList) addASCII(text []byte) bool {
 			}
 			i++
 		}
-		if i-start > maxToken || i < len(text) && mayBeginCode[text[i]] && colorCodeLength(text[i:]) > 0 {
+		if i-start > maxToken || i < len(text) && mayBeginCode[text[i]] && ColorCodeLength(text[i:]) > 0 {
 			return false
 		}
 		l.words = append(l.words, listedWord{wordRange{base + start, base + i}, found&foundDigit != 0})

@@ -21,6 +21,8 @@ const (
 	KeyMaxFields = "search.max.fields"
 	KeyLinger    = "search.linger.ms"
 	KeyStart     = "search.start"
+	KeyParse     = "search.parse"
+	KeyTimeField = "search.time.field"
 	keyRawKey    = "search.key.raw"
 )
 
@@ -64,6 +66,10 @@ type Config struct {
 	// Declared identifies search.mapping, and is empty without one.
 	Declared string `json:",omitempty"`
 
+	// Parse and TimeField are search.parse and search.time.field; see parsed.go.
+	Parse     string `json:",omitempty"`
+	TimeField string `json:",omitempty"`
+
 	// Latest and IDPartitions do not change what is indexed. Latest needs Key, and ParseConfig leaves it to the caller,
 	// because its default follows the broker's log.cleanup.policy.
 	Latest       bool `json:"-"`
@@ -77,7 +83,7 @@ type Config struct {
 func (c Config) Equal(o Config) bool {
 	return slices.Equal(c.Fields, o.Fields) && c.Format == o.Format && c.Headers == o.Headers && c.Key == o.Key &&
 		c.Dynamic == o.Dynamic && c.MaxFields == o.MaxFields && c.Linger == o.Linger && c.Start == o.Start &&
-		c.Latest == o.Latest && c.IDPartitions == o.IDPartitions &&
+		c.Latest == o.Latest && c.IDPartitions == o.IDPartitions && c.Parse == o.Parse && c.TimeField == o.TimeField &&
 		c.RawKey == o.RawKey && slices.Equal(c.Disabled, o.Disabled) && slices.Equal(c.rules, o.rules) && c.Declared == o.Declared &&
 		(c.declarations == nil) == (o.declarations == nil)
 }
@@ -121,6 +127,7 @@ func ParseConfig(settings map[string]string) (Config, error) {
 	p.text(KeyFormat, func(raw string) error {
 		return oneOf(&c.Format, raw, FormatAuto, FormatJSON, FormatText, FormatNone)
 	})
+	c.readParse(&p)
 	p.boolean(KeyHeaders, &c.Headers)
 	p.boolean(KeyKey, &c.Key)
 	p.boolean(keyRawKey, &c.RawKey)
@@ -135,7 +142,7 @@ func ParseConfig(settings map[string]string) (Config, error) {
 	p.number(KeyLinger, &linger, minLinger.Milliseconds(), maxLinger.Milliseconds())
 	c.Linger = time.Duration(linger) * time.Millisecond
 	p.text(KeyStart, func(raw string) error { return oneOf(&c.Start, raw, StartEarliest, StartLatest) })
-	return c, errors.Join(p.errs...)
+	return c, p.err()
 }
 
 // parser collects the mistakes of all settings.
@@ -143,6 +150,8 @@ type parser struct {
 	settings map[string]string
 	errs     []error
 }
+
+func (p *parser) err() error { return errors.Join(p.errs...) }
 
 func (p *parser) text(key string, set func(raw string) error) {
 	raw, ok := p.settings[key]

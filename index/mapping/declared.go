@@ -70,7 +70,7 @@ func (d *declarations) kind(path string) Kind {
 // declared returns the field of a path that is indexed with its declared type.
 func (c Config) declared(path string) (Field, bool) {
 	kind := c.declarations.kind(path)
-	if kind == 0 || kind == Text || !c.readsJSON() {
+	if kind == 0 || kind == Text || !c.hasFields() {
 		return Field{}, false
 	}
 	return Field{Path: path, Kind: kind, Numbers: c.declarations.numbers[path], View: declaredView}, true

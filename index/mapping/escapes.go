@@ -16,8 +16,11 @@ var escapeSpellings = [][]byte{
 	[]byte("\x1b"), []byte(`\u001b`), []byte(`\u001B`), []byte(`\x1b`), []byte(`\x1B`), []byte(`\033`), []byte(`\e`), []byte("#033"), []byte("^["),
 }
 
-// colorCodeLength returns the length of the terminal control sequence that text begins with, such as ESC[1;31m, or 0.
-func colorCodeLength(text []byte) int {
+// ColorCodeLength returns the length of the terminal control sequence that text begins with, such as ESC[1;31m, or 0.
+func ColorCodeLength(text []byte) int {
+	if len(text) == 0 || !mayBeginCode[text[0]] {
+		return 0
+	}
 	for _, escape := range escapeSpellings {
 		rest, found := bytes.CutPrefix(text, escape)
 		if !found || len(rest) == 0 || rest[0] != '[' || mutant.On(mutant.ColorCodeIsText) {

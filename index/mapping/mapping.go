@@ -27,6 +27,7 @@ type Mapping struct {
 	name    string  // see String
 	learned []Field // sorted by path, none of them mapped
 	byPath  map[string]Field
+	rules   *compiled // nil if it parses nothing
 }
 
 // mappings holds the mappings that are in use, by name. A mapping can take hundreds of kilobytes, so all partitions and
@@ -65,6 +66,9 @@ func (m *Mapping) Config() Config { return m.config }
 
 func (c Config) mapping(learned []Field) *Mapping {
 	m := &Mapping{config: c, byPath: map[string]Field{}}
+	if c.parses() {
+		m.rules = rulesOf(c.Parse)
+	}
 	add := func(f Field) { m.byPath[f.Path] = f }
 	add(Field{Path: TimestampField, Kind: Timestamp})
 	add(Field{Path: IgnoredField, Kind: Keyword})
@@ -83,7 +87,7 @@ func (c Config) mapping(learned []Field) *Mapping {
 	slices.SortFunc(m.learned, byPath)
 	switch f, named := m.byPath[eventTimePath]; {
 	case named && !f.learned() && f.Kind != Date:
-	case c.readsJSON():
+	case c.hasFields():
 		event := eventTime
 		event.Nanos = f.Nanos
 		add(event)
@@ -116,6 +120,9 @@ func (c Config) name() string {
 	}
 	if c.Declared != "" {
 		optional += " mapping=" + c.Declared
+	}
+	if c.parses() {
+		optional += " parse=" + c.TimeForm()
 	}
 	return fmt.Sprintf(layoutPrefix+"format=%s key=%t headers=%t dynamic=%t%s fields=%s",
 		Layout, c.Format, c.Key, c.Headers, c.Dynamic, optional, strings.Join(fields, ","))
@@ -164,10 +171,10 @@ func (m *Mapping) field(path string) (Field, bool) {
 func (m *Mapping) Resolve(name string) (Field, bool) {
 	name = m.unaliased(name)
 	if f, ok := m.wordsOf(name); ok {
-		return Field{Path: f.Path, Kind: Dynamic}, m.config.readsJSON()
+		return Field{Path: f.Path, Kind: Dynamic}, m.config.hasFields()
 	}
 	f, known := m.field(name)
-	if known && !f.learned() || !m.config.readsJSON() {
+	if known && !f.learned() || !m.config.hasFields() {
 		return f, known
 	}
 	f = Field{Path: name, Kind: Dynamic}

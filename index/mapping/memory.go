@@ -23,6 +23,9 @@ const maxIdleBytes = 64 << 10
 // shed drops the buffers that a large record has grown.
 func (b *Builder) shed() {
 	b.memory = nil
+	if b.parser != nil {
+		b.parser.Shed()
+	}
 	if cap(b.buf)+cap(b.name)+cap(b.made)+cap(b.scanner.scratch)+cap(b.scanner.path)+40*cap(b.values)+96*cap(b.readings)+
 		cap(b.words.buf)+24*cap(b.words.words)+16*cap(b.words.variables) > maxIdleBytes {
 		b.words, b.readings, b.made = wordList{}, nil, nil

@@ -85,7 +85,7 @@ func (b *Builder) readAll(batch *writer.Batch) {
 		case v.echoes != none:
 			r.source, single = b.echoesOf(&b.plans[v.echoes]), true
 		case v.plan == b.value:
-			r.source, single = b.textsOf(p), b.count[b.line] > 0
+			r.source, single = b.textsOf(p), b.count[b.line] > 0 && i == p.firstValue // parsed values follow the line
 		case p.Kind != Dynamic || v.leaf == stringLeaf:
 			r.source = b.textsOf(p)
 		case b.shares(p):

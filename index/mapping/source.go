@@ -14,14 +14,20 @@ import (
 // Source returns the _source of a record, which is a JSON object. A value that is an object is returned unchanged. Text,
 // and other JSON types under search.format=json, become {"value": …}. Null becomes {"value": null}. Bytes that are not
 // UTF-8 become {"value_base64": …}, because text would not preserve them.
-func (m *Mapping) Source(value []byte) []byte {
-	source, _ := m.WrappedSource(value)
+// The fields that search.parse finds come last.
+func (m *Mapping) Source(r *Record) []byte {
+	source, _ := m.WrappedSource(r)
 	return source
 }
 
 // WrappedSource is like Source, and also returns what it has wrapped: tombstone, json, binary or text. It is empty for
 // an object, which distinguishes {"value":"on"} from the text on.
-func (m *Mapping) WrappedSource(value []byte) (source []byte, wrapped string) {
+func (m *Mapping) WrappedSource(r *Record) (source []byte, wrapped string) {
+	source, wrapped = m.ownSource(r.Value)
+	return m.withParsed(source, r), wrapped
+}
+
+func (m *Mapping) ownSource(value []byte) (source []byte, wrapped string) {
 	format := m.config.Format
 	switch {
 	case value == nil:

@@ -33,11 +33,11 @@ func TestSource(t *testing.T) {
 		{FormatNone, `{"a":1}`, `{"a":1}`},
 	} {
 		m := NewMapping(Config{Format: c.format})
-		if got := string(m.Source([]byte(c.value))); got != c.want || !json.Valid([]byte(got)) {
+		if got := string(m.Source(&Record{Value: []byte(c.value)})); got != c.want || !json.Valid([]byte(got)) {
 			t.Errorf("%s %.40q: %.60s, not %.60s", c.format, c.value, got, c.want)
 		}
 	}
-	if got := string(NewMapping(DefaultConfig()).Source(nil)); got != `{"value":null}` {
+	if got := string(NewMapping(DefaultConfig()).Source(&Record{})); got != `{"value":null}` {
 		t.Error(got)
 	}
 }

@@ -81,7 +81,7 @@ func (w *words) next() bool {
 	i := w.end
 	for i < len(w.input) && class[w.input[i]] == separator {
 		if mayBeginCode[w.input[i]] {
-			i += max(colorCodeLength(w.input[i:])-1, 0)
+			i += max(ColorCodeLength(w.input[i:])-1, 0)
 		}
 		i++
 	}

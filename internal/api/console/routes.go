@@ -60,6 +60,8 @@ var routes = []route{
 	{pattern: "GET why", access: reads, serve: (*Console).why},
 
 	{pattern: "POST query", access: reads, forward: "/_chronik/query"},
+	{pattern: "POST parse/{topic}", access: reads, forward: "/{topic}/_chronik/parse"},
+	{pattern: "GET index/{topic}", access: reads, forward: "/{topic}/_chronik/status"},
 	{pattern: "POST search/{topics}", access: reads, forward: "/{topics}/_search"},
 	{pattern: "GET topics/{topic}/record", access: reads, forward: "/v1/topics/{topic}/record"},
 	{pattern: "GET searches", access: reads, forward: "/v1/searches"},

@@ -60,7 +60,7 @@ func (w *writer) aggregation(r *exec.AggResult, a *index.Answer) {
 	case "filter", "missing":
 		w.key("doc_count").int(r.DocCount)
 		w.inner(r.Aggs, a)
-	case "sterms", "lterms", "dterms", "multi_terms":
+	case "sterms", "lterms", "dterms", "multi_terms", "categorize_text":
 		w.key("doc_count_error_upper_bound").int(r.DocCountErrorUpperBound)
 		w.key("sum_other_doc_count").int(r.SumOtherDocCount)
 		w.buckets(r, a)
@@ -192,6 +192,12 @@ func (w *writer) buckets(r *exec.AggResult, a *index.Answer) {
 		w.bound("from", b.From)
 		w.bound("to", b.To)
 		w.key("doc_count").int(b.DocCount)
+		if c := b.Category; c != nil {
+			w.key("regex").string(c.Regexp)
+			if len(c.Except) > 0 {
+				w.key("except").marshal(c.Except)
+			}
+		}
 		if b.ShowErr {
 			w.key("doc_count_error_upper_bound").int(b.ErrorMax)
 		}

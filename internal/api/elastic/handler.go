@@ -25,6 +25,7 @@ type Searcher interface {
 	Search(ctx context.Context, r index.Request) (*index.Answer, error)
 	Topics(ctx context.Context, who index.Principal, patterns []string, options dsl.Options) ([]index.TopicStatus, error)
 	Documents(ctx context.Context, who index.Principal, topic string, ids []dsl.ID, source dsl.Source, memory *budget.Meter) (map[dsl.ID]*index.Hit, error)
+	Preview(ctx context.Context, r index.Request, rules *index.ParseRules) (*index.Preview, error)
 	Rebuild(ctx context.Context, who index.Principal, topic string) error
 }
 

@@ -193,7 +193,7 @@ func (m *memory) hit(s *dsl.Search, plan *exec.Plan, found *exec.Hit) index.Hit 
 func (topic *memoryTopic) document(partition int32, r *mapping.Record, source dsl.Source) *index.Hit {
 	hit := &index.Hit{Topic: topic.Name, Partition: partition, Offset: r.Offset, Score: math.NaN(), Timestamp: r.Timestamp, Key: r.Key, Headers: r.Headers}
 	if !source.Disabled {
-		hit.Source = mapping.FilterSource(topic.mapping.Source(r.Value), source.Includes, source.Excludes)
+		hit.Source = mapping.FilterSource(topic.mapping.Source(r), source.Includes, source.Excludes)
 	}
 	return hit
 }
@@ -259,6 +259,11 @@ func (m *memory) Documents(_ context.Context, _ index.Principal, name string, id
 		}
 	}
 	return found, err
+}
+
+// Preview is tested with real nodes.
+func (m *memory) Preview(context.Context, index.Request, *index.ParseRules) (*index.Preview, error) {
+	return nil, index.ErrBusy
 }
 
 func (m *memory) Rebuild(_ context.Context, _ index.Principal, topic string) error {

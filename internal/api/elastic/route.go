@@ -83,6 +83,7 @@ var endpoints = []endpoint{
 	{"doc", "/{topic}/_doc/{id}", reads, (*handler).document, parsedHere},
 	{"doc", "/{topic}/_source/{id}", reads, (*handler).source, parsedHere},
 	{"status", "/{topic}/_chronik/status", reads, (*handler).status, parsedHere},
+	{"parse", "/{topic}/_chronik/parse", "POST", (*handler).previewParse, parsedHere},
 	{"rebuild", "/{topic}/_chronik/rebuild", "POST", (*handler).rebuild, parsedHere},
 	{"exists", "/{topics}", "HEAD", (*handler).exists, parsedHere},
 	{"index", "/{topics}", "GET", (*handler).describe, parsedHere},
@@ -205,7 +206,7 @@ const (
 // unsupportedWrites says for each of Elasticsearch's APIs that changes something what to do instead.
 var unsupportedWrites = map[string]string{
 	"_update": noUpdates, "_update_by_query": noUpdates, "_doc": noDeletes, "_delete_by_query": noDeletes,
-	"_ingest":   "Chronik has no ingest pipelines. Parse the lines in the shipper",
+	"_ingest":   "Chronik has no ingest pipelines. To read fields out of text, set the topic config search.parse",
 	"_settings": "change a topic's configs with `chronik topic alter`",
 	"_reindex":  "a new mapping applies to all records of a topic by itself. To copy documents, use a client's helper such as helpers.reindex, or elasticdump",
 }

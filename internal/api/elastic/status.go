@@ -5,17 +5,21 @@ import (
 	"net/http"
 	"strings"
 
+	"github.com/chronik-stream/chronik/index"
 	"github.com/chronik-stream/chronik/index/dsl"
 )
 
 // topicStatus is the response of _chronik/status, with the progress of every replica's index.
 type topicStatus struct {
-	Topic  string        `json:"topic"`
-	ID     string        `json:"id"`
-	Health string        `json:"health"`
-	Docs   int64         `json:"docs"`  // counted once for each partition
-	Bytes  int64         `json:"bytes"` // of one replica's indexes
-	Shards []shardStatus `json:"shards"`
+	Topic  string `json:"topic"`
+	ID     string `json:"id"`
+	Health string `json:"health"`
+	Docs   int64  `json:"docs"`  // counted once for each partition
+	Bytes  int64  `json:"bytes"` // of one replica's indexes
+	// Offsets counts those that the indexes cover, and Rebuilding those among them that are to be indexed again.
+	Offsets    int64         `json:"offsets"`
+	Rebuilding int64         `json:"rebuilding"`
+	Shards     []shardStatus `json:"shards"`
 }
 
 type shardStatus struct {
@@ -50,6 +54,7 @@ func (h *handler) status(ctx context.Context, q *request) (reply, error) {
 	t := topics[0]
 	state, _ := stateOf(t)
 	out := topicStatus{Topic: t.Topic.Name, ID: t.Topic.ID.String(), Health: state, Docs: t.Docs, Bytes: t.Bytes, Shards: []shardStatus{}}
+	out.Offsets, out.Rebuilding = rebuildProgress(t.Shards)
 	for _, s := range t.Shards {
 		line := shardStatus{
 			Partition: s.Partition, Node: s.Node, Active: s.Active, From: s.From, IndexedTo: s.IndexedTo, HighWatermark: s.HighWatermark,
@@ -64,6 +69,26 @@ func (h *handler) status(ctx context.Context, q *request) (reply, error) {
 		out.Shards = append(out.Shards, line)
 	}
 	return reply{status: http.StatusOK, body: marshal(out)}, nil
+}
+
+// rebuildProgress goes by the slowest replica of each partition that is indexing, because a search may ask any of them.
+func rebuildProgress(shards []index.ShardStatus) (offsets, rebuilding int64) {
+	all, left := map[int32]int64{}, map[int32]int64{}
+	for _, s := range shards {
+		todo := s.Outdated
+		for _, gap := range s.Missing {
+			todo += max(0, min(gap.End, s.IndexedTo)-gap.From) // the rest is lag
+		}
+		if s.Active {
+			all[s.Partition] = max(all[s.Partition], s.IndexedTo-s.From)
+			left[s.Partition] = max(left[s.Partition], todo)
+		}
+	}
+	for partition := range all {
+		offsets += all[partition]
+		rebuilding += min(left[partition], all[partition])
+	}
+	return offsets, rebuilding
 }
 
 // rebuild returns when the nodes have started. _chronik/status shows their progress.

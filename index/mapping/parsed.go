@@ -1,0 +1,163 @@
+package mapping
+
+import (
+	"bytes"
+	"cmp"
+	"crypto/sha256"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/chronik-stream/chronik/index/parse"
+)
+
+// A document is its record and the fields that search.parse finds in it. Those are indexed and shown like the record's own,
+// so nothing else knows where a field came from. IgnoredField lists the fields whose text fits no format.
+
+// compiledRules holds the rules that are in use, by their text. A grok pattern takes a millisecond to compile.
+var compiledRules internTable[compiled]
+
+type compiled struct {
+	*parse.Rules
+	err error
+}
+
+func rulesOf(text string) *compiled {
+	return compiledRules.get(text, func() *compiled {
+		rules, err := parse.Compile(text)
+		if err != nil {
+			rules = new(parse.Rules)
+		}
+		return &compiled{rules, err}
+	})
+}
+
+// parses reports whether a record has to be parsed before it is indexed.
+func (c Config) parses() bool { return c.Format != FormatNone && (c.Parse != "" || c.TimeField != "") }
+
+// hasFields reports whether a value can have fields.
+func (c Config) hasFields() bool { return c.readsJSON() || c.parses() }
+
+// TimeForm is equal for the configs that read the same @timestamp from every record. It is empty if c parses nothing.
+func (c Config) TimeForm() string {
+	if !c.parses() {
+		return ""
+	}
+	sum := sha256.Sum256([]byte(c.Parse + "\n" + c.TimeField))
+	return hex.EncodeToString(sum[:8])
+}
+
+// newParser returns nil if m parses nothing.
+func (m *Mapping) newParser() *parse.Parser {
+	if m.rules == nil {
+		return nil
+	}
+	return m.rules.NewParser(m.config.TimeField)
+}
+
+func (m *Mapping) parse(p *parse.Parser, r *Record) parse.Result {
+	if p == nil || r.Value == nil {
+		return parse.Result{}
+	}
+	return p.Parse(r.Value, m.config.readsJSON(), r.Timestamp)
+}
+
+// addParsedValue is addValue for a topic that parses its records.
+func (b *Builder) addParsedValue(r *Record) {
+	parsed := b.mapping.parse(b.parser, r)
+	if r.LeftOut != nil {
+		parsed.Time = r.parsedTime
+	}
+	if parsed.Time != nil && b.event != none { // first, because the record's own @timestamp is only the fallback
+		b.addLeaf(b.event, stringLeaf, parsed.Time)
+	}
+	b.addValue(r.Value)
+	if parsed.Fields != nil && b.memory.Add(recordByteCost*int64(len(parsed.Fields))) == nil {
+		b.addJSON(parsed.Fields)
+	}
+	for _, name := range parsed.Unparsed {
+		b.skipped[NotParsed]++
+		b.addText(b.ignored, bytesOf(name))
+	}
+}
+
+// withParsed adds the parsed fields of r to its source, which is a JSON object.
+func (m *Mapping) withParsed(source []byte, r *Record) []byte {
+	fields := m.parse(m.newParser(), r).Fields
+	if fields == nil {
+		return source
+	}
+	source = bytes.TrimRight(source, " \t\r\n") // it has a member, which a step has read
+	source[len(source)-1] = ','
+	return appendValid(source, fields[len("{"):])
+}
+
+// Abridged returns r without its large values, and with their paths in LeftOut, which is never empty.
+func (m *Mapping) Abridged(r Record) Record {
+	short := r.abridged()
+	if m.rules != nil {
+		p := m.rules.NewParser(cmp.Or(m.config.TimeField, eventTimePath))
+		short.parsedTime = bytes.Clone(m.parse(p, &r).Time)
+	}
+	if m.config.Parse != "" { // any field may have come from them
+		short.LeftOut = []string{AnyPath}
+	}
+	return short
+}
+
+// Preview is what search.parse and search.time.field make of one record.
+type Preview struct {
+	parse.Result
+	Text string    // the record, as valid UTF-8
+	At   time.Time // what Result.Time means; zero if there is none, or if it is not a time
+}
+
+// Preview returns what m parses from r. It keeps no reference to r.
+func (m *Mapping) Preview(r *Record) Preview {
+	p := Preview{Result: m.parse(m.newParser(), r), Text: string(appendValid(nil, r.Value))}
+	if p.Fields != nil {
+		p.Fields = appendValid(nil, p.Fields)
+	}
+	p.Time = bytes.Clone(p.Time)
+	if at, ok := eventTime.parseTimeLeaf(stringLeaf, string(p.Time)); ok {
+		p.At = at
+	}
+	return p
+}
+
+// Suggest returns values for search.parse and search.time.field that suit some records of a topic.
+func (c Config) Suggest(samples []parse.Sample) (rule, timeField string) {
+	return parse.Suggest(samples, c.readsJSON(), func(text []byte) bool {
+		at, ok := eventTime.parseTimeLeaf(stringLeaf, string(text))
+		return ok && at.Year() > 1972 // a small number is more likely a duration
+	})
+}
+
+// WithParse returns c with other values of search.parse and search.time.field. The error lists their mistakes.
+func (c Config) WithParse(rule, timeField string) (Config, error) {
+	p := parser{settings: map[string]string{KeyParse: rule, KeyTimeField: timeField}}
+	c.readParse(&p)
+	return c, p.err()
+}
+
+func (c *Config) readParse(p *parser) {
+	p.text(KeyParse, func(raw string) error {
+		c.Parse = raw
+		if raw == "" {
+			return nil
+		}
+		if c.Format == FormatNone {
+			return errors.New("a topic with search.format=none does not read its values; remove that config first")
+		}
+		return rulesOf(raw).err
+	})
+	p.text(KeyTimeField, func(raw string) error {
+		c.TimeField = raw
+		if raw != "" && (len(raw) > maxPath || isReserved(raw) || strings.ContainsAny(raw, "*,\n")) {
+			return fmt.Errorf("%.100q is not the name of one field of the value, such as time", raw)
+		}
+		return nil
+	})
+}
