@@ -38,12 +38,14 @@ const demoHints = `
 The demo keeps producing records. Search them in your browser:
 
   http://%[2]s/console/search?topic=payments&q=status:failed
+  http://%[2]s/console/search?topic=nginx&q=status:%%3E%%3D500&facet=path&by=path
 
 Or try these in another terminal:
 
   chronik search orders,payments '"order-1042"' --http %[2]s
   chronik search payments status:failed --follow --http %[2]s
   curl 'http://%[2]s/orders/_search?q=kettle&size=2&pretty'
+  chronik search nginx 'status:>=500 AND path:/pay' -n 3 --http %[2]s
   chronik consume orders -n 3 -b %[1]s
 
 Any Kafka client can use %[1]s. Ctrl-C ends the demo and removes its data.
@@ -95,9 +97,12 @@ func showShop(ctx context.Context, a *app, kafka, web string) error {
 		return err
 	}
 	defer client.Close()
-	created, err := kadm.NewClient(client).CreateTopics(ctx, 1, 1, map[string]*string{"search.enable": new("true")}, "orders", "payments")
-	if err := errors.Join(err, created.Error()); err != nil {
-		return err
+	plain := map[string]*string{"search.enable": new("true")}
+	parsed := map[string]*string{"search.enable": new("true"), "search.parse": new("_value:combined"), "search.time.field": new("time")}
+	for topic, configs := range map[string]map[string]*string{"orders": plain, "payments": plain, "nginx": parsed} {
+		if _, err := kadm.NewClient(client).CreateTopic(ctx, 1, 1, configs, topic); err != nil {
+			return err
+		}
 	}
 	failed, chance := kgo.AbortingFirstErrPromise(client), rand.New(rand.NewPCG(1, 1))
 	for n := range demoOrders {
@@ -127,7 +132,7 @@ func showShop(ctx context.Context, a *app, kafka, web string) error {
 	return nil
 }
 
-// sale returns an order and its payment.
+// sale returns an order, its payment, and a line of the web server's access log.
 func sale(n int, at time.Time, chance *rand.Rand) []*kgo.Record {
 	oneOf := func(words ...string) string { return words[chance.IntN(len(words))] }
 	order, cents, status, why := fmt.Sprint("order-", n), 500+chance.IntN(9500), "paid", "accepted"
@@ -135,7 +140,14 @@ func sale(n int, at time.Time, chance *rand.Rand) []*kgo.Record {
 		status, why = "failed", oneOf("timeout at the bank", "card has expired", "not enough funds")
 	}
 	item := oneOf("red", "blue", "steel", "small") + " " + oneOf("kettle", "lamp", "chair", "umbrella")
+	path, code := oneOf("/pay", "/cart", "/cart", "/search"), oneOf("200", "200", "200", "200", "200", "200", "200", "304", "404", "500")
+	if why == "timeout at the bank" {
+		path, code = "/pay", "504"
+	}
+	request := fmt.Appendf(nil, `203.0.113.%d - - [%s] "GET %s?id=%s HTTP/1.1" %s %d "-" "Mozilla/5.0"`,
+		1+chance.IntN(40), at.Format("02/Jan/2006:15:04:05 -0700"), path, order, code, 200+chance.IntN(5000))
 	return []*kgo.Record{
+		{Topic: "nginx", Timestamp: at, Value: request},
 		{Topic: "orders", Timestamp: at, Value: fmt.Appendf(nil, `{"order":%q,"item":%q,"city":%q,"cents":%d}`, order, item, oneOf("Lisbon", "Osaka", "Nairobi"), cents)},
 		{Topic: "payments", Timestamp: at, Value: fmt.Appendf(nil, `{"order":%q,"status":%q,"why":%q}`, order, status, why)},
 	}

@@ -27,6 +27,8 @@ type searchCmd struct {
 	Max       int    `short:"n" default:"20" help:"Number of matches to show, newest first. Default: ${default}." env:"-"`
 	All       bool   `help:"Show all matches, newest first." env:"-"`
 	Count     bool   `help:"Print only how many records match." env:"-"`
+	Patterns  bool   `help:"Print the kinds of messages among the matches, the most frequent first." env:"-"`
+	Field     string `help:"Field with the messages for --patterns. Default: message, msg, body or log, or else the line." env:"-" placeholder:"FIELD"`
 	History   bool   `help:"Also find the versions of documents that were replaced or deleted, and tombstones." env:"-"`
 	Follow    bool   `short:"f" help:"Keep printing new matches until interrupted." env:"-"`
 }
@@ -41,6 +43,7 @@ func (*searchCmd) Help() string {
   chronik search logs 'ms:[500 TO *] NOT healthcheck' --follow
   chronik search logs '"connection reset" OR conn*' --count
   chronik search logs 'level:error' --all --json >errors.jsonl
+  chronik search logs level:error --patterns
   chronik search orders '_id:1001' --history
 
 Matching ignores case. Combine words with AND, OR, NOT and parentheses; "…" is a phrase, and * a wildcard.`
@@ -56,6 +59,10 @@ func (c *searchCmd) Run(a *app) error {
 		return cmdline.WrongUse("--count and --follow exclude each other")
 	case c.All && (c.Count || c.Follow || a.given["max"]):
 		return cmdline.WrongUse("--all cannot be combined with -n, --count or --follow")
+	case c.Patterns && (c.Count || c.Follow || c.All):
+		return cmdline.WrongUse("--patterns cannot be combined with --all, --count or --follow")
+	case c.Field != "" && !c.Patterns:
+		return cmdline.WrongUse("--field needs --patterns")
 	}
 	if err := c.readQuery(a, values); err != nil {
 		return err
@@ -67,6 +74,8 @@ func (c *searchCmd) Run(a *app) error {
 	switch {
 	case c.Count:
 		err = c.count(a, values)
+	case c.Patterns:
+		err = c.patterns(a, values)
 	case c.Follow:
 		err = c.follow(a, values, out)
 	default:

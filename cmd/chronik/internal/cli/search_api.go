@@ -35,7 +35,8 @@ type foundAnswer struct {
 		} `json:"total"`
 		Hits []foundRecord `json:"-"` // see decode
 	} `json:"hits"`
-	Chronik struct {
+	Aggregations json.RawMessage `json:"aggregations"`
+	Chronik      struct {
 		Snapshot    map[string]map[int32]int64 `json:"snapshot"` // up to which offset each partition was searched
 		Unknown     []string                   `json:"unknown_fields"`
 		Reading     string                     `json:"reading"`

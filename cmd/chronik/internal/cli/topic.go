@@ -28,6 +28,7 @@ type topicCmd struct {
 	List          topicListCmd          `cmd:"" aliases:"ls,get" help:"List topics."`
 	Describe      topicDescribeCmd      `cmd:"" aliases:"show" help:"Show partitions, offsets and configs of a topic."`
 	Alter         topicAlterCmd         `cmd:"" aliases:"alter-config" help:"Change configs, add partitions or change the replication factor."`
+	Parse         topicParseCmd         `cmd:"" help:"Suggest or try a rule that reads fields out of a topic's text."`
 	DeleteRecords topicDeleteRecordsCmd `cmd:"" aliases:"trim-prefix" help:"Delete the oldest records of a topic."`
 	Erase         topicEraseCmd         `cmd:"" help:"Delete a key from a compacted topic, and print when its values will be gone from all disks."`
 	Delete        topicDeleteCmd        `cmd:"" aliases:"rm" help:"Delete topics and all their records."`

@@ -5,13 +5,23 @@ import (
 	"fmt"
 	"net/url"
 	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/chronik-stream/chronik/index/mapping"
+	"github.com/chronik-stream/chronik/index/parse"
 )
 
 // topicIndex is the indexing progress of a searchable topic across all nodes.
 type topicIndex struct {
-	Health string       `json:"health"`
-	Docs   int64        `json:"docs"`
-	Shards []indexShard `json:"shards"`
+	Health     string       `json:"health"`
+	Docs       int64        `json:"docs"`
+	Rebuilding int64        `json:"rebuilding"`
+	Shards     []indexShard `json:"shards"`
+	// Unparsed counts the records with text that fits no format of search.parse, and UnparsedQuery finds them. It is nil without
+	// that config, or if the count has failed.
+	Unparsed      *int64 `json:"unparsed,omitempty"`
+	UnparsedQuery string `json:"unparsed_query,omitempty"`
 }
 
 type indexShard struct {
@@ -31,7 +41,32 @@ func (c *topicDescribeCmd) index(ctx context.Context, configs []effectiveConfig)
 	if err := c.get(ctx, c.Timeout, "/"+url.PathEscape(literalTopic(c.Name))+"/_chronik/status", &found); err != nil {
 		return nil, err
 	}
+	for _, config := range configs {
+		if config.Name != mapping.KeyParse || config.Value == nil {
+			continue
+		}
+		if rules, err := parse.Compile(*config.Value); err == nil {
+			found.UnparsedQuery = unparsedQuery(rules.Fields())
+		}
+	}
+	if found.UnparsedQuery != "" {
+		counted, err := c.search(ctx, c.Timeout, c.Name, "_count", url.Values{"q": {found.UnparsedQuery}}, struct{}{})
+		if err == nil && counted.missing() == "" {
+			found.Unparsed = &counted.Count
+		}
+	}
 	return &found, nil
+}
+
+// unparsedQuery finds the records in which one of the fields has fit no format.
+func unparsedQuery(fields []string) string {
+	for i, name := range fields {
+		if strings.ContainsFunc(name, func(r rune) bool { return !isWord(r) && r != '.' }) {
+			name = strconv.Quote(name)
+		}
+		fields[i] = mapping.IgnoredField + ":" + name
+	}
+	return strings.Join(fields, " OR ")
 }
 
 // line formats the progress. An error does not fail the command, because the other data came from the Kafka port.
@@ -42,7 +77,17 @@ func (x *topicIndex) line(err error) string {
 	case x == nil:
 		return "off"
 	}
-	return fmt.Sprintf("%s, %d records, %d not found yet", x.Health, x.Docs, x.behind())
+	line := fmt.Sprintf("%s, %d records, %d not found yet", x.Health, x.Docs, x.behind())
+	if x.Rebuilding > 0 {
+		line += fmt.Sprintf(", %d to index again", x.Rebuilding)
+	}
+	switch {
+	case x.Unparsed != nil:
+		line += fmt.Sprintf("\nUnparsed: %d (search for %s)", *x.Unparsed, x.UnparsedQuery)
+	case x.UnparsedQuery != "":
+		line += "\nUnparsed: not known yet"
+	}
+	return line
 }
 
 // behind returns how many records are not searchable yet, using the most advanced index of each partition.

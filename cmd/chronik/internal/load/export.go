@@ -117,10 +117,7 @@ func (e *exportReader) parse(line []byte) (*kgo.Record, error) {
 
 // UnwrapSource returns the value of a search hit, whose source wraps everything except a JSON object.
 func UnwrapSource(source json.RawMessage, wrapped string) ([]byte, error) {
-	var wrapper struct {
-		Value  json.RawMessage `json:"value"`
-		Binary []byte          `json:"value_base64"`
-	}
+	var wrapper map[string]json.RawMessage // a struct would also take a parsed field that is called Value
 	if wrapped == "" {
 		return source, nil
 	}
@@ -128,14 +125,15 @@ func UnwrapSource(source json.RawMessage, wrapped string) ([]byte, error) {
 		return nil, fmt.Errorf("source: %w", err)
 	}
 	var text string
+	var binary []byte
 	switch {
 	case wrapped == "tombstone":
 		return nil, nil
-	case wrapped == "binary" && wrapper.Binary != nil:
-		return wrapper.Binary, nil
-	case wrapped == "json" && wrapper.Value != nil:
-		return wrapper.Value, nil
-	case wrapped == "text" && json.Unmarshal(wrapper.Value, &text) == nil:
+	case wrapped == "binary" && json.Unmarshal(wrapper["value_base64"], &binary) == nil && binary != nil:
+		return binary, nil
+	case wrapped == "json" && wrapper["value"] != nil:
+		return wrapper["value"], nil
+	case wrapped == "text" && json.Unmarshal(wrapper["value"], &text) == nil:
 		return []byte(text), nil
 	}
 	return nil, fmt.Errorf("the source does not wrap a value of the kind %q", wrapped)

@@ -1,0 +1,120 @@
+package cli
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"strings"
+
+	"github.com/dustin/go-humanize/english"
+)
+
+type topicParseCmd struct {
+	clientFlags
+	httpOnly
+	Name      string `arg:"" complete:"topic" help:"Name of the topic."`
+	Rule      string `arg:"" optional:"" help:"Value of search.parse to try, such as _value:combined. Default: a suggestion."`
+	TimeField string `help:"Value of search.time.field to try." env:"-" placeholder:"FIELD"`
+	Query     string `short:"q" help:"Try the rule on the records that match this query. Default: all." env:"-"`
+	Max       int    `short:"n" default:"100" help:"Number of records to try, newest first; 500 at most. Default: ${default}." env:"-"`
+}
+
+// Help returns the text that --help prints in addition to the flags.
+func (*topicParseCmd) Help() string {
+	return `This command changes nothing. It prints the command that applies the rule to all records of the topic, old and new.
+
+  chronik topic parse nginx
+  chronik topic parse docker log:logfmt --time-field time
+  chronik topic parse auth '_value:syslog,message:grok(from %{IP:client})' -q 'Failed'
+
+A rule is a list of FIELD:FORMAT, where _value is a record that is not JSON. The formats are json, logfmt, combined,
+syslog, cri, dissect(PATTERN) and grok(PATTERN).`
+}
+
+// parsePreview is the response of _chronik/parse.
+type parsePreview struct {
+	Parse     string `json:"parse"`
+	TimeField string `json:"time_field"`
+	Records   []struct {
+		Partition int32           `json:"partition"`
+		Offset    int64           `json:"offset"`
+		Value     string          `json:"value"`
+		Fields    json.RawMessage `json:"fields,omitempty"`
+		Fits      bool            `json:"fits"`
+		Unparsed  []string        `json:"unparsed,omitempty"`
+		Time      string          `json:"time,omitempty"`
+	} `json:"records"`
+}
+
+func (c *topicParseCmd) Run(a *app) error {
+	values := url.Values{"wait": {"hw"}}
+	search := searchCmd{clientFlags: c.clientFlags, httpOnly: c.httpOnly, Query: c.Query}
+	if err := search.readQuery(a, values); err != nil {
+		return err
+	}
+	body := map[string]any{"search": map[string]any{
+		"size": c.Max, "sort": []map[string]string{{recordTime: "desc"}, {"_offset": "desc"}}, "track_total_hits": false,
+	}}
+	if c.Rule != "" || c.TimeField != "" {
+		body["parse"], body["time_field"] = c.Rule, c.TimeField
+	}
+	var p parsePreview
+	path := fmt.Sprintf("/%s/_chronik/parse?%s", url.PathEscape(c.Name), values.Encode())
+	if err := c.send(a.ctx, c.Timeout, http.MethodPost, path, body, &p); err != nil {
+		return c.explained(a.ctx, c.Timeout, c.Name, err)
+	}
+	switch {
+	case a.json:
+		return a.printJSON(p)
+	case len(p.Records) == 0:
+		return errors.New("found no record to try the rule on")
+	case p.Parse == "" && p.TimeField == "":
+		return fmt.Errorf("no known format fits these records. Try a pattern, such as:\n\n  chronik topic parse %s %s",
+			shellQuoted(c.Name), "'_value:dissect(%{time} %{level} %{message})'")
+	}
+	p.print(a, c.Name)
+	return nil
+}
+
+// print shows a few records of each outcome, and then the totals.
+func (p *parsePreview) print(a *app, topic string) {
+	const examples, width = 2, 400
+	shown, fit, timed := map[string]int{}, 0, 0
+	for _, r := range p.Records {
+		problem := ""
+		switch {
+		case len(r.Unparsed) > 0:
+			problem = strings.Join(r.Unparsed, ", ") + " does not fit"
+		case !r.Fits && p.Parse != "":
+			problem = "it has no text in the fields that the rule names"
+		default:
+			fit++
+		}
+		if r.Time != "" {
+			timed++
+		}
+		shown[problem]++
+		if shown[problem] > examples {
+			continue
+		}
+		fmt.Fprintf(a.stdout, "%d:%d  %s\n", r.Partition, r.Offset, escape(fmt.Sprintf("%.*s", width, r.Value), ""))
+		for _, line := range []string{string(r.Fields), problem} {
+			if line != "" {
+				fmt.Fprintf(a.stdout, "  -> %s\n", escape(fmt.Sprintf("%.*s", 2*width, line), ""))
+			}
+		}
+	}
+	command := "chronik topic alter " + shellQuoted(topic)
+	fmt.Fprintln(a.stdout)
+	if p.Parse != "" {
+		fmt.Fprintf(a.stdout, "The rule fits %d of %s.\n", fit, english.Plural(len(p.Records), "record", ""))
+		command += " --set " + shellQuoted("search.parse="+p.Parse)
+	}
+	if p.TimeField != "" {
+		fmt.Fprintf(a.stdout, "The field %s has a time in %d of %d.\n", a.inline(p.TimeField), timed, len(p.Records))
+		command += " --set " + shellQuoted("search.time.field="+p.TimeField)
+	}
+	fmt.Fprintf(a.stdout, "To apply this to old and new records, run:\n\n  %s\n", a.inline(command))
+}
