@@ -53,11 +53,18 @@ export async function describeConfigs(resource: ConfigResource, signal: AbortSig
   return response.Resources.flatMap((one) => one.Configs);
 }
 
-/** With null, returns to the default. */
-export const setConfig = (resource: ConfigResource, Name: string, Value: string | null) =>
-  kafka("IncrementalAlterConfigs", {
-    Resources: [{ ...resource, Configs: [{ Name, Value, Op: Value === null ? "DELETE" : "SET" }] }],
-  });
+/** Changes several configs at once. With null, a config returns to its default. */
+export function setConfigs(resource: ConfigResource, values: Record<string, string | null>) {
+  const Configs = Object.entries(values).map(([Name, Value]) => ({
+    Name,
+    Value,
+    Op: Value === null ? "DELETE" : "SET",
+  }));
+  return kafka("IncrementalAlterConfigs", { Resources: [{ ...resource, Configs }] });
+}
+
+export const setConfig = (resource: ConfigResource, name: string, value: string | null) =>
+  setConfigs(resource, { [name]: value });
 
 /** Has the node read a value with its unit, and say what the change would delete. */
 export const previewConfig = (change: ConfigChange, signal?: AbortSignal) =>

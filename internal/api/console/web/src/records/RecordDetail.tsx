@@ -15,7 +15,7 @@ import { copy } from "../ui/toast";
 import { deadLetterOf } from "./deadLetter";
 import { save } from "./export";
 import { ProduceDialog } from "./ProduceDialog";
-import { idOf, type Position } from "./row";
+import { idOf, type Position, type Row } from "./row";
 import { type FieldActions, ValueView } from "./ValueView";
 
 export const readRecord = (at: Position, signal?: AbortSignal) =>
@@ -131,8 +131,22 @@ function NoValue({ record }: { record: RawRecord }) {
   );
 }
 
-/** Reads the record from the log, because a hit does not have its exact bytes. With a timeField, its topic is searchable. */
-export function RecordDetail({ at, actions, timeField }: { at: Position; actions?: FieldActions; timeField?: string }) {
+/** The fields that a search knows a record by, which include the parsed ones. */
+function fieldsOf({ source, wrapped }: Partial<Row>) {
+  if (!wrapped || !source) return source;
+  const { value: _text, value_base64: _bytes, ...parsed } = source;
+  return Object.keys(parsed).length > 0 ? parsed : undefined;
+}
+
+interface Props {
+  at: Position & Partial<Row>;
+  actions?: FieldActions;
+  /** With it, the topic is searchable. */
+  timeField?: string;
+}
+
+/** Reads the record from the log, because a hit does not have its exact bytes. */
+export function RecordDetail({ at, actions, timeField }: Props) {
   const record = useResource((signal) => readRecord(at, signal), [idOf(at), at.topicId]);
   useEffect(() => {
     if (!isReturning()) document.querySelector(".detail")?.scrollIntoView({ block: "nearest" });
@@ -154,6 +168,7 @@ export function RecordDetail({ at, actions, timeField }: { at: Position; actions
               <ValueView
                 value={found.value}
                 decoded={found.decoded?.value}
+                fields={timeField ? fieldsOf(at) : undefined}
                 actions={actions}
                 tools={<Tools at={at} record={found} timeField={timeField} />}
               />

@@ -29,7 +29,7 @@ function Cells({ row, words, columns, withTopic, withKey, latest }: Layout & { r
       </td>
       {withKey && <td class="key">{row.key !== undefined && <Marked text={shownKey(row.key)} words={words} />}</td>}
       {columns.map((name) => {
-        const value = row.wrapped ? undefined : fieldOf(row.source, name);
+        const value = fieldOf(row.source, name);
         return <td key={name}>{value === undefined ? unknown : <Marked text={textOf(value)} words={words} />}</td>;
       })}
       <td class="value">

@@ -125,12 +125,15 @@ type View = "Fields" | "JSON" | "Text" | "Hex";
 export function ValueView({
   value,
   decoded,
+  fields,
   actions,
   tools,
 }: {
   value: string;
   /** Replaces the value in every view except Hex. */
   decoded?: string | null;
+  /** Replaces the value's own fields. */
+  fields?: JsonObject;
   actions?: FieldActions;
   tools: ComponentChildren;
 }) {
@@ -140,7 +143,8 @@ export function ValueView({
     return { bytes, text, json: text === undefined ? undefined : tryParse(text) };
   }, [value, decoded]);
   const views: View[] = [];
-  if (isObject(json)) views.push("Fields");
+  const object = fields ?? json;
+  if (isObject(object)) views.push("Fields");
   if (json !== undefined) views.push("JSON");
   if (text !== undefined) views.push("Text");
   views.push("Hex");
@@ -156,8 +160,8 @@ export function ValueView({
         {tools}
       </div>
       {text === undefined && <p class="muted">The value is not UTF-8, so it is shown as hex.</p>}
-      {view === "Fields" && isObject(json) ? (
-        <Fields object={json} actions={actions} />
+      {view === "Fields" && isObject(object) ? (
+        <Fields object={object} actions={actions} />
       ) : (
         <Code key={view} parts={parts} color={view === "JSON"} lines={view === "Text" && isMultiline(text ?? "")} />
       )}

@@ -3,22 +3,25 @@ import { clip, count, neutral, plural } from "../lib/format";
 import { stringify } from "../lib/json";
 import { focusOn, useKeys } from "../lib/keys";
 import { useResource } from "../lib/resource";
-import { isReturning, setParams, useParams } from "../lib/router";
+import { hrefWith, isReturning, setParams, useParams } from "../lib/router";
 import { ExportButton, maxExported } from "../records/export";
 import { Incomplete, More, removedSince, Skipped, useFeed } from "../records/feed";
 import { RecordTable } from "../records/RecordTable";
 import type { Row } from "../records/row";
 import type { FieldActions } from "../records/ValueView";
 import { IndexHeaders } from "../topics/dialogs";
-import { Badge, Button, Card, Empty, Failure, Notice, Skeleton } from "../ui/basics";
+import { Badge, Button, Card, Empty, Failure, Notice, Skeleton, Tabs } from "../ui/basics";
 import { copy } from "../ui/toast";
 import { isPattern, setFilters } from "./controls";
+import { ExtractButton } from "./ExtractFields";
 import { type Fields, isNumeric } from "./fields";
 import { Histogram } from "./Histogram";
 import { type Hint, hasTimeInUtc, hintOf } from "./hints";
 import { allHits, Hits } from "./hits";
 import { useLatest } from "./latest";
 import { useOverview } from "./overview";
+import { Patterns } from "./Patterns";
+import { Rebuilding } from "./Rebuilding";
 import { maxFacets, Sidebar, toggled } from "./Sidebar";
 import { linkTo, type Snapshot, totalInLink } from "./snapshot";
 import { keyOf, type Search } from "./state";
@@ -85,6 +88,7 @@ export function Results({ search, fields, tailing }: { search: Search; fields?: 
   const params = useParams();
   const many = isPattern(search.topic);
   const columns = params.getAll("column");
+  const tab = params.get("tab") === "patterns" && !tailing ? "patterns" : "records";
   const usual = [...(many ? ["_index"] : []), ...(fields?.facets ?? [])];
   const facets = (params.has("facet") ? params.getAll("facet").filter((name) => name !== "-") : usual).slice(
     0,
@@ -128,6 +132,7 @@ export function Results({ search, fields, tailing }: { search: Search; fields?: 
     <div class="results">
       <div class="hits">
         <Failure error={error} stale={feed.error && feed.rows.length > 0} />
+        {!many && <Rebuilding topic={search.topic} incomplete={failures.length > 0} />}
         <Incomplete failures={shrunk ? [removedSince(left, promised)] : failures} />
         <Skipped records={feed.skipped} />
         {first?._chronik.reading && !feed.error && <Notice tone="warn">{neutral(first._chronik.reading)}</Notice>}
@@ -186,6 +191,7 @@ export function Results({ search, fields, tailing }: { search: Search; fields?: 
               >
                 {search.oldestFirst ? "Oldest first" : "Newest first"}
               </Button>
+              {snapshot && !many && <ExtractButton of={snapshot} />}
               <Button kind="quiet" icon="link" onClick={share}>
                 Copy link
               </Button>
@@ -215,8 +221,19 @@ export function Results({ search, fields, tailing }: { search: Search; fields?: 
               removed.
             </p>
           )}
+          {!empty && (
+            <Tabs
+              label="Results"
+              tabs={["records", "patterns"]}
+              current={tab}
+              link={(to) => hrefWith(to === "records" ? { tab: null } : { tab: to, tail: null })}
+            />
+          )}
           <div class="rows" aria-busy={feed.loading}>
-            {feed.rows.length > 0 && (
+            {feed.rows.length > 0 && tab === "patterns" && snapshot && (
+              <Patterns snapshot={snapshot} rows={feed.rows} fields={fields} />
+            )}
+            {feed.rows.length > 0 && tab === "records" && (
               <RecordTable
                 rows={rows}
                 words={reading?.words ?? []}
@@ -230,7 +247,7 @@ export function Results({ search, fields, tailing }: { search: Search; fields?: 
             {!first && !feed.error && <Skeleton />}
             {empty && <NoHits search={answered} fields={fields} hint={hint} tailing={tailing} />}
           </div>
-          <More feed={feed} label="Load more" />
+          {tab === "records" && <More feed={feed} label="Load more" />}
         </Card>
       </div>
       <Sidebar

@@ -141,7 +141,9 @@ export function Sidebar({ types, facets, columns, by, filters, overview, actions
             </li>
           ))}
           {others.length > listedFields && <li class="others">{others.length - listedFields} more</li>}
-          {[...types.keys()].every((name) => name === "_key") && <li class="others">JSON records have fields.</li>}
+          {[...types.keys()].every((name) => name === "_key") && (
+            <li class="others">JSON records have fields. For text, use Extract fields.</li>
+          )}
         </ul>
       </div>
     </aside>

@@ -79,9 +79,17 @@ export async function resolve(search: Search): Promise<Resolved> {
 /** As the bucket of a facet has it, whatever form the records use. */
 const date = /^\d{4}-\d\d-\d\dT[\d:]{8}\.\d{3}Z$/;
 
+/** After the name of a field, it asks for the records of a pattern. */
+export const patternSuffix = "._pattern";
+
 /** A string is compared as a whole, not by its words. */
 export const wholeField = (field: string, value: Scalar) =>
-  typeof value === "string" && !date.test(value) && !["_key", "_index"].includes(field) ? `${field}.keyword` : field;
+  typeof value === "string" &&
+  !date.test(value) &&
+  !["_key", "_index"].includes(field) &&
+  !field.endsWith(patternSuffix)
+    ? `${field}.keyword`
+    : field;
 
 /** A single word or phrase may be a pasted key, which the words of a query do not cover. */
 function pastedKey(text: string): string | undefined {
