@@ -111,6 +111,7 @@ vulncheck: # Look up the dependencies in Go's vulnerability database
 
 test-replication: build test-long # Replication and storage: simulators, seeded bugs, crashes, chaos, backups (needs root)
 	$(MAKE) sim mutants SEEDS=2000
+	./integration/setup.sh textlogs
 	$(SUITE) ./integration/chaos ./integration/backup ./integration/rolling ./integration/fleet ./integration/startup
 
 test-clients: build fuzz-seeded # The protocol: stock clients, Apache Kafka beside Chronik, the manual's commands (needs root)

@@ -167,7 +167,7 @@ func TestDemo(t *testing.T) {
 	}
 	hints := regexp.MustCompile(`(?m)^  (chronik|curl) .*\n`).FindAllString(printed, -1)
 	for _, hint := range hints {
-		home.typeIn(t, string(home), []block{{text: strings.Replace(hint, " --follow", "", 1), prints: `"order-`}})
+		home.typeIn(t, string(home), []block{{text: strings.Replace(hint, " --follow", "", 1), prints: "order-"}})
 	}
 	demo.interrupt(t)
 	if left, err := os.ReadDir(temporary); len(hints) == 0 || len(left) > 0 || err != nil || !demo.ProcessState.Success() {

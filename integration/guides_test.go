@@ -68,6 +68,10 @@ var guides = map[string]guide{
 		check: "eventually prints CompleteAbort chronik txn describe billing-1",
 	},
 	"search/logs.md":    {setup: oneNode, before: map[string]string{"http.ingest.enable": "stop"}},
+	"search/text-logs.md": {
+		setup:  oneNode,
+		before: map[string]string{"topic describe": "eventually prints 'Unparsed: 1' chronik topic describe nginx"},
+	},
 	"search/grafana.md": {setup: oneNode},
 	"search/alerts.md": {
 		setup:   webhookOn8080 + `eval "$(make -s -n -o build run | sed 's,^bin/,,')"`,

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Installs what the slow suites need into .cache/integration of this repository. Each part leaves a stamp named after the
 # hash of what pins it, so a second run costs milliseconds and a changed pin installs again.
-# Usage: setup.sh [clients|schemas|search|console|monitoring|scripts]...   The default is all of them.
+# Usage: setup.sh [clients|schemas|search|console|monitoring|scripts|textlogs]...   The default is all of them.
 # The areas old-kafka, mirrormaker and postgresql are only installed on request.
 set -euo pipefail
 
@@ -9,7 +9,7 @@ here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 cache=$(dirname "$here")/.cache/integration
 mkdir -p "$cache"
 
-areas=" ${*:-clients schemas search console monitoring scripts} "
+areas=" ${*:-clients schemas search console monitoring scripts textlogs} "
 wants() { [[ $areas =~ \ ($1)\  ]]; }
 
 log=$cache/setup.log
@@ -46,12 +46,14 @@ apt_packages() {
   local missing=()
   if wants 'clients|schemas'; then
     command -v kcat >/dev/null || missing+=(kcat)
-    command -v jq >/dev/null || missing+=(jq)
     command -v java >/dev/null && command -v javac >/dev/null || missing+=(default-jdk-headless)
     command -v mvn >/dev/null || missing+=(maven)
+  fi
+  if wants 'clients|schemas|textlogs'; then
+    command -v jq >/dev/null || missing+=(jq)
     compgen -G '/usr/lib/*/rsyslog/omkafka.so' >/dev/null || missing+=(rsyslog rsyslog-kafka)
   fi
-  if wants postgresql; then
+  if wants 'postgresql|textlogs'; then
     compgen -G '/usr/lib/postgresql/*/bin/postgres' >/dev/null || missing+=(postgresql)
   fi
   if wants console; then
@@ -139,26 +141,14 @@ gosearch() {
   (cd "$here/clients/go" && go build -gcflags='github.com/elastic/...=-N -l' -o "$cache/gosearch" .)
 }
 
-# unpack_alertmanager takes the program and its templates out of Debian's package. Installing that would start a server.
-unpack_alertmanager() {
+# unpack DIR PROGRAM... takes programs out of Debian's packages. Installing those would start a server.
+unpack() {
   local sudo=()
   ((EUID == 0)) || sudo=(sudo)
-  rm -rf "$cache/alertmanager"
-  mkdir "$cache/alertmanager"
-  cd "$cache/alertmanager"
-  apt-get download -q prometheus-alertmanager || { "${sudo[@]}" apt-get update -q && apt-get download -q prometheus-alertmanager; }
-  dpkg-deb -x prometheus-alertmanager_*.deb .
-  rm prometheus-alertmanager_*.deb
-}
-
-# unpack_prometheus takes two programs out of Debian's packages. Installing those would start a server.
-unpack_prometheus() {
-  local sudo=()
-  ((EUID == 0)) || sudo=(sudo)
-  rm -rf "$cache/prometheus"
-  mkdir "$cache/prometheus"
-  cd "$cache/prometheus"
-  for program in prometheus promtool; do # one package in Debian 12, two in later ones
+  rm -rf "${cache:?}/$1"
+  mkdir "$cache/$1"
+  cd "$cache/$1"
+  for program in "${@:2}"; do # prometheus and promtool are one package in Debian 12, and two in later ones
     [[ -x usr/bin/$program ]] && continue
     apt-get download -q "$program" || { "${sudo[@]}" apt-get update -q && apt-get download -q "$program"; } # old lists name what is gone
     dpkg-deb -x "$program"_*.deb .
@@ -171,10 +161,13 @@ if wants search; then
   package_lists
 fi
 if wants monitoring; then
-  hash prometheus promtool 2>/dev/null || part prometheus /etc/os-release -- unpack_prometheus
-  part alertmanager /etc/os-release -- unpack_alertmanager
+  hash prometheus promtool 2>/dev/null || part prometheus /etc/os-release -- unpack prometheus prometheus promtool
+  part alertmanager /etc/os-release -- unpack alertmanager prometheus-alertmanager
   templates=/usr/share/prometheus/alertmanager # Debian's build looks for them only there
   [[ -e $templates/default.tmpl ]] || $( ((EUID == 0)) || echo sudo) install -D -m 644 -t "$templates" "$cache/alertmanager$templates"/*.tmpl
+fi
+if wants textlogs; then
+  part nginx /etc/os-release -- unpack nginx nginx
 fi
 if wants console; then
   part console "$here/console/package-lock.json" -- node_modules "$here/console" "$cache/console"

@@ -20,7 +20,8 @@ type shop struct {
 	env []string
 }
 
-func (s *shop) launch(dir, command string) *fleet.Process {
+// launch starts a server, which gets the signal stop when the test ends.
+func (s *shop) launch(dir string, stop syscall.Signal, command string) *fleet.Process {
 	cmd := exec.Command("bash", "-c", "exec "+command)
 	cmd.Dir, cmd.Env = dir, s.env
 	p, err := fleet.Launch(cmd, filepath.Join(s.t.TempDir(), "log"))
@@ -29,7 +30,7 @@ func (s *shop) launch(dir, command string) *fleet.Process {
 		if s.t.Failed() {
 			s.t.Log(p.LogTail(30))
 		}
-		testutil.Must(s.t, p.Signal(syscall.SIGINT))
+		testutil.Must(s.t, p.Signal(stop))
 		<-p.Done()
 	})
 	return p
@@ -45,10 +46,9 @@ func (s *shop) sql(statements string) (string, error) {
 	return string(out), err
 }
 
-func startShop(s *site) *shop {
+// startPostgres returns when the server accepts statements. options are for its command line.
+func startPostgres(s *site, port int, options string) *shop {
 	t := s.t
-	port, err := fleet.FreePorts("127.0.0.1", 2)
-	testutil.Must(t, err)
 	programs, _ := filepath.Glob("/usr/lib/postgresql/*/bin")
 	if len(programs) == 0 {
 		t.Fatal("PostgreSQL is missing: run integration/setup.sh postgresql")
@@ -63,19 +63,29 @@ func startShop(s *site) *shop {
 	}
 	s.run("cd / && " + as + "initdb -A trust -U shop -N " + data)
 	shop := &shop{s, append(os.Environ(), "PGHOST=127.0.0.1", fmt.Sprint("PGPORT=", port), "PGUSER=shop", "PGPASSWORD=unused", "PGDATABASE=postgres")}
-	shop.launch("/", fmt.Sprintf("%spostgres -D %s -h 127.0.0.1 -p %d -k '' -c wal_level=logical -c fsync=off", as, data, port))
+	shop.launch("/", syscall.SIGINT, fmt.Sprintf("%spostgres -D %s -h 127.0.0.1 -p %d -k '' -c fsync=off %s", as, data, port, options))
 	s.eventually(func() error {
-		_, err := shop.sql(`CREATE TABLE products (id int PRIMARY KEY, status text, price numeric(9,2));
-			INSERT INTO products SELECT i, 'new', i / 4.0 FROM generate_series(1, 200) i`)
+		_, err := shop.sql("SELECT 1")
 		return err
 	})
+	return shop
+}
+
+func startShop(s *site) *shop {
+	t := s.t
+	port, err := fleet.FreePorts("127.0.0.1", 2)
+	testutil.Must(t, err)
+	shop := startPostgres(s, port, "-c wal_level=logical")
+	_, err = shop.sql(`CREATE TABLE products (id int PRIMARY KEY, status text, price numeric(9,2));
+		INSERT INTO products SELECT i, 'new', i / 4.0 FROM generate_series(1, 200) i`)
+	testutil.Must(t, err)
 
 	dir := t.TempDir()
 	s.run("cp "+filepath.Join(root, "examples", "connect", "*.{xml,properties}")+" "+dir,
 		"cd "+dir+" && mvn -q -B dependency:copy-dependencies -DoutputDirectory=work/lib",
 		fmt.Sprintf("printf '%%s\\n' bootstrap.servers=%s listeners=http://127.0.0.1:%d >>%s/worker.properties", strings.Join(s.Bootstrap(), ","), port+1, dir),
 		"printf '%s\\n' topic.creation.default.{partitions=3,segment.ms=1000,min.cleanable.dirty.ratio=0.01,delete.retention.ms=1000} >>"+dir+"/postgres.properties")
-	shop.launch(dir, "java -XX:TieredStopAtLevel=1 -cp 'work/lib/*' org.apache.kafka.connect.cli.ConnectStandalone worker.properties postgres.properties")
+	shop.launch(dir, syscall.SIGINT, "java -XX:TieredStopAtLevel=1 -cp 'work/lib/*' org.apache.kafka.connect.cli.ConnectStandalone worker.properties postgres.properties")
 	return shop
 }
 

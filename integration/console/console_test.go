@@ -136,6 +136,12 @@ func TestSnapshotsInBrowser(t *testing.T) {
 	c.run("snapshot.test.js")
 }
 
+func TestTextLogsInBrowser(t *testing.T) {
+	c := start(t)
+	c.enforce()
+	c.run("text.test.js")
+}
+
 func TestFailoverInBrowser(t *testing.T) {
 	c := start(t)
 	c.enforce()
