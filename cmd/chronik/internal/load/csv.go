@@ -38,6 +38,7 @@ type csvRecords struct {
 	members   []string // for each column, its name as JSON, between a brace or a comma and a colon
 	isColumn  map[string]bool
 	unsure    bool   // another delimiter would fit too
+	total     bool   // the last row begins with that word
 	hasData   bool   // a row has become a record
 	value     []byte // a buffer
 }
@@ -149,6 +150,9 @@ func (c *csvRecords) read() (row []string, line int, err error) {
 func (c *csvRecords) next() (*kgo.Record, int, error) {
 	for {
 		row, line, err := c.read()
+		if err == io.EOF && c.total {
+			c.warn("The last row looks like a total of the others, and was stored as a record.")
+		}
 		if err != nil {
 			return nil, line, err
 		}
@@ -165,8 +169,8 @@ func (c *csvRecords) next() (*kgo.Record, int, error) {
 			if err := c.readHeader(row); err != nil {
 				return nil, line, err
 			}
-			if err := c.readAhead(); err != nil {
-				return nil, 0, err
+			if line, err := c.readAhead(line); err != nil {
+				return nil, line, err
 			}
 		case len(c.columns) > 1 && slices.EqualFunc(trimCells(row), c.header, func(a, b string) bool { return strings.TrimSpace(a) == b }):
 			// The header row is repeated, as in concatenated files.
@@ -175,6 +179,7 @@ func (c *csvRecords) next() (*kgo.Record, int, error) {
 				"Give each column one name, or add --header-row if this row is data")
 		default:
 			c.warnIfOdd(row)
+			c.total = c.hasData && len(row) > 1 && (strings.EqualFold(row[0], "total") || strings.EqualFold(row[0], "grand total"))
 			c.hasData = true
 			record, err := c.record(row)
 			return record, line, err
@@ -252,14 +257,15 @@ func (c *csvRecords) readHeader(row []string) error {
 	return nil
 }
 
-// readAhead lets the rows that have arrived decide the decimal marks. It fails if they leave a number ambiguous, so that nothing is stored.
-func (c *csvRecords) readAhead() error {
-	if c.numbers == nil {
-		return nil
-	}
-	c.numbers.columns = make([]numberColumn, len(c.columns))
+// titleLines is how many lines of a title or a description a report may have above its header row.
+const titleLines = 20
+
+// readAhead lets the rows that have arrived decide the decimal marks. It fails, before anything is stored, if they leave a number
+// ambiguous, or if the header row in the given line may be a title.
+func (c *csvRecords) readAhead(header int) (line int, _ error) {
+	columns := make([]numberColumn, len(c.columns))
 	for i, name := range c.columns {
-		c.numbers.columns[i].name = name
+		columns[i].name = name
 	}
 	sample, _ := c.in.Peek(c.in.Buffered())
 	if !c.source.ended { // the last row may go on
@@ -269,12 +275,19 @@ func (c *csvRecords) readAhead() error {
 	ahead.rows = csv.NewReader(ahead.in)
 	ahead.rows.Comma, ahead.rows.TrimLeadingSpace = c.rows.Comma, c.rows.TrimLeadingSpace
 	ahead.rows.FieldsPerRecord = -1
-	for row, _, err := ahead.read(); err == nil; row, _, err = ahead.read() {
-		for i, cell := range row[:min(len(row), len(c.columns))] {
-			c.numbers.columns[i].learn(strings.TrimSpace(cell))
+	for row, line, err := ahead.read(); err == nil; row, line, err = ahead.read() {
+		if n := len(trimCells(row)); n > len(columns) && line <= titleLines {
+			return header + line, tooManyCells(n, c.columns, c.rows.Comma)
+		}
+		for i, cell := range row[:min(len(row), len(columns))] {
+			columns[i].learn(strings.TrimSpace(cell))
 		}
 	}
-	return c.numbers.check()
+	if c.numbers == nil {
+		return 0, nil
+	}
+	c.numbers.columns = columns
+	return 0, c.numbers.check()
 }
 
 // dataCell matches the cells that are rarely the name of a column: numbers, dates, IP addresses, UUIDs and mail addresses.
@@ -299,10 +312,14 @@ func (c *csvRecords) checkNames(row []string) error {
 	return fmt.Errorf("the first row looks like data, not like column names: it has %.50q. Put a header row before it, or add --header-row", row[first])
 }
 
+func tooManyCells(n int, columns []string, delimiter rune) error {
+	return fmt.Errorf("%d cells, but the header row names only %q. The header must be the first row, and a cell that contains %q must be quoted",
+		n, columns, delimiter)
+}
+
 func (c *csvRecords) record(row []string) (*kgo.Record, error) {
 	if n := len(trimCells(row)); n > len(c.columns) {
-		return nil, fmt.Errorf("%d cells, but the header row names only %q. The header must be the first row, and a cell that contains %q must be quoted",
-			n, c.columns, c.rows.Comma)
+		return nil, tooManyCells(n, c.columns, c.rows.Comma)
 	}
 	r, value := &kgo.Record{Partition: -1}, c.value[:0]
 	for i, name := range c.columns {

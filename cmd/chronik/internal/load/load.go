@@ -72,10 +72,10 @@ func (c *Reader) Warnings() (all []string) {
 // Records reads an input. Blank lines are records only in plain text.
 func (c *Reader) Records(from io.Reader) Next {
 	ext := Extension(c.File)
-	jsonLines := c.DetectJSON && (ext == ".jsonl" || ext == ".ndjson")
+	namedJSON := c.DetectJSON && (ext == ".jsonl" || ext == ".ndjson" || ext == ".json")
 	if c.Input != "bytes" && c.Input != "whole" && !c.Typed {
 		text, err := decoded(from)
-		if err == nil && (c.Input == "csv" || c.Input == "json" || jsonLines) {
+		if err == nil && (c.Input == "csv" || c.Input == "json" || namedJSON) {
 			text, err = withLineFeeds(text)
 		}
 		if err != nil {
@@ -100,19 +100,33 @@ func (c *Reader) Records(from io.Reader) Next {
 	case shape != byLines && shape != inLines:
 		c.shape.Store(&shape)
 		return jsonRecords(from, shape, parse)
-	case (jsonLines || shape == inLines) && !skipBlank && !c.Tombstones:
-		return lineRecords(from, c.Input, true, jsonLine)
+	case (namedJSON || shape == inLines) && !skipBlank && !c.Tombstones:
+		return lineRecords(from, c.Input, true, c.jsonLines(namedJSON))
 	}
 	return lineRecords(from, c.Input, skipBlank, parse)
 }
 
 var errBlank = errors.New("the line is blank") // lineRecords skips it
 
-func jsonLine(line []byte) (*kgo.Record, error) {
-	if len(bytes.TrimSpace(line)) == 0 {
-		return nil, errBlank
+var errNotJSON = errors.New("the file's name says JSON, but it begins with other text, such as a comment. Remove that, or add --input text")
+
+// jsonLines returns a parser for JSON Lines. named means that the file's name says so. Oddity checks the lines that begin like an object.
+func (c *Reader) jsonLines(named bool) func(line []byte) (*kgo.Record, error) {
+	first := true
+	return func(line []byte) (*kgo.Record, error) {
+		text := bytes.TrimSpace(line)
+		switch {
+		case len(text) == 0:
+			return nil, errBlank
+		case !named || text[0] == '{' || text[0] == '[' || isJSON(text):
+		case first:
+			return nil, errNotJSON
+		default:
+			c.Warn("Some lines are not JSON, and were stored as text.")
+		}
+		first = false
+		return &kgo.Record{Value: line}, nil
 	}
-	return &kgo.Record{Value: line}, nil
 }
 
 func (c *Reader) parseExported() func(line []byte) (*kgo.Record, error) {

@@ -30,7 +30,7 @@ var (
 	withPoint = regexp.MustCompile(`^-?(0|[1-9]\d*|[1-9]\d{0,2}((,\d{3})+|([ '’\x{a0}\x{202f}]\d{3})+)|[1-9]\d?(,\d\d)+,\d{3})(\.\d+)?([eE][+-][12]?\d\d?)?$`)
 	withComma = regexp.MustCompile(`^-?(0|[1-9]\d*|[1-9]\d{0,2}((\.\d{3})+|([ '’\x{a0}\x{202f}]\d{3})+))(,\d+)?([eE][+-][12]?\d\d?)?$`)
 	digitList = regexp.MustCompile(`^\d+([,.]\d+){2,}$`)
-	withUnit  = regexp.MustCompile(`^(-?\p{Sc}\pZ?-?\d[\d.,'\pZ]*|-?\d[\d.,'\pZ]*[%\p{Sc}]|\(\p{Sc}?\d[\d,]*\.\d+\)|−\d[\d.,]*)$`)
+	withUnit  = regexp.MustCompile(`^(-?\p{Sc}\pZ?-?\d[\d.,'\pZ]*|-?\d[\d.,'\pZ]*[%\p{Sc}]|\(\p{Sc}?\d[\d,]*\.\d+\)|\d[\d.,]*-|[０-９][０-９．，]*)$`)
 )
 
 // maxFormatted is the length above which a cell is a number only if it is plain.
@@ -155,6 +155,9 @@ func (n *numberReader) read(column int, cell string) string {
 		return ""
 	}
 	c := &n.columns[column]
+	if rest, is := strings.CutPrefix(cell, "−"); is && !n.plain { // the minus sign of Unicode
+		cell = "-" + rest
+	}
 	marks := c.learn(cell)
 	if marks == 0 {
 		if !c.warned && !(allDigits(cell[:1]) && allDigits(cell[len(cell)-1:])) && !hasWord(cell) && withUnit.MatchString(cell) {
@@ -193,7 +196,10 @@ func (n *numberReader) choose(c *numberColumn, cell string, marks mark) mark {
 	case marks != bothMarks:
 		return marks
 	}
-	if m := n.markOf(c); (m == point || m == comma) && (c.marks != 0 || strings.ContainsAny(cell, ",.")) { // 555 123 456 may be a phone number
+	if !strings.ContainsAny(cell, ",.") && (c.marks != 0 || !strings.Contains(cell, " ")) { // 555 123 456 may be a phone number
+		return point
+	}
+	if m := n.markOf(c); (m == point || m == comma) && strings.ContainsAny(cell, ",.") {
 		return m
 	}
 	if !plain {

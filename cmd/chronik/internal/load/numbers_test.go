@@ -20,6 +20,8 @@ func TestNumbersAsSpreadsheetsWriteThem(t *testing.T) {
 		{cells: "1.250;1,250;0,5;1 000", want: "1250 1.250 0.5 1000"},
 		{cells: "1.250;1,250;0.5;1,25,000", want: "1.250 1250 0.5 125000"},
 		{cells: "1,5E+03;n/a;1e-7", want: `1.5E+03 "n/a" 1e-7`},
+		{cells: "1\u00a0250;1'250;−3", want: "1250 1250 -3"},
+		{cells: "3.25-", want: `"3.25-"`, warning: "plain numbers"},
 		{cells: "1,250;17", want: `error: column "n" has 1,250`},
 		{cells: "1.250;0.5;0,5", want: `error: column "n" has 1.250`},
 		{cells: "1,250;17", decimal: "point", want: "1250 17"},
@@ -60,6 +62,8 @@ func TestLineEndsAndBlankLines(t *testing.T) {
 		{&Reader{File: "a.jsonl"}, "{\"n\":1}\r{\"n\":2}\r", want},
 		{&Reader{}, "\n{\"n\":1}\n \t\r\n{\"n\":2}\n\n", want},
 		{&Reader{File: "a.ndjson.gz"}, gzipped("1\n\n[2]\n"), "1|[2]"},
+		{&Reader{File: "a.jsonl"}, "// exported today\n{}\n", "error: " + errNotJSON.Error()},
+		{&Reader{Input: "csv"}, "Report,sales\nBy,Ann\nid,name,amount\n", "error: " + tooManyCells(3, []string{"Report", "sales"}, ',').Error()},
 		{&Reader{}, "a\n\nb\rc\n", "a||b\rc"},
 		{&Reader{Tombstones: true}, "{}\n\n{}\n", "{}||{}"},
 	} {
