@@ -333,6 +333,10 @@ bench-stalls: clients # Measure how long Java and librdkafka consumers stall whe
 bench-search: build # Measure what search costs and how fast it answers, beside OpenSearch and, where cargo is there, beside Tantivy
 	$(GO) run ./bench/search $(SEARCHFLAGS)
 
+.PHONY: bench-features
+bench-features: build # Time every command that moves data, route, query and aggregation at two sizes, beside OpenSearch and kcat: 20 minutes
+	$(GO) run ./bench/search --only features $(SEARCHFLAGS)
+
 image: build ## Container image from the static binary, without pulling anything
 	mkdir -p bin/data
 	docker build -t chronik:$(VERSION) -t chronik:dev .

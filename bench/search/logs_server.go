@@ -138,7 +138,7 @@ func (s *logServer) call(ctx context.Context, method, path string, body []byte) 
 	if _, err := io.Copy(&s.response, resp.Body); err != nil {
 		return nil, err
 	}
-	if resp.StatusCode != http.StatusOK {
+	if resp.StatusCode/100 != 2 {
 		return nil, fmt.Errorf("%s %s: status %d: %.500s", method, path, resp.StatusCode, s.response.Bytes())
 	}
 	return s.response.Bytes(), nil

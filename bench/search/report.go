@@ -19,6 +19,8 @@ type report struct {
 	Flush   string       `json:"flush_mode"`
 	Command string       `json:"command"`
 	Figures []figure     `json:"figures"`
+
+	Features []featureResult `json:"features,omitempty"`
 }
 
 // figure is one line of the report.
@@ -46,7 +48,10 @@ func (r *report) writeJSON(path string) error {
 
 func (r *report) writeMarkdown(w io.Writer) error {
 	var b strings.Builder
-	b.WriteString("| figure | value | bar | | others' CPU |\n| --- | --: | --: | --- | --: |\n")
+	writeFeatures(&b, r.Features)
+	if len(r.Figures) > 0 {
+		b.WriteString("| figure | value | bar | | others' CPU |\n| --- | --: | --: | --- | --: |\n")
+	}
 	for _, f := range r.Figures {
 		limit, verdict := f.Bar.Judge(f.Value)
 		fmt.Fprintf(&b, "| %s | %s %s | %s | %s | %.0f %% |\n", f.Name, bar.Number(f.Value), f.Unit, limit, verdict, 100*f.Foreign)

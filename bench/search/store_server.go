@@ -22,9 +22,10 @@ import (
 // storeServer is Chronik or OpenSearch on a data directory that outlives it.
 type storeServer struct {
 	logServer
-	name    string
-	foreign bool   // it is OpenSearch
-	index   string // the body of the request that creates an index
+	name          string
+	binary, kafka string // of Chronik: its program, and the address of its Kafka port
+	foreign       bool   // it is OpenSearch
+	index         string // the body of the request that creates an index
 
 	launch func(context.Context) error // sets url, pid and halt
 	halt   func(context.Context) error // nil while it is stopped
@@ -34,7 +35,7 @@ type storeServer struct {
 const storeTimeout = "300s"
 
 func (b *bench) chronikStore(name, binary, dataDir string) *storeServer {
-	s := &storeServer{logServer: logServer{dataDir: dataDir}, name: name, index: `{"settings":{"number_of_shards":1}}`}
+	s := &storeServer{logServer: logServer{dataDir: dataDir}, name: name, binary: binary, index: `{"settings":{"number_of_shards":1}}`}
 	s.launch = func(ctx context.Context) error {
 		dir, err := os.MkdirTemp(b.dir, "store-")
 		if err != nil {
@@ -51,6 +52,7 @@ func (b *bench) chronikStore(name, binary, dataDir string) *storeServer {
 			return errors.Join(err, nodes.Close())
 		}
 		s.url, s.pid = "http://"+nodes.Node(1).HTTP, nodes.Node(1).Process().PID()
+		s.kafka = nodes.Node(1).Kafka
 		s.halt = func(ctx context.Context) error { return errors.Join(nodes.Stop(ctx), nodes.Close()) }
 		return nil
 	}
