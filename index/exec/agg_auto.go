@@ -24,11 +24,16 @@ var autoUnits = []autoUnit{
 	{dsl.Day, "d", []int{1, 7}}, {dsl.Month, "M", []int{1, 3}}, {dsl.Year, "y", []int{1, 5, 10, 20, 50, 100}},
 }
 
-func autoRounding(a dsl.AutoDateHistogramAgg, unit int) *rounding {
+// autoHistogram returns the histogram of a unit.
+func autoHistogram(a dsl.AutoDateHistogramAgg, unit int) dsl.DateHistogramAgg {
 	if unit == 0 {
-		return newRounding(dsl.DateHistogramAgg{Fixed: time.Second, TimeZone: a.TimeZone})
+		return dsl.DateHistogramAgg{Fixed: time.Second, TimeZone: a.TimeZone}
 	}
-	return newRounding(dsl.DateHistogramAgg{Calendar: autoUnits[unit].calendar, TimeZone: a.TimeZone})
+	return dsl.DateHistogramAgg{Calendar: autoUnits[unit].calendar, TimeZone: a.TimeZone}
+}
+
+func autoRounding(a dsl.AutoDateHistogramAgg, unit int) *rounding {
+	return newRounding(autoHistogram(a, unit))
 }
 
 // isTooFine reports whether this many buckets of a unit require a larger unit.
@@ -48,42 +53,44 @@ func (s *state) coarsen(named dsl.NamedAgg, unit int) {
 	}
 }
 
+// autoCollector has a collector for each unit.
 type autoCollector struct {
-	*bucketCollector
-	agg    dsl.AutoDateHistogramAgg
-	rounds []*rounding // by unit
-	unit   int         // of the current state
+	units []*bucketCollector
+	agg   dsl.AutoDateHistogramAgg
 
 	// For the current document.
 	first   int64
 	several bool // it has a time other than first
 }
 
-func newAutoCollector(b *bucketCollector, a dsl.AutoDateHistogramAgg, values fieldValues) collector {
-	c := &autoCollector{bucketCollector: b, agg: a}
+func (r *run) autoCollector(b *bucketCollector, a dsl.AutoDateHistogramAgg, values fieldValues) collector {
+	c := &autoCollector{agg: a}
 	for unit := range autoUnits {
-		c.rounds = append(c.rounds, autoRounding(a, unit))
+		one, round := *b, autoRounding(a, unit)
+		one.values, one.classifier = []*column{values.column}, r.classifierOf(values.column, autoHistogram(a, unit))
+		one.visit = uint64(unit) << 56 // a bucket may go from one to the next
+		one.keys = numberKeys{values, b.plan.field, func(_ float64, ms int64, to *keyList) {
+			if len(to.keys) == 0 {
+				c.first = ms
+			}
+			c.several = c.several || ms != c.first
+			to.addBits(uint64(round.down(ms)) ^ 1<<63)
+		}}
+		c.units = append(c.units, &one)
 	}
-	b.keys = numberKeys{values, b.plan.field, func(_ float64, ms int64, to *keyList) {
-		if len(to.keys) == 0 {
-			c.first = ms
-		}
-		c.several = c.several || ms != c.first
-		to.addBits(uint64(c.rounds[c.unit].down(ms)) ^ 1<<63)
-	}}
-	return oneByOne(c.collectOne)
+	return c
 }
 
-func (c *autoCollector) collectOne(doc []uint32, s *state) error {
-	c.unit = s.unit
-	err := c.bucketCollector.collect(doc, s)
+func (c *autoCollector) collect(docs []uint32, s *state) error {
+	b := c.units[s.unit]
+	err := b.collect(docs, s)
 	if c.several { // the record would count twice when its buckets are joined
 		return refusef(dsl.IllegalArgument, "[auto_date_histogram] needs one date per record, but field [%s] "+
-			"has several; use [date_histogram]", c.plan.field.Path)
+			"has several; use [date_histogram]", b.plan.field.Path)
 	}
-	if before := len(s.buckets); isTooFine(c.agg, s.unit, before) {
-		s.coarsen(c.plan.named, s.unit+1)
-		*c.left += before - len(s.buckets)
+	for before := len(s.buckets); isTooFine(c.agg, s.unit, before); before = len(s.buckets) {
+		s.coarsen(b.plan.named, s.unit+1)
+		*b.left += before - len(s.buckets)
 	}
 	return err
 }

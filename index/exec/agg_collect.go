@@ -31,18 +31,6 @@ func collectInto(collectors []collector, docs []uint32, states []*state) error {
 	return nil
 }
 
-// oneByOne is a collector that must act after each document. It calls the function with one at a time.
-type oneByOne func(doc []uint32, s *state) error
-
-func (collect oneByOne) collect(docs []uint32, s *state) error {
-	for i := range docs {
-		if err := collect(docs[i:i+1], s); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
 // collectors opens the collectors for plans.
 func (r *run) collectors(plans []aggPlan) ([]collector, error) {
 	all := make([]collector, len(plans))
@@ -83,7 +71,7 @@ func (r *run) collector(p *aggPlan) (collector, error) {
 	case dsl.MetricAgg:
 		return r.metricCollector(p, values, a.Op)
 	case dsl.CardinalityAgg:
-		return &sketchCollector{fieldValues: values, field: p.field, memory: r.limits.Memory}, nil
+		return r.sketchCollector(p, values), nil
 	case dsl.PercentilesAgg:
 		return r.numberCollector(p, values, ""), nil
 	case dsl.TopHitsAgg:
@@ -97,7 +85,6 @@ func (r *run) collector(p *aggPlan) (collector, error) {
 	}
 	b := &bucketCollector{plan: p, inner: inner, left: &r.bucketsLeft, limits: r.limits, bucketBytes: p.newBucketBytes()}
 	b.list.memory = r.limits.Memory
-	var round *rounding
 	switch a := p.agg.(type) {
 	case dsl.FilterAgg:
 		return r.filterCollector(b, false)
@@ -106,7 +93,7 @@ func (r *run) collector(p *aggPlan) (collector, error) {
 	case dsl.CompositeAgg:
 		return r.compositeCollector(b, a)
 	case dsl.AutoDateHistogramAgg:
-		return newAutoCollector(b, a, values), nil
+		return r.autoCollector(b, a, values), nil
 	case dsl.TermsAgg:
 		if a.Categorize {
 			return r.categoryCollector(b)
@@ -115,13 +102,13 @@ func (r *run) collector(p *aggPlan) (collector, error) {
 	case dsl.HistogramAgg:
 		b.keys = numberKeys{values, p.field, histogramKeys(a)}
 	case dsl.DateHistogramAgg:
-		b.keys, round = numberKeys{values, p.field, dateHistogramKeys(a)}, newRounding(a)
+		b.keys = numberKeys{values, p.field, dateHistogramKeys(a)}
 	case dsl.RangeAgg:
 		b.keys = numberKeys{values, p.field, rangeKeys(a)}
 	case dsl.DateRangeAgg:
 		b.keys = numberKeys{values, p.field, dateRangeKeys(a)}
 	}
-	b.values, b.classifier = []*column{values.column}, r.classifierOf(values.column, round)
+	b.values, b.classifier = []*column{values.column}, r.classifierOf(values.column, p.agg)
 	if a, is := p.agg.(dsl.TermsAgg); is && len(inner) == 0 && values.missing == nil && values.column.hasOrdinals() {
 		return &termCounter{b, r, a}, nil
 	}
@@ -175,34 +162,6 @@ func (v fieldValues) terms(doc uint64) (terms [][]byte, err error) {
 		return v.missing, nil
 	}
 	return terms, nil
-}
-
-type sketchCollector struct {
-	fieldValues
-	field  mapping.Field
-	memory *budget.Meter
-	key    []byte
-}
-
-func (c *sketchCollector) collect(docs []uint32, s *state) error {
-	for _, doc := range docs {
-		terms, err := c.terms(uint64(doc))
-		if err != nil {
-			return err
-		}
-		hashes := len(s.sketch.hashes)
-		for _, term := range terms {
-			c.key = c.field.AppendIdentity(c.key[:0], term)
-			s.sketch.add(hashOf(c.key[0], c.key[1:]))
-		}
-		if len(s.sketch.hashes) == hashes && s.counted > 0 {
-			continue
-		}
-		if err := s.grown(s.sketch.bytes(), c.memory); err != nil {
-			return err
-		}
-	}
-	return nil
 }
 
 // keyer lists the bucket keys of a document, possibly with duplicates.

@@ -72,7 +72,7 @@ func (r *run) compositeCollector(b *bucketCollector, a dsl.CompositeAgg) (collec
 		}
 		k.rounds = append(k.rounds, round)
 		b.values = append(b.values, values.column)
-		combined.sources = append(combined.sources, r.classifierOf(values.column, round))
+		combined.sources = append(combined.sources, r.classifierOf(values.column, s.agg))
 		if values.column.hasOrdinals() && values.column.indexed.Many() {
 			c.step = 1 // arrays multiply the keys of a document
 		}

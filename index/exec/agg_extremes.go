@@ -10,7 +10,7 @@ type extremeCollector struct {
 }
 
 func (r *run) extremeCollector(c *numberCollector) (collector, error) {
-	k, err := r.newRanker([]sortKey{{field: c.field, desc: c.op == dsl.Max}}, []*column{c.column})
+	k, err := r.rankerOfBlocks([]sortKey{{field: c.field, desc: c.op == dsl.Max}}, []*column{c.column})
 	return &extremeCollector{c, k}, err
 }
 

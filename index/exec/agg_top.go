@@ -79,7 +79,7 @@ func (r *run) topCollector(p *aggPlan, a dsl.TopHitsAgg) (collector, error) {
 		c.metrics = append(c.metrics, metric)
 	}
 	if err == nil {
-		c.ranker, err = r.newRanker(p.sorts, values)
+		c.ranker, err = r.rankerOfBlocks(p.sorts, values)
 	}
 	return c, err
 }
@@ -115,7 +115,7 @@ func topMetric(search *dsl.Search, hits []Hit, field string) float64 {
 
 func (c *topCollector) collect(docs []uint32, s *state) error {
 	score := math.NaN()
-	if c.scored { // then there is one document
+	if c.scored { // it is the same for all
 		score = c.run.score
 	}
 	s.figures.merge(figures{count: int64(len(docs)), min: score, max: score})

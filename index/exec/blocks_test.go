@@ -63,6 +63,9 @@ func TestBlocksAgreeWithSingleDocuments(t *testing.T) {
 		nest(`"filter":{"match_all":{}}`, `"terms":{"field":"level"}`), nest(`"filter":{"match_all":{}}`, `"terms":{"field":"_index"}`, byTime),
 		nest(byLevel, `"filters":{"other_bucket":true,"filters":{"p":`+paid+`,"s":`+some+`}}`, `"terms":{"field":"tags"}`, `"filter":{"term":{"ms":3}}`),
 		nest(`"auto_date_histogram":{"field":"@timestamp","buckets":5}`, byLevel), nest(`"terms":{"field":"absent","missing":"x"}`),
+		nest(`"histogram":{"field":"n","interval":700,"offset":3}`), nest(`"range":{"field":"mixed","ranges":[{"to":100},{"from":300,"to":500.5}]}`),
+		nest(`"date_range":{"field":"at","ranges":[{"to":1700000500000},{"from":1700000400000}]}`), nest(byLevel, `"cardinality":{"field":"ms"}`),
+		nest(byLevel, `"auto_date_histogram":{"field":"at","buckets":2}`), nest(`"cardinality":{"field":"tags","missing":"x"}`),
 		nest(byLevel, `"top_hits":{"size":2,"sort":[{"n":"desc"}]}`),
 		`"post_filter":{"term":{"tags":"b"}},"sort":[{"@timestamp":"desc"}],` + nest(byTime),
 		`"sort":[{"_timestamp":"desc"},{"n":"asc"}]`, `"sort":[{"at":"asc"}]`, `"sort":[{"n":"desc"}],"search_after":[4000]`,
@@ -102,7 +105,7 @@ func TestBlocksAgreeWithSingleDocuments(t *testing.T) {
 func TestBucketsGetDocumentsInOrder(t *testing.T) {
 	m := mapping.NewMapping(mapping.DefaultConfig())
 	c := openRecords(t, m, Info{Topic: "t", End: 3000}, blockRecords(3000), nil, inBatches)
-	s := parse(t, `{"size":0,"aggs":{"a":{"histogram":{"field":"ms","interval":20},"aggs":{"a":{"percentiles":{"field":"n"}}}}}}`)
+	s := parse(t, `{"size":0,"query":{"match":{"msg":"paid"}},"aggs":{"a":{"histogram":{"field":"ms","interval":20},"aggs":{"a":{"percentiles":{"field":"n"}}}}}}`)
 	_, blocks := search(t, s, m, c)
 	s.TrackScores = true
 	_, single := search(t, s, m, c)

@@ -75,7 +75,7 @@ func (r *run) countAll(aggs []collector, remember bool) (err error) {
 			r.found.AtLeast, r.matches = true, nil
 			return nil
 		}
-		if scores || r.inOrder {
+		if scores && !isConstant(r.query) || r.inOrder {
 			r.block, from, err = fillBySeek(r.query, from, buffer[:1])
 		} else {
 			r.block, from, err = r.query.fill(from, &buffer)
@@ -87,7 +87,7 @@ func (r *run) countAll(aggs []collector, remember bool) (err error) {
 	return err
 }
 
-// countBlock counts and aggregates r.block. With scores it has at most one document, on which the query stands.
+// countBlock counts and aggregates r.block. With scores, all its documents have the one that the query now returns.
 func (r *run) countBlock(aggs []collector, scores bool) (err error) {
 	docs := r.block
 	r.blocks++

@@ -3,11 +3,9 @@ package exec
 import (
 	"bytes"
 	"cmp"
-	"math"
-	"slices"
 	"sort"
 
-	"github.com/chronik-stream/chronik/index/internal/timetext"
+	"github.com/chronik-stream/chronik/index/dsl"
 	"github.com/chronik-stream/chronik/index/mapping"
 	"github.com/chronik-stream/chronik/index/segment"
 )
@@ -143,17 +141,18 @@ type classifier interface {
 const noClass = segment.NoOrdinal
 
 // classifierOf returns the classifier for an aggregation on one field, or nil if none pays off.
-func (r *run) classifierOf(values *column, round *rounding) classifier {
-	const classBytes = 48 // of a knownClass
-	switch {
+func (r *run) classifierOf(values *column, agg dsl.Agg) classifier {
+	const classBytes = 48                   // of a knownClass
+	_, byTime := agg.(dsl.DateHistogramAgg) // times follow the log, so their spans are faster than a table
+	switch near := neighborsIn(agg); {
 	case values == nil || values.constant:
 		return oneClass{}
 	case !values.hasOrdinals():
 		return nil
-	case round != nil:
-		return &timeClasses{values: values, round: round}
-	case r.tableSize(values, classBytes) > 0:
+	case !byTime && r.tableSize(values, classBytes) > 0:
 		return valueClasses{values.indexed}
+	case near != nil:
+		return &spanClasses{values: values, near: near}
 	}
 	return nil
 }
@@ -185,111 +184,4 @@ type valueClasses struct{ *segment.Column }
 func (c valueClasses) classify(docs, classes []uint32) (bool, error) {
 	c.OrdinalsOf(docs, classes)
 	return false, nil
-}
-
-// timeClasses has a class for each bucket of a date histogram in each segment. Class 0 is for documents without a value.
-type timeClasses struct {
-	values *column
-	round  *rounding
-	spans  []timeSpan // sorted
-	recent timeSpan
-	count  uint32 // of classes, besides 0
-	docs   int    // that were classified
-}
-
-type timeSpan struct {
-	ordinalSpan
-	class uint32
-}
-
-const (
-	// maxTimeSpans bounds the cost of inserting one. Times mostly follow the log, so those that are dropped are rarely
-	// needed again.
-	maxTimeSpans = 4096
-	// docsPerTimeSpan is how many documents get their keys in the time that finding a span takes.
-	docsPerTimeSpan = 32
-	// freeTimeSpans are found before that ratio is known.
-	freeTimeSpans = 16
-)
-
-func (c *timeClasses) classify(docs, classes []uint32) (bool, error) {
-	c.docs += len(docs)
-	least, greatest, known := c.values.indexed.OrdinalBounds(docs)
-	if known && c.recent.has(least) && c.recent.has(greatest) {
-		classes[0] = c.recent.class
-		return true, nil
-	}
-	c.values.indexed.OrdinalsOf(docs, classes)
-	span, same := c.recent, true
-	for i, ordinal := range classes {
-		if !span.has(ordinal) {
-			var err error
-			span, err = c.spanOf(ordinal)
-			if err != nil {
-				return false, err
-			}
-			same = same && i == 0
-		}
-		classes[i] = span.class
-	}
-	c.recent = span
-	return same && span.class != noClass, nil
-}
-
-// spanOf returns the span of an ordinal, which is empty if its class is noClass.
-func (c *timeClasses) spanOf(ordinal uint32) (timeSpan, error) {
-	switch ordinal {
-	case 0:
-		return timeSpan{ordinalSpan{0, 1}, 0}, nil
-	case noClass:
-		return timeSpan{class: noClass}, nil
-	}
-	at := sort.Search(len(c.spans), func(i int) bool { return c.spans[i].end > ordinal })
-	if at < len(c.spans) && c.spans[at].has(ordinal) {
-		return c.spans[at], nil
-	}
-	if c.count >= freeTimeSpans && int(c.count) > c.docs/docsPerTimeSpan {
-		return timeSpan{class: noClass}, nil
-	}
-	bucket, err := c.bucketOf(ordinal)
-	if err != nil || bucket == (ordinalSpan{}) {
-		return timeSpan{class: noClass}, err
-	}
-	if len(c.spans) == maxTimeSpans {
-		c.spans, at = c.spans[:0], 0
-	}
-	c.count++
-	c.spans = slices.Insert(c.spans, at, timeSpan{bucket, c.count})
-	const spanBytes = 128 // with its knownClass
-	return c.spans[at], c.values.memory.Add(spanBytes)
-}
-
-// bucketOf returns the ordinals around one whose times are in the same bucket, or nothing if it is not a time.
-func (c *timeClasses) bucketOf(ordinal uint32) (ordinalSpan, error) {
-	f := c.values.field
-	read := func(term []byte) (ms int64, order int) {
-		v, ok := f.Number(term)
-		if !ok || !(math.Abs(v) < 1<<62) { // the conversion to an integer must keep the order
-			return 0, 0
-		}
-		order = orderOf(f, term)
-		for _, unit := range timetext.UnixUnits { // times rise with the numbers only within one unit
-			if f.Kind == mapping.Dynamic && order != 0 && v >= unit.End {
-				order += 1 << 8
-			}
-		}
-		return timeOf(f.Kind, term, v), order
-	}
-	var ms int64
-	var order int
-	err := c.values.indexed.Walk(uint64(ordinal), false, func(_ uint64, term []byte) { ms, order = read(term) })
-	if err != nil || order == 0 {
-		return ordinalSpan{}, err
-	}
-	start := c.round.down(ms)
-	end := c.round.end + c.round.offset
-	return c.values.around(ordinal, func(term []byte) bool {
-		other, otherOrder := read(term)
-		return otherOrder == order && other >= start && other < end
-	})
 }

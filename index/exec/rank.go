@@ -89,6 +89,17 @@ func (r *run) newRanker(keys []sortKey, values []*column) (*ranker, error) {
 	return k, err
 }
 
+// rankerOfBlocks is newRanker for contenders. The documents of a block have the same score.
+func (r *run) rankerOfBlocks(keys []sortKey, values []*column) (*ranker, error) {
+	switch {
+	case len(keys) == 0:
+		return r.newRanker([]sortKey{{offset: true}}, []*column{nil})
+	case keys[0].score:
+		return r.rankerOfBlocks(keys[1:], values[1:])
+	}
+	return r.newRanker(keys, values)
+}
+
 func (k *ranker) of(doc uint64, score float64) rank {
 	r := rank{scale: 1}
 	switch {
@@ -119,9 +130,9 @@ func (k *ranker) scaleOf(ordinal uint32) int {
 }
 
 // contenders returns those of a block of documents that can be among its first n, in ascending order. They are valid until the
-// next call. k may be nil.
+// next call. k is nil, or from rankerOfBlocks.
 func (k *ranker) contenders(docs []uint32, n int) (_ []uint32, err error) {
-	if k == nil || k.key.score || len(docs) <= n {
+	if k == nil || len(docs) <= n {
 		return docs, nil
 	}
 	k.ordinals, err = resized(k.ordinals, len(docs), k.memory)

@@ -35,7 +35,7 @@ func aggsOf(t *testing.T, s *dsl.Search, found *Partial) []AggResult {
 func TestRanksChangeNoResult(t *testing.T) {
 	sorts := []string{
 		`[{"@timestamp":"desc"}]`, `["at"]`, `[{"ms":"desc"}]`, `["ms",{"n":"desc"}]`, `[{"level":{"missing":"_first"}}]`, `["mixed"]`,
-		`[{"mixed.keyword":"desc"}]`, `[{"tags":"desc"}]`, `[{"_doc":"desc"}]`,
+		`[{"mixed.keyword":"desc"}]`, `[{"tags":"desc"}]`, `[{"_doc":"desc"}]`, `["_score"]`, `["_score","ms"]`,
 	}
 	eachStorage(t, 1500, func(m *mapping.Mapping, indexed, plain *Chunk) {
 		for _, sort := range sorts {
