@@ -182,9 +182,9 @@ func sourceOf(m *mapping.Mapping, r *mapping.Record, wanted dsl.Source) (source 
 	}
 	source, wrapped = m.WrappedSource(r)
 	if len(wanted.Includes)+len(wanted.Excludes) > 0 {
-		source = mapping.FilterSource(source, wanted.Includes, wanted.Excludes)
+		source = bytes.Clone(mapping.FilterSource(source, wanted.Includes, wanted.Excludes))
 	}
-	return bytes.Clone(source), wrapped
+	return source, wrapped
 }
 
 // values adds the values of fields to all, which may be nil.

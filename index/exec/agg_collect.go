@@ -110,7 +110,7 @@ func (r *run) collector(p *aggPlan) (collector, error) {
 	}
 	b.values, b.classifier = []*column{values.column}, r.classifierOf(values.column, p.agg)
 	if a, is := p.agg.(dsl.TermsAgg); is && len(inner) == 0 && values.missing == nil && values.column.hasOrdinals() {
-		return &termCounter{b, r, a}, nil
+		return &termCounter{bucketCollector: b, run: r, agg: a}, nil
 	}
 	return b, nil
 }

@@ -374,17 +374,20 @@ func trimAggs(aggs []dsl.NamedAgg, states []*state) {
 		truncateAggs(aggs, states, exactTerms) // masks have their own limit
 		return
 	}
-	for keep := exactTerms; keep > 0 && statesBytes(states) > exactBytes; {
+	for keep, tooLarge := exactTerms, statesBytes(states) > exactBytes; keep > 0 && tooLarge; {
 		keep /= trimFactor
-		truncateAggs(aggs, states, keep)
+		if truncateAggs(aggs, states, keep) {
+			tooLarge = statesBytes(states) > exactBytes
+		}
 	}
 }
 
 // truncateAggs keeps only the first keep buckets of a terms aggregation, or shard_size buckets if that is set. It also
-// drops the buckets of a composite aggregation that cannot be on its page.
-func truncateAggs(aggs []dsl.NamedAgg, states []*state, keep int) {
+// drops the buckets of a composite aggregation that cannot be on its page. It reports whether it has dropped any.
+func truncateAggs(aggs []dsl.NamedAgg, states []*state, keep int) (dropped bool) {
 	for i, named := range aggs {
 		s := states[i]
+		before := len(s.buckets)
 		switch a := named.Agg.(type) {
 		case dsl.TermsAgg:
 			if a.Categorize {
@@ -395,12 +398,22 @@ func truncateAggs(aggs []dsl.NamedAgg, states []*state, keep int) {
 		case dsl.CompositeAgg:
 			s.keepFirstKeys(a.Size)
 		}
-		if len(named.Aggs) > 0 {
+		dropped = dropped || len(s.buckets) < before
+		if anyAgg(named.Aggs, dropsBuckets) {
 			for _, b := range s.buckets {
-				truncateAggs(named.Aggs, b.subs, keep)
+				dropped = truncateAggs(named.Aggs, b.subs, keep) || dropped
 			}
 		}
 	}
+	return dropped
+}
+
+func dropsBuckets(agg dsl.Agg) bool {
+	switch agg.(type) {
+	case dsl.TermsAgg, dsl.CompositeAgg:
+		return true
+	}
+	return false
 }
 
 // keptTerms returns how many buckets to keep if there is room for keep. It is at least 1.5 times the requested size, so

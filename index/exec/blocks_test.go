@@ -63,6 +63,7 @@ func TestBlocksAgreeWithSingleDocuments(t *testing.T) {
 		nest(`"filter":{"match_all":{}}`, `"terms":{"field":"level"}`), nest(`"filter":{"match_all":{}}`, `"terms":{"field":"_index"}`, byTime),
 		nest(byLevel, `"filters":{"other_bucket":true,"filters":{"p":`+paid+`,"s":`+some+`}}`, `"terms":{"field":"tags"}`, `"filter":{"term":{"ms":3}}`),
 		nest(`"auto_date_histogram":{"field":"@timestamp","buckets":5}`, byLevel), nest(`"terms":{"field":"absent","missing":"x"}`),
+		nest(`"terms":{"field":"n"}`), nest(`"terms":{"field":"at","exclude":["x"]}`),
 		nest(`"histogram":{"field":"n","interval":700,"offset":3}`), nest(`"range":{"field":"mixed","ranges":[{"to":100},{"from":300,"to":500.5}]}`),
 		nest(`"date_range":{"field":"at","ranges":[{"to":1700000500000},{"from":1700000400000}]}`), nest(byLevel, `"cardinality":{"field":"ms"}`),
 		nest(byLevel, `"auto_date_histogram":{"field":"at","buckets":2}`), nest(`"cardinality":{"field":"tags","missing":"x"}`),

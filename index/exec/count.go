@@ -57,6 +57,11 @@ func (r *run) countAll(aggs []collector, remember bool) (err error) {
 		_, err = collectWhole(aggs, r.states)
 	}
 	done := !slices.ContainsFunc(aggs, func(c collector) bool { return c != nil })
+	for _, c := range aggs {
+		if c, is := c.(*termCounter); is && err == nil {
+			err = c.countFirst()
+		}
+	}
 	all = whole || all && !r.bounded()
 	if err != nil || done && all && r.post == nil && !scores {
 		r.found.Total = int64(r.docs)
@@ -82,6 +87,11 @@ func (r *run) countAll(aggs []collector, remember bool) (err error) {
 		}
 		if err == nil {
 			err = r.countBlock(aggs, scores)
+		}
+	}
+	for i, c := range aggs {
+		if c, is := c.(*termCounter); is && err == nil {
+			err = c.flush(r.states[i])
 		}
 	}
 	return err

@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"iter"
 	"regexp"
 	"slices"
 	"strings"
@@ -60,7 +61,7 @@ func (s *Schema) needsQuotes(text string, quoted []byte) bool {
 // EncodeCell encodes one cell as the first type that the schema accepts for it.
 func (s *Schema) EncodeCell(id int32, text []byte, message string) ([]byte, error) {
 	if !bytes.HasPrefix(text, []byte("{")) && !bytes.HasPrefix(text, []byte("[")) {
-		for _, v := range readingsOf(&value{kind: stringValue, text: string(text)}) {
+		for v := range readingsOf(&value{kind: stringValue, text: string(text)}) {
 			if encoded, err := s.encodeValue(schemaid.Prefix(id), v, message); err == nil {
 				return encoded, nil
 			}
@@ -78,12 +79,18 @@ func (s *Schema) EncodeRow(id int32, text []byte, message string) ([]byte, error
 	}
 	typed := &value{kind: objectValue}
 	for _, cell := range row.members {
-		readings := readingsOf(cell)
-		i := slices.IndexFunc(readings, func(v *value) bool { return s.takes(message, v) })
-		if i >= 0 {
-			typed.members = append(typed.members, readings[i])
-		} else if !cell.is(nullValue) { // an empty cell is left out, and any other causes the error
-			typed.members = append(typed.members, readings[0])
+		var chosen *value
+		for v := range readingsOf(cell) {
+			if s.takes(message, v) {
+				chosen = v
+				break
+			}
+			if chosen == nil && !cell.is(nullValue) { // an empty cell is left out, and any other causes the error
+				chosen = v
+			}
+		}
+		if chosen != nil {
+			typed.members = append(typed.members, chosen)
 		}
 	}
 	return s.encodeValue(schemaid.Prefix(id), typed, message)
@@ -95,39 +102,41 @@ var (
 	anyNumber   = regexp.MustCompile(`^(?:\+|(-))?0*(\d*)(?:(\.\d+)|\.)?([eE][+-]?\d+)?$`)
 )
 
-// readingsOf returns the values that a cell can stand for, the most likely one first.
-func readingsOf(cell *value) (readings []*value) {
-	add := func(text string) {
-		if v, err := parseJSON(text); err == nil {
+// readingsOf yields the values that a cell can stand for, the most likely one first.
+func readingsOf(cell *value) iter.Seq[*value] {
+	return func(yield func(*value) bool) {
+		offer := func(text string) bool {
+			v, err := parseJSON(text)
+			if err != nil {
+				return true
+			}
 			v.key = cell.key
-			readings = append(readings, v)
+			return yield(v)
+		}
+		if cell.is(nullValue) {
+			_ = offer("null") && offer(`""`)
+			return
+		}
+		trimmed := strings.TrimSpace(cell.text)
+		numeric := !strings.ContainsFunc(trimmed, func(r rune) bool { return r > '9' && r|0x20 != 'e' }) // it spares most cells the pattern
+		if numeric && plainNumber.MatchString(trimmed) && !offer(trimmed) || !yield(cell) {
+			return
+		}
+		if parts := anyNumber.FindStringSubmatch(trimmed); parts != nil &&
+			strings.ContainsAny(strings.TrimSuffix(trimmed, parts[4]), "0123456789") && !offer(parts[1]+cmp.Or(parts[2], "0")+parts[3]+parts[4]) {
+			return
+		}
+		switch strings.ToLower(trimmed) {
+		case "true", "1":
+			offer("true")
+		case "false", "0":
+			offer("false")
+		case "":
+			offer("null")
+		default:
+			_ = offer(trimmed) && offer(string(appendString(nil, trimmed))) // the first may be an object, an array or null
 		}
 	}
-	trimmed := strings.TrimSpace(cell.text)
-	if cell.is(nullValue) {
-		add("null")
-		add(`""`)
-		return readings
-	} else if plainNumber.MatchString(trimmed) {
-		add(trimmed)
-	}
-	readings = append(readings, cell)
-	if parts := anyNumber.FindStringSubmatch(trimmed); parts != nil &&
-		strings.ContainsAny(strings.TrimSuffix(trimmed, parts[4]), "0123456789") {
-		add(parts[1] + cmp.Or(parts[2], "0") + parts[3] + parts[4])
-	}
-	switch strings.ToLower(trimmed) {
-	case "true", "1":
-		add("true")
-	case "false", "0":
-		add("false")
-	case "":
-		add("null")
-	default:
-		add(trimmed) // an object, an array or null
-		add(string(appendString(nil, trimmed)))
-	}
-	return readings
 }
 
 func (*protoFile) allows(valueKind) bool { return true }

@@ -33,7 +33,14 @@ func (w *writer) answerMembers(a *index.Answer, room *quota, status int) bool {
 	w.total(a)
 	w.key("max_score").float(a.MaxScore)
 	w.key("hits").open('[')
-	written := 0
+	written, size := 0, 0
+	for i := range a.Hits {
+		const metadata = 200 // of a typical hit
+		size += len(a.Hits[i].Source) + metadata
+	}
+	if w.fits(size) { // growing by steps would copy the response several times
+		w.buf = slices.Grow(w.buf, size)
+	}
 	for i := range a.Hits {
 		w.hit(&a.Hits[i], a.Search)
 		if w.memory.Err() != nil || !room.take(int64(len(w.buf)-written)) {

@@ -110,10 +110,13 @@ func (c *searchCmd) timeField() string {
 	if c.TimeField == "" && (c.From != "" || c.To != "" || c.Follow) {
 		return recordTime
 	}
-	return cmp.Or(c.TimeField, "@timestamp")
+	return cmp.Or(c.TimeField, eventTime)
 }
 
-const recordTime = "_timestamp"
+const (
+	recordTime = "_timestamp"
+	eventTime  = "@timestamp"
+)
 
 // values returns the parameters that all requests of a command share. They give the user read-your-writes: a search
 // waits until the records that exist when it arrives are searchable.

@@ -3,6 +3,7 @@ package cli
 import (
 	"cmp"
 	"encoding/json"
+	"math"
 	"strconv"
 	"time"
 
@@ -114,10 +115,29 @@ func (r *foundRecord) setField(name, value []byte) error {
 		r.Headers[header.Name] = header.Value
 		return err
 	default:
-		ms, err := strconv.ParseInt(string(text), 10, 64)
-		if at := time.UnixMilli(ms).UTC(); r.Time == nil && err == nil && at.Year() >= 0 && at.Year() <= 9999 {
-			r.Time = &at
+		if ms, err := strconv.ParseInt(string(text), 10, 64); err == nil && r.Time == nil {
+			r.setTime(ms)
 		}
 	}
 	return nil
+}
+
+func (r *foundRecord) setTime(ms int64) {
+	if at := time.UnixMilli(ms).UTC(); at.Year() >= 0 && at.Year() <= 9999 {
+		r.Time = &at
+	}
+}
+
+// setTimeFromSort takes the time from the first sort value, which is a date unless the record has none.
+func (r *foundRecord) setTimeFromSort() {
+	const leastNanos = 1e15 // as milliseconds, it would be after the year 9999
+	l := jsonlex.New(r.sort)
+	l.Open('[', ']')
+	switch n, err := strconv.ParseInt(string(l.Value(0)), 10, 64); {
+	case err != nil:
+	case n >= leastNanos && n < math.MaxInt64: // of a date_nanos
+		r.setTime(n / 1e6)
+	default:
+		r.setTime(n)
+	}
 }

@@ -65,6 +65,9 @@ func (c *searchCmd) pages(a *app, values url.Values, out *foundPrinter) iter.Seq
 		if c.All {
 			left = math.MaxInt
 		}
+		if out.timeField == eventTime {
+			delete(body, "docvalue_fields") // the node would parse each record again for what its sort value says
+		}
 		size, flags := min(left, maxPage), c.httpFlags
 		values := with(values, "sort", out.timeField+":desc,_offset:desc")
 		var first *foundAnswer
@@ -80,6 +83,9 @@ func (c *searchCmd) pages(a *app, values url.Values, out *foundPrinter) iter.Seq
 			}
 			if err == nil && first != nil {
 				err = checkSameTopics(first, found)
+			}
+			for i := 0; err == nil && out.timeField == eventTime && i < len(found.Hits.Hits); i++ {
+				found.Hits.Hits[i].setTimeFromSort()
 			}
 			if !yield(found, err) || err != nil {
 				return

@@ -1,0 +1,203 @@
+package exec
+
+import (
+	"cmp"
+
+	"github.com/chronik-stream/chronik/index/dsl"
+	"github.com/chronik-stream/chronik/index/mapping"
+	"github.com/chronik-stream/chronik/index/segment"
+)
+
+// termCounter is a terms aggregation that needs only counts.
+type termCounter struct {
+	*bucketCollector
+	run *run
+	agg dsl.TermsAgg
+
+	counts []uint32 // by ordinal; nil unless countFirst has chosen that
+}
+
+// manyTerms is how many extra buckets may accumulate before the last ones are dropped.
+const manyTerms = 1000
+
+// termCounts visits terms with their document counts. Without withTerms, it may leave the terms out.
+type termCounts func(withTerms bool, visit func(term []byte, docs uint64) error) error
+
+// oneKeyPerTerm reports whether the count of each term of the dictionary is a part of the count of one bucket.
+func (c *termCounter) oneKeyPerTerm() (bool, error) {
+	if complete, err := c.run.dictionaryHasAll(c.plan.field); err != nil || !complete {
+		return false, err
+	}
+	twins, err := c.run.mayHaveTwins(c.plan.field) // a document with both counts once
+	return !twins && err == nil, err
+}
+
+// collectWhole takes the counts from the dictionary.
+func (c *termCounter) collectWhole(s *state) (done bool, err error) {
+	if able, err := c.oneKeyPerTerm(); !able {
+		return false, err
+	}
+	return true, c.addCounts(s, func(_ bool, visit func([]byte, uint64) error) error {
+		return c.run.snapshot.EachTerm(c.plan.field.IndexName(), nil, nil, visit)
+	})
+}
+
+// countFirst makes collect count by ordinal if there are many terms, so that those which would be dropped never get a bucket.
+// All calls must then have the same state, which gets the counts from flush.
+func (c *termCounter) countFirst() error {
+	const ordinalsPerMatch = 16 // with more, reading the table costs more than the buckets
+	column, memory := c.values[0].indexed, c.limits.Memory
+	n := column.Ordinals()
+	if n < manyTerms || n > ordinalsPerMatch*c.run.query.cost() || column.Many() || 4*int64(n) > memory.Most()/16 {
+		return nil
+	}
+	if able, err := c.oneKeyPerTerm(); !able {
+		return err
+	}
+	c.counts = make([]uint32, n)
+	return memory.Add(4 * int64(n))
+}
+
+func (c *termCounter) collect(docs []uint32, s *state) (err error) {
+	if c.counts == nil {
+		return c.bucketCollector.collect(docs, s)
+	}
+	c.classes, err = resized(c.classes, len(docs), c.limits.Memory)
+	c.values[0].indexed.OrdinalsOf(docs, c.classes)
+	for _, ordinal := range c.classes {
+		if ordinal == segment.NoOrdinal {
+			return segment.ErrFormat
+		}
+		c.counts[ordinal]++
+	}
+	return err
+}
+
+func (c *termCounter) flush(s *state) error {
+	if c.counts == nil {
+		return nil
+	}
+	return c.addCounts(s, func(withTerms bool, visit func([]byte, uint64) error) (err error) {
+		for next := uint64(1); next < uint64(len(c.counts)) && err == nil; {
+			first := next
+			next++
+			switch {
+			case c.counts[first] == 0:
+			case !withTerms:
+				err = visit(nil, uint64(c.counts[first]))
+			default:
+				walked := c.values[0].indexed.Walk(first, true, func(ordinal uint64, term []byte) {
+					next = ordinal + 1
+					if ordinal >= first && c.counts[ordinal] > 0 && err == nil {
+						err = visit(term, uint64(c.counts[ordinal]))
+					}
+				})
+				err = cmp.Or(err, walked)
+			}
+		}
+		return err
+	})
+}
+
+// addCounts makes the buckets of the terms that the chunk will return.
+func (c *termCounter) addCounts(s *state, each termCounts) (err error) {
+	snapshot, field := c.run.snapshot, c.plan.field
+	var typed []byte
+	named, keep := dsl.NamedAgg{Agg: c.agg}, keptTerms(c.agg, exactTerms)
+	byCount := c.agg.Order[0].Path[0] == "_count" && c.agg.Order[0].Desc
+	ascending := len(c.agg.Order) > 1 && c.agg.Order[1].Path[0] == "_key" && !c.agg.Order[1].Desc // in the order of the dictionary
+	seen, counted, least := 0, 0, int64(0)
+	if byCount && snapshot.Segments() == 1 {
+		keep, least, err = c.threshold(each)
+		if err != nil {
+			return err
+		}
+	}
+	if len(s.buckets) == 0 && !c.plan.filter.set() {
+		terms, err := snapshot.CountTerms(field.IndexName(), nil, nil)
+		if err != nil {
+			return err
+		}
+		s.buckets = make(map[string]*bucket, min(terms/uint64(max(1, snapshot.Segments())), uint64(keep), exactTerms))
+	}
+	return each(true, func(term []byte, docs uint64) error {
+		seen++
+		if seen%checkEvery == 0 && c.run.ctx.Err() != nil {
+			return c.run.ctx.Err()
+		}
+		if int64(docs) >= least || c.plan.filter.set() {
+			typed = field.AppendTyped(typed[:0], term)
+			if !c.plan.filter.takes(typed) {
+				return nil
+			}
+		}
+		if int64(docs) < least { // enough other terms come before it
+			s.other, s.missed = s.other+int64(docs), max(s.missed, int64(docs))
+			return nil
+		}
+		key := string(typed)
+		if b := s.buckets[key]; b != nil {
+			b.docs += int64(docs)
+			return nil
+		}
+		if len(s.buckets) >= counted { // truncate makes room for others
+			counted++
+			if err := c.limits.Memory.Add(c.bucketBytes + int64(len(key))); err != nil {
+				return err
+			}
+		}
+		s.buckets[key] = &bucket{docs: int64(docs)}
+		switch {
+		case snapshot.Segments() > 1: // another segment may add to any term
+			*c.left--
+			if *c.left < 0 {
+				return tooManyBuckets(c.limits)
+			}
+		case len(s.buckets) > 2*keep+manyTerms:
+			s.truncate(named, c.agg, keep)
+			if byCount {
+				least = max(least, s.missed)
+			}
+			if byCount && ascending && field.Kind != mapping.Dynamic { // a Dynamic field's terms are in a different order than its keys
+				least = s.missed + 1 // the last kept term comes before later ones with the same count
+			}
+		}
+		return nil
+	})
+}
+
+// threshold returns how many buckets the chunk will return, and a count below which a term cannot be among them. Reading
+// the dictionary twice costs less than making buckets that are dropped.
+func (c *termCounter) threshold(each termCounts) (keep int, least int64, err error) {
+	var terms [256]int // by their count; the last has all greater ones
+	var typed []byte
+	field, seen, taken := c.plan.field, 0, 0
+	err = each(c.plan.filter.set(), func(term []byte, docs uint64) error {
+		seen++
+		if seen%checkEvery == 0 && c.run.ctx.Err() != nil {
+			return c.run.ctx.Err()
+		}
+		if c.plan.filter.set() {
+			typed = field.AppendTyped(typed[:0], term)
+			if !c.plan.filter.takes(typed) {
+				return nil
+			}
+		}
+		terms[min(docs, uint64(len(terms)-1))]++
+		taken++
+		return nil
+	})
+	keep = keptTerms(c.agg, exactTerms)
+	if taken > exactTerms {
+		keep = keptTerms(c.agg, exactTerms/trimFactor)
+	}
+	least = int64(len(terms) - 1)
+	above := 0 // terms with a count greater than least
+	for ; above+terms[least] <= keep && least > 0; least-- {
+		above += terms[least]
+	}
+	if least > 0 && above >= keptTerms(c.agg, keep/trimFactor) && taken > exactTerms {
+		least++ // some terms with that count would be dropped, which sets the same error bound as dropping all
+	}
+	return keep, least, err
+}
