@@ -335,6 +335,7 @@ bench-search: build # Measure what search costs and how fast it answers, beside 
 
 .PHONY: bench-features
 bench-features: build # Time every command that moves data, route, query and aggregation at two sizes, beside OpenSearch and kcat: 20 minutes
+	./integration/setup.sh search
 	$(GO) run ./bench/search --only features $(SEARCHFLAGS)
 
 image: build ## Container image from the static binary, without pulling anything

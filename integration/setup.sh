@@ -44,8 +44,10 @@ part() {
 # apt's packages live outside the cache, so they are looked for and never stamped.
 apt_packages() {
   local missing=()
-  if wants 'clients|schemas'; then
+  if wants 'clients|schemas|search'; then
     command -v kcat >/dev/null || missing+=(kcat)
+  fi
+  if wants 'clients|schemas'; then
     command -v java >/dev/null && command -v javac >/dev/null || missing+=(default-jdk-headless)
     command -v mvn >/dev/null || missing+=(maven)
   fi

@@ -57,6 +57,16 @@ func commandFeatures() []feature {
 		}
 		return os.WriteFile(filepath.Join(c.files, "export.json"), []byte(`{"configs":{},"schemas":[`+strings.Join(all, ",")+`]}`), 0o644)
 	}
+	parsed := feature{name: "POST /_bulk with search.parse", reference: "POST /_bulk", most: otherTarget, flat: true, writes: true}
+	parsed.prepare = func(c *featureClient) error {
+		return c.chronik("topic create scratch-text --if-not-exists -c search.enable=true -c search.parse=message:combined")
+	}
+	var access strings.Builder
+	for i := range 1000 {
+		fmt.Fprintf(&access, createAction+`{"message":"10.0.%d.%d - - [01/Jan/2025:00:%02d:00 +0000] \"GET /orders/%d HTTP/1.1\" 200 %d \"-\" \"%s\""}`+"\n",
+			i%7, i%251, i%60, i*7919, 200+i, agents[i%len(agents)])
+	}
+	parsed.run = sending("POST /scratch-text/_bulk?refresh=true " + access.String())
 	dump := feature{name: "chronik log dump", covers: []string{"chronik log dump"}, reference: "chronik consume", most: otherTarget}
 	dump.run = func(c *featureClient) error {
 		files, _ := filepath.Glob(filepath.Join(c.dataDir, "*", "logs-0*", "*.log")) // the pattern is valid
@@ -73,11 +83,12 @@ func commandFeatures() []feature {
 		named("consume --verbose", chronik("consume logs --verbose", "kcat -C")),
 		named("search --all", chronik("search logs --all", exported, "search")),
 		named("search --all --json", chronik("search logs --all --json", exported)),
+		chronik("search logs --patterns", list), chronik("topic parse logs message:logfmt", list, "topic parse"),
 		chronik("search logs timeout", list), chronik("get docs busy", list, "get"),
 		chronik("topic list", list, "topic list"), chronik("topic describe logs", list, "topic describe"), chronik("status", list, "status"),
 		chronik("group list", list, "group list"), chronik("group describe readers", list, "group describe"),
 		chronik("schema list", list, "schema list"), chronik("schema get s1-value", list, "schema get"),
-		chronik("schema export", "chronik schema list", "schema export"), imported, dump,
+		chronik("schema export", "chronik schema list", "schema export"), imported, dump, parsed,
 		chronik(produce+"flat.jsonl", "kcat -P", "produce"), chronik(produce+"flat.csv", lines), chronik(produce+"flat.json", lines),
 		chronik(produce+"export.jsonl --input json", lines), chronik(produce+"flat.jsonl --schema avro", lines),
 		chronik(produce+"flat.jsonl --schema protobuf", lines), chronik(produce+"flat.jsonl --schema json", lines),

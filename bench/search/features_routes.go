@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/chronik-stream/chronik/internal/api/alerts"
 	"github.com/chronik-stream/chronik/internal/api/console"
 	"github.com/chronik-stream/chronik/internal/api/elastic"
 	"github.com/chronik-stream/chronik/internal/api/ingest"
@@ -14,7 +15,7 @@ import (
 )
 
 func allRoutes() []string {
-	return slices.Compact(slices.Concat(elastic.Endpoints(), ingest.Endpoints(), rest.Routes(), registry.Routes(), console.Routes()))
+	return slices.Compact(slices.Concat(elastic.Endpoints(), ingest.Endpoints(), rest.Routes(), registry.Routes(), console.Routes(), alerts.Routes()))
 }
 
 // pathValues fills in the path of a route that only reads, and that routeExamples lacks.
@@ -102,6 +103,12 @@ func routeExamples() map[string][]string {
 		"PUT " + api + "searches/{name}":           {"PUT " + api + "searches" + saved},
 		"DELETE " + api + "searches/{name}":        {"PUT " + api + "searches" + saved, "DELETE " + api + "searches/scratch"},
 	}
+	const alert = ` {"topics":["logs"],"query":"timeout","window":"5m","above":1000000}`
+	all["POST /{topic}/_chronik/parse"] = []string{"POST /logs/_chronik/parse {}"}
+	all["POST "+api+"parse/{topic}"] = []string{"POST " + api + "parse/logs {}"}
+	for _, prefix := range []string{" /v1/alerts/", " " + api + "alerts/"} {
+		all["POST"+prefix+"preview"] = []string{"POST" + prefix + "preview" + alert}
+	}
 	for setting, body := range map[string]string{"config": level, "mode": mode} {
 		for pattern, path := range map[string]string{"": "", "/{subject}": "/s1-value"} {
 			pattern, path = " /registry/"+setting+pattern, " /registry/"+setting+path
@@ -122,7 +129,8 @@ var routesWithoutRows = map[string]string{
 	"/tenants":      "they need authentication; bench-tenants measures it",
 	"/debug/bundle": "it takes a CPU profile of a fixed length", "/transactions/{transaction}": "it needs an open transaction",
 	"/subjects/{subject}/metadata": "no schema has metadata",
-	"/api/kafka/":                  "it passes on a request of Kafka's protocol", "/preview": "they plan one change of a setting",
+	"/api/kafka/":                  "it passes on a request of Kafka's protocol", "/config/preview": "it plans one change of a setting",
+	"/group/preview": "it plans the offsets of one group", "/targets/{name}/test": "it needs a receiver", "/alerts/silences/": "they need a receiver",
 	"/api/group/reset": "it changes the offsets of one group",
 }
 

@@ -50,6 +50,7 @@ var aggregationExamples = map[string]string{
 	"rare_terms":          `{"field":"user_id"}`,
 	"multi_terms":         `{"terms":[{"field":"service.keyword"},{"field":"host.keyword"}]}`,
 	"composite":           `{"size":500,"sources":[{"s":{"terms":{"field":"service.keyword"}}},{"l":{"terms":{"field":"level.keyword"}}}]}`,
+	"categorize_text":     `{"field":"message"}`,
 	"cardinality":         `{"field":"client_ip.keyword"}`,
 	"percentiles":         `{"field":"duration_ms"}`,
 	"percentile_ranks":    `{"field":"duration_ms","values":[50,500]}`,
@@ -80,7 +81,7 @@ var aggregationExamples = map[string]string{
 }
 
 // ownReferences are for the types that OpenSearch lacks.
-var ownReferences = map[string]string{"aggregation top_metrics": "aggregation top_hits"}
+var ownReferences = map[string]string{"aggregation top_metrics": "aggregation top_hits", "aggregation categorize_text": "search terms of many values"}
 
 // dashboardRange is the last 18 hours. It ends after the last line; see lastHours.
 var dashboardRange = timeRange(logsSpan/4, logsSpan+time.Minute)

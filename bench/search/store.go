@@ -14,6 +14,7 @@ import (
 
 	"github.com/chronik-stream/chronik/bench/bar"
 	"github.com/chronik-stream/chronik/bench/host"
+	"github.com/chronik-stream/chronik/index/dsl"
 )
 
 // storeOptions are the flags of the part store.
@@ -88,6 +89,11 @@ func measureStore(ctx context.Context, b *bench) (err error) {
 		return err
 	}
 	b.report.add(fmt.Sprintf("index of %d log lines", b.Store.Lines), float64(size)/1e6, "MB", 0, nil)
+	all, err := treeBytes(servers[0].dataDir)
+	if err != nil {
+		return err
+	}
+	b.report.add("the rest of the data directory, which is the records", float64(all-size)/1e6, "MB", 0, nil)
 	screens := slices.DeleteFunc(b.Store.screens(), func(sc screen) bool { return !strings.Contains(sc.name, b.Store.Match) })
 	visits := make([][][]visit, len(screens)) // by screen, server and round; round 0 follows a restart
 	for i, sc := range screens {
@@ -161,6 +167,7 @@ func (b *bench) loadStore(ctx context.Context, s *storeServer) error {
 		return err
 	}
 	o, lines, late := &b.Store, newTracer(), rand.New(rand.NewPCG(8, 8))
+	began, noted, anonymous := time.Now(), time.Now(), int64(0)
 	used, err := s.cpuOf(func() error {
 		for number := range o.Topics {
 			if err := s.create(ctx, o.topic(number)); err != nil {
@@ -178,6 +185,15 @@ func (b *bench) loadStore(ctx context.Context, s *storeServer) error {
 				if err := s.bulk(ctx, o.topic(number), body); err != nil {
 					return err
 				}
+				now, err := s.used()
+				if err != nil {
+					return err
+				}
+				anonymous = max(anonymous, now.anonymous)
+				if time.Since(noted) > time.Minute {
+					noted = time.Now()
+					fmt.Fprintf(b.log, "%s has %d of %d lines\n", s.name, next, o.Lines)
+				}
 			}
 		}
 		return errors.Join(s.awaitLines(ctx, o.target(), o.Lines), s.awaitIdle(ctx))
@@ -186,6 +202,8 @@ func (b *bench) loadStore(ctx context.Context, s *storeServer) error {
 		return err
 	}
 	b.report.add("CPU to ingest and index a line, "+s.name, float64(used.Microseconds())/float64(o.Lines), "µs", 0, nil)
+	b.report.add("time until all lines are searchable, "+s.name, time.Since(began).Seconds(), "s", 0, nil)
+	b.report.add("most anonymous memory while they were sent, "+s.name, float64(anonymous)/1e6, "MB", 0, nil)
 	return s.stop(ctx)
 }
 
@@ -245,6 +263,8 @@ func (b *bench) reportScreen(sc screen, servers []*storeServer, visits [][]visit
 	add("CPU", median(ours), "ms", nil)
 	add("time", median(func(round int) float64 { return milliseconds(visits[0][round].wall) }), "ms", bar.AtMost(1000))
 	add("CPU after a restart", ours(0), "ms", nil)
+	timeout := bar.AtMost(milliseconds(dsl.DefaultLimits().Timeout))
+	add("its longest request after a restart", milliseconds(visits[0][0].longest), "ms", timeout)
 	for i := 0; sc.read != nil && i < len(servers); i++ {
 		limit := sc.read
 		if i > 0 {

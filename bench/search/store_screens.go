@@ -241,6 +241,7 @@ func (c *screenClient) post(path, body string, into any) error {
 	began := time.Now()
 	text, err := c.server.call(c.ctx, http.MethodPost, path, []byte(body))
 	c.wall += time.Since(began)
+	c.longest = max(c.longest, time.Since(began))
 	if err != nil {
 		return err
 	}

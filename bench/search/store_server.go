@@ -170,8 +170,9 @@ func (s *storeServer) await(ctx context.Context, path string, done func(answer m
 // visit is what a server used to show a screen once, and what it found.
 type visit struct {
 	cpu, wall time.Duration
-	read      int64 // bytes from the disk
-	anonymous int64 // bytes of memory afterward
+	longest   time.Duration // of its requests
+	read      int64         // bytes from the disk
+	anonymous int64         // bytes of memory afterward
 
 	incomplete bool
 	exact      string // what another release of Chronik must return too
