@@ -31,6 +31,7 @@ type anyPath struct {
 
 	opened bool           // the fields below are set; a chunk without candidates does not pay for them
 	lines  *templateJudge // of the records that are not JSON
+	isLine *column        // nil unless the topic parses its lines
 	paths  []witnessPath
 	words  []witnessWord
 	partly bool // words lacks some, so no document is known to fail
@@ -103,11 +104,16 @@ func (a *anyPath) decide(doc uint64) (verdict, error) {
 			return notJudged, err
 		}
 	}
-	// The parsed fields of a line may have what it lacks, such as its text without escapes.
-	if v, err := a.lines.decide(doc); err != nil || v == passes || v == fails && a.o.made.Config().Parse == "" {
+	// The parsed fields of a line may have what it lacks, such as its text without escapes. And its variables may be only in them.
+	parsed := false
+	if a.isLine != nil {
+		ordinal, _ := a.isLine.indexed.Ordinal(doc)
+		parsed = ordinal > 0
+	}
+	if v, err := a.lines.decide(doc); err != nil || v == passes || v == fails && !parsed {
 		return v, err
 	}
-	unsure := a.partly
+	unsure := a.partly || parsed
 	for _, p := range a.paths {
 		at, err := p.docs.seek(doc)
 		v := fails
@@ -184,6 +190,9 @@ func (a *anyPath) open() error {
 	o := a.o
 	defer func(leaves int) { o.leaves = leaves }(o.leaves) // the search does not name these terms
 	a.lines = o.newTemplateJudge(mapping.Field{Path: mapping.ValueField}, a.test)
+	if o.made.Config().Parse != "" {
+		a.isLine = o.indexColumn(mapping.Line)
+	}
 	if err := a.openWords(); err != nil {
 		return err
 	}

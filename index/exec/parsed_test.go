@@ -154,3 +154,35 @@ func TestTooManyPatternsAreReported(t *testing.T) {
 		}
 	}
 }
+
+// A line leaves some of its words to its fields, which no search may notice.
+func TestParsingLosesNoMatch(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		var lines []string
+		for range rapid.IntRange(1, 6).Draw(t, "lines") {
+			value := rapid.SampledFrom([]string{"4bf92f3577b3", "-7", "1.50", "2026-03-04T10:15:00Z", `"a 7 b"`, `"x\n7"`, "10.0.0.1:80", "1,000"})
+			lines = append(lines, logLine(t)+" a="+value.Draw(t, "a")+" b="+value.Draw(t, "b")+" "+logToken(t))
+		}
+		rule := rapid.SampledFrom([]string{parseRule, "_value:grok((?<all>.*))", `_value:grok((?<x>\d.*?) (?<y>.*\d))`}).Draw(t, "rule")
+		l := rapid.SampledFrom(layouts[:4]).Draw(t, "layout")
+		fields := rapid.SampledFrom([]string{"", ",a:keyword,b:long", ",a:object(enabled=false)"}).Draw(t, "fields")
+		var c topic
+		c.mapping, c.chunks = l.with(mapping.KeyParse, rule, mapping.KeyFields, "_value:text,*"+fields).open(t, lines)
+		plain := drawParsed(t, "", lines...)
+		tokens := strings.Fields(lines[0])
+		for i, token := range tokens {
+			phrase := strings.Join(tokens[i:min(i+2, len(tokens))], " ")
+			words := strings.FieldsFunc(token, func(r rune) bool { return strings.ContainsRune(`=":\`, r) })
+			for _, text := range append(words, `"`+strings.NewReplacer(`\`, `\\`, `"`, `\"`).Replace(phrase)+`"`) {
+				query := readTyped(t, text)
+				got := outcomeOf(t, query, c.mapping, c.chunks)
+				found := strings.Fields(strings.Trim(got, "[]"))
+				for _, offset := range plain.find(t, query) {
+					if !slices.Contains(found, offset) && !strings.Contains(got, "has fields that are not indexed") {
+						t.Fatalf("%s finds %s, and without the rule also %s", query, got, offset)
+					}
+				}
+			}
+		}
+	})
+}

@@ -109,6 +109,7 @@ type Builder struct {
 	name      []byte // of a header's field
 	scanner   scanner
 	parser    *parse.Parser // nil if the topic parses nothing
+	repeated  []wordRange   // of the record; see noteRepeated
 	sets      fieldSets
 	words     wordList
 	readings  []reading
@@ -247,6 +248,7 @@ func (b *Builder) collect(r *Record) {
 		b.count[at] = 0
 	}
 	b.forgetIgnored()
+	b.repeated = b.repeated[:0]
 	b.buf, b.values, b.touched, b.skipped = b.buf[:0], b.values[:0], b.touched[:0], Skipped{}
 	if b.memory != nil && b.memory.Add(r.cost()) != nil {
 		return

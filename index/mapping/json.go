@@ -5,6 +5,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"github.com/chronik-stream/chronik/index/parse"
 	"github.com/chronik-stream/chronik/internal/base/jsonlex"
 )
 
@@ -92,6 +93,32 @@ func (s *scanner) scan(in []byte, root *node) bool {
 	ok := !s.lex.Failed() && s.lex.Pos() == len(in)
 	s.lex = jsonlex.Lexer{} // do not keep in alive
 	return ok
+}
+
+// scanField is like scan for an object that has only f.
+func (s *scanner) scanField(f parse.Field, root *node) {
+	key := validUTF8(f.Name)
+	if len(key) > 0 && key[0] == '_' && !(f.IsJSON && f.Value[0] == '{') && isReserved(textOf(key)) {
+		key = append([]byte(OwnPrefix), key...)
+	}
+	s.path, s.keys = s.path[:0], 0
+	s.pushKey(key)
+	switch n := root.child(key); {
+	case f.IsJSON:
+		s.lex, s.isUTF8 = jsonlex.New(f.Value), false
+		s.value(n, 1)
+		s.lex = jsonlex.Lexer{}
+	case s.all || n != nil && len(n.plans) > 0:
+		s.visitor.leaf(n, s.path, stringLeaf, validUTF8(f.Value))
+	}
+}
+
+// validUTF8 is like appendValid, but does not copy a valid text.
+func validUTF8(text []byte) []byte {
+	if utf8.Valid(text) {
+		return text
+	}
+	return appendValid(nil, text)
 }
 
 // value reads a value that lies inside depth others.

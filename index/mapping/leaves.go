@@ -8,14 +8,18 @@ import (
 // addJSON adds the leaves of v. If v is not JSON, it returns false, and nothing is added or learned.
 func (b *Builder) addJSON(v []byte) bool {
 	before := b.mark()
-	b.scanner.visitor = b
-	b.scanner.keepPath = b.dynamic || len(b.objects) > 0 || len(b.mapping.config.Disabled) > 0
-	b.scanner.all = b.value != none || b.scanner.keepPath
+	b.prepareScanner()
 	if !b.scanner.scan(v, &b.root) {
 		b.rollback(before)
 		return false
 	}
 	return true
+}
+
+func (b *Builder) prepareScanner() {
+	b.scanner.visitor = b
+	b.scanner.keepPath = b.dynamic || len(b.objects) > 0 || len(b.mapping.config.Disabled) > 0
+	b.scanner.all = b.value != none || b.scanner.keepPath
 }
 
 // leaf is called for each leaf by the scanner.

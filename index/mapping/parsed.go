@@ -74,8 +74,15 @@ func (b *Builder) addParsedValue(r *Record) {
 		b.addLeaf(b.event, stringLeaf, parsed.Time)
 	}
 	b.addValue(r.Value)
-	if parsed.Fields != nil && b.memory.Add(recordByteCost*int64(len(parsed.Fields))) == nil {
-		b.addJSON(parsed.Fields)
+	b.prepareScanner()
+	for _, f := range parsed.Fields {
+		if b.memory.Add(recordByteCost*int64(len(f.Name)+len(f.Value))) != nil {
+			return
+		}
+		b.scanner.scanField(f, &b.root)
+		if !f.IsJSON || isDigit(f.Value[0]) { // other JSON may have escapes and names
+			b.noteRepeated(r.Value, f.Value)
+		}
 	}
 	for _, name := range parsed.Unparsed {
 		b.skipped[NotParsed]++
@@ -83,15 +90,43 @@ func (b *Builder) addParsedValue(r *Record) {
 	}
 }
 
+// noteRepeated notes a parsed value that is a part of the line, and has the same words there. ValueField gets those words from
+// the field, so the line need not add its variables again. Times and addresses would otherwise nearly double the index.
+func (b *Builder) noteRepeated(line, value []byte) {
+	start := cap(line) - cap(value)
+	end := start + len(value)
+	if len(value) == 0 || start < 0 || end > len(line) || &line[start] != &value[0] || len(b.mapping.config.Disabled) > 0 {
+		return
+	}
+	const separators = ` "=[]?`
+	if (start == 0 || strings.IndexByte(separators, line[start-1]) >= 0) && (end == len(line) || strings.IndexByte(separators, line[end]) >= 0) {
+		b.repeated = append(b.repeated, wordRange{start, end})
+	}
+}
+
+// dropRepeated removes from the last words of b.words, which are those of an ASCII line, the variables that parsed values have too.
+func (b *Builder) dropRepeated(first, lineStart int) {
+	kept, parts := b.words.words[:first], b.repeated
+	for _, w := range b.words.words[first:] {
+		start, end := w.start-lineStart, w.end-lineStart
+		for len(parts) > 0 && parts[0].end < end { // a format finds most values in the order of the line
+			parts = parts[1:]
+		}
+		if !w.digit || len(parts) == 0 || start < parts[0].start {
+			kept = append(kept, w)
+		}
+	}
+	b.words.words = kept
+}
+
 // withParsed adds the parsed fields of r to its source, which is a JSON object.
 func (m *Mapping) withParsed(source []byte, r *Record) []byte {
-	fields := m.parse(m.newParser(), r).Fields
-	if fields == nil {
+	parsed := m.parse(m.newParser(), r)
+	if len(parsed.Fields) == 0 {
 		return source
 	}
 	source = bytes.TrimRight(source, " \t\r\n") // it has a member, which a step has read
-	source[len(source)-1] = ','
-	return appendValid(source, fields[len("{"):])
+	return append(parsed.AppendMembers(source[:len(source)-len("}")]), '}')
 }
 
 // Abridged returns r without its large values, and with their paths in LeftOut, which is never empty.
@@ -109,20 +144,22 @@ func (m *Mapping) Abridged(r Record) Record {
 
 // Preview is what search.parse and search.time.field make of one record.
 type Preview struct {
-	parse.Result
-	Text string    // the record, as valid UTF-8
-	At   time.Time // what Result.Time means; zero if there is none, or if it is not a time
+	Text     string    // the record, as valid UTF-8
+	Fields   []byte    // a JSON object, or nil
+	Fits     bool      // some step has fit, and Unparsed is empty
+	Unparsed []string  // the fields whose text fits no step
+	Time     time.Time // of the time field; zero if the record lacks it, or if it is not a time
 }
 
 // Preview returns what m parses from r. It keeps no reference to r.
 func (m *Mapping) Preview(r *Record) Preview {
-	p := Preview{Result: m.parse(m.newParser(), r), Text: string(appendValid(nil, r.Value))}
-	if p.Fields != nil {
-		p.Fields = appendValid(nil, p.Fields)
+	parsed := m.parse(m.newParser(), r)
+	p := Preview{
+		Text: string(appendValid(nil, r.Value)), Fields: parsed.JSON(),
+		Fits: parsed.Parsed && len(parsed.Unparsed) == 0, Unparsed: parsed.Unparsed,
 	}
-	p.Time = bytes.Clone(p.Time)
-	if at, ok := eventTime.parseTimeLeaf(stringLeaf, string(p.Time)); ok {
-		p.At = at
+	if at, ok := eventTime.parseTimeLeaf(stringLeaf, string(parsed.Time)); ok {
+		p.Time = at
 	}
 	return p
 }

@@ -117,9 +117,12 @@ func (b *Builder) read(batch *writer.Batch, r *reading, templated bool) {
 		}
 	}
 	r.firstWord = len(b.words.words)
-	plain := false
+	plain, lineStart := false, len(b.words.buf)
 	if r.source != nil && !(kind == Keyword && IsID(text)) && b.memory.Add(wordsCost(text)) == nil {
 		plain = b.words.add(text)
+	}
+	if plain && len(b.repeated) > 0 && r.plan == b.value && b.count[b.line] > 0 && r.value == &b.values[p.firstValue] {
+		b.dropRepeated(r.firstWord, lineStart)
 	}
 	r.endWord = len(b.words.words)
 	if plain && string(b.made[r.term.start:r.term.end]) == LongValue {

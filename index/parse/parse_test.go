@@ -88,7 +88,7 @@ func compile(t testing.TB, rule string) *Rules {
 func TestFormats(t *testing.T) {
 	for _, e := range examples {
 		r := compile(t, e[0]).NewParser("").Parse([]byte(e[1]), true, produced)
-		if got := strings.TrimSpace(string(r.Fields) + " " + strings.Join(r.Unparsed, " ")); got != e[2] {
+		if got := strings.TrimSpace(string(r.JSON()) + " " + strings.Join(r.Unparsed, " ")); got != e[2] {
 			t.Errorf("%s on %.200s\n got %s\nwant %s", e[0], e[1], got, e[2])
 		}
 	}
@@ -98,6 +98,7 @@ func TestTimeField(t *testing.T) {
 	for record, want := range map[string]string{
 		`{"at":{"time":1769860800}}`: "1769860800", `{"at.time":"2026\/01\/31"}`: "2026/01/31", `{"at":{"time":null}}`: "",
 		`at.time="Jan 31 12:00:00"`: "2026-01-31T12:00:00", `{"time":1}`: "",
+		`at.time="Sat Jan 03 12:00:00.5 2026"`: "2026-01-03T12:00:00.5",
 	} {
 		if got := compile(t, "_value:logfmt").NewParser("at.time").Parse([]byte(record), true, produced).Time; string(got) != want {
 			t.Errorf("%s has the time %q, want %q", record, got, want)
@@ -156,7 +157,7 @@ func TestWorkIsBounded(t *testing.T) {
 		"_value:syslog": "<1>1 - - - - - [a" + strings.Repeat(` b="1"`, 1<<17) + "]",
 	} {
 		p := compile(t, rule).NewParser("")
-		if r := p.Parse([]byte(record), true, 0); r.Fields != nil || len(r.Unparsed) != 1 {
+		if r := p.Parse([]byte(record), true, 0); len(r.Fields) > 0 || len(r.Unparsed) != 1 {
 			t.Errorf("%.40s: %d bytes of fields", rule, len(r.Fields))
 		}
 		if p.machine.steps < -maxInstructions || p.machine.bytes() > 32<<20 || len(p.members) > 2*maxFields {
@@ -206,18 +207,18 @@ func FuzzParse(f *testing.F) {
 		used := rules.NewParser("time")
 		used.Parse([]byte(accessLine), true, 0)
 		if again := used.Parse(value, true, produced); fmt.Sprint(again) != fmt.Sprint(r) || string(value) != record {
-			t.Fatalf("%s, and then %s", r.Fields, again.Fields)
+			t.Fatalf("%s, and then %s", r.JSON(), again.JSON())
 		}
 		var fields, own map[string]json.RawMessage
-		if err := json.Unmarshal(r.Fields, &fields); r.Fields != nil && err != nil {
-			t.Fatalf("%s: %v", r.Fields, err)
+		if err := json.Unmarshal(r.JSON(), &fields); len(r.Fields) > 0 && err != nil {
+			t.Fatalf("%s: %v", r.JSON(), err)
 		}
 		if json.Unmarshal(value, &own) != nil {
 			own = map[string]json.RawMessage{"value": nil}
 		}
 		for name := range own {
 			if _, has := fields[name]; has && !strings.ContainsRune(name, utf8.RuneError) {
-				t.Fatalf("%s replaces %s", r.Fields, name)
+				t.Fatalf("%s replaces %s", r.JSON(), name)
 			}
 		}
 	})

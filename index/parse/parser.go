@@ -3,6 +3,7 @@ package parse
 import (
 	"bytes"
 	"slices"
+	"time"
 	"unsafe"
 
 	"github.com/chronik-stream/chronik/internal/base/jsonlex"
@@ -29,10 +30,9 @@ type Parser struct {
 	own       int      // how many of members are the record's
 	first     int      // the first member of the current step
 	isLine    bool     // members[0] is the record, which is not JSON
-	fields    []field  // of the result
+	fields    []Field  // of the result
 	bytesLeft int
 	made      []byte // the names and values that are not parts of the record
-	out       []byte
 	unparsed  []string
 	machine   machine
 }
@@ -56,21 +56,6 @@ const (
 	encoded             // value is JSON
 	object              // value is a JSON object, and its members follow
 )
-
-// field is a value of the result.
-type field struct {
-	name     []byte
-	member   int
-	repeated bool // it is a further value of an earlier field with its name
-}
-
-// Result is what the rules find in one record. It is valid until the next call of Parse.
-type Result struct {
-	Fields   []byte   // a JSON object, or nil
-	Parsed   bool     // some step has fit
-	Unparsed []string // the fields that steps have read, and that fit none of them
-	Time     []byte   // the value of the time field; nil if the record has none
-}
 
 // NewParser returns a Parser that also looks up timeField, unless that is empty.
 func (r *Rules) NewParser(timeField string) *Parser { return &Parser{rules: r, timeField: timeField} }
@@ -96,7 +81,7 @@ func (p *Parser) Parse(value []byte, mayBeJSON bool, timestamp int64) (r Result)
 			p.unparsed = append(p.unparsed, s.field)
 		}
 	}
-	r.Fields = p.encode()
+	r.Fields = p.fields
 	r.Unparsed = p.unparsed
 	r.Time = p.time()
 	return r
@@ -111,7 +96,7 @@ func (p *Parser) reset(size int, timestamp int64) {
 
 // Shed drops the memory that a large record has needed. The last Result becomes invalid.
 func (p *Parser) Shed() {
-	if 64*cap(p.members)+cap(p.made)+cap(p.out)+p.machine.bytes() > maxIdleBytes {
+	if 64*cap(p.members)+cap(p.made)+p.machine.bytes() > maxIdleBytes {
 		*p = Parser{rules: p.rules, timeField: p.timeField}
 	}
 }
@@ -251,7 +236,7 @@ func (p *Parser) place() bool {
 		}
 		switch {
 		case p.findAmong(p.own, stringOf(name)) < 0:
-			p.fields = append(p.fields, field{name: name, member: at, repeated: hasName(p.fields[earlier:], name)})
+			p.fields = append(p.fields, Field{Name: name, Value: m.value, IsJSON: m.kind != plain, member: at})
 		case m.kind == object:
 			m.split = true
 		default:
@@ -259,18 +244,21 @@ func (p *Parser) place() bool {
 		}
 	}
 	p.bytesLeft = bytesLeft
+	if earlier == 0 {
+		return true
+	}
 	for _, f := range p.fields[:earlier] {
-		if hasName(p.fields[earlier:], f.name) {
+		if hasName(p.fields[earlier:], f.Name) {
 			p.members[f.member].removed = true
 		}
 	}
-	p.fields = slices.DeleteFunc(p.fields, func(f field) bool { return p.members[f.member].removed })
+	p.fields = slices.DeleteFunc(p.fields, func(f Field) bool { return p.members[f.member].removed })
 	return true
 }
 
-func hasName(fields []field, name []byte) bool {
+func hasName(fields []Field, name []byte) bool {
 	for i := range fields {
-		if bytes.Equal(fields[i].name, name) {
+		if bytes.Equal(fields[i].Name, name) {
 			return true
 		}
 	}
@@ -284,44 +272,7 @@ func (p *Parser) appendPath(dst []byte, at int) []byte {
 	return append(dst, p.members[at].key...)
 }
 
-// encode returns the fields as a JSON object. A name that one step has found several times gets an array.
-func (p *Parser) encode() []byte {
-	if len(p.fields) == 0 {
-		return nil
-	}
-	repeats := slices.ContainsFunc(p.fields, func(f field) bool { return f.repeated })
-	out := p.out[:0]
-	for i, f := range p.fields {
-		if f.repeated {
-			continue
-		}
-		out = append(jsonlex.AppendQuoted(append(out, ','), f.name), ':')
-		if !repeats || !hasName(p.fields[i+1:], f.name) {
-			out = p.appendValue(out, f)
-			continue
-		}
-		separator := byte('[')
-		for _, other := range p.fields[i:] {
-			if bytes.Equal(other.name, f.name) {
-				out = p.appendValue(append(out, separator), other)
-				separator = ','
-			}
-		}
-		out = append(out, ']')
-	}
-	out[0] = '{'
-	p.out = append(out, '}')
-	return p.out
-}
-
-func (p *Parser) appendValue(dst []byte, f field) []byte {
-	if m := &p.members[f.member]; m.kind != plain {
-		return append(dst, m.value...)
-	}
-	return jsonlex.AppendQuoted(dst, p.members[f.member].value)
-}
-
-// time returns the value of the time field.
+// time returns the value of the time field. It rewrites two forms that only programs write, and no query needs.
 func (p *Parser) time() []byte {
 	if p.timeField == "" {
 		return nil
@@ -336,6 +287,11 @@ func (p *Parser) time() []byte {
 	}
 	if complete, rest, ok := p.cutSyslogTime(text); ok && len(rest) == 0 {
 		return complete
+	}
+	if len(text) >= len(time.ANSIC) && text[len("Mon")] == ' ' { // as in Apache's error log
+		if at, err := time.Parse(time.ANSIC, stringOf(text)); err == nil {
+			return p.keep(at.AppendFormat(p.made, withoutZone))
+		}
 	}
 	return text
 }

@@ -14,13 +14,13 @@ type Sample struct {
 }
 
 // suggestedFormats are tried in this order, and the first of those that fit the most records is taken. The patterns are the default
-// formats of PostgreSQL, of nginx's error log, and of most logging libraries.
+// formats of PostgreSQL, of nginx's error log, of most logging libraries, and of Apache's error log.
 var suggestedFormats = []string{
 	"cri", "combined", "json",
 	`grok((?m)^(?<time>%{TIMESTAMP_ISO8601} \S+) \[%{INT:pid:int}\] (?:%{DATA:user}@%{NOTSPACE:database} )?%{WORD:level}: +%{GREEDYDATA:message})`,
 	`grok((?m)^(?<time>\d{4}/\d\d/\d\d %{TIME}) \[%{LOGLEVEL:level}\] %{INT:pid:int}#\d+: (?:\*\d+ )?%{GREEDYDATA:message})`,
 	`grok((?m)^\[?%{TIMESTAMP_ISO8601:time}\]?[ |-]+\[?%{LOGLEVEL:level}\b *\]?[ :|-]+%{GREEDYDATA:message})`,
-	"syslog", "logfmt",
+	"grok(^%{HTTPD_ERRORLOG})", "syslog", "logfmt",
 }
 
 // timeNames are the usual names of the event's time.
@@ -45,7 +45,11 @@ func Suggest(samples []Sample, mayBeJSON bool, isTime func(text []byte) bool) (r
 	})
 	var steps []string
 	for len(steps) < suggestedSteps {
-		next := bestStep(parseAll(steps, "", samples, mayBeJSON))
+		least := len(samples)/2 + 1
+		if len(steps) == 0 { // a topic may mix the lines of several programs
+			least = len(samples)/5 + 1
+		}
+		next := bestStep(parseAll(steps, "", samples, mayBeJSON), least)
 		if next == "" {
 			break
 		}
@@ -76,8 +80,8 @@ func parseAll(steps []string, timeField string, samples []Sample, mayBeJSON bool
 	return parsers
 }
 
-// bestStep returns the step that fits the most texts that no step has fit yet, if those are a fifth of the records.
-func bestStep(parsers []*Parser) (best string) {
+// bestStep returns the step that fits the most texts that no step has fit yet, if those are enough.
+func bestStep(parsers []*Parser, least int) (best string) {
 	texts := map[string][][]byte{}
 	for _, p := range parsers {
 		p.listTexts(texts)
@@ -88,7 +92,7 @@ func bestStep(parsers []*Parser) (best string) {
 		sizes[name] = len(bytes.Join(texts[name], nil))
 	}
 	slices.SortStableFunc(names, func(a, b string) int { return sizes[b] - sizes[a] })
-	most := (len(parsers) - 1) / 5
+	most := least - 1
 	for _, format := range suggestedFormats {
 		rules, err := Compile(Line + ":" + format)
 		for i := 0; i < min(len(names), suggestedFields) && err == nil; i++ {

@@ -6,6 +6,8 @@ import (
 	"time"
 )
 
+const withoutZone = "2006-01-02T15:04:05.999999999"
+
 var (
 	severities = [...]string{"emerg", "alert", "crit", "err", "warning", "notice", "info", "debug"}
 	facilities = [...]string{
@@ -147,7 +149,7 @@ func (p *Parser) cutSyslogTime(text []byte) (complete, rest []byte, ok bool) {
 	latest := time.UnixMilli(p.timestamp).UTC().Add(ahead)
 	for year := latest.Year(); year > latest.Year()-10; year-- { // February 29 may be eight years ago
 		if at := t.AddDate(year, 0, 0); at.Day() == t.Day() && !at.After(latest) {
-			return p.keep(at.AppendFormat(p.made, "2006-01-02T15:04:05.999999999")), text[end:], true
+			return p.keep(at.AppendFormat(p.made, withoutZone)), text[end:], true
 		}
 	}
 	return nil, nil, false

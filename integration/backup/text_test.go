@@ -83,6 +83,7 @@ func TestTextLogsAgreeWithAScript(t *testing.T) {
 	t.Parallel()
 	store, dir := t.TempDir(), t.TempDir()
 	s := newSite(t, store, 3, quickly(store)...)
+	s.run("chronik serve ")
 	writeLogs(s, dir)
 	for _, c := range []struct{ topic, rule, search, jq, script string }{{
 		"access", "_value:combined",
@@ -95,7 +96,7 @@ func TestTextLogsAgreeWithAScript(t *testing.T) {
 	}, {
 		"postgresql", `_value:grok(^(?<time>\S+ \S+ \S+) .*LOG:  duration: %{NUMBER:ms:float} ms)`,
 		`{"query":{"range":{"@timestamp":{"gte":"now-1h"}}},"sort":{"ms":"desc"},"size":20}`, `.hits.hits[]._source.ms`,
-		`sed -n 's/.*duration: \([0-9.]*\) ms.*/\1/p' | sort -gr | head -20 | jq '. + 0'`,
+		`sed -n 's/.*duration: \([0-9.]*\) ms.*/\1/p' | sort -g | tail -20 | jq '. + 0'`,
 	}} {
 		file := filepath.Join(dir, c.topic+".log")
 		want := s.run("{ " + c.script + "; } <" + file + " | sort")

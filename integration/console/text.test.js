@@ -27,7 +27,6 @@ browserTest("a suggested rule gives old lines their fields", "root", async (page
   await submit(page);
   await page.getByRole("progressbar").waitFor();
   await page.getByRole("progressbar").waitFor({ state: "detached" });
-  await page.getByTitle("Show the top values of path").click();
   await press(page, "Show path as a column");
   await page.locator("[data-search]").fill("status:>=500 ");
   await rows(page, 12);

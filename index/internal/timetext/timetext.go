@@ -236,7 +236,7 @@ func (r *reader) number(least, most int) (v int) {
 // name reads one of some names of three letters, and returns its position from 1.
 func (r *reader) name(names string) int {
 	for i := 0; i < len(names) && len(r.rest) >= 3; i += 3 {
-		if strings.EqualFold(r.rest[:3], names[i:i+3]) {
+		if r.rest[0]|0x20 == names[i]|0x20 && strings.EqualFold(r.rest[:3], names[i:i+3]) {
 			r.rest = r.rest[3:]
 			return 1 + i/3
 		}

@@ -62,10 +62,10 @@ func (h *handler) previewParse(ctx context.Context, q *request) (reply, error) {
 	for _, r := range found.Records {
 		shown := previewedRecord{
 			Partition: r.Partition, Offset: r.Offset, Value: r.Text, Fields: r.Fields,
-			Fits: r.Parsed && len(r.Unparsed) == 0, Unparsed: r.Unparsed,
+			Fits: r.Fits, Unparsed: r.Unparsed,
 		}
-		if !r.At.IsZero() {
-			shown.Time = r.At.UTC().Format(time.RFC3339Nano)
+		if !r.Time.IsZero() {
+			shown.Time = r.Time.UTC().Format(time.RFC3339Nano)
 		}
 		out.Records = append(out.Records, shown)
 	}
