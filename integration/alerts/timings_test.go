@@ -13,13 +13,13 @@ import (
 	"github.com/chronik-stream/chronik/internal/testkit/testutil"
 )
 
-// TestTimingsOfAlerts measures the CPU time of a node with 50 alerts, each for 30 services, on a day of lines. The lines reach 20
-// minutes into the future, so that every window is full without a producer, whose cost would be measured too.
+// TestTimingsOfAlerts measures the CPU time of a node with 50 alerts, each for 30 services, on a day of lines. The lines reach an
+// hour into the future, so that every window is full without a producer, whose cost would be measured too.
 func TestTimingsOfAlerts(t *testing.T) {
 	testutil.SkipUnlessFull(t, "bench-alerts")
 	const lines, day, period = 10_000_000, 24 * time.Hour, 2 * 58 * time.Second // two evaluations of each
 	s := newSite(t, "oncall")
-	s.start(1)
+	s.start(1, "--set", "search.cpu.percent=200", "--set", "search.yield.ms=10000") // to index the lines sooner
 	s.chronik("topic create logs --partitions 4 -c search.enable=true")
 	client, err := kgo.NewClient(kgo.SeedBrokers(s.Bootstrap()...), kgo.DefaultProduceTopic("logs"))
 	testutil.Must(t, err)
@@ -27,7 +27,7 @@ func TestTimingsOfAlerts(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 0))
 	words := strings.Fields("timeout refused reset denied overflow deadlock expired missing corrupt slow")
 	levels := strings.Fields("error warn warn info info info info info info info")
-	first := time.Now().Add(20*time.Minute - day)
+	first := time.Now().Add(time.Hour - day)
 	for i := range lines {
 		value := fmt.Appendf(nil, `{"@timestamp":%q,"level":%q,"service":"service-%d","host":"host-%d","status":%d,"message":"request %x for user %d ended: %s after %d ms"}`,
 			first.Add(time.Duration(i)*(day/lines)).UTC().Format("2006-01-02T15:04:05.000Z"), levels[rng.IntN(len(levels))], rng.IntN(30), rng.IntN(200),
@@ -50,6 +50,9 @@ func TestTimingsOfAlerts(t *testing.T) {
 	}
 	time.Sleep(time.Minute) // for merges
 	t.Logf("without alerts: %.2f %% of a core", percent(30*time.Second))
+	began := time.Now()
+	s.send(http.MethodPost, "http://"+s.up().HTTP+"/v1/alerts/preview", `{"topics":["logs"],"above":130,"by":"service"}`)
+	t.Logf("a preview over all lines: %v", time.Since(began))
 	queries := []string{"level:error", "level:(error OR warn) WORD", "status:>=500 WORD", `"ended: WORD"`, "WORD"}
 	for _, window := range []string{"5m", "1h"} {
 		for i := range 50 {

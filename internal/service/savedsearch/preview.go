@@ -3,6 +3,7 @@ package savedsearch
 import (
 	"cmp"
 	"context"
+	"errors"
 	"slices"
 	"time"
 
@@ -11,7 +12,10 @@ import (
 	"github.com/chronik-stream/chronik/index/exec"
 )
 
-const previewPeriod = 24 * time.Hour
+const (
+	previewPeriod = 24 * time.Hour
+	previewWait   = "30s" // it reads far more than an evaluation
+)
 
 // Preview is what a rule would have done in the last day, had it been evaluated at each full minute.
 type Preview struct {
@@ -40,9 +44,12 @@ func (s *Service) Preview(ctx context.Context, who index.Principal, d Definition
 	if d.By != "" {
 		aggs = d.byValue(maxFiring, aggs) // with the longest window, they have nearly search.max.buckets
 	}
-	found, err := s.o.Search(ctx, d.requestWith(who, []object{d.between(start, end)}, object{"size": 0, "aggs": aggs}), previewPeriod)
+	found, err := s.o.Search(ctx, d.requestWith(who, []object{d.between(start, end)}, object{"size": 0, "aggs": aggs, "timeout": previewWait}), previewPeriod)
 	if err != nil {
 		return Preview{}, err
+	}
+	if found.TimedOut || found.Partial() {
+		return Preview{}, UnavailableError{errors.New("the last 24 hours could not be searched completely in " + previewWait)}
 	}
 	if slices.Contains(found.Unknown, d.TimeField) {
 		return Preview{}, reject(dsl.IllegalArgument, "no record has the time field [%s]", d.TimeField)
