@@ -323,7 +323,7 @@ failover-bench: build # Measure what a producer notices of FAILOVERS faults of e
 	$(GO) run ./bench/failover -samples $(FAILOVERS) -fewer $(OTHER_FAULTS) -modes kill,both,pause,cut,restart,partitions $(FAILOVERFLAGS)
 
 .PHONY: bench-alerts
-bench-alerts: build # Measure the CPU time of 50 alerts on a topic of 10 million lines: 10 minutes
+bench-alerts: build # Measure the CPU time of 50 alerts on a topic of 10 million lines: 10 to 20 minutes
 	$(SUITE) -v -run '^TestTimingsOfAlerts$$' ./integration/alerts
 
 .PHONY: bench-stalls

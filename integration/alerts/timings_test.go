@@ -54,13 +54,13 @@ func TestTimingsOfAlerts(t *testing.T) {
 	s.send(http.MethodPost, "http://"+s.up().HTTP+"/v1/alerts/preview", `{"topics":["logs"],"above":130,"by":"service"}`)
 	t.Logf("a preview over all lines: %v", time.Since(began))
 	queries := []string{"level:error", "level:(error OR warn) WORD", "status:>=500 WORD", `"ended: WORD"`, "WORD"}
-	for _, window := range []string{"5m", "1h"} {
+	for _, above := range []int{130, 100_000} { // hundreds of alerts change at the first, and none fires at the second
 		for i := range 50 {
 			query := strings.ReplaceAll(queries[i%5], "WORD", words[i/5])
-			s.send(http.MethodPut, fmt.Sprintf("http://%s/v1/searches/%d", s.up().HTTP, i), fmt.Sprintf(`{"topics":["logs"],"query":%q,"window":%q,"above":130,"by":"service","notify":"oncall"}`, query, window))
+			s.send(http.MethodPut, fmt.Sprintf("http://%s/v1/searches/%d", s.up().HTTP, i), fmt.Sprintf(`{"topics":["logs"],"query":%q,"window":"5m","above":%d,"by":"service","notify":"oncall"}`, query, above))
 		}
 		time.Sleep(15 * time.Second)
-		t.Logf("50 alerts with a window of %s: %.2f %% of a core; %d messages so far", window, percent(period), len(s.Accepted("oncall")))
+		t.Logf("50 alerts above %d: %.2f %% of a core; %d messages so far", above, percent(period), len(s.Accepted("oncall")))
 		var list struct {
 			Searches []struct {
 				Last struct {
