@@ -121,7 +121,8 @@ const (
 	leastSample = 10 * time.Millisecond  // a cheap row is repeated for so long
 	warmUp      = 600 * time.Millisecond // of each row on a JVM
 	rowPatience = 3 * time.Second        // after which a server gets no further round of a row
-	runTimeout  = 2 * time.Minute
+	// A run may take this long for each million lines.
+	runTimeout = 2 * time.Minute
 )
 
 // sampleInTurns returns the median cost of a row on each server.
@@ -163,7 +164,7 @@ func (c *featureClient) sample(f feature, length time.Duration) featureCost {
 		}
 		began := time.Now()
 		c.commands = 0
-		used, err := c.cpuOf(func() error { return c.within(runTimeout, f.run) })
+		used, err := c.cpuOf(func() error { return c.within(runTimeout*time.Duration(max(1, c.lines/1e6)), f.run) })
 		if err != nil {
 			return featureCost{err: err}
 		}

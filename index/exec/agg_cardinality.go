@@ -17,13 +17,21 @@ type sketchCollector struct {
 }
 
 type knownHash struct {
-	hash  uint64
-	state *state // that got it last; nil until the ordinal is seen, and if only the records have its values
+	hash  uint64 // 0 until its block of the dictionary is read; noHash if the terms of its documents must be read
+	state *state // that got it last
 }
+
+// noHash can also be a real hash, whose documents then only take longer.
+const noHash = 1
 
 func (r *run) sketchCollector(p *aggPlan, values fieldValues) collector {
 	const hashBytes = 16
-	return &sketchCollector{fieldValues: values, field: p.field, memory: r.limits.Memory, table: make([]knownHash, r.tableSize(values.column, hashBytes))}
+	c := &sketchCollector{fieldValues: values, field: p.field, memory: r.limits.Memory}
+	c.table = make([]knownHash, r.tableSize(values.column, hashBytes, byBlock))
+	if len(c.table) > 0 {
+		c.table[0].hash = noHash
+	}
+	return c
 }
 
 func (c *sketchCollector) collect(docs []uint32, s *state) (err error) {
@@ -35,35 +43,43 @@ func (c *sketchCollector) collect(docs []uint32, s *state) (err error) {
 		c.column.indexed.OrdinalsOf(docs, c.ordinals)
 	}
 	for i, ordinal := range c.ordinals {
-		var known *knownHash
-		if int(ordinal) < len(c.table) {
-			known = &c.table[ordinal]
-		}
 		switch {
 		case len(c.table) > 0 && ordinal == 0 && c.missing == nil:
-		case known == nil || known.state == nil:
-			err = c.addTerms(uint64(docs[i]), known, s)
-		case known.state != s:
-			known.state = s
-			s.sketch.add(known.hash)
-		}
-		if err != nil {
-			return err
+		case int(ordinal) >= len(c.table) || c.table[ordinal].hash <= noHash && !c.learn(ordinal):
+			if err := c.addTerms(uint64(docs[i]), s); err != nil {
+				return err
+			}
+		case c.table[ordinal].state != s:
+			c.table[ordinal].state = s
+			s.sketch.add(c.table[ordinal].hash)
 		}
 	}
 	return s.grown(s.sketch.bytes(), c.memory)
 }
 
-// addTerms adds the values of a document, and fills in the entry of its ordinal, which may be nil.
-func (c *sketchCollector) addTerms(doc uint64, known *knownHash, s *state) error {
+// learn reports whether the table has the hash of an ordinal. It reads the ordinal's block of the dictionary if need be.
+func (c *sketchCollector) learn(ordinal uint32) bool {
+	if c.table[ordinal].hash == 0 {
+		c.table[ordinal].hash = noHash
+		_ = c.column.indexed.Walk(uint64(ordinal), true, func(other uint64, term []byte) { // addTerms reports an error
+			c.table[other].hash = noHash
+			if !c.field.InRecord(term) {
+				c.table[other].hash = max(noHash, c.hashOf(term))
+			}
+		})
+	}
+	return c.table[ordinal].hash > noHash
+}
+
+func (c *sketchCollector) hashOf(term []byte) uint64 {
+	c.key = c.field.AppendIdentity(c.key[:0], term)
+	return hashOf(c.key[0], c.key[1:])
+}
+
+func (c *sketchCollector) addTerms(doc uint64, s *state) error {
 	terms, err := c.terms(doc)
 	for _, term := range terms {
-		c.key = c.field.AppendIdentity(c.key[:0], term)
-		hash := hashOf(c.key[0], c.key[1:])
-		s.sketch.add(hash)
-		if known != nil && !c.column.asked {
-			*known = knownHash{hash, s}
-		}
+		s.sketch.add(c.hashOf(term))
 	}
 	return err
 }

@@ -43,7 +43,7 @@ func (r *run) metricCollector(p *aggPlan, values fieldValues, op dsl.MetricOp) (
 func (r *run) numberCollector(p *aggPlan, values fieldValues, op dsl.MetricOp) *numberCollector {
 	c := &numberCollector{fieldValues: values, field: p.field, op: op, memory: r.limits.Memory}
 	if values.repeats == nil {
-		c.table = slices.Repeat([]float64{math.NaN()}, r.tableSize(values.column, 8))
+		c.table = slices.Repeat([]float64{math.NaN()}, r.tableSize(values.column, 8, byBlock))
 	}
 	if len(c.table) > 0 {
 		c.table[0] = math.Inf(1)

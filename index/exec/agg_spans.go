@@ -61,6 +61,7 @@ type spanClasses struct {
 	values *column
 	near   neighbors
 	spans  []classSpan // sorted
+	table  []uint32    // in place of spans: one more than the class of each ordinal, or 0; may be empty
 	recent classSpan
 	count  uint32 // of classes, besides 0
 	docs   int    // that were classified
@@ -89,6 +90,9 @@ func (c *spanClasses) classify(docs, classes []uint32) (bool, error) {
 		return true, nil
 	}
 	c.values.indexed.OrdinalsOf(docs, classes)
+	if len(c.table) > 0 {
+		return false, c.lookUp(classes)
+	}
 	span, same := c.recent, true
 	for i, ordinal := range classes {
 		if !span.has(ordinal) {
@@ -103,6 +107,26 @@ func (c *spanClasses) classify(docs, classes []uint32) (bool, error) {
 	}
 	c.recent = span
 	return same && span.class != noClass, nil
+}
+
+// lookUp replaces ordinals by their classes in the table.
+func (c *spanClasses) lookUp(ordinals []uint32) error {
+	for i, ordinal := range ordinals {
+		if ordinal == 0 || ordinal == noClass {
+			continue
+		}
+		if c.table[ordinal] == 0 {
+			span, err := c.newSpan(ordinal)
+			if err != nil {
+				return err
+			}
+			for other := span.from; other < span.end; other++ {
+				c.table[other] = span.class + 1
+			}
+		}
+		ordinals[i] = c.table[ordinal] - 1 // noClass if it is not a number
+	}
+	return nil
 }
 
 // spanOf returns the span of an ordinal, which is empty if its class is noClass.
@@ -120,17 +144,26 @@ func (c *spanClasses) spanOf(ordinal uint32) (classSpan, error) {
 	if c.count >= freeClassSpans && int(c.count) > c.docs/docsPerClassSpan {
 		return classSpan{class: noClass}, nil
 	}
-	bucket, err := c.bucketOf(ordinal)
-	if err != nil || bucket == (ordinalSpan{}) {
-		return classSpan{class: noClass}, err
+	span, err := c.newSpan(ordinal)
+	if err != nil || span.class == noClass {
+		return span, err
 	}
 	if len(c.spans) == maxClassSpans {
 		c.spans, at = c.spans[:0], 0
 	}
+	c.spans = slices.Insert(c.spans, at, span)
+	return span, nil
+}
+
+// newSpan is like spanOf, for an ordinal that has none yet.
+func (c *spanClasses) newSpan(ordinal uint32) (classSpan, error) {
+	bucket, err := c.bucketOf(ordinal)
+	if err != nil || bucket == (ordinalSpan{}) {
+		return classSpan{class: noClass}, err
+	}
 	c.count++
-	c.spans = slices.Insert(c.spans, at, classSpan{bucket, c.count})
 	const spanBytes = 128 // with its knownClass
-	return c.spans[at], c.values.memory.Add(spanBytes)
+	return classSpan{bucket, c.count}, c.values.memory.Add(spanBytes)
 }
 
 // bucketOf returns the ordinals around one whose numbers are in the same buckets, or nothing if it is not a number.

@@ -37,7 +37,7 @@ func (r *run) newCollapser() (*collapser, error) {
 	c.ranker, err = r.newRanker(r.program.sorts, r.sorts)
 	if c.ranker != nil && !r.inOrder {
 		const postponedBytes = 40
-		c.postponed = make([]postponedHit, r.tableSize(c.values, postponedBytes))
+		c.postponed = make([]postponedHit, r.tableSize(c.values, postponedBytes, byOrdinal))
 	}
 	return c, err
 }

@@ -2,7 +2,6 @@ package exec
 
 import (
 	"math/bits"
-	"slices"
 
 	"github.com/chronik-stream/chronik/index/segment"
 )
@@ -65,12 +64,14 @@ func keepIf(docs []uint32, accept func(doc uint64) (bool, error)) ([]uint32, err
 
 // subtract removes others from docs, in place. Both are ascending.
 func subtract(docs, others []uint32) []uint32 {
-	return slices.DeleteFunc(docs, func(doc uint32) bool {
-		for len(others) > 0 && others[0] < doc {
-			others = others[1:]
-		}
-		return len(others) > 0 && others[0] == doc
-	})
+	kept, at, other := 0, 0, 0
+	for at < len(docs) && other < len(others) { // without branches, which could not be predicted
+		ahead := int64(others[other]) - int64(docs[at])
+		isAhead, isBehind := int(uint64(-ahead)>>63), int(uint64(ahead)>>63)
+		docs[kept] = docs[at]
+		kept, at, other = kept+isAhead, at+1-isBehind, other+1-isAhead
+	}
+	return docs[:kept+copy(docs[kept:], docs[at:])]
 }
 
 func (emptyCursor) fill(uint64, *block) ([]uint32, uint64, error) { return nil, end, nil }

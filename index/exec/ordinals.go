@@ -142,29 +142,38 @@ const noClass = segment.NoOrdinal
 
 // classifierOf returns the classifier for an aggregation on one field, or nil if none pays off.
 func (r *run) classifierOf(values *column, agg dsl.Agg) classifier {
-	const classBytes = 48                   // of a knownClass
-	_, byTime := agg.(dsl.DateHistogramAgg) // times follow the log, so their spans are faster than a table
+	const classBytes = 48 // of a knownClass
+	_, byTime := agg.(dsl.DateHistogramAgg)
 	switch near := neighborsIn(agg); {
 	case values == nil || values.constant:
 		return oneClass{}
 	case !values.hasOrdinals():
 		return nil
-	case !byTime && r.tableSize(values, classBytes) > 0:
-		return valueClasses{values.indexed}
-	case near != nil:
+	case byTime: // times follow the log, so the next document is mostly in the same span
 		return &spanClasses{values: values, near: near}
+	case near != nil:
+		return &spanClasses{values: values, near: near, table: make([]uint32, r.tableSize(values, 4, byBlock))}
+	case r.tableSize(values, classBytes, byOrdinal) > 0:
+		return valueClasses{values.indexed}
 	}
 	return nil
 }
 
+// A table for the ordinals of a column pays off up to so many of them for each matching document.
+const (
+	byOrdinal = 0.5 // if each entry costs as much as a document would without it
+	byBlock   = 2   // if it is filled a block of the dictionary at a time
+)
+
 // tableSize returns the length of a table with an entry for each ordinal of a column, and counts its memory. It is 0 if
-// few ordinals would be seen twice, or if the table would take much of the memory that is left.
-func (r *run) tableSize(c *column, entryBytes int64) int {
+// there are more than perMatch ordinals for each match, or if the table would take much of the memory that is left.
+func (r *run) tableSize(c *column, entryBytes int64, perMatch float64) int {
 	if !c.hasOrdinals() {
 		return 0
 	}
 	n := c.indexed.Ordinals()
-	if bytes := int64(n) * entryBytes; n > r.query.cost()/2+64 || bytes > r.limits.Memory.Most()/16 || r.limits.Memory.Add(bytes) != nil {
+	bytes := int64(n) * entryBytes
+	if float64(n) > perMatch*float64(r.query.cost())+64 || bytes > r.limits.Memory.Most()/16 || r.limits.Memory.Add(bytes) != nil {
 		return 0
 	}
 	return int(n)

@@ -82,12 +82,12 @@ func isAddress(cell string) bool {
 // numberColumn is what the cells of a column have shown so far.
 type numberColumn struct {
 	name      string
-	marks     mark   // that some cell needs
-	lists     bool   // it has cells such as 1,2,3 or 1.2.3, so 1,2 is no number either
-	words     bool   // it has other text
-	ambiguous string // its first cell such as 1,250
-	guessed   string // its first cell such as 1.250 that was read with a decimal point for lack of a sign
-	warned    bool
+	marks     mark     // that some cell needs
+	lists     bool     // it has cells such as 1,2,3 or 1.2.3, so 1,2 is no number either
+	words     bool     // it has other text
+	ambiguous string   // its first cell such as 1,250
+	guessed   string   // its first cell such as 1.250 that was read with a decimal point for lack of a sign
+	warned    []string // the formats of its warnings
 }
 
 // learn returns the marks of a cell, which has no spaces around it.
@@ -160,7 +160,7 @@ func (n *numberReader) read(column int, cell string) string {
 	}
 	marks := c.learn(cell)
 	if marks == 0 {
-		if !c.warned && !(allDigits(cell[:1]) && allDigits(cell[len(cell)-1:])) && !hasWord(cell) && withUnit.MatchString(cell) {
+		if len(c.warned) == 0 && !(allDigits(cell[:1]) && allDigits(cell[len(cell)-1:])) && !hasWord(cell) && withUnit.MatchString(cell) {
 			n.warnOf(c, "has cells such as %s, which were stored as text, so a search cannot compare them as numbers. Format the column as plain numbers.", cell)
 		}
 		return ""
@@ -168,7 +168,11 @@ func (n *numberReader) read(column int, cell string) string {
 	if !strings.ContainsFunc(cell, func(r rune) bool { return r == '.' || isSeparator(r) }) {
 		return cell
 	}
-	switch n.choose(c, cell, marks) {
+	m := n.choose(c, cell, marks)
+	if n.given == 0 && (m == point || m == comma && n.delimiter == ',') && strings.Contains(cell, ",") && !strings.Contains(cell, ".") {
+		n.warnOf(c, "has cells such as %s, which were stored as numbers. If they are lists, add --decimal none.", cell)
+	}
+	switch m {
 	case 0:
 		return ""
 	case comma:
@@ -213,10 +217,10 @@ func (n *numberReader) choose(c *numberColumn, cell string, marks mark) mark {
 	return point
 }
 
-// warnOf gives at most one warning for a column.
+// warnOf gives each warning once for a column.
 func (n *numberReader) warnOf(c *numberColumn, format, cell string) {
-	if !c.warned {
-		c.warned = true
+	if !slices.Contains(c.warned, format) {
+		c.warned = append(c.warned, format)
 		n.warn(fmt.Sprintf("Column %.100q ", c.name) + fmt.Sprintf(format, cell))
 	}
 }

@@ -18,7 +18,7 @@ func TestNumbersAsSpreadsheetsWriteThem(t *testing.T) {
 		{cells: "12.5;1,250.75;-3", want: amounts},
 		{cells: "12.5;1'250.75;-3", want: amounts},
 		{cells: "1.250;1,250;0,5;1 000", want: "1250 1.250 0.5 1000"},
-		{cells: "1.250;1,250;0.5;1,25,000", want: "1.250 1250 0.5 125000"},
+		{cells: "1.250;1,250;0.5;1,25,000", want: "1.250 1250 0.5 125000", warning: "If they are lists"},
 		{cells: "1,5E+03;n/a;1e-7", want: `1.5E+03 "n/a" 1e-7`},
 		{cells: "1\u00a0250;1'250;−3", want: "1250 1250 -3"},
 		{cells: "3.25-", want: `"3.25-"`, warning: "plain numbers"},
