@@ -37,10 +37,11 @@ type csvRecords struct {
 	columns   []string
 	members   []string // for each column, its name as JSON, between a brace or a comma and a colon
 	isColumn  map[string]bool
-	unsure    bool   // another delimiter would fit too
-	total     bool   // the last row begins with that word
-	hasData   bool   // a row has become a record
-	value     []byte // a buffer
+	shapes    [256]uint64 // of the columns' names: for each first byte, a bit for each length
+	unsure    bool        // another delimiter would fit too
+	total     bool        // the last row begins with that word
+	hasData   bool        // a row has become a record
+	value     []byte      // a buffer
 }
 
 // newCSVRecords guesses the delimiter if that is empty.
@@ -157,11 +158,14 @@ func (c *csvRecords) next() (*kgo.Record, int, error) {
 			return nil, line, err
 		}
 		row[0] = strings.TrimPrefix(row[0], byteOrderMark)
-		all := strings.Join(row, "")
+		all := c.value[:0]
+		for _, cell := range row {
+			all = append(all, cell...)
+		}
 		switch {
-		case !utf8.ValidString(all) || strings.ContainsRune(all, 0):
+		case !utf8.Valid(all) || bytes.IndexByte(all, 0) >= 0:
 			return nil, line, errors.New(`not UTF-8: save the file as "CSV UTF-8"`)
-		case strings.TrimSpace(all) == "":
+		case len(bytes.TrimSpace(all)) == 0:
 			if c.columns != nil && (len(row) > 1 || !c.noQuotes) {
 				c.warn("Rows in which all cells are empty were skipped.")
 			}
@@ -191,7 +195,7 @@ func (c *csvRecords) next() (*kgo.Record, int, error) {
 func (c *csvRecords) warnIfOdd(row []string) {
 	names := 0
 	for _, cell := range row {
-		if c.isColumn[strings.TrimSpace(cell)] {
+		if c.isName(strings.TrimSpace(cell)) {
 			names++
 		}
 		if c.source.seen && strings.Contains(cell, "\n") {
@@ -213,6 +217,11 @@ func (c *csvRecords) warnIfOdd(row []string) {
 	if len(row) < len(c.columns) {
 		c.warn("Rows with fewer cells than the header row got null for the rest. Check whether the input is truncated.")
 	}
+}
+
+// isName reports whether a cell is the name of a column. Most cells need no lookup.
+func (c *csvRecords) isName(cell string) bool {
+	return cell != "" && c.shapes[cell[0]]&(1<<(len(cell)%64)) != 0 && c.isColumn[cell]
 }
 
 // trimCells drops the empty cells at the end of a row, which spreadsheets write for formatted columns.
@@ -249,6 +258,7 @@ func (c *csvRecords) readHeader(row []string) error {
 			return fmt.Errorf("the header row has two columns named %q", name)
 		}
 		c.columns, c.isColumn[name] = append(c.columns, name), true
+		c.shapes[name[0]] |= 1 << (len(name) % 64)
 		c.members = append(c.members, "{,"[min(i, 1):][:1]+string(jsonlex.AppendQuoted(nil, []byte(name)))+":")
 	}
 	if c.keyColumn != "" && !c.isColumn[c.keyColumn] {

@@ -45,7 +45,12 @@ func plainNumber(cell string) (plain, ambiguous bool) {
 }
 
 func allDigits(text string) bool {
-	return text != "" && !strings.ContainsFunc(text, func(r rune) bool { return r < '0' || r > '9' })
+	for _, b := range []byte(text) {
+		if b < '0' || b > '9' {
+			return false
+		}
+	}
+	return text != ""
 }
 
 // marksOf returns the decimal marks with which a cell is a number.
@@ -71,7 +76,12 @@ func marksOf(cell string) (marks mark) {
 
 // hasWord reports whether a cell has an ASCII letter that no number has, or such a sign as a colon.
 func hasWord(cell string) bool {
-	return strings.ContainsFunc(cell, func(r rune) bool { return r > '9' && r < 0x80 && r|0x20 != 'e' })
+	for _, b := range []byte(cell) {
+		if b > '9' && b < 0x80 && b|0x20 != 'e' {
+			return true
+		}
+	}
+	return false
 }
 
 func isAddress(cell string) bool {
