@@ -12,12 +12,9 @@ import (
 // maxPreviewed bounds the records of a preview. previewByteCost covers a record's fields, which may be eight times its size.
 const maxPreviewed, previewByteCost = 500, 32
 
-// ParseRules are values of the topic configs search.parse and search.time.field.
-type ParseRules struct{ Parse, TimeField string }
-
 // Preview is what some rules would make of the hits of a search.
 type Preview struct {
-	ParseRules
+	mapping.ParseRules
 	Records []PreviewedRecord
 }
 
@@ -29,7 +26,7 @@ type PreviewedRecord struct {
 
 // Preview searches one topic, and parses the hits. It changes nothing. If rules is nil, it suggests some. The errors are those
 // of Search.
-func (s *Searcher) Preview(ctx context.Context, r Request, rules *ParseRules) (*Preview, error) {
+func (s *Searcher) Preview(ctx context.Context, r Request, rules *mapping.ParseRules) (*Preview, error) {
 	t, err := s.topic(ctx, r.Who, r.Topics[0])
 	if err != nil {
 		return nil, err
@@ -50,11 +47,11 @@ func (s *Searcher) Preview(ctx context.Context, r Request, rules *ParseRules) (*
 	if rules == nil {
 		rules = suggestedRules(t.Config, found.Hits)
 	}
-	config, err := t.Config.WithParse(rules.Parse, rules.TimeField)
+	config, err := t.Config.WithRules(*rules)
 	if err != nil {
 		return nil, refusef(dsl.IllegalArgument, "%v", err)
 	}
-	m, p := mapping.NewMapping(config), &Preview{ParseRules: ParseRules{config.Parse, config.TimeField}}
+	m, p := mapping.NewMapping(config), &Preview{ParseRules: config.ParseRules}
 	for _, h := range found.Hits {
 		if ctx.Err() != nil {
 			return nil, refusef(dsl.IllegalArgument, "parsing these records takes too long: preview fewer, or simplify the pattern")
@@ -67,13 +64,12 @@ func (s *Searcher) Preview(ctx context.Context, r Request, rules *ParseRules) (*
 	return p, nil
 }
 
-func suggestedRules(config mapping.Config, hits []Hit) *ParseRules {
+func suggestedRules(config mapping.Config, hits []Hit) *mapping.ParseRules {
 	var samples []parse.Sample
 	for _, h := range hits {
 		if h.Value != nil {
 			samples = append(samples, parse.Sample{Value: h.Value, Timestamp: h.Timestamp})
 		}
 	}
-	rule, timeField := config.Suggest(samples)
-	return &ParseRules{rule, timeField}
+	return new(config.Suggest(samples))
 }

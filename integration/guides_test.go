@@ -70,7 +70,7 @@ var guides = map[string]guide{
 	"search/logs.md":    {setup: oneNode, before: map[string]string{"http.ingest.enable": "stop"}},
 	"search/text-logs.md": {
 		setup:  oneNode,
-		before: map[string]string{"topic describe": "eventually prints 'Unparsed: 1' chronik topic describe nginx"},
+		before: map[string]string{"topic describe": "eventually prints 'Unparsed: 1 of' chronik topic describe nginx"},
 	},
 	"search/grafana.md": {setup: oneNode},
 	"search/alerts.md": {

@@ -36,14 +36,18 @@ func TestMerge(t *testing.T) {
 	masks := []string{
 		"Invalid user admin from *", "Invalid user test from *", "Invalid user git from *", "Invalid user pi from *",
 		"VM * has started", "VM * has paused", "VM * has stopped",
-		"closed for user ann", "closed for user *", "took * ()", "took * (*)",
+		"closed for user ann", "closed for user bob", "closed for user *", "upstream returned *", "upstream returned garbage",
+		"job failed: IOException", "job failed: TypeError", "job failed: ENOENT", "job failed: OutOfMemoryError", "took * ()", "took * (*)",
 	}
 	var got []string
 	for _, g := range Merge(masks) {
 		got = append(got, g.Text)
 	}
 	slices.Sort(got)
-	want := []string{"Invalid user ** from *", "VM * has paused", "VM * has started", "VM * has stopped", "closed for user **", "took * ()"}
+	want := []string{
+		"Invalid user ** from *", "VM * has paused", "VM * has started", "VM * has stopped", "closed for user **",
+		"job failed: ENOENT", "job failed: IOException", "job failed: OutOfMemoryError", "job failed: TypeError", "took * (*)", "upstream returned *", "upstream returned garbage",
+	}
 	if !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
 	}

@@ -11,7 +11,7 @@ import (
 
 const (
 	// manyWords is how many different words in one place show that it varies. Fewer are more likely different events, such as
-	// started, paused and stopped. One word is enough if another message has a variable there.
+	// started, paused and stopped. Two words are enough if another message has a variable there.
 	manyWords = 4
 	// leastWords must remain in a pattern. Its first word always does.
 	leastWords = 2
@@ -132,7 +132,7 @@ func Merge(texts []string) []Group {
 	for i, text := range texts {
 		given[i] = Parse(text)
 	}
-	slices.SortFunc(given, shortestFirst)
+	slices.SortFunc(given, longestFirst)
 	patterns := distinct(given)
 	for range maxRounds {
 		merged := distinct(mergeOnce(patterns))
@@ -144,8 +144,9 @@ func Merge(texts []string) []Group {
 	return assign(given, patterns)
 }
 
-func shortestFirst(a, b Pattern) int {
-	return cmp.Or(len(a.text)-len(b.text), strings.Compare(a.text, b.text))
+// longestFirst prefers, among equal patterns, the text that shows the most variables.
+func longestFirst(a, b Pattern) int {
+	return cmp.Or(len(b.text)-len(a.text), strings.Compare(a.text, b.text))
 }
 
 // distinct keeps the first of the patterns that differ only in punctuation.
@@ -217,8 +218,7 @@ func mergeOnce(patterns []Pattern) (merged []Pattern) {
 		place := int(set[0].place)
 		wide := patterns[set[0].pattern].widened(place)
 		set = slices.DeleteFunc(set, func(v variant) bool { return used[v.pattern] || !wide.Covers(patterns[v.pattern]) })
-		hasWildcard := slices.ContainsFunc(set, func(v variant) bool { return !patterns[v.pattern].tokens[place].isWord() })
-		if len(set) < 2 || len(set) < manyWords && !hasWildcard {
+		if !varies(patterns, set) {
 			continue
 		}
 		merged = append(merged, wide)
@@ -234,10 +234,33 @@ func mergeOnce(patterns []Pattern) (merged []Pattern) {
 	return merged
 }
 
+// varies reports whether the place in which some patterns differ is a variable part of one message.
+func varies(patterns []Pattern, set []variant) bool {
+	words, least := 0, manyWords
+	for _, v := range set {
+		switch t := patterns[v.pattern].tokens[v.place]; {
+		case t.text == anyWord:
+			least = 1
+		case t.text == variable:
+			least = min(least, 2)
+		case t.namesError():
+			return false
+		default:
+			words++
+		}
+	}
+	return words >= least
+}
+
+// namesError reports whether a word is like IOException, TypeError or ECONNRESET. Each is a kind of message, however many there are.
+func (t token) namesError() bool { return errorName.MatchString(t.text) }
+
+var errorName = regexp.MustCompile(`\w(Exception|Error)\.?$|^E[A-Z]{4,}\.?$`)
+
 // assign gives each of given to the first pattern that covers it. The widest patterns come first.
 func assign(given, patterns []Pattern) []Group {
 	wildcards := func(p Pattern) int { return strings.Count(p.text, anyWord) }
-	slices.SortFunc(patterns, func(a, b Pattern) int { return cmp.Or(wildcards(b)-wildcards(a), shortestFirst(a, b)) })
+	slices.SortFunc(patterns, func(a, b Pattern) int { return cmp.Or(wildcards(b)-wildcards(a), longestFirst(a, b)) })
 	exact, wide := map[string]int{}, map[int][]int{} // the others by their number of tokens
 	for i, p := range patterns {
 		if wildcards(p) == 0 {

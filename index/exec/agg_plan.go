@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/chronik-stream/chronik/index/dsl"
@@ -138,6 +139,9 @@ func numberKind(k mapping.Kind) bool {
 func (c *compiler) aggField(p *aggPlan, name, path string, missing dsl.Value, takes func(mapping.Kind) bool) error {
 	if err := c.checkType(path, false); err != nil {
 		return err
+	}
+	if of, is := strings.CutSuffix(path, patternSuffix); is {
+		return refusef(dsl.IllegalArgument, "field [%s] is only for queries: use the aggregation [categorize_text] on [%s]", path, of)
 	}
 	if value := c.mapping.mapping.Constant(path); value != "" {
 		missing = dsl.Value{Kind: dsl.String, Text: value}

@@ -35,7 +35,7 @@ type Record struct {
 	// LeftOut has the paths of the values that Abridged has removed. It is nil in a whole record.
 	LeftOut []string
 
-	parsedTime []byte // with LeftOut: parse.Result.Time of the whole record
+	parsedTime parse.Time // with LeftOut: parse.Result.Time of the whole record
 }
 
 // Header is one header of a record.

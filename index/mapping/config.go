@@ -23,6 +23,7 @@ const (
 	KeyStart     = "search.start"
 	KeyParse     = "search.parse"
 	KeyTimeField = "search.time.field"
+	KeyTimeZone  = "search.time.zone"
 	keyRawKey    = "search.key.raw"
 )
 
@@ -66,9 +67,7 @@ type Config struct {
 	// Declared identifies search.mapping, and is empty without one.
 	Declared string `json:",omitempty"`
 
-	// Parse and TimeField are search.parse and search.time.field; see parsed.go.
-	Parse     string `json:",omitempty"`
-	TimeField string `json:",omitempty"`
+	ParseRules
 
 	// Latest and IDPartitions do not change what is indexed. Latest needs Key, and ParseConfig leaves it to the caller,
 	// because its default follows the broker's log.cleanup.policy.
@@ -83,7 +82,7 @@ type Config struct {
 func (c Config) Equal(o Config) bool {
 	return slices.Equal(c.Fields, o.Fields) && c.Format == o.Format && c.Headers == o.Headers && c.Key == o.Key &&
 		c.Dynamic == o.Dynamic && c.MaxFields == o.MaxFields && c.Linger == o.Linger && c.Start == o.Start &&
-		c.Latest == o.Latest && c.IDPartitions == o.IDPartitions && c.Parse == o.Parse && c.TimeField == o.TimeField &&
+		c.Latest == o.Latest && c.IDPartitions == o.IDPartitions && c.ParseRules == o.ParseRules &&
 		c.RawKey == o.RawKey && slices.Equal(c.Disabled, o.Disabled) && slices.Equal(c.rules, o.rules) && c.Declared == o.Declared &&
 		(c.declarations == nil) == (o.declarations == nil)
 }

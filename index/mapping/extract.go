@@ -31,7 +31,7 @@ func (m *Mapping) NewExtractor(paths ...string) *Extractor {
 
 // NewFieldExtractor makes an Extractor of fields, whose values Each yields.
 func (m *Mapping) NewFieldExtractor(fields []Field) *Extractor {
-	only := Config{Format: m.config.Format, Disabled: m.config.Disabled, Parse: m.config.Parse, TimeField: m.config.TimeField}
+	only := Config{Format: m.config.Format, Disabled: m.config.Disabled, ParseRules: m.config.ParseRules}
 	var headers, paths []Field
 	for _, f := range fields {
 		switch {

@@ -1,9 +1,13 @@
 package mapping
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
+	"time"
+
+	"github.com/chronik-stream/chronik/index/internal/timetext"
 )
 
 // Layout is the version of the document layout: terms, analyzers, and statistics. It is part of
@@ -27,7 +31,8 @@ type Mapping struct {
 	name    string  // see String
 	learned []Field // sorted by path, none of them mapped
 	byPath  map[string]Field
-	rules   *compiled // nil if it parses nothing
+	rules   *compiled      // nil if it parses nothing
+	zone    *time.Location // with rules
 }
 
 // mappings holds the mappings that are in use, by name. A mapping can take hundreds of kilobytes, so all partitions and
@@ -68,6 +73,8 @@ func (c Config) mapping(learned []Field) *Mapping {
 	m := &Mapping{config: c, byPath: map[string]Field{}}
 	if c.parses() {
 		m.rules = rulesOf(c.Parse)
+		zone, _ := timetext.Zone(c.TimeZone) // ParseConfig has reported an unknown one
+		m.zone = cmp.Or(zone, time.UTC)
 	}
 	add := func(f Field) { m.byPath[f.Path] = f }
 	add(Field{Path: TimestampField, Kind: Timestamp})

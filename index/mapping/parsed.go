@@ -8,13 +8,20 @@ import (
 	"errors"
 	"fmt"
 	"strings"
-	"time"
 
+	"github.com/chronik-stream/chronik/index/internal/timetext"
 	"github.com/chronik-stream/chronik/index/parse"
 )
 
 // A document is its record and the fields that search.parse finds in it. Those are indexed and shown like the record's own,
 // so nothing else knows where a field came from. IgnoredField lists the fields whose text fits no format.
+
+// ParseRules are the values of search.parse, search.time.field and search.time.zone.
+type ParseRules struct {
+	Parse     string `json:"parse,omitempty"`
+	TimeField string `json:"time_field,omitempty"`
+	TimeZone  string `json:"time_zone,omitempty"`
+}
 
 // compiledRules holds the rules that are in use, by their text. A grok pattern takes a millisecond to compile.
 var compiledRules internTable[compiled]
@@ -45,7 +52,7 @@ func (c Config) TimeForm() string {
 	if !c.parses() {
 		return ""
 	}
-	sum := sha256.Sum256([]byte(c.Parse + "\n" + c.TimeField))
+	sum := sha256.Sum256([]byte(c.Parse + "\n" + c.TimeField + "\n" + c.TimeZone))
 	return hex.EncodeToString(sum[:8])
 }
 
@@ -54,7 +61,7 @@ func (m *Mapping) newParser() *parse.Parser {
 	if m.rules == nil {
 		return nil
 	}
-	return m.rules.NewParser(m.config.TimeField)
+	return m.rules.NewParser(m.config.TimeField, m.zone)
 }
 
 func (m *Mapping) parse(p *parse.Parser, r *Record) parse.Result {
@@ -70,8 +77,12 @@ func (b *Builder) addParsedValue(r *Record) {
 	if r.LeftOut != nil {
 		parsed.Time = r.parsedTime
 	}
-	if parsed.Time != nil && b.event != none { // first, because the record's own @timestamp is only the fallback
-		b.addLeaf(b.event, stringLeaf, parsed.Time)
+	switch { // first, because the record's own @timestamp is only the fallback
+	case !parsed.Time.Found || b.event == none:
+	case parsed.Time.At.IsZero():
+		b.ignore(b.event, WrongType)
+	default:
+		b.addEventTime(parsed.Time.At)
 	}
 	b.addValue(r.Value)
 	b.prepareScanner()
@@ -133,8 +144,8 @@ func (m *Mapping) withParsed(source []byte, r *Record) []byte {
 func (m *Mapping) Abridged(r Record) Record {
 	short := r.abridged()
 	if m.rules != nil {
-		p := m.rules.NewParser(cmp.Or(m.config.TimeField, eventTimePath))
-		short.parsedTime = bytes.Clone(m.parse(p, &r).Time)
+		p := m.rules.NewParser(cmp.Or(m.config.TimeField, eventTimePath), m.zone)
+		short.parsedTime = m.parse(p, &r).Time
 	}
 	if m.config.Parse != "" { // any field may have come from them
 		short.LeftOut = []string{AnyPath}
@@ -144,37 +155,31 @@ func (m *Mapping) Abridged(r Record) Record {
 
 // Preview is what search.parse and search.time.field make of one record.
 type Preview struct {
-	Text     string    // the record, as valid UTF-8
-	Fields   []byte    // a JSON object, or nil
-	Fits     bool      // some step has fit, and Unparsed is empty
-	Unparsed []string  // the fields whose text fits no step
-	Time     time.Time // of the time field; zero if the record lacks it, or if it is not a time
+	Text     string   // the record, as valid UTF-8
+	Fields   []byte   // a JSON object, or nil
+	Fits     bool     // some step has fit, and Unparsed is empty
+	Unparsed []string // the fields whose text fits no step
+	Time     parse.Time
 }
 
 // Preview returns what m parses from r. It keeps no reference to r.
 func (m *Mapping) Preview(r *Record) Preview {
 	parsed := m.parse(m.newParser(), r)
-	p := Preview{
+	return Preview{
 		Text: string(appendValid(nil, r.Value)), Fields: parsed.JSON(),
-		Fits: parsed.Parsed && len(parsed.Unparsed) == 0, Unparsed: parsed.Unparsed,
+		Fits: parsed.Parsed && len(parsed.Unparsed) == 0, Unparsed: parsed.Unparsed, Time: parsed.Time,
 	}
-	if at, ok := eventTime.parseTimeLeaf(stringLeaf, string(parsed.Time)); ok {
-		p.Time = at
-	}
-	return p
 }
 
-// Suggest returns values for search.parse and search.time.field that suit some records of a topic.
-func (c Config) Suggest(samples []parse.Sample) (rule, timeField string) {
-	return parse.Suggest(samples, c.readsJSON(), func(text []byte) bool {
-		at, ok := eventTime.parseTimeLeaf(stringLeaf, string(text))
-		return ok && at.Year() > 1972 // a small number is more likely a duration
-	})
+// Suggest returns rules that suit some records of a topic.
+func (c Config) Suggest(samples []parse.Sample) (r ParseRules) {
+	r.Parse, r.TimeField = parse.Suggest(samples, c.readsJSON())
+	return r
 }
 
-// WithParse returns c with other values of search.parse and search.time.field. The error lists their mistakes.
-func (c Config) WithParse(rule, timeField string) (Config, error) {
-	p := parser{settings: map[string]string{KeyParse: rule, KeyTimeField: timeField}}
+// WithRules returns c with other rules. The error lists their mistakes.
+func (c Config) WithRules(r ParseRules) (Config, error) {
+	p := parser{settings: map[string]string{KeyParse: r.Parse, KeyTimeField: r.TimeField, KeyTimeZone: r.TimeZone}}
 	c.readParse(&p)
 	return c, p.err()
 }
@@ -189,6 +194,13 @@ func (c *Config) readParse(p *parser) {
 			return errors.New("a topic with search.format=none does not read its values; remove that config first")
 		}
 		return rulesOf(raw).err
+	})
+	p.text(KeyTimeZone, func(raw string) error {
+		c.TimeZone = raw
+		if _, known := timetext.Zone(raw); !known {
+			return fmt.Errorf("%.100q is not a time zone such as Europe/Berlin or +01:00", raw)
+		}
+		return nil
 	})
 	p.text(KeyTimeField, func(raw string) error {
 		c.TimeField = raw

@@ -14,11 +14,19 @@ import (
 // Values keep their escapes, so that what is copied from the line also matches the field.
 func readCombined(p *Parser, text []byte) bool {
 	client, text := cutWord(text)
-	_, text = cutWord(text) // the identity of RFC 1413
+	identity, text := cutWord(text)                                                                 // of RFC 1413, which no server asks for. If it is no dash, the line has some prefix
+	if host, port, _ := bytes.Cut(client, []byte(":")); isDigits(port) && string(identity) != "-" { // Apache's vhost_combined
+		p.addString("vhost", host)
+		client = identity
+		identity, text = cutWord(text)
+	}
 	// A client chooses the user's name, which may have spaces and brackets, but no quotation mark without a backslash.
 	head, _, found := bytes.Cut(text, []byte(`] "`))
 	bracket := bytes.LastIndexByte(head, '[')
-	if !found || len(client) == 0 || bracket < 1 || head[bracket-1] != ' ' || !isTime(head[bracket+1:]) {
+	if !found || len(client) == 0 || string(identity) != "-" || bracket < 1 || head[bracket-1] != ' ' || !isTime(head[bracket+1:]) {
+		return false
+	}
+	if bytes.HasPrefix(head, []byte("- ")) && bracket > len("- ") { // RFC 5424 without a host has more dashes
 		return false
 	}
 	request, text, closed := cutQuoted(text[len(head)+len("] "):])

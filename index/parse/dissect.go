@@ -37,7 +37,7 @@ type dissectField struct {
 
 const maxDissectKeys = 256
 
-var dissectKeyForm = regexp.MustCompile(`^([+?*&]?)([^\s%{}/]*?)(?:/(\d{1,3}))?(->)?$`)
+var dissectKeyForm = regexp.MustCompile(`^([+?*&]?)([^\s%{}/|]*?)(?:/(\d{1,3}))?(->)?$`)
 
 func compileDissect(pattern string) (format, *Error) {
 	d := new(dissect)

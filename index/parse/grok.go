@@ -2,6 +2,7 @@ package parse
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -27,6 +28,12 @@ const (
 	maxClasses      = 64 // such as \pL, each of which is parsed into several KiB
 )
 
+// letter is \w with the letters of most other scripts. \pL would take several KiB each time.
+const letter = `[\w\x{c0}-\x{1fff}\x{3040}-\x{d7ff}]`
+
+// rubyEscapes are those that Go lacks.
+var rubyEscapes = map[string]string{`\h`: `[[:xdigit:]]`, `\Z`: `\z`} // a step drops the line break at the end
+
 var definitions = sync.OnceValue(func() map[string]string {
 	all := map[string]string{}
 	for _, set := range []map[string]string{
@@ -39,6 +46,8 @@ var definitions = sync.OnceValue(func() map[string]string {
 	// The library has these without assertions, or narrower than in Logstash. %{GREEDYDATA}%{NUMBER} would get only the last digit.
 	all["BASE10NUM"] = `(?<![\d.+-])(?>[+-]?(?:\d+(?:\.\d+)?|\.\d+))`
 	all["IPV4"] = `(?<!\d)` + all["IPV4"] + `(?!\d)`
+	all["IPV6"] = `(?:` + all["IPV6"] + `)(?![.:]?[[:xdigit:]])`
+	all["WORD"] = `(?<!` + letter + `)` + letter + `+(?!` + letter + `)`
 	all["TIME"] += `(?!\d)`
 	all["SECOND"] = `(?:60|[0-5]?\d)(?:[:.,]\d+)?`
 	all["MONTHNUM"] = `1[0-2]|0?[1-9]`
@@ -121,7 +130,7 @@ func (t *translator) piece(text string, depth int) (string, *Error) {
 	if piece == "[" {
 		return "", errorAt(t.at, `this class is not closed; to match a bracket, write \[`)
 	}
-	t.out.WriteString(piece)
+	t.out.WriteString(cmp.Or(rubyEscapes[piece], piece))
 	return piece, nil
 }
 

@@ -2,6 +2,8 @@ package parse
 
 import (
 	"bytes"
+	"strconv"
+	"time"
 	"unicode/utf8"
 
 	"github.com/chronik-stream/chronik/internal/base/jsonlex"
@@ -29,6 +31,7 @@ func readLogfmt(p *Parser, text []byte) (fits bool) {
 		if !bytes.HasPrefix(value, []byte(`"`)) {
 			text = value[wordLength(value):]
 			p.addNumber(key, value[:len(value)-len(text)])
+			p.addMillis(key, value[:len(value)-len(text)])
 			continue
 		}
 		content, rest, closed := cutQuoted(value)
@@ -36,18 +39,34 @@ func readLogfmt(p *Parser, text []byte) (fits bool) {
 			content, rest = value[1:], nil
 		}
 		p.addQuoted(key, content, value[:len(value)-len(rest)])
+		p.addMillis(key, content) // logrus quotes µs
 		text = rest
 	}
 	return false
 }
 
-// addQuoted adds a string. Most loggers escape it as JSON does. Otherwise only its quotation marks are taken to be escaped.
+// addMillis adds a duration such as 1.5s or 2m3s as the number KEY.ms, because its text does not sort.
+func (p *Parser) addMillis(key, value []byte) {
+	if len(value) < len("1s") || !isDigit(value[0]) || value[len(value)-1] != 's' {
+		return
+	}
+	if d, err := time.ParseDuration(stringOf(value)); err == nil {
+		name := p.keep(append(append(p.made, key...), ".ms"...))
+		p.add(name, p.keep(strconv.AppendFloat(p.made, float64(d)/float64(time.Millisecond), 'f', -1, 64)), encoded)
+	}
+}
+
+// addQuoted adds a string. Most loggers escape it as JSON or Go does. Otherwise only its quotation marks are taken to be escaped.
 func (p *Parser) addQuoted(key, content, quoted []byte) {
 	if bytes.IndexByte(content, '\\') >= 0 {
 		l := jsonlex.New(quoted)
 		l.Text()
 		if !l.Failed() {
 			p.add(key, quoted, encoded)
+			return
+		}
+		if text, err := strconv.Unquote(stringOf(quoted)); err == nil {
+			p.add(key, bytesOf(text), plain)
 			return
 		}
 	}

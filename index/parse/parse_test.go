@@ -8,6 +8,7 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"github.com/chronik-stream/chronik/index/internal/timetext"
 	"github.com/chronik-stream/chronik/internal/testkit/testutil"
 )
 
@@ -31,17 +32,21 @@ var examples = [][3]string{
 	{"_value:combined", `::1 - a [b] c [31/Jan/2026:12:00:00 +0100] "GET /" 401 1`,
 		`{"client":"::1","user":"a [b] c","time":"31/Jan/2026:12:00:00 +0100","method":"GET","path":"/","status":401,"bytes":1}`},
 	{"_value:combined", "2026/01/31 12:00:00 [error] 7#7: no upstream", "_value"},
+	{"_value:combined", "example.org:443 " + accessTime + `"GET /" 200 1`, `{"vhost":"example.org",` + accessHead[1:] + `"method":"GET","path":"/","status":200,"bytes":1}`},
 	{"_value:combined", `{"status":200}`, ""},
 
 	{"_value:logfmt", `12:00 INFO "a b=c" level=info msg="paid \"7\"\u00e9" url=/cart?id=7 ms=12 v=1.10 id=007 q="5" none= tag=a tag=b`,
-		`{"level":"info","msg":"paid \"7\"\u00e9","url":"/cart?id=7","ms":12,"v":"1.10","id":"007","q":"5","none":"","tag":["a","b"]}`},
-	{"value:logfmt", `path="C:\dir \"x\"" value=1 cut="off`, `{"path":"C:\\dir \"x\"","cut":"off"}`},
+		`{"level":"info","msg":"paid \"7\"\u00e9","url":"/cart?id=7","ms":12,"v":1.10,"id":"007","q":"5","none":"","tag":["a","b"]}`},
+	{"value:logfmt", `path="C:\dir \"x\"" value=1 cut="off`, `{"path":"C:\\dir \"x\"","parsed.value":1,"cut":"off"}`},
+	{"_value:logfmt", `a=1m2.5s b="250µs" c=5m d="\x1b\n"`, `{"a":"1m2.5s","a.ms":62500,"b":"250µs","b.ms":0.25,"c":"5m","d":"\u001b\n"}`},
 	{"_value:logfmt", "no pairs, only = prose", "_value"},
-	{"log:logfmt", `{"log":"level=warn time=1 log=x\n","time":"t"}`, `{"level":"warn"}`},
-	{"k.log:logfmt", `{"k":{"log":"k=1 k.log=2 k.x=3"}}`, `{"k.x":3}`},
+	{"log:logfmt", `{"log":"level=warn time=1 log=x\n","time":"t"}`, `{"level":"warn","parsed.time":1,"parsed.log":"x"}`},
+	{"k.log:logfmt", `{"k":{"log":"k=1 k.log=2 k.x=3"}}`, `{"parsed.k":1,"parsed.k.log":2,"k.x":3}`},
 	{"log:logfmt", `{"log":7}`, ""},
 
-	{"log:json", `{"log":"{\"log\":{\"level\":\"info\"},\"a\":{\"b\":[1]},\"stream\":1}\n","stream":"stdout"}`, `{"log.level":"info","a":{"b":[1]}}`},
+	{"log:json", `{"log":"{\"log\":{\"level\":\"info\"},\"a\":{\"b\":[1]},\"stream\":1}\n","stream":"stdout"}`, `{"parsed.log":{"level":"info"},"a":{"b":[1]},"parsed.stream":1}`},
+	{"message:syslog,parsed.message:logfmt", `{"message":"Jan 31 12:00:00 h p: a=1","host":{"name":"x"},"time":1,"parsed.time":2}`,
+		`{"parsed.host":"h","program":"p","parsed.message":"a=1","a":1}`},
 	{"log:json,req.line:logfmt", `{"log":"{\"req\":{\"line\":\"a=1\"}}"}`, `{"req":{"line":"a=1"},"a":1}`},
 	{"log:json,log:logfmt", `{"log":"a=1"}`, `{"a":1}`},
 	{"log:json", `{"log":"{\"a\":1} and more"}`, "log"},
@@ -58,6 +63,9 @@ var examples = [][3]string{
 	{"_value:syslog", `Feb 29 00:00:00 h p[x]: m`, `{"time":"2024-02-29T00:00:00","host":"h","program":"p","pid":"x","message":"m"}`},
 	{"_value:syslog", `2026-01-31T12:00:00.1+01:00 web-1 postfix/smtp[8]: sent`,
 		`{"time":"2026-01-31T12:00:00.1+01:00","host":"web-1","program":"postfix/smtp","pid":8,"message":"sent"}`},
+	{"_value:syslog", `2026-01-31T12:00:00.156131+00:00 vm app[7] up`, `{"time":"2026-01-31T12:00:00.156131+00:00","host":"vm","program":"app","pid":7,"message":"up"}`},
+	{"_value:syslog", `2026-01-31T12:00:00.156131+00:00 vm app is up`, `{"time":"2026-01-31T12:00:00.156131+00:00","host":"vm","message":"app is up"}`},
+	{"_value:syslog", `2026-01-31T12:00:00.156131+00:00 INFO app is up`, "_value"},
 	{"_value:syslog", `2026-01-31T12:00:00Z INFO started the server`, "_value"},
 
 	{"_value:dissect(%{time} %{+time} [%{level->} ] %{?x} %{*k}=%{&k}, (%{[a][b]}) %{})", "2026-01-31 12:00 [INFO ] x n=1, (y) z",
@@ -68,6 +76,7 @@ var examples = [][3]string{
 	{"_value:grok(from %{IP:[source][ip]} port %{INT:port:int})", "Failed from ::1 port 022 ssh2", `{"source.ip":"::1","port":22}`},
 	{"_value:grok(%{GREEDYDATA}%{NUMBER:ms:float}ms .*%{IP:ip})", "took 123.50ms 192.168.0.1", `{"ms":123.5,"ip":"192.168.0.1"}`},
 	{"_value:grok(^%{WORD:m} %{URIPATH:p}$), _value:grok((?<all>^G.*))", "GET /", `{"m":"GET","p":"/","all":"GET /"}`},
+	{"_value:grok(%{WORD:u} from %{IP:ip}.* (?<id>\\h+)\\Z)", "müller from ::ffff:10.0.0.12 a7\n", `{"u":"müller","ip":"::ffff:10.0.0.12","id":"a7"}`},
 	{"_value:grok((?m)^E (?<trace>.*))", "E a\n b", `{"trace":"a\n b"}`},
 	{"_value:grok((?<=id=)(?<id>\\w+)(?!\\w|,)|(?>a+)(?<never>a))", "aaa id=ab, id=größe", `{"id":"gr"}`},
 	{"_value:grok(%{COMBINEDAPACHELOG})", accessLine, `{"source.address":"10.0.0.1","user.name":"ann","timestamp":"31/Jan/2026:12:00:00 +0100",` +
@@ -87,7 +96,7 @@ func compile(t testing.TB, rule string) *Rules {
 
 func TestFormats(t *testing.T) {
 	for _, e := range examples {
-		r := compile(t, e[0]).NewParser("").Parse([]byte(e[1]), true, produced)
+		r := compile(t, e[0]).NewParser("", time.UTC).Parse([]byte(e[1]), true, produced)
 		if got := strings.TrimSpace(string(r.JSON()) + " " + strings.Join(r.Unparsed, " ")); got != e[2] {
 			t.Errorf("%s on %.200s\n got %s\nwant %s", e[0], e[1], got, e[2])
 		}
@@ -95,13 +104,39 @@ func TestFormats(t *testing.T) {
 }
 
 func TestTimeField(t *testing.T) {
+	berlin, _ := timetext.Zone("Europe/Berlin")
 	for record, want := range map[string]string{
-		`{"at":{"time":1769860800}}`: "1769860800", `{"at.time":"2026\/01\/31"}`: "2026/01/31", `{"at":{"time":null}}`: "",
-		`at.time="Jan 31 12:00:00"`: "2026-01-31T12:00:00", `{"time":1}`: "",
-		`at.time="Sat Jan 03 12:00:00.5 2026"`: "2026-01-03T12:00:00.5",
+		`{"at":{"time":1769860800}}`: "2026-01-31T12:00:00Z", `{"at.time":"2026\/01\/31"}`: "2026-01-30T23:00:00Z local",
+		`at.time="Jan 31 12:00:00"`: "2026-01-31T11:00:00Z local", `at.time="Sat Jul 04 12:00:00.5 2026"`: "2026-07-04T10:00:00.5Z local",
+		`at.time="31-Jan-2026 12:00:00.123"`: "2026-01-31T11:00:00.123Z local", `at.time=2026-01-31T12:00:00Z`: "2026-01-31T12:00:00Z",
+		`at.time="2026-10-25 02:30:00 CEST"`: "2026-10-25T00:30:00Z", `at.time="2026-10-25 02:30:00 CET"`: "2026-10-25T01:30:00Z",
+		`at.time="2026-01-31 12:00:00 EST"`: "unreadable", `at.time=0.25`: "unreadable", `at.time=2026`: "unreadable",
+		`at.time=20270108120000`: "unreadable", `{"at":{"time":null}}`: "", `{"time":1}`: "",
 	} {
-		if got := compile(t, "_value:logfmt").NewParser("at.time").Parse([]byte(record), true, produced).Time; string(got) != want {
+		got := ""
+		switch found := compile(t, "_value:logfmt").NewParser("at.time", berlin).Parse([]byte(record), true, produced).Time; {
+		case found.Local:
+			got = found.At.UTC().Format(time.RFC3339Nano) + " local"
+		case !found.At.IsZero():
+			got = found.At.UTC().Format(time.RFC3339Nano)
+		case found.Found:
+			got = "unreadable"
+		}
+		if got != want {
 			t.Errorf("%s has the time %q, want %q", record, got, want)
+		}
+	}
+}
+
+// A line with any prefix is not an access log, or its client would be a part of that prefix.
+func TestCombinedTakesNoPrefix(t *testing.T) {
+	p := compile(t, "_value:combined").NewParser("", time.UTC)
+	for _, prefix := range []string{
+		"2026-01-31T12:00:00+00:00 vm nginx: ", "Jan 31 12:00:00 vm nginx: ", "<190>1 2026-01-31T12:00:00Z vm nginx - - - ", "<190>1 - - - - - - ",
+		"web-1  | ", "1.2.3.4, ", "example.org ", " ",
+	} {
+		if r := p.Parse([]byte(prefix+accessLine), true, produced); r.Parsed {
+			t.Errorf("%q gives %s", prefix, r.JSON())
 		}
 	}
 }
@@ -156,7 +191,7 @@ func TestWorkIsBounded(t *testing.T) {
 		"_value:logfmt": strings.Repeat("a=1 ", maxFields+1),
 		"_value:syslog": "<1>1 - - - - - [a" + strings.Repeat(` b="1"`, 1<<17) + "]",
 	} {
-		p := compile(t, rule).NewParser("")
+		p := compile(t, rule).NewParser("", time.UTC)
 		if r := p.Parse([]byte(record), true, 0); len(r.Fields) > 0 || len(r.Unparsed) != 1 {
 			t.Errorf("%.40s: %d bytes of fields", rule, len(r.Fields))
 		}
@@ -165,7 +200,7 @@ func TestWorkIsBounded(t *testing.T) {
 		}
 	}
 	trace := "E " + strings.Repeat("\tat a.B(C.java:1)\n", 50_000) + "end"
-	if r := compile(t, "_value:grok((?m)^E %{GREEDYDATA:trace})").NewParser("").Parse([]byte(trace), true, 0); !r.Parsed {
+	if r := compile(t, "_value:grok((?m)^E %{GREEDYDATA:trace})").NewParser("", time.UTC).Parse([]byte(trace), true, 0); !r.Parsed {
 		t.Errorf("a stack trace of %d bytes does not fit", len(trace))
 	}
 }
@@ -175,14 +210,16 @@ func TestSuggest(t *testing.T) {
 		accessLine: "_value:combined time",
 		`{"log":"level=info msg=up\n","time":"2026-01-31T12:00:00Z"}`: "log:logfmt time",
 		`2026-01-31T12:00:00Z stdout F {"msg":"up","level":"info"}`:   "_value:cri,log:json time",
-		`Jan 31 12:00:00 web-1 sshd[8]: Failed password`:              "_value:syslog time",
+		`Jan 31 12:00:00 web-1 sshd[8]: Failed password`:              "_value:syslog ",
+		`Feb  1 11:59:00 web-1 sshd[8]: Failed password`:              "_value:syslog time",
+		"Jan 31 12:00:00 vm nginx: " + accessLine:                     "_value:syslog,message:combined time",
 		`2026-01-31 12:00:00.1 UTC [7] ann@shop FATAL:  no role`:      "_value:" + suggestedFormats[3] + " time",
-		`2026/01/31 12:00:00 [error] 7#7: *1 no upstream`:             "_value:" + suggestedFormats[4] + " time",
-		`2026-01-31 12:00:00,123 ERROR app: failed`:                   "_value:" + suggestedFormats[5] + " time",
+		`2026/01/31 12:00:00 [error] 7#7: *1 no upstream`:             "_value:" + suggestedFormats[4] + " ",
+		`2026-01-31 12:00:00,123 ERROR app: failed`:                   "_value:" + suggestedFormats[5] + " ",
 		`the ratio x=2 is fine`:                                       " ",
 	} {
 		samples := []Sample{{[]byte(record), produced}, {[]byte("starting up"), produced}, {[]byte(record), produced}}
-		rule, timeField := Suggest(samples, true, isTime)
+		rule, timeField := Suggest(samples, true)
 		if got := rule + " " + timeField; got != want {
 			t.Errorf("%s: %s, want %s", record, got, want)
 		}
@@ -203,8 +240,8 @@ func FuzzParse(f *testing.F) {
 			return
 		}
 		value := []byte(record)
-		r := rules.NewParser("time").Parse(value, true, produced)
-		used := rules.NewParser("time")
+		r := rules.NewParser("time", time.UTC).Parse(value, true, produced)
+		used := rules.NewParser("time", time.UTC)
 		used.Parse([]byte(accessLine), true, 0)
 		if again := used.Parse(value, true, produced); fmt.Sprint(again) != fmt.Sprint(r) || string(value) != record {
 			t.Fatalf("%s, and then %s", r.JSON(), again.JSON())
@@ -232,7 +269,7 @@ func BenchmarkParse(b *testing.B) {
 		"logfmt":   {"log:logfmt", `{"log":"level=info msg=\"paid in full\" user=ann ms=12\n","stream":"stdout","time":"2026-01-31T12:00:00Z"}`},
 	} {
 		b.Run(name, func(b *testing.B) {
-			p, value := compile(b, e[0]).NewParser("time"), []byte(e[1])
+			p, value := compile(b, e[0]).NewParser("time", time.UTC), []byte(e[1])
 			b.ReportAllocs()
 			for b.Loop() {
 				p.Parse(value, true, produced)

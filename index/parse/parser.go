@@ -24,6 +24,7 @@ const (
 type Parser struct {
 	rules     *Rules
 	timeField string
+	zone      *time.Location // of a time that names none
 
 	timestamp int64    // of the record, in ms
 	members   []member // the record's own fields, and then the parsed ones
@@ -43,7 +44,6 @@ type member struct {
 	parent     int32 // the object that it is in, or top
 	kind       kind
 	removed    bool // a field of the record or of a later step has its name
-	split      bool // an object whose name is taken, so that its members become fields by themselves
 	read, fits bool // whether a step has read it, and whether it has fit one
 }
 
@@ -57,8 +57,10 @@ const (
 	object              // value is a JSON object, and its members follow
 )
 
-// NewParser returns a Parser that also looks up timeField, unless that is empty.
-func (r *Rules) NewParser(timeField string) *Parser { return &Parser{rules: r, timeField: timeField} }
+// NewParser returns a Parser that also looks up timeField, unless that is empty. zone is for a time that names none.
+func (r *Rules) NewParser(timeField string, zone *time.Location) *Parser {
+	return &Parser{rules: r, timeField: timeField, zone: zone}
+}
 
 // Parse reads the value of a record. With mayBeJSON, a JSON object has fields. Anything else is a line. timestamp, in ms
 // since 1970, gives the year of a time that has none.
@@ -83,7 +85,7 @@ func (p *Parser) Parse(value []byte, mayBeJSON bool, timestamp int64) (r Result)
 	}
 	r.Fields = p.fields
 	r.Unparsed = p.unparsed
-	r.Time = p.time()
+	r.Time = p.eventTime()
 	return r
 }
 
@@ -97,7 +99,7 @@ func (p *Parser) reset(size int, timestamp int64) {
 // Shed drops the memory that a large record has needed. The last Result becomes invalid.
 func (p *Parser) Shed() {
 	if 64*cap(p.members)+cap(p.made)+p.machine.bytes() > maxIdleBytes {
-		*p = Parser{rules: p.rules, timeField: p.timeField}
+		*p = *p.rules.NewParser(p.timeField, p.zone)
 	}
 }
 
@@ -141,12 +143,12 @@ func (p *Parser) keep(made []byte) []byte {
 // addString adds a field of the current step.
 func (p *Parser) addString(name string, value []byte) { p.add(bytesOf(name), value, plain) }
 
-// addNumber is like addString, but adds a number if JSON would write it the same way. So 1.10 and 007 keep their zeros.
+// addNumber is like addString, but adds a number if JSON can have the value as it is written. So 007 is a string.
 func (p *Parser) addNumber(name, value []byte) {
 	const exactDigits = 15
 	whole, fraction, hasPoint := bytes.Cut(bytes.TrimPrefix(value, []byte("-")), []byte("."))
 	isNumber := len(value) <= exactDigits && isDigits(whole) && (whole[0] != '0' || len(whole) == 1) && string(value) != "-0"
-	if isNumber && (!hasPoint || isDigits(fraction) && fraction[len(fraction)-1] != '0') {
+	if isNumber && (!hasPoint || isDigits(fraction)) {
 		p.add(name, value, encoded)
 	} else {
 		p.add(name, value, plain)
@@ -216,31 +218,29 @@ func (p *Parser) hasPath(at int, path string) bool {
 	return rest == 0 || path[rest-1] == '.' && p.hasPath(int(m.parent), path[:rest-1])
 }
 
+// takenPrefix comes before a name that the record has itself. Shippers add host, agent and message, which lines have too.
+const takenPrefix = "parsed."
+
 // place makes fields of the members that the current step has added. It reports whether the limits allow that.
 func (p *Parser) place() bool {
 	earlier, bytesLeft := len(p.fields), p.bytesLeft
 	for at, decided := p.first, earlier; at < len(p.members); at++ {
 		m := &p.members[at]
-		if m.parent != top && !p.members[m.parent].split {
+		if m.parent != top {
 			continue
 		}
-		name := m.key
-		if m.parent != top {
-			name = p.keep(p.appendPath(p.made, at))
-		}
 		decided++
-		bytesLeft -= len(name) + len(m.value)
+		bytesLeft -= len(m.key) + len(m.value)
 		if decided > maxFields || bytesLeft < 0 {
 			p.fields = p.fields[:earlier]
 			return false
 		}
-		switch {
-		case p.findAmong(p.own, stringOf(name)) < 0:
-			p.fields = append(p.fields, Field{Name: name, Value: m.value, IsJSON: m.kind != plain, member: at})
-		case m.kind == object:
-			m.split = true
-		default:
-			m.removed = true
+		if p.findAmong(p.own, stringOf(m.key)) >= 0 {
+			m.key = p.keep(append(append(p.made, takenPrefix...), m.key...))
+			m.removed = p.findAmong(p.own, stringOf(m.key)) >= 0 // the record is an export of parsed hits
+		}
+		if !m.removed {
+			p.fields = append(p.fields, Field{Name: m.key, Value: m.value, IsJSON: m.kind != plain, member: at})
 		}
 	}
 	p.bytesLeft = bytesLeft
@@ -263,37 +263,6 @@ func hasName(fields []Field, name []byte) bool {
 		}
 	}
 	return false
-}
-
-func (p *Parser) appendPath(dst []byte, at int) []byte {
-	if parent := p.members[at].parent; parent != top {
-		dst = append(p.appendPath(dst, int(parent)), '.')
-	}
-	return append(dst, p.members[at].key...)
-}
-
-// time returns the value of the time field. It rewrites two forms that only programs write, and no query needs.
-func (p *Parser) time() []byte {
-	if p.timeField == "" {
-		return nil
-	}
-	at := p.find(p.timeField)
-	if at < 0 {
-		return nil
-	}
-	text, isString := p.textOf(at)
-	if !isString && string(text) == "null" {
-		return nil
-	}
-	if complete, rest, ok := p.cutSyslogTime(text); ok && len(rest) == 0 {
-		return complete
-	}
-	if len(text) >= len(time.ANSIC) && text[len("Mon")] == ' ' { // as in Apache's error log
-		if at, err := time.Parse(time.ANSIC, stringOf(text)); err == nil {
-			return p.keep(at.AppendFormat(p.made, withoutZone))
-		}
-	}
-	return text
 }
 
 func isDigit(c byte) bool { return '0' <= c && c <= '9' }

@@ -11,7 +11,7 @@ type Result struct {
 	Fields   []Field  // a step can find a name several times
 	Parsed   bool     // some step has fit
 	Unparsed []string // the fields that steps have read, and that fit none of them
-	Time     []byte   // the value of the time field; nil if the record has none
+	Time     Time
 }
 
 // Field is one parsed value. Its name and its value may be parts of the record, and need not be valid UTF-8.

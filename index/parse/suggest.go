@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 )
 
 // Sample is a record that Suggest looks at.
@@ -28,13 +29,14 @@ var timeNames = []string{"time", "ts", "timestamp", "t", "datetime"}
 
 const (
 	suggestedSteps = 3
+	smallestOffset = time.Hour // of a time zone
 	// suggestedFields bounds the fields that are tried, and suggestedBytes the text.
 	suggestedFields, suggestedBytes = 4, 256 << 10
 )
 
-// Suggest returns values for search.parse and search.time.field that suit some records. Either may be empty. isTime reports
-// whether a text can be read as a time.
-func Suggest(samples []Sample, mayBeJSON bool, isTime func(text []byte) bool) (rule, timeField string) {
+// Suggest returns values for search.parse and search.time.field that suit some records. Either may be empty. It does not
+// guess a time zone: records that are an hour off would leave the window of every alert.
+func Suggest(samples []Sample, mayBeJSON bool) (rule, timeField string) {
 	bytesLeft := suggestedBytes
 	samples = slices.DeleteFunc(slices.Clone(samples), func(s Sample) bool {
 		if len(s.Value) > bytesLeft {
@@ -58,7 +60,8 @@ func Suggest(samples []Sample, mayBeJSON bool, isTime func(text []byte) bool) (r
 	for _, name := range timeNames {
 		times := 0
 		for _, p := range parseAll(steps, name, samples, mayBeJSON) {
-			if text := p.time(); text != nil && isTime(text) {
+			t := p.eventTime()
+			if !t.At.IsZero() && (!t.Local || time.UnixMilli(p.timestamp).Sub(t.At).Abs() < smallestOffset/2) {
 				times++
 			}
 		}
@@ -73,7 +76,7 @@ func Suggest(samples []Sample, mayBeJSON bool, isTime func(text []byte) bool) (r
 func parseAll(steps []string, timeField string, samples []Sample, mayBeJSON bool) (parsers []*Parser) {
 	rules, err := Compile(strings.Join(steps, ","))
 	for i := 0; i < len(samples) && err == nil; i++ {
-		p := rules.NewParser(timeField)
+		p := rules.NewParser(timeField, time.UTC)
 		p.Parse(samples[i].Value, mayBeJSON, samples[i].Timestamp)
 		parsers = append(parsers, p)
 	}
@@ -96,7 +99,7 @@ func bestStep(parsers []*Parser, least int) (best string) {
 	for _, format := range suggestedFormats {
 		rules, err := Compile(Line + ":" + format)
 		for i := 0; i < min(len(names), suggestedFields) && err == nil; i++ {
-			p, fits := rules.NewParser(""), 0
+			p, fits := rules.NewParser("", time.UTC), 0
 			for _, text := range texts[names[i]] {
 				if p.Parse(text, false, parsers[0].timestamp).Parsed && len(p.fields) > 1 { // one pair may be prose
 					fits++
@@ -125,4 +128,11 @@ func (p *Parser) listTexts(texts map[string][][]byte) {
 			texts[name] = append(texts[name], text)
 		}
 	}
+}
+
+func (p *Parser) appendPath(dst []byte, at int) []byte {
+	if parent := p.members[at].parent; parent != top {
+		dst = append(p.appendPath(dst, int(parent)), '.')
+	}
+	return append(dst, p.members[at].key...)
 }

@@ -2,11 +2,10 @@ package parse
 
 import (
 	"bytes"
+	"regexp"
 	"strconv"
 	"time"
 )
-
-const withoutZone = "2006-01-02T15:04:05.999999999"
 
 var (
 	severities = [...]string{"emerg", "alert", "crit", "err", "warning", "notice", "info", "debug"}
@@ -37,7 +36,8 @@ func readSyslog(p *Parser, text []byte) bool {
 		return false
 	}
 	p.addString("time", at)
-	if host, rest := cutWord(text); !bytes.HasSuffix(host, []byte(":")) { // a local program leaves it out
+	host, rest := cutWord(text)
+	if !bytes.HasSuffix(host, []byte(":")) { // a local program leaves it out
 		p.addGiven("host", host)
 		text = rest
 	} else if !traditional && !hasPriority {
@@ -45,9 +45,12 @@ func readSyslog(p *Parser, text []byte) bool {
 	}
 	tag, message := cutWord(text)
 	tag, hasTag := bytes.CutSuffix(tag, []byte(":"))
-	if !hasTag {
+	if !hasTag && !traditional && !hasPriority && !isOfRsyslog(at, host) {
+		return false
+	}
+	if !hasTag && (!bytes.HasSuffix(tag, []byte("]")) || tag[0] == '[') { // rsyslog writes no colon for a message that came as RFC 5424
 		p.addString("message", text)
-		return traditional || hasPriority // many other logs start with a time
+		return true
 	}
 	program, pid, _ := bytes.Cut(tag, []byte("["))
 	p.addGiven("program", program)
@@ -55,6 +58,13 @@ func readSyslog(p *Parser, text []byte) bool {
 	p.addString("message", message)
 	return true
 }
+
+// isOfRsyslog tells the start of a line in rsyslog's files from that of the many other logs that have a time and then a level.
+func isOfRsyslog(at, host []byte) bool {
+	return len(at) == len("2026-01-31T12:00:00.123456+01:00") && !levels.Match(host)
+}
+
+var levels = regexp.MustCompile(`^\W|^(?i:trace|debug|info|notice|warn|warning|error|fatal)\W*$`)
 
 // cutPriority adds the facility and the severity of a text that starts like <38>.
 func (p *Parser) cutPriority(text []byte) (rest []byte, ok bool) {

@@ -15,6 +15,7 @@ import (
 
 	"github.com/chronik-stream/chronik/index"
 	"github.com/chronik-stream/chronik/index/dsl"
+	"github.com/chronik-stream/chronik/index/mapping"
 	"github.com/chronik-stream/chronik/internal/api/rest"
 	"github.com/chronik-stream/chronik/internal/base/budget"
 	"github.com/chronik-stream/chronik/internal/base/fresh"
@@ -25,7 +26,7 @@ type Searcher interface {
 	Search(ctx context.Context, r index.Request) (*index.Answer, error)
 	Topics(ctx context.Context, who index.Principal, patterns []string, options dsl.Options) ([]index.TopicStatus, error)
 	Documents(ctx context.Context, who index.Principal, topic string, ids []dsl.ID, source dsl.Source, memory *budget.Meter) (map[dsl.ID]*index.Hit, error)
-	Preview(ctx context.Context, r index.Request, rules *index.ParseRules) (*index.Preview, error)
+	Preview(ctx context.Context, r index.Request, rules *mapping.ParseRules) (*index.Preview, error)
 	Rebuild(ctx context.Context, who index.Principal, topic string) error
 }
 

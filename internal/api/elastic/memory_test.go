@@ -262,7 +262,7 @@ func (m *memory) Documents(_ context.Context, _ index.Principal, name string, id
 }
 
 // Preview is tested with real nodes.
-func (m *memory) Preview(context.Context, index.Request, *index.ParseRules) (*index.Preview, error) {
+func (m *memory) Preview(context.Context, index.Request, *mapping.ParseRules) (*index.Preview, error) {
 	return nil, index.ErrBusy
 }
 

@@ -2,6 +2,7 @@ package elastic
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"net/http"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/chronik-stream/chronik/index"
 	"github.com/chronik-stream/chronik/index/dsl"
+	"github.com/chronik-stream/chronik/index/mapping"
 )
 
 // newestRecords is the search of a preview that names none.
@@ -18,6 +20,7 @@ const newestRecords = `{"size":100,"sort":[{"_timestamp":"desc"},{"_offset":"des
 type parsePreview struct {
 	Parse     string            `json:"parse"`
 	TimeField string            `json:"time_field"`
+	TimeZone  string            `json:"time_zone"`
 	Records   []previewedRecord `json:"records"`
 }
 
@@ -29,6 +32,7 @@ type previewedRecord struct {
 	Fits      bool            `json:"fits"`               // some step has fit, and Unparsed is empty
 	Unparsed  []string        `json:"unparsed,omitempty"` // the fields whose text fits no step
 	Time      string          `json:"time,omitempty"`     // of the time field, if that can be read
+	Local     bool            `json:"local,omitempty"`    // that field names no time zone
 }
 
 // previewParse shows what values of search.parse and search.time.field would make of some records. Without either, it suggests
@@ -37,6 +41,7 @@ func (h *handler) previewParse(ctx context.Context, q *request) (reply, error) {
 	var asked struct {
 		Parse     *string         `json:"parse"`
 		TimeField string          `json:"time_field"`
+		TimeZone  string          `json:"time_zone"`
 		Search    json.RawMessage `json:"search"`
 	}
 	in := json.NewDecoder(bytes.NewReader(q.body))
@@ -44,11 +49,9 @@ func (h *handler) previewParse(ctx context.Context, q *request) (reply, error) {
 	if err := in.Decode(&asked); err != nil && len(q.body) > 0 {
 		return reply{}, refuse(dsl.ParsingException, `the body must be like {"parse": "_value:combined", "time_field": "time", "search": {"size": 20}}: %s`, err)
 	}
-	var rules *index.ParseRules
-	if asked.Parse != nil {
-		rules = &index.ParseRules{Parse: *asked.Parse, TimeField: asked.TimeField}
-	} else if asked.TimeField != "" {
-		rules = &index.ParseRules{TimeField: asked.TimeField}
+	var rules *mapping.ParseRules
+	if asked.Parse != nil || asked.TimeField != "" {
+		rules = &mapping.ParseRules{Parse: *cmp.Or(asked.Parse, new("")), TimeField: asked.TimeField, TimeZone: asked.TimeZone}
 	}
 	if asked.Search == nil {
 		asked.Search = []byte(newestRecords)
@@ -58,14 +61,14 @@ func (h *handler) previewParse(ctx context.Context, q *request) (reply, error) {
 	if err != nil {
 		return reply{}, err
 	}
-	out := parsePreview{Parse: found.Parse, TimeField: found.TimeField, Records: []previewedRecord{}}
+	out := parsePreview{Parse: found.Parse, TimeField: found.TimeField, TimeZone: found.TimeZone, Records: []previewedRecord{}}
 	for _, r := range found.Records {
 		shown := previewedRecord{
 			Partition: r.Partition, Offset: r.Offset, Value: r.Text, Fields: r.Fields,
-			Fits: r.Fits, Unparsed: r.Unparsed,
+			Fits: r.Fits, Unparsed: r.Unparsed, Local: r.Time.Local,
 		}
-		if !r.Time.IsZero() {
-			shown.Time = r.Time.UTC().Format(time.RFC3339Nano)
+		if !r.Time.At.IsZero() {
+			shown.Time = r.Time.At.UTC().Format(time.RFC3339Nano)
 		}
 		out.Records = append(out.Records, shown)
 	}

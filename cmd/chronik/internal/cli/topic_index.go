@@ -5,11 +5,6 @@ import (
 	"fmt"
 	"net/url"
 	"slices"
-	"strconv"
-	"strings"
-
-	"github.com/chronik-stream/chronik/index/mapping"
-	"github.com/chronik-stream/chronik/index/parse"
 )
 
 // topicIndex is the indexing progress of a searchable topic across all nodes.
@@ -18,10 +13,9 @@ type topicIndex struct {
 	Docs       int64        `json:"docs"`
 	Rebuilding int64        `json:"rebuilding"`
 	Shards     []indexShard `json:"shards"`
-	// Unparsed counts the records with text that fits no format of search.parse, and UnparsedQuery finds them. It is nil without
-	// that config, or if the count has failed.
-	Unparsed      *int64 `json:"unparsed,omitempty"`
-	UnparsedQuery string `json:"unparsed_query,omitempty"`
+	// Unparsed has the fields that search.parse and search.time.field name. It is nil without them, or if they cannot be counted.
+	Unparsed []unparsedField `json:"unparsed,omitempty"`
+	parses   bool
 }
 
 type indexShard struct {
@@ -41,32 +35,12 @@ func (c *topicDescribeCmd) index(ctx context.Context, configs []effectiveConfig)
 	if err := c.get(ctx, c.Timeout, "/"+url.PathEscape(literalTopic(c.Name))+"/_chronik/status", &found); err != nil {
 		return nil, err
 	}
-	for _, config := range configs {
-		if config.Name != mapping.KeyParse || config.Value == nil {
-			continue
-		}
-		if rules, err := parse.Compile(*config.Value); err == nil {
-			found.UnparsedQuery = unparsedQuery(rules.Fields())
-		}
-	}
-	if found.UnparsedQuery != "" {
-		counted, err := c.search(ctx, c.Timeout, c.Name, "_count", url.Values{"q": {found.UnparsedQuery}}, struct{}{})
-		if err == nil && counted.missing() == "" {
-			found.Unparsed = &counted.Count
-		}
+	fields := parsedFields(configs)
+	found.parses = len(fields) > 0
+	if found.parses {
+		found.Unparsed = c.countUnparsed(ctx, fields)
 	}
 	return &found, nil
-}
-
-// unparsedQuery finds the records in which one of the fields has fit no format.
-func unparsedQuery(fields []string) string {
-	for i, name := range fields {
-		if strings.ContainsFunc(name, func(r rune) bool { return !isWord(r) && r != '.' }) {
-			name = strconv.Quote(name)
-		}
-		fields[i] = mapping.IgnoredField + ":" + name
-	}
-	return strings.Join(fields, " OR ")
 }
 
 // line formats the progress. An error does not fail the command, because the other data came from the Kafka port.
@@ -81,11 +55,11 @@ func (x *topicIndex) line(err error) string {
 	if x.Rebuilding > 0 {
 		line += fmt.Sprintf(", %d to index again", x.Rebuilding)
 	}
-	switch {
-	case x.Unparsed != nil:
-		line += fmt.Sprintf("\nUnparsed: %d (search for %s)", *x.Unparsed, x.UnparsedQuery)
-	case x.UnparsedQuery != "":
+	if x.parses && x.Unparsed == nil {
 		line += "\nUnparsed: not known yet"
+	}
+	for _, f := range x.Unparsed {
+		line += "\nUnparsed: " + escape(f.line(), "")
 	}
 	return line
 }

@@ -4,11 +4,14 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"net/http"
 	"net/url"
 	"strings"
 
 	"github.com/dustin/go-humanize/english"
+
+	"github.com/chronik-stream/chronik/cmd/chronik/internal/cmdline"
 )
 
 type topicParseCmd struct {
@@ -17,6 +20,7 @@ type topicParseCmd struct {
 	Name      string `arg:"" complete:"topic" help:"Name of the topic."`
 	Rule      string `arg:"" optional:"" help:"Value of search.parse to try, such as _value:combined. Default: a suggestion."`
 	TimeField string `help:"Value of search.time.field to try." env:"-" placeholder:"FIELD"`
+	TimeZone  string `help:"Value of search.time.zone to try, such as Europe/Berlin." env:"-" placeholder:"ZONE"`
 	Query     string `short:"q" help:"Try the rule on the records that match this query. Default: all." env:"-"`
 	Max       int    `short:"n" default:"100" help:"Number of records to try, newest first; 500 at most. Default: ${default}." env:"-"`
 }
@@ -37,6 +41,7 @@ syslog, cri, dissect(PATTERN) and grok(PATTERN).`
 type parsePreview struct {
 	Parse     string `json:"parse"`
 	TimeField string `json:"time_field"`
+	TimeZone  string `json:"time_zone"`
 	Records   []struct {
 		Partition int32           `json:"partition"`
 		Offset    int64           `json:"offset"`
@@ -45,10 +50,14 @@ type parsePreview struct {
 		Fits      bool            `json:"fits"`
 		Unparsed  []string        `json:"unparsed,omitempty"`
 		Time      string          `json:"time,omitempty"`
+		Local     bool            `json:"local,omitempty"`
 	} `json:"records"`
 }
 
 func (c *topicParseCmd) Run(a *app) error {
+	if c.TimeZone != "" && c.TimeField == "" {
+		return cmdline.WrongUse("--time-zone needs --time-field")
+	}
 	values := url.Values{"wait": {"hw"}}
 	search := searchCmd{clientFlags: c.clientFlags, httpOnly: c.httpOnly, Query: c.Query}
 	if err := search.readQuery(a, values); err != nil {
@@ -58,7 +67,7 @@ func (c *topicParseCmd) Run(a *app) error {
 		"size": c.Max, "sort": []map[string]string{{recordTime: "desc"}, {"_offset": "desc"}}, "track_total_hits": false,
 	}}
 	if c.Rule != "" || c.TimeField != "" {
-		body["parse"], body["time_field"] = c.Rule, c.TimeField
+		maps.Copy(body, map[string]any{"parse": c.Rule, "time_field": c.TimeField, "time_zone": c.TimeZone})
 	}
 	var p parsePreview
 	path := fmt.Sprintf("/%s/_chronik/parse?%s", url.PathEscape(c.Name), values.Encode())
@@ -81,7 +90,8 @@ func (c *topicParseCmd) Run(a *app) error {
 // print shows a few records of each outcome, and then the totals.
 func (p *parsePreview) print(a *app, topic string) {
 	const examples, width = 2, 400
-	shown, fit, timed := map[string]int{}, 0, 0
+	shown := map[string]int{}
+	var fit, timed, local int
 	for _, r := range p.Records {
 		problem := ""
 		switch {
@@ -94,6 +104,9 @@ func (p *parsePreview) print(a *app, topic string) {
 		}
 		if r.Time != "" {
 			timed++
+		}
+		if r.Local {
+			local++
 		}
 		shown[problem]++
 		if shown[problem] > examples {
@@ -115,6 +128,14 @@ func (p *parsePreview) print(a *app, topic string) {
 	if p.TimeField != "" {
 		fmt.Fprintf(a.stdout, "The field %s has a time in %d of %d.\n", a.inline(p.TimeField), timed, len(p.Records))
 		command += " --set " + shellQuoted("search.time.field="+p.TimeField)
+	}
+	switch {
+	case p.TimeZone != "":
+		command += " --set " + shellQuoted("search.time.zone="+p.TimeZone)
+	case local > 0:
+		fmt.Fprintf(a.stdout, "%d of them name no time zone, and are read as UTC. If they are local, add --time-zone, or alerts will miss them.\n", local)
+	case p.TimeField == "":
+		fmt.Fprintln(a.stdout, "Records keep the time that they have now. To take it from a field, add --time-field, and --time-zone for local times.")
 	}
 	fmt.Fprintf(a.stdout, "To apply this to old and new records, run:\n\n  %s\n", a.inline(command))
 }

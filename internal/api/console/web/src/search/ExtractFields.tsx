@@ -12,10 +12,11 @@ import { changedIndex } from "./Rebuilding";
 import type { Snapshot } from "./snapshot";
 import { optionsOf, queryOf } from "./state";
 
-/** The values of search.parse and search.time.field. */
+/** The values of search.parse, search.time.field and search.time.zone. */
 interface Rules {
   parse: string;
   time_field: string;
+  time_zone: string;
 }
 
 interface Previewed {
@@ -24,6 +25,8 @@ interface Previewed {
   fits: boolean;
   unparsed?: string[];
   time?: string;
+  /** The time names no zone. */
+  local?: boolean;
 }
 
 /** As many as the first page of a search has. */
@@ -79,6 +82,11 @@ function Outcomes({ rules, records }: { rules: Rules; records: Previewed[] }) {
           keep the time that they have now.
         </Notice>
       )}
+      {!rules.time_zone && records.some((record) => record.local) && (
+        <Notice tone="warn">
+          These times name no time zone, and are read as UTC. If they are local, enter their zone, or alerts will miss them.
+        </Notice>
+      )}
       <Table
         label="Preview"
         rows={[...fit.slice(0, 3), ...unfit, ...fit.slice(3)].slice(0, 8)}
@@ -97,11 +105,12 @@ interface Start {
 function Editor({ of, start: { current, suggested, allowed } }: { of: Snapshot; start: Start }) {
   const [rules, setRules] = useState(current.parse ? current : suggested);
   const tried = useResource((signal) => preview(of, rules, signal), [rules], { delay: 200 });
-  const differs = (other: Rules) => other.parse !== rules.parse.trim() || other.time_field !== rules.time_field.trim();
+  const differs = (other: Rules) => (["parse", "time_field", "time_zone"] as const).some((name) => other[name] !== rules[name].trim());
   const apply = async () => {
     await setConfigs(topicResource(of.topic), {
       "search.parse": rules.parse.trim() || null,
       "search.time.field": rules.time_field.trim() || null,
+      "search.time.zone": rules.time_zone.trim() || null,
     });
     changedIndex.set(of.topic);
     return "The rule applies to old and new records";
@@ -135,6 +144,14 @@ function Editor({ of, start: { current, suggested, allowed } }: { of: Snapshot; 
         value={rules.time_field}
         onInput={(event) => setRules({ ...rules, time_field: event.currentTarget.value })}
       />
+      {rules.time_field && (
+        <Input
+          label="Time zone"
+          hint="For times that name none, such as Europe/Berlin. By default UTC."
+          value={rules.time_zone}
+          onInput={(event) => setRules({ ...rules, time_zone: event.currentTarget.value })}
+        />
+      )}
       {suggested.parse && differs(suggested) && (
         <Notice tone="accent" action={<Button onClick={() => setRules(suggested)}>Use it</Button>}>
           The suggestion for these lines is <code>{clip(suggested.parse, 200)}</code>
@@ -156,15 +173,15 @@ function Editor({ of, start: { current, suggested, allowed } }: { of: Snapshot; 
 }
 
 async function loadStart(of: Snapshot, signal: AbortSignal): Promise<Start> {
-  const [{ topic }, { parse, time_field }] = await Promise.all([
+  const [{ topic }, { parse, time_field, time_zone }] = await Promise.all([
     get<TopicDetail>(topicPath(of.topic), signal),
     preview(of, undefined, signal),
   ]);
   const allowed = topic.can.alter_configs;
   const configs = allowed ? await describeConfigs(topicResource(of.topic), signal) : [];
   const value = (name: string) => configs.find((config) => config.Name === name)?.Value ?? "";
-  const current = { parse: value("search.parse"), time_field: value("search.time.field") };
-  return { current, suggested: { parse, time_field }, allowed };
+  const current = { parse: value("search.parse"), time_field: value("search.time.field"), time_zone: value("search.time.zone") };
+  return { current, suggested: { parse, time_field, time_zone }, allowed };
 }
 
 function ExtractDialog({ of }: { of: Snapshot }) {
