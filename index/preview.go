@@ -15,6 +15,7 @@ const maxPreviewed, previewByteCost = 500, 32
 // Preview is what some rules would make of the hits of a search.
 type Preview struct {
 	mapping.ParseRules
+	Current mapping.ParseRules // of the topic
 	Records []PreviewedRecord
 }
 
@@ -51,7 +52,7 @@ func (s *Searcher) Preview(ctx context.Context, r Request, rules *mapping.ParseR
 	if err != nil {
 		return nil, refusef(dsl.IllegalArgument, "%v", err)
 	}
-	m, p := mapping.NewMapping(config), &Preview{ParseRules: config.ParseRules}
+	m, p := mapping.NewMapping(config), &Preview{ParseRules: config.ParseRules, Current: t.Config.ParseRules}
 	for _, h := range found.Hits {
 		if ctx.Err() != nil {
 			return nil, refusef(dsl.IllegalArgument, "parsing these records takes too long: preview fewer, or simplify the pattern")

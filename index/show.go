@@ -32,9 +32,12 @@ func (g *gathering) show(ctx context.Context, found *exec.Partial) (*Answer, err
 		id := dsl.ID{Partition: last.Partition, Offset: last.Offset}
 		a.Next = append(a.Next, dsl.Place{Topic: last.Topic, ID: id}.String())
 	}
-	a.Removed, a.TopicIDs = len(a.gone), map[string]string{}
+	a.Removed, a.TopicIDs, a.RuleIDs = len(a.gone), map[string]string{}, map[string]string{}
 	for _, t := range g.topics {
 		a.TopicIDs[t.Name] = t.ID.String()
+		if id := t.Config.TimeForm(); id != "" {
+			a.RuleIDs[t.Name] = id
+		}
 		a.Versioned = a.Versioned || t.Config.HasVersions()
 	}
 	found.Total = max(found.Total-int64(a.Removed), 0)

@@ -67,12 +67,9 @@ var guides = map[string]guide{
 			eventually prints Ongoing chronik txn list`},
 		check: "eventually prints CompleteAbort chronik txn describe billing-1",
 	},
-	"search/logs.md":    {setup: oneNode, before: map[string]string{"http.ingest.enable": "stop"}},
-	"search/text-logs.md": {
-		setup:  oneNode,
-		before: map[string]string{"topic describe": "eventually prints 'Unparsed: 1 of' chronik topic describe nginx"},
-	},
-	"search/grafana.md": {setup: oneNode},
+	"search/logs.md":      {setup: oneNode, before: map[string]string{"http.ingest.enable": "stop"}},
+	"search/text-logs.md": {setup: oneNode},
+	"search/grafana.md":   {setup: oneNode},
 	"search/alerts.md": {
 		setup:   webhookOn8080 + `eval "$(make -s -n -o build run | sed 's,^bin/,,')"`,
 		replace: []string{"https://hooks.example.org", "http://127.0.0.1:8080"},

@@ -37,6 +37,10 @@ browserTest("a suggested rule gives old lines their fields", "root", async (page
   await page.locator("tr.record").first().click();
   await press(page, "Filter for this client");
   await rows(page, 1);
+  cli("topic", "alter", "nginx", "--delete", "search.time.field");
+  await press(page, "Export");
+  await submit(page);
+  await page.getByRole("dialog").getByText("The parsing rules of nginx have changed").waitFor();
 });
 
 browserTest("patterns show what is new, and lead to their records", "root", async (page) => {
@@ -61,5 +65,10 @@ browserTest("patterns show what is new, and lead to their records", "root", asyn
   await page.goto("search?topic=app&tab=patterns&from=-1h");
   await shows("3 payment * timed out <img src=x>", "1 login failed for zed from *");
   await press(page, "New in this range");
-  await shows("3 payment * timed out <img src=x>");
+  await shows("3 payment * timed out <img src=x>", "1 login failed for zed from * variant");
+  await produce("app", 0, [{ value: line(4, "login failed for ann from 10.0.0.7") }, { value: "panic: nil map" }]);
+  await indexed("app", 11);
+  await page.reload();
+  await see(page, "Not grouped: 1 record without the field message");
+  await shows("3 payment * timed out <img src=x>", "1 login failed for zed from * variant");
 });

@@ -237,6 +237,9 @@ func (w *writer) chronik(a *index.Answer) {
 	if len(a.TopicIDs) > 0 {
 		w.key("topic_ids").marshal(a.TopicIDs)
 	}
+	if len(a.RuleIDs) > 0 {
+		w.key("rule_ids").marshal(a.RuleIDs)
+	}
 	if a.Versioned {
 		w.key("versioned").bool(true)
 	}

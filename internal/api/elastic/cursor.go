@@ -30,9 +30,10 @@ type cursor struct {
 
 // frozenTopic is the part of a topic that a cursor sees.
 type frozenTopic struct {
-	Name string  `json:"n"`
-	ID   string  `json:"i"` // detects a topic that was deleted and created again
-	Ends []int64 `json:"e"` // by partition: the records before this offset
+	Name  string  `json:"n"`
+	ID    string  `json:"i"`           // detects a topic that was deleted and created again
+	Ends  []int64 `json:"e"`           // by partition: the records before this offset
+	Rules string  `json:"r,omitempty"` // see index.Answer.RuleIDs
 }
 
 const (
@@ -106,7 +107,7 @@ func (h *handler) openCursor(ctx context.Context, q *request) (*cursor, []index.
 	for _, s := range found.Shards {
 		if s.Partition == 0 {
 			at[s.Topic] = len(c.Topics)
-			c.Topics = append(c.Topics, frozenTopic{Name: s.Topic})
+			c.Topics = append(c.Topics, frozenTopic{Name: s.Topic, Rules: found.RuleIDs[s.Topic]})
 		}
 		c.Topics[at[s.Topic]].Ends = append(c.Topics[at[s.Topic]].Ends, 0)
 	}
@@ -212,8 +213,16 @@ func (h *handler) page(
 		if refused := (*dsl.Error)(nil); errors.As(err, &refused) {
 			return nil, refuse(refused.Type, "%s", refused.Reason) // its position does not refer to the client's body
 		}
-		if err != nil || len(found.Hits) > 0 || found.Next == nil || found.Search.From > 0 {
-			return found, err
+		if err != nil {
+			return nil, err
+		}
+		for _, t := range c.Topics {
+			if found.RuleIDs[t.Name] != t.Rules {
+				return nil, cursorLost("the parsing rules of topic [" + t.Name + "] have changed: start at the first page again")
+			}
+		}
+		if len(found.Hits) > 0 || found.Next == nil || found.Search.From > 0 {
+			return found, nil
 		}
 		edited["search_after"] = sortValues(found.Next) // compaction or retention has removed the whole page
 	}

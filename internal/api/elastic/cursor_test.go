@@ -215,6 +215,7 @@ func TestEveryPageIsCheckedAgain(t *testing.T) {
 		"permission revoked": {func(m *memory) { m.forbidden = "logs" }, 403},
 		"topic deleted":      {func(m *memory) { m.topics = m.topics[1:] }, 404},
 		"topic replaced":     {func(m *memory) { m.topics[0].ID[1]++ }, 404},
+		"rules changed":      {func(m *memory) { m.topics[0].Config.TimeField = "time" }, 404},
 		"partition missing":  {func(m *memory) { m.failure = "no replica is up" }, 503},
 	} {
 		m := testMemory(t)

@@ -103,9 +103,12 @@ func (m *memory) Search(ctx context.Context, r index.Request) (*index.Answer, er
 	if err != nil {
 		return nil, err
 	}
-	a := &index.Answer{Search: s, Took: 3 * time.Millisecond}
+	a := &index.Answer{Search: s, Took: 3 * time.Millisecond, RuleIDs: map[string]string{}}
 	parts, plans := []*exec.Partial{}, map[string]*exec.Plan{}
 	for _, topic := range topics {
+		if id := topic.Config.TimeForm(); id != "" {
+			a.RuleIDs[topic.Name] = id
+		}
 		plan, err := exec.NewPlan(s, topic.Name, topic.mapping, exec.DefaultLimits())
 		if err != nil {
 			return nil, err

@@ -18,10 +18,15 @@ const newestRecords = `{"size":100,"sort":[{"_timestamp":"desc"},{"_offset":"des
 
 // parsePreview is the response of _chronik/parse.
 type parsePreview struct {
-	Parse     string            `json:"parse"`
-	TimeField string            `json:"time_field"`
-	TimeZone  string            `json:"time_zone"`
-	Records   []previewedRecord `json:"records"`
+	shownRules
+	Current shownRules        `json:"current"`
+	Records []previewedRecord `json:"records"`
+}
+
+type shownRules struct {
+	Parse     string `json:"parse"`
+	TimeField string `json:"time_field"`
+	TimeZone  string `json:"time_zone"`
 }
 
 type previewedRecord struct {
@@ -61,7 +66,7 @@ func (h *handler) previewParse(ctx context.Context, q *request) (reply, error) {
 	if err != nil {
 		return reply{}, err
 	}
-	out := parsePreview{Parse: found.Parse, TimeField: found.TimeField, TimeZone: found.TimeZone, Records: []previewedRecord{}}
+	out := parsePreview{shownRules: shownRules(found.ParseRules), Current: shownRules(found.Current), Records: []previewedRecord{}}
 	for _, r := range found.Records {
 		shown := previewedRecord{
 			Partition: r.Partition, Offset: r.Offset, Value: r.Text, Fields: r.Fields,

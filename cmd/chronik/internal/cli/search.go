@@ -23,7 +23,7 @@ type searchCmd struct {
 	Query     string `arg:"" optional:"" help:"Query, such as 'timeout AND level:error'. Default: the newest records."`
 	From      string `help:"Only records from this time on, such as 2026-01-31T12:00:00Z or -1h." env:"-" placeholder:"TIME"`
 	To        string `help:"Only records before this time." env:"-" placeholder:"TIME"`
-	TimeField string `help:"Field by which matches are ordered, and which --from and --to apply to. Default: @timestamp for the order, and the record's _timestamp if --from or --to is given." env:"-" placeholder:"FIELD"`
+	TimeField string `help:"Field by which matches are ordered, and which --from and --to apply to. Default: @timestamp, but with --from or --to the record's _timestamp, unless the topic has search.parse or search.time.field." env:"-" placeholder:"FIELD"`
 	Max       int    `short:"n" default:"20" help:"Number of matches to show, newest first. Default: ${default}." env:"-"`
 	All       bool   `help:"Show all matches, newest first." env:"-"`
 	Count     bool   `help:"Print only how many records match." env:"-"`
@@ -67,6 +67,10 @@ func (c *searchCmd) Run(a *app) error {
 	if err := c.readQuery(a, values); err != nil {
 		return err
 	}
+	if c.TimeField == "" && c.From+c.To != "" && c.parsesRecords(a) {
+		c.TimeField = eventTime
+		values.Set("time_field", eventTime)
+	}
 	out := &foundPrinter{out: bufio.NewWriter(a.stdout), json: a.json, timeField: c.timeField()}
 	if a.terminal != nil && !a.json && os.Getenv("NO_COLOR") == "" && os.Getenv("TERM") != "dumb" {
 		out.out, out.marks = bufio.NewWriter(a.terminal), true // print escapes the text between the marks itself
@@ -103,6 +107,13 @@ func (c *searchCmd) readQuery(a *app, values url.Values) error {
 	}
 	values.Set("q", reading.Query)
 	return nil
+}
+
+// parsesRecords reports whether a topic of the search has parsing rules. If the node does not say, the search reports why.
+func (c *searchCmd) parsesRecords(a *app) bool {
+	nothing := map[string]any{"query": map[string]any{"match_none": struct{}{}}}
+	found, err := c.search(a.ctx, c.Timeout, c.Topic, "_count", url.Values{}, nothing)
+	return err == nil && len(found.Chronik.RuleIDs) > 0
 }
 
 // timeField returns the field that orders the matches. Scripts rely on --from and --to selecting by record timestamp.

@@ -42,6 +42,7 @@ type foundAnswer struct {
 		Reading     string                     `json:"reading"`
 		Warnings    []string                   `json:"warnings"`
 		TopicIDs    map[string]string          `json:"topic_ids"`
+		RuleIDs     map[string]string          `json:"rule_ids"`
 		Removed     int                        `json:"removed"`      // hits that the page lacks
 		SearchAfter json.RawMessage            `json:"search_after"` // set with Removed
 	} `json:"_chronik"`

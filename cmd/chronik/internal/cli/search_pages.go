@@ -119,6 +119,9 @@ func checkSameTopics(first, later *foundAnswer) error {
 		if later.Chronik.TopicIDs[name] != id {
 			return fmt.Errorf("topic %s was deleted during the search", name)
 		}
+		if later.Chronik.RuleIDs[name] != first.Chronik.RuleIDs[name] {
+			return fmt.Errorf("the parsing rules of topic %s have changed during the search: run it again", name)
+		}
 	}
 	return nil
 }

@@ -127,3 +127,17 @@ func TestGetAndSearchShowWhatWasWritten(t *testing.T) {
 		}
 	}
 }
+
+func TestTimeFlagsFollowTheTimeField(t *testing.T) {
+	_, flags := node(t)
+	with := func(args ...string) []string { return append(args, flags...) }
+	for topic, want := range map[string]string{"plain": "0\n", "timed": "1\n"} {
+		ok(t, "", with("topic", "create", topic, "-c", "search.enable=true")...)
+		ok(t, `{"@timestamp":"2026-01-31T12:00:00Z","at":"2026-01-31T12:00:00Z"}`+"\n", with("produce", topic)...)
+		if topic == "timed" {
+			ok(t, "", with("topic", "alter", topic, "--set", "search.time.field=at")...)
+		}
+		eventually(t, "1\n", "search", topic, "--count")
+		eventually(t, want, "search", topic, "--to", "2026-02-01T00:00:00Z", "--count")
+	}
+}

@@ -12,6 +12,7 @@ import (
 	"github.com/dustin/go-humanize/english"
 
 	"github.com/chronik-stream/chronik/cmd/chronik/internal/cmdline"
+	"github.com/chronik-stream/chronik/index/mapping"
 )
 
 type topicParseCmd struct {
@@ -39,10 +40,9 @@ syslog, cri, dissect(PATTERN) and grok(PATTERN).`
 
 // parsePreview is the response of _chronik/parse.
 type parsePreview struct {
-	Parse     string `json:"parse"`
-	TimeField string `json:"time_field"`
-	TimeZone  string `json:"time_zone"`
-	Records   []struct {
+	mapping.ParseRules
+	Current mapping.ParseRules `json:"current"`
+	Records []struct {
 		Partition int32           `json:"partition"`
 		Offset    int64           `json:"offset"`
 		Value     string          `json:"value"`
@@ -128,6 +128,12 @@ func (p *parsePreview) print(a *app, topic string) {
 	if p.TimeField != "" {
 		fmt.Fprintf(a.stdout, "The field %s has a time in %d of %d.\n", a.inline(p.TimeField), timed, len(p.Records))
 		command += " --set " + shellQuoted("search.time.field="+p.TimeField)
+	}
+	if p.Parse != "" && fit == 0 {
+		return
+	}
+	if p.Parse != "" && p.Current.Parse != "" && p.Parse != p.Current.Parse {
+		fmt.Fprintf(a.stdout, "It would replace the topic's rule, which is %s.\n", a.inline(shellQuoted(p.Current.Parse)))
 	}
 	switch {
 	case p.TimeZone != "":

@@ -48,6 +48,7 @@ export interface SearchResponse {
     /** A topic has documents that can be replaced. */
     versioned?: boolean;
     topic_ids?: Record<string, string>;
+    rule_ids?: Record<string, string>;
     /** Hits that the page lacks because their records are gone, and where the next page then begins. */
     removed?: number;
     search_after?: Scalar[];

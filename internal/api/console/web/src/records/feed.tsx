@@ -145,7 +145,7 @@ export function useFeed<S extends Source>(open: () => S, key: string, tailing: b
 }
 
 export const removedSince = (left: number, counted: number) =>
-  `Only ${count(left)} of the ${count(counted)} records that were counted are left. The others have been deleted since, for example by retention or compaction.`;
+  `Only ${count(left)} of the ${count(counted)} records that were counted are left. The others have been deleted since, for example by retention or compaction, or the parsing rules have changed.`;
 
 export const Incomplete = ({ failures }: { failures: string[] }) =>
   failures.length > 0 ? (

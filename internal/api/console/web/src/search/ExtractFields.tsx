@@ -1,6 +1,6 @@
 import { useState } from "preact/hooks";
 import { call, get, topicPath } from "../api/client";
-import { describeConfigs, setConfigs, topicResource } from "../api/kafka";
+import { setConfigs, topicResource } from "../api/kafka";
 import type { TopicDetail } from "../api/types";
 import { clip, count, plural, sentence } from "../lib/format";
 import { flatten, type JsonObject, textOf } from "../lib/json";
@@ -37,7 +37,7 @@ function preview(of: Snapshot, rules: Rules | undefined, signal?: AbortSignal) {
   const order = of.oldestFirst ? "asc" : "desc";
   const sort = [{ [of.timeField]: order }, { _offset: order }];
   const search = { query: queryOf(of), ...optionsOf(of), sort, size: previewed, track_total_hits: false };
-  return call<Rules & { records: Previewed[] }>("POST", `parse/${encodeURIComponent(of.topic)}`, {
+  return call<Rules & { current: Rules; records: Previewed[] }>("POST", `parse/${encodeURIComponent(of.topic)}`, {
     body: { ...rules, search },
     signal,
     exact: true,
@@ -84,7 +84,8 @@ function Outcomes({ rules, records }: { rules: Rules; records: Previewed[] }) {
       )}
       {!rules.time_zone && records.some((record) => record.local) && (
         <Notice tone="warn">
-          These times name no time zone, and are read as UTC. If they are local, enter their zone, or alerts will miss them.
+          These times name no time zone, and are read as UTC. If they are local, enter their zone, or alerts will miss
+          them.
         </Notice>
       )}
       <Table
@@ -105,7 +106,8 @@ interface Start {
 function Editor({ of, start: { current, suggested, allowed } }: { of: Snapshot; start: Start }) {
   const [rules, setRules] = useState(current.parse ? current : suggested);
   const tried = useResource((signal) => preview(of, rules, signal), [rules], { delay: 200 });
-  const differs = (other: Rules) => (["parse", "time_field", "time_zone"] as const).some((name) => other[name] !== rules[name].trim());
+  const differs = (other: Rules) =>
+    (["parse", "time_field", "time_zone"] as const).some((name) => other[name] !== rules[name].trim());
   const apply = async () => {
     await setConfigs(topicResource(of.topic), {
       "search.parse": rules.parse.trim() || null,
@@ -164,7 +166,7 @@ function Editor({ of, start: { current, suggested, allowed } }: { of: Snapshot; 
       {tried.error ? (
         <Notice tone="bad">{sentence(tried.error.message.replace(/^search\.\S+: /, ""))}</Notice>
       ) : (
-        <div class="form" aria-busy={tried.loading}>
+        <div class="form outcomes" aria-busy={tried.loading}>
           {tried.data ? <Outcomes rules={tried.data} records={tried.data.records} /> : <Skeleton />}
         </div>
       )}
@@ -173,15 +175,11 @@ function Editor({ of, start: { current, suggested, allowed } }: { of: Snapshot; 
 }
 
 async function loadStart(of: Snapshot, signal: AbortSignal): Promise<Start> {
-  const [{ topic }, { parse, time_field, time_zone }] = await Promise.all([
+  const [{ topic }, { parse, time_field, time_zone, current }] = await Promise.all([
     get<TopicDetail>(topicPath(of.topic), signal),
     preview(of, undefined, signal),
   ]);
-  const allowed = topic.can.alter_configs;
-  const configs = allowed ? await describeConfigs(topicResource(of.topic), signal) : [];
-  const value = (name: string) => configs.find((config) => config.Name === name)?.Value ?? "";
-  const current = { parse: value("search.parse"), time_field: value("search.time.field"), time_zone: value("search.time.zone") };
-  return { current, suggested: { parse, time_field, time_zone }, allowed };
+  return { current, suggested: { parse, time_field, time_zone }, allowed: topic.can.alter_configs };
 }
 
 function ExtractDialog({ of }: { of: Snapshot }) {

@@ -42,7 +42,7 @@ export class Hits implements Source {
     );
     const { hits } = response.hits;
     const { removed = 0, search_after } = response._chronik;
-    this.paged ??= { ...paged, offsets };
+    this.paged ??= { rules: response._chronik.rule_ids ?? {}, ...paged, offsets };
     this.snapshot ??= this.paged;
     this.first ??= response;
     this.size = size;

@@ -11,6 +11,8 @@ export type Offsets = Map<string, { id: string; ends: number[] }>;
 export interface Snapshot extends Resolved {
   /** Missing until the first response has set them. */
   offsets?: Offsets;
+  /** The ids of the parsing rules, by topic. The first response sets them too. */
+  rules?: Record<string, string>;
   /** The matches that a live tail has added. */
   tailed: number;
 }
@@ -54,6 +56,9 @@ function limitTo(earlier: Offsets, current: Offsets): Offsets {
 const exceeds = (searched: Offsets, limit: Offsets) =>
   [...searched].some(([topic, { ends }]) => ends.some((end, at) => end > (limit.get(topic)?.ends[at] ?? 0)));
 
+const topicsWithOtherRules = ({ rules, offsets }: Snapshot, { _chronik }: SearchResponse) =>
+  rules && offsets ? [...offsets.keys()].filter((topic) => rules[topic] !== _chronik.rule_ids?.[topic]) : [];
+
 export interface Found {
   response: SearchResponse;
   /** Why records may be missing. */
@@ -79,7 +84,10 @@ export async function find(snapshot: Snapshot, body: object, signal: AbortSignal
     const gone = goneTopics(snapshot.offsets, searched).map(
       (t) => `${t} has been deleted, or can no longer be searched.`,
     );
-    return { response, failures: [...gone, ...failuresOf(response)], offsets: limit };
+    const changed = topicsWithOtherRules(snapshot, response).map(
+      (t) => `The parsing rules of ${t} have changed. Search again.`,
+    );
+    return { response, failures: [...gone, ...changed, ...failuresOf(response)], offsets: limit };
   }
   throw new Error("New topics or partitions appear faster than the search can leave them out. Narrow it to one topic");
 }
