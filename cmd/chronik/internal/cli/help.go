@@ -84,6 +84,7 @@ chronik topic create orders -p 6 -r 3 -c retention.ms=7d
 chronik topic create logs -c search.enable=true --if-not-exists
 chronik topic list
 chronik topic describe orders --configs
+chronik topic parse nginx _value:combined --time-field time
 chronik topic alter orders -c retention.ms=30d --delete segment.ms
 chronik topic delete-records orders --before -7d --dry-run
 chronik topic erase users u1
