@@ -112,6 +112,6 @@ func TestAlertsContinueAfterARestore(t *testing.T) {
 	if next := s.gets(2, "oncall", "search", "errors")[1]; next.Status != "resolved" || !next.Alerts[0].StartsAt.Equal(fired.Alerts[0].StartsAt) {
 		t.Errorf("%s does not resolve %s", next.Body, fired.Body)
 	}
-	s.chronik("saved-search rule errors", "[2m])) > 1")
+	s.chronik("saved-search rule errors", "last_over_time(chronik_saved_search_firing{")
 	s.chronik("saved-search save errors logs level:error --window 1h", "its messages have now stopped", "--above 1 --notify oncall")
 }

@@ -41,29 +41,30 @@ func (c collector) Collect(out chan<- prometheus.Metric) {
 	}
 }
 
-// alertRule returns a rule file for Prometheus. last_over_time keeps the alert firing while another node takes over.
+// alertRule returns a rule file for Prometheus, which may scrape several clusters that have a search of this name. last_over_time
+// keeps the alert firing while another node takes over.
 func alertRule(tenant, name string, r *Rule) string {
-	metric, condition, what := "matches", "> 0", "records match"
-	switch {
-	case r.By != "": // the values are not metrics
-		metric = "firing"
-		what = "values are past the threshold of"
-	case r.Below != nil:
-		condition = fmt.Sprint("< ", *r.Below)
-	case r.Above != nil:
-		condition = fmt.Sprint("> ", *r.Above)
+	series := func(metric string) string {
+		return fmt.Sprintf("chronik_saved_search_%s{tenant=%q,search=%q}", metric, tenant, name)
+	}
+	byCluster := func(metric, span string) string {
+		return fmt.Sprintf("max by (job, namespace, cluster, tenant, search) (last_over_time(%s[%s]))", series(metric), span)
+	}
+	fires, summary := byCluster("matches", "2m"), "{{ $value }} records match the saved search "+name
+	if r.isSet() { // unlike the count, this metric outlasts a failed evaluation
+		fires, summary = byCluster("firing", "2m"), "The saved search "+name+" is past its threshold"
 	}
 	return fmt.Sprintf(`groups:
-  - name: "chronik %[2]s"
+  - name: "chronik %[1]s"
     rules:
       - alert: SavedSearchMatches
-        expr: max by (tenant, search) (last_over_time(chronik_saved_search_%[3]s{tenant=%[1]q,search=%[2]q}[2m])) %[4]s
+        expr: %[2]s > 0
         annotations:
-          summary: "{{ $value }} %[5]s the saved search %[2]s"
+          summary: "%[3]s"
       - alert: SavedSearchFails
-        expr: absent_over_time(chronik_saved_search_matches{tenant=%[1]q,search=%[2]q}[5m])
+        expr: (%[4]s unless %[5]s) or on (tenant, search) absent_over_time(%[6]s[5m])
         for: 1m
         annotations:
-          summary: "The saved search %[2]s is not being evaluated"
-`, tenant, name, metric, condition, what)
+          summary: "The saved search %[1]s is not being evaluated"
+`, name, fires, summary, byCluster("failed", "2m"), byCluster("matches", "5m"), series("matches"))
 }
