@@ -147,6 +147,7 @@ func worstOfConsole() map[string][]worstRequest {
 		"GET subjects", "GET subjects/{subject}/config", "GET subjects/{subject}/versions",
 		"GET subjects/{subject}/versions/{version}", "GET topics/{topic}/deletion", "POST config/preview", "GET drains",
 		"GET users/super", "POST query", "POST parse/{topic}", "GET index/{topic}",
+		"GET alerts/targets", "POST alerts/targets/{name}/test", "POST alerts/preview", "PUT alerts/silences/{name}", "DELETE alerts/silences/{name}",
 	} {
 		byRoute[strings.Replace(route, " ", " "+consoleAPI, 1)] = nil
 	}
