@@ -276,3 +276,25 @@ func TestVirtualAlertsWaitForTheFeatureLevel(t *testing.T) {
 		}
 	}, func(o *Options) { o.levels = upTo(raftmeta.MinLevel) })
 }
+
+func TestVirtualEveryMatchIsInAGroup(t *testing.T) {
+	withAlerts(t, 1, map[string]string{"oncall": ""}, func(t *testing.T, c alerting) {
+		long := `"` + strings.Repeat("x", 40_000) + `"`
+		for _, host := range []string{`["a","b"]`, `1`, `true`, long, `null`, `[]`, `{}`, `[{"name":"web2"}]`, `{"name":"web1"}`} {
+			c.request("POST /logs/_doc", `{"host":`+host+`}`)
+			time.Sleep(time.Millisecond)
+		}
+		c.request("POST /objects/_doc", `{"host":{"name":"web1"}}`)
+		time.Sleep(time.Second)
+		for topic, want := range map[string]struct{ alerts, none, objects int }{"logs": {6, 5, 2}, "objects": {1, 1, 1}} {
+			definition := `{"topics":["` + topic + `"],"by":"host","notify":"oncall"}`
+			warning := fmt.Sprintf("[host] is an object in %d of the matches", want.objects)
+			hasParts(t, c.request("POST /v1/alerts/preview", definition), fmt.Sprintf(`"fired":%d,`, want.alerts), warning)
+			c.request("PUT /v1/searches/"+topic, definition)
+			m := c.gets(5*time.Second, "oncall", "firing", "search", topic, "host", "(none)")
+			hasParts(t, m.Text, fmt.Sprintf("%s: %d record", topic, want.none), `{"host":{"name":"web1"}}`)
+			c.gets(5*time.Second, "oncall", strings.TrimSpace(strings.Repeat("firing ", want.alerts)), "search", topic)
+			hasParts(t, c.request("GET /v1/searches/"+topic, ""), warning)
+		}
+	})
+}

@@ -120,8 +120,8 @@ func (s *Service) evidence(ctx context.Context, tenant string, saved *stored, m 
 	switch {
 	case value == "" || !whole:
 	case value == noValue:
-		filters = append(filters, object{"bool": object{"must_not": object{"exists": object{"field": saved.By}}}})
-		query = strings.TrimPrefix(fmt.Sprintf("(%s) AND NOT _exists_:%q", query, saved.By), "() AND ")
+		filters = append(filters, object{"bool": object{"must_not": object{"exists": object{"field": saved.keyword()}}}})
+		query = strings.TrimPrefix(fmt.Sprintf("(%s) AND NOT _exists_:%q", query, saved.keyword()), "() AND ")
 	default:
 		filters = append(filters, saved.withValue(text))
 		pair, _ := json.Marshal([]string{strings.TrimSuffix(saved.By, ".keyword"), text}) // strings cannot fail

@@ -154,7 +154,7 @@ func (s *Service) evaluate(life context.Context, tenant, name string) {
 	case err == nil:
 		counted = tallyOf(found)
 		r.Topics = topicsOf(found)
-		r.Count, r.Warning = new(found.Total), cmp.Or(undated, strings.Join(saved.reading().Notices, " "), warningOf(found))
+		r.Count, r.Warning = new(found.Total), cmp.Or(undated, strings.Join(saved.reading().Notices, " "), saved.warningOf(found))
 	case ctx.Err() != nil:
 		r.Error = fmt.Sprintf("the saved searches of this tenant take more than %v a minute: make them narrower, or delete some", tenantTime)
 	default:
@@ -178,7 +178,10 @@ func topicsOf(found *index.Answer) (topics []string) {
 	return slices.Compact(topics)
 }
 
-func warningOf(found *index.Answer) string {
+func (d *Definition) warningOf(found *index.Answer) string {
+	if objects := withoutValue(found).DocCount - aggOf(found, missingAgg).DocCount; objects > 0 {
+		return fmt.Sprintf("[%s] is an object in %d of the matches, so they count as %s: count by a field in it, such as %[1]s.name", d.By, objects, noValue)
+	}
 	if len(found.Unknown) > 0 {
 		return fmt.Sprintf("no record has the field [%.200s]: check its name", strings.Join(found.Unknown, ", "))
 	}

@@ -63,26 +63,19 @@ func (s *Service) Preview(ctx context.Context, who index.Principal, d Definition
 		}
 		series = append(series, counts)
 	}
-	partial := false
-	for _, agg := range found.Aggs {
-		switch {
-		case agg.Name == valuesAgg:
-			partial = agg.SumOtherDocCount > 0
-			for _, b := range agg.Buckets {
-				add(&b.Aggs[0])
-			}
-		case agg.Name != missingAgg:
-			add(&agg)
-		case d.Below == nil && agg.DocCount > 0:
-			add(&agg.Aggs[0])
-		}
+	values := aggOf(found, valuesAgg)
+	for _, b := range values.Buckets {
+		add(&b.Aggs[0])
+	}
+	if b := withoutValue(found); d.Below == nil && b.DocCount > 0 {
+		add(&b.Aggs[0])
 	}
 	if len(series) == 0 {
-		add(new(exec.AggResult))
+		add(new(aggOf(found, "minutes")))
 	}
 	p := d.replay(series, width)
-	p.Partial = partial
-	p.Warning = cmp.Or(append(found.Warnings, warningOf(found))...)
+	p.Partial = values.SumOtherDocCount > 0
+	p.Warning = cmp.Or(append(found.Warnings, d.warningOf(found))...)
 	return p, nil
 }
 

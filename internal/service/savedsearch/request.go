@@ -27,40 +27,63 @@ func (d *Definition) window() time.Duration {
 
 // request returns the search that counts the matches in the window.
 func (d *Definition) request(who index.Principal) index.Request {
+	return d.counting(who, d.inWindow(d.TimeField))
+}
+
+// counting returns the search that counts the matches which pass some filters, for tallyOf.
+func (d *Definition) counting(who index.Principal, filters []object) index.Request {
 	if d.By == "" {
-		return d.requestWith(who, d.inWindow(d.TimeField), nil)
+		return d.requestWith(who, filters, nil)
 	}
-	return d.requestWith(who, d.inWindow(d.TimeField), object{"size": 0, "track_total_hits": true, "aggs": d.byValue(maxValues, object{})})
+	return d.requestWith(who, filters, object{"size": 0, "track_total_hits": true, "aggs": d.byValue(maxValues, object{})})
 }
 
 // The names of the aggregations of byValue.
 const (
 	valuesAgg  = "values"
+	firstAgg   = "first"
 	missingAgg = "missing"
 )
 
-// byValue returns the aggregations that divide the matches by the field of the rule.
+// byValue returns the aggregations that divide the matches by the field of the rule. Every match is in a bucket of the
+// values, or in that of withoutValue. The missing aggregation cannot replace the latter, because an object exists but is no value.
 func (d *Definition) byValue(size int, inner object) object {
+	source := object{"value": object{"terms": object{"field": d.By, "missing_bucket": true}}}
 	return object{
 		valuesAgg:  object{"terms": object{"field": d.By, "size": size}, "aggs": inner},
-		missingAgg: object{"missing": object{"field": d.By}, "aggs": inner},
+		firstAgg:   object{"composite": object{"size": 1, "sources": []object{source}}, "aggs": inner},
+		missingAgg: object{"missing": object{"field": d.By}},
 	}
 }
 
-func tallyOf(found *index.Answer) *tally {
-	t := &tally{total: found.Total}
+// aggOf returns an aggregation of an answer, or an empty one.
+func aggOf(found *index.Answer, name string) exec.AggResult {
 	for _, agg := range found.Aggs {
-		if agg.Name == missingAgg {
-			t.missing = agg.DocCount
-			continue
+		if agg.Name == name {
+			return agg
 		}
-		for _, b := range agg.Buckets {
-			t.values = append(t.values, valueCount{valueOf(&b), b.DocCount})
+	}
+	return exec.AggResult{}
+}
+
+// withoutValue returns the bucket of noValue, which sorts first, or an empty one.
+func withoutValue(found *index.Answer) exec.Bucket {
+	for _, b := range aggOf(found, firstAgg).Buckets {
+		if key, _ := b.Key.([]exec.NamedValue); len(key) == 1 && key[0].Value == nil {
+			return b
 		}
-		t.slack = max(agg.DocCountErrorUpperBound, 0)
-		if agg.SumOtherDocCount > 0 {
-			t.unlisted = min(agg.SumOtherDocCount, t.values[len(t.values)-1].count+t.slack)
-		}
+	}
+	return exec.Bucket{}
+}
+
+func tallyOf(found *index.Answer) *tally {
+	agg := aggOf(found, valuesAgg)
+	t := &tally{total: found.Total, missing: withoutValue(found).DocCount, slack: max(agg.DocCountErrorUpperBound, 0)}
+	for _, b := range agg.Buckets {
+		t.values = append(t.values, valueCount{valueOf(&b), b.DocCount})
+	}
+	if agg.SumOtherDocCount > 0 {
+		t.unlisted = min(agg.SumOtherDocCount, t.values[len(t.values)-1].count+t.slack)
 	}
 	return t
 }
@@ -71,11 +94,19 @@ var bucketDate = regexp.MustCompile(`^\d{4}-\d\d-\d\dT[\d:]{8}\.\d{3}Z$`)
 
 // withValue returns the filter for the records that a value of the rule has counted.
 func (d *Definition) withValue(text string) object {
-	field := strings.TrimSuffix(d.By, ".keyword")
-	if field != "_key" && field != "_index" && !bucketDate.MatchString(text) { // the field itself would be compared by its words
-		field += ".keyword"
+	if bucketDate.MatchString(text) {
+		return object{"term": object{strings.TrimSuffix(d.By, ".keyword"): text}}
 	}
-	return object{"term": object{field: text}}
+	return object{"term": object{d.keyword(): text}}
+}
+
+// keyword returns the field that has the whole values of By. By itself would be compared by its words, and exists if it is an object.
+func (d *Definition) keyword() string {
+	field := strings.TrimSuffix(d.By, ".keyword")
+	if field == "_key" || field == "_index" {
+		return field
+	}
+	return field + ".keyword"
 }
 
 // undatedRequest returns the search that counts the matches that arrived in the window, and have no plausible date in the time
