@@ -146,10 +146,15 @@ func TestVirtualSilentSourceIsNoticedThroughARestart(t *testing.T) {
 		c.node(1).crash()
 		time.Sleep(2 * time.Minute)
 		c.node(1).start()
-		c.log("api", 1)
-		hasParts(t, c.gets(time.Minute, "oncall", "firing", "service", "db").Text, "0 records with service db", "timeout 0 in db")
+		for range 4 { // the window overlaps the outage
+			c.log("api", 1)
+			time.Sleep(29 * time.Second)
+		}
+		c.gets(0, "oncall", "")
+		hasParts(t, c.gets(70*time.Second, "oncall", "firing", "service", "db").Text, "0 records with service db")
 		c.log("db", 1)
 		c.gets(time.Minute, "oncall", "firing resolved", "service", "db")
+		hasParts(t, c.gets(3*time.Minute, "oncall", "firing resolved firing", "service", "db").Text, "timeout 0 in db")
 	})
 }
 
@@ -165,7 +170,7 @@ func TestVirtualFailedEvaluationIsNotResolved(t *testing.T) {
 		c.gets(0, "oncall", "firing", "alertname", "SavedSearchMatches")
 		c.request("PUT /logs", "")
 		c.gets(time.Minute, "oncall", "firing resolved", "alertname", "SavedSearchFails")
-		c.gets(time.Second, "oncall", "firing resolved", "alertname", "SavedSearchMatches")
+		c.gets(2*time.Minute, "oncall", "firing resolved", "alertname", "SavedSearchMatches")
 	})
 }
 
@@ -267,10 +272,11 @@ func TestVirtualFailedDiskIsSent(t *testing.T) {
 }
 
 func TestVirtualAlertsWaitForTheFeatureLevel(t *testing.T) {
-	withAlerts(t, 1, map[string]string{"ops": "cluster-problems: all", "broken": "heartbeat: often"}, func(t *testing.T, c alerting) {
+	withAlerts(t, 1, map[string]string{"ops": "cluster-problems: all", "broken": "heartbeat: often", "wrong": "repeat: never"}, func(t *testing.T, c alerting) {
 		c.request("PUT /v1/searches/errors", `{"topics":["logs"],"window":"1m"}`)
 		hasParts(t, c.try("PUT /v1/searches/errors", `{"topics":["logs"],"above":1}`).Body.String(), "need feature level 7")
-		hasParts(t, c.gets(6*time.Minute, "ops", "firing", "kind", "notifications_fail").Annotation("summary"), "broken.yaml: heartbeat must be a duration")
+		hasParts(t, c.gets(6*time.Minute, "ops", "firing", "kind", "notifications_fail").Annotation("summary"),
+			"2 targets fail", "broken.yaml: heartbeat must be a duration", "wrong.yaml")
 		if stored := c.running()[0].meta.Image().ConfigNames("", raftmeta.TemplateResource); strings.Contains(fmt.Sprint(stored), notify.ConfigPrefix) {
 			t.Errorf("release 0.5 would count %v as templates", stored)
 		}
@@ -296,5 +302,93 @@ func TestVirtualEveryMatchIsInAGroup(t *testing.T) {
 			c.gets(5*time.Second, "oncall", strings.TrimSpace(strings.Repeat("firing ", want.alerts)), "search", topic)
 			hasParts(t, c.request("GET /v1/searches/"+topic, ""), warning)
 		}
+	})
+}
+
+func TestVirtualOutageHidesNoMatchAndResolvesNoAlert(t *testing.T) {
+	for _, outage := range []time.Duration{20 * time.Second, 6 * time.Minute, 3 * time.Hour} {
+		t.Run(outage.String(), func(t *testing.T) {
+			withAlerts(t, 1, map[string]string{"oncall": ""}, func(t *testing.T, c alerting) {
+				c.log("db", 1)
+				c.request("PUT /v1/searches/errors", `{"topics":["logs"],"window":"1m","by":"service","notify":"oncall"}`)
+				c.gets(5*time.Second, "oncall", "firing", "service", "db")
+				time.Sleep(5 * time.Second)
+				c.log("api", 1)
+				time.Sleep(45 * time.Second)
+				c.node(1).shutDown()
+				time.Sleep(outage)
+				c.node(1).start()
+				hasParts(t, c.gets(15*time.Second, "oncall", "firing", "service", "api").Text, "1 record with service api in the 1m before 2", "timeout 0 in api")
+				time.Sleep(50 * time.Second)
+				c.gets(0, "oncall", "firing", "service", "db")
+				c.gets(75*time.Second, "oncall", "firing firing resolved resolved")
+
+				c.node(1).crash()
+				c.node(1).start()
+				time.Sleep(3 * time.Minute)
+				c.gets(0, "oncall", "firing firing resolved resolved")
+			})
+		})
+	}
+}
+
+func TestVirtualLostFieldChangesNoAlert(t *testing.T) {
+	withAlerts(t, 1, map[string]string{"oncall": ""}, func(t *testing.T, c alerting) {
+		parse := func(rule string) {
+			t.Helper()
+			topic, _ := c.running()[0].meta.Image().Topic("", "logs")
+			cmd := &raftmeta.SetTopicConfig{ID: topic.ID}
+			cmd.Change.Ops = []raftmeta.ConfigOp{{Key: "search.parse", Value: rule}}
+			if _, err := c.running()[0].meta.Propose(t.Context(), cmd); err != nil {
+				t.Fatal(err)
+			}
+			time.Sleep(time.Second)
+		}
+		parse("message:logfmt")
+		c.request("POST /logs/_doc", `{"message":"status=500 path=/pay"}`)
+		for name, rule := range map[string]string{"high": `"query":"status:>=500","by":"path"`, "low": `"below":1,"by":"path"`, "early": `"query":"panic:true"`} {
+			c.request("PUT /v1/searches/"+name, `{"topics":["logs"],"window":"1h","notify":"oncall",`+rule+`}`)
+		}
+		c.gets(5*time.Second, "oncall", "firing", "search", "high")
+		time.Sleep(5 * time.Second)
+		parse("other:logfmt")
+		for _, name := range []string{"high", "low"} {
+			hasParts(t, c.gets(7*time.Minute, "oncall", "firing", "search", name, "alertname", "SavedSearchFails").Text, "no record has the field [path")
+		}
+		hasParts(t, c.request("GET /v1/searches/early", ""), `"count":0,"warning":"no record has the field [panic]`)
+		parse("message:logfmt")
+		c.gets(time.Minute, "oncall", "firing resolved", "search", "low")
+		c.gets(0, "oncall", "firing", "alertname", "SavedSearchMatches")
+
+		c.request("DELETE /logs", "") // the records themselves go, as with retention
+		c.request("PUT /logs", "")
+		parse("message:logfmt")
+		hasParts(t, c.gets(17*time.Minute, "oncall", "firing resolved", "search", "high", "alertname", "SavedSearchMatches").Text, "Warning: no record has the field")
+	})
+}
+
+func TestVirtualMatchesOutsideTheWindowAreAWarning(t *testing.T) {
+	withAlerts(t, 1, nil, func(t *testing.T, c alerting) {
+		for _, offset := range []time.Duration{-2 * time.Hour, -5*time.Minute - time.Second, 0, 2 * time.Hour} {
+			c.request("POST /logs/_doc", `{"@timestamp":"`+time.Now().UTC().Add(offset).Format("2006-01-02T15:04:05")+`"}`)
+		}
+		c.request("PUT /v1/searches/all", `{"topics":["logs"],"above":5}`)
+		time.Sleep(5 * time.Second)
+		hasParts(t, c.request("GET /v1/searches/all", ""), `"count":1,"warning":"2 of the new matches are not counted`, "search.time.zone")
+	})
+}
+
+func TestVirtualDelayedMessageHasItsOwnTimeAndLines(t *testing.T) {
+	withAlerts(t, 1, map[string]string{"oncall": "repeat: 1m"}, func(t *testing.T, c alerting) {
+		c.Fail("oncall", http.StatusInternalServerError)
+		c.log("api", 1)
+		c.request("PUT /v1/searches/errors", `{"topics":["logs"],"window":"1h","notify":"oncall"}`)
+		time.Sleep(10 * time.Second)
+		c.log("later", 3)
+		time.Sleep(time.Minute)
+		c.Fail("oncall", 0)
+		hasParts(t, c.gets(time.Minute, "oncall", "firing").Text, "1 record", "```\ntimeout 0 in api\n```", "This message was delayed: it is from 2")
+		c.gets(time.Minute, "oncall", "firing firing")
+		c.gets(time.Minute, "oncall", "firing firing firing")
 	})
 }

@@ -133,7 +133,7 @@ func textOf(m *Message, a *bodyAlert) string {
 	}
 	parts := []string{"[" + title + "] " + inert(a.Annotations["summary"])}
 	if m.Repeated || m.Resolved {
-		parts = append(parts, "It began at "+m.Since.UTC().Format("2006-01-02 15:04")+" UTC.")
+		parts = append(parts, "It began at "+Minute(m.Since)+".")
 	}
 	if lines := a.Annotations["lines"]; lines != "" {
 		parts = append(parts, "```", inert(lines), "```")
@@ -148,6 +148,9 @@ func textOf(m *Message, a *bodyAlert) string {
 	}
 	return strings.Join(parts, "\n")
 }
+
+// Minute returns a time as messages show it.
+func Minute(t time.Time) string { return t.UTC().Format("2006-01-02 15:04 UTC") }
 
 var colorCode = regexp.MustCompile("\x1b\\[[0-9;]*m")
 

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -22,6 +23,10 @@ const (
 	// failingAfter is how long a target must fail before that is a problem of the cluster.
 	failingAfter = time.Minute
 	testInterval = time.Second
+	// delayedAfter is the age at which a message states its time.
+	delayedAfter = time.Minute
+	// maxNamed bounds the failing targets that a finding names.
+	maxNamed = 5
 )
 
 // lane is the delivery to one target from this node. Service.mu guards it.
@@ -190,6 +195,9 @@ func (s *Service) deliver(ctx context.Context, p *parcel) error {
 	if p.watch.Evidence != nil && p.Subject == p.watch.Subject {
 		evidence = p.watch.Evidence(ctx, &p.Message)
 	}
+	if s.o.Now().Sub(p.Sent) >= delayedAfter {
+		evidence.Note = strings.TrimSpace("This message was delayed: it is from " + Minute(p.Sent) + ". " + evidence.Note)
+	}
 	if err := s.send(ctx, t, tenant, &p.Message, evidence); err != nil || p.group == nil {
 		return err
 	}
@@ -285,7 +293,16 @@ func (s *Service) failing() map[string]string {
 
 // Inspect adds the targets that fail on this node.
 func (s *Service) Inspect(report finding.Report) {
-	if why := s.failing(); len(why) > 0 {
-		report.Explain(finding.NotificationsFail, why[slices.Min(slices.Collect(maps.Keys(why)))])
+	why := slices.Sorted(maps.Values(s.failing()))
+	if len(why) == 0 {
+		return
 	}
+	detail := strings.Join(why[:min(len(why), maxNamed)], "; ")
+	if len(why) > maxNamed {
+		detail += "; and more"
+	}
+	if len(why) > 1 {
+		detail = fmt.Sprintf("%d targets fail: %s", len(why), detail)
+	}
+	report.Explain(finding.NotificationsFail, detail)
 }

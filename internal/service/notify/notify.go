@@ -84,6 +84,8 @@ const ConfigPrefix = "alerts/"
 const (
 	stateKey  = "state"
 	storeWait = 5 * time.Second
+	// checkpointInterval is how often a state is stored of which only the time has changed.
+	checkpointInterval = 10 * time.Minute
 )
 
 func (k Key) config() raftmeta.ConfigKey {
@@ -110,7 +112,7 @@ type Watch struct {
 // Evidence is what a message shows of the records behind it.
 type Evidence struct {
 	Lines []string
-	Note  string // why there are no lines
+	Note  string // such as why there are no lines
 	Path  string // such as search?topic=logs
 }
 
@@ -177,11 +179,21 @@ func (s *Service) loadLocked(g *group) {
 	g.stored = text
 }
 
+func (g *group) isStoredLocked() bool {
+	var stored State
+	_ = json.Unmarshal([]byte(g.stored), &stored) // storeLocked wrote it, or it is empty
+	state := g.state
+	if state.Evaluated.Sub(stored.Evaluated).Abs() < checkpointInterval {
+		state.Evaluated = stored.Evaluated
+	}
+	return state.encode() == g.stored
+}
+
 func (s *Service) storeLocked(ctx context.Context, g *group) {
-	text := g.state.encode()
-	if text == g.stored || s.o.Meta.Image().FeatureLevel() < raftmeta.SafeDefaultsLevel {
+	if g.isStoredLocked() || s.o.Meta.Image().FeatureLevel() < raftmeta.SafeDefaultsLevel {
 		return
 	}
+	text := g.state.encode()
 	key := g.key.config()
 	cmd := &raftmeta.SetConfig{Type: key.Type, Name: key.Name, Tenant: key.Tenant}
 	cmd.Change = raftmeta.ConfigChange{Replace: true, Ops: []raftmeta.ConfigOp{{Kind: raftmeta.ConfigExpect, Key: stateKey, Value: g.stored}}}

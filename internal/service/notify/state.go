@@ -12,6 +12,8 @@ const (
 	MaxQueued = 100
 	// formerTargetWait is how long a message waits for a target that its group no longer has.
 	formerTargetWait = 10 * time.Minute
+	// repeatSlack keeps an observation that comes a little early from putting a repetition off until the next one.
+	repeatSlack = 5 * time.Second
 )
 
 // State is a group of alerts as the metadata has it. See docs/internals/format/metadata.md.
@@ -19,8 +21,17 @@ type State struct {
 	Subject string    `json:"subject,omitempty"`
 	Target  string    `json:"target,omitempty"`
 	Alerts  []Alert   `json:"alerts,omitempty"` // those whose condition holds
-	Known   []string  `json:"known,omitempty"`  // see Observation
 	Queue   []Message `json:"queue,omitempty"`
+	Memory
+}
+
+// Memory is what the observer of a saved search must remember through a failover.
+type Memory struct {
+	Known []string `json:"known,omitempty"` // the values that it watches
+	// Evaluated is when it last had a count. While nothing else changes, the metadata has a time that is up to checkpointInterval older.
+	Evaluated time.Time `json:"evaluated,omitzero"`
+	Unknown   []string  `json:"unknown,omitempty"` // the fields that no record had then
+	Configs   string    `json:"configs,omitempty"` // identifies how the records were indexed then
 }
 
 // Labels identify an alert.
@@ -45,14 +56,15 @@ type Message struct {
 	Resolved bool   `json:"resolved,omitempty"`
 	Repeated bool   `json:"repeated,omitempty"`
 	Dropped  int    `json:"dropped,omitempty"` // earlier messages that did not fit into the queue
+	// CountedAt is the time that Count is about, if that is earlier than Sent.
+	CountedAt time.Time `json:"counted_at,omitzero"`
 }
 
 // Observation is what the owner of a group has found. An alert without a Check stays as it is, so that it cannot be
 // resolved by a failure to look.
 type Observation struct {
 	Checks []Check
-	// Known is what the observer must remember through a failover.
-	Known []string
+	Memory
 }
 
 // Check says whether the condition of one alert holds.
@@ -63,11 +75,13 @@ type Check struct {
 	Count   *int64
 	For     time.Duration // how long it must hold before the target is told
 	Nodes   []int32       // the message is repeated when one is added
+
+	CountedAt time.Time // see Message
 }
 
 // encode returns "" if there is nothing to remember.
 func (s State) encode() string {
-	if len(s.Alerts)+len(s.Known)+len(s.Queue) == 0 {
+	if len(s.Alerts)+len(s.Known)+len(s.Queue) == 0 && s.Evaluated.IsZero() {
 		return ""
 	}
 	text, _ := json.Marshal(s) // it has nothing that can fail
@@ -97,7 +111,7 @@ func (s State) watching(w Watch, now time.Time) State {
 func (s State) after(o Observation, now time.Time, repeat time.Duration, silenced bool) State {
 	s.Alerts = slices.Clone(s.Alerts)
 	s.Queue = slices.Clone(s.Queue)
-	s.Known = o.Known
+	s.Memory = o.Memory
 	for _, c := range o.Checks {
 		at := slices.IndexFunc(s.Alerts, func(a Alert) bool { return maps.Equal(a.Labels, c.Labels) })
 		if at < 0 && !c.Holds {
@@ -117,7 +131,7 @@ func (s State) after(o Observation, now time.Time, repeat time.Duration, silence
 			}
 			s.Alerts = slices.Delete(s.Alerts, at, at+1)
 		case s.Target == "" || silenced:
-		case !told && now.Sub(a.Since) >= c.For, told && (spreads || now.Sub(a.Sent) >= repeat) && !s.hasQueued(a.Labels):
+		case !told && now.Sub(a.Since) >= c.For, told && (spreads || now.Sub(a.Sent) >= repeat-repeatSlack) && !s.hasQueued(a.Labels):
 			s.enqueue(a, c, now)
 		}
 	}
@@ -129,7 +143,9 @@ func (s *State) enqueue(a *Alert, c Check, now time.Time) {
 	a.Sent = now
 	a.Summary = c.Summary
 	a.Nodes = slices.Compact(slices.Sorted(slices.Values(slices.Concat(a.Nodes, c.Nodes))))
-	s.Queue = append(s.Queue, Message{Alert: *a, Subject: s.Subject, Target: s.Target, Count: c.Count, Resolved: !c.Holds, Repeated: repeated})
+	s.Queue = append(s.Queue, Message{
+		Alert: *a, Subject: s.Subject, Target: s.Target, Count: c.Count, CountedAt: c.CountedAt, Resolved: !c.Holds, Repeated: repeated,
+	})
 }
 
 func (s *State) hasQueued(labels Labels) bool {

@@ -6,7 +6,9 @@ import (
 	"crypto/sha256"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -56,8 +58,8 @@ func (s *Service) owned(tenant, name string) func() bool {
 	}
 }
 
-// judge applies the rule of a search to an evaluation, whose tally is nil if it has failed.
-func (s *Service) judge(ctx context.Context, tenant, name string, saved *stored, r *result, t *tally) {
+// judge applies the rule of a search to an evaluation. One that has lost a field fails here.
+func (s *Service) judge(ctx context.Context, tenant, name string, saved *stored, r *result, found *index.Answer) {
 	j := judge{name, &saved.Definition}
 	watch := notify.Watch{
 		Subject: saved.subject(), Target: saved.Notify, SilencedUntil: silencedUntil(s.o.Meta.Image(), tenant, name), Principal: saved.Owner,
@@ -69,11 +71,23 @@ func (s *Service) judge(ctx context.Context, tenant, name string, saved *stored,
 	if !watch.Owned() {
 		return
 	}
+	var t *tally // nil if the evaluation has failed
 	state := s.o.Notify.Observe(ctx, groupOf(tenant, name), r.At, watch, func(state notify.State) notify.Observation {
-		if t == nil {
+		if r.Count != nil {
+			r.checkFields(state.Memory, found.Unknown, configsOf(s.o.Meta.Image(), tenant, r.Topics))
+		}
+		if r.Count == nil {
 			return j.failed(state, r.Error)
 		}
-		return j.counted(state, t, r.At)
+		t = tallyOf(found)
+		t.warning = r.Warning
+		t.afterGap = r.followsGap(state.Evaluated, saved.window())
+		t.missed = s.catchUp(ctx, tenant, saved, j, state, r.At)
+		o := j.counted(state, t, r.At)
+		o.Evaluated = r.At.UTC().Truncate(time.Millisecond)
+		o.Unknown = found.Unknown
+		o.Configs = r.configs
+		return o
 	})
 	for _, a := range state.Alerts {
 		switch a.Labels[notify.NameLabel] {
@@ -88,6 +102,33 @@ func (s *Service) judge(ctx context.Context, tenant, name string, saved *stored,
 			r.Warning = cmp.Or(r.Warning, fmt.Sprintf("[%s] has too many values for each to have an alert", saved.By))
 		}
 	}
+}
+
+// checkFields fails an evaluation if a change of configs, such as search.parse, has taken a field from the records. They are still
+// there, so its count would be false. If retention has removed the last record with a field, the count is true.
+func (r *result) checkFields(before notify.Memory, unknown []string, configs string) {
+	lost := slices.DeleteFunc(slices.Clone(unknown), func(field string) bool { return slices.Contains(before.Unknown, field) })
+	if len(lost) == 0 || before.Configs == "" || before.Configs == configs {
+		return
+	}
+	r.Count = nil
+	r.Warning = ""
+	r.Error = fmt.Sprintf("no record has the field [%.200s] since the search configs of a topic have changed: restore them, or change this search",
+		strings.Join(lost, ", "))
+}
+
+// configsOf identifies the search configs of some topics. A further topic with the same configs, as that of a new day, changes nothing.
+func configsOf(img *raftmeta.Image, tenant string, topics []string) string {
+	all := map[string]bool{}
+	for _, name := range topics {
+		if t, exists := img.Topic(tenant, name); exists {
+			configs := maps.Clone(t.Config)
+			maps.DeleteFunc(configs, func(key, _ string) bool { return !strings.HasPrefix(key, "search.") })
+			all[fmt.Sprintf("%q", configs)] = true
+		}
+	}
+	sum := sha256.Sum256(fmt.Append(nil, all)) // fmt sorts maps
+	return fmt.Sprintf("%x", sum[:8])
 }
 
 // endAlerts resolves the alerts of the searches that were deleted, or no longer have a rule.
@@ -106,7 +147,8 @@ func (s *Service) endAlerts(ctx context.Context) {
 
 // evidence reads the newest lines behind a message, with the permissions that the owner has now.
 func (s *Service) evidence(ctx context.Context, tenant string, saved *stored, m *notify.Message) notify.Evidence {
-	from, to := m.Sent.Add(-saved.window()), m.Sent.Add(clockSlack)
+	end := cmp.Or(m.CountedAt, m.Sent)
+	from, to := end.Add(-saved.window()), end.Add(clockSlack)
 	if saved.Below != nil && !m.Resolved { // the last lines before the silence
 		from = m.Since.Add(-2*saved.window() - interval)
 	}
@@ -114,7 +156,7 @@ func (s *Service) evidence(ctx context.Context, tenant string, saved *stored, m 
 		"topic": {strings.Join(saved.Topics, ",")}, "column": saved.Columns, "time": {saved.TimeField},
 		"from": {strconv.FormatInt(from.UnixMilli(), 10)}, "to": {strconv.FormatInt(to.UnixMilli(), 10)},
 	}
-	query, filters := saved.reading().Query, []object{saved.between(from, to)}
+	query, filters := saved.reading().Query, []object{}
 	value := m.Labels[saved.label()]
 	text, whole := textOf(value)
 	switch {
@@ -131,15 +173,21 @@ func (s *Service) evidence(ctx context.Context, tenant string, saved *stored, m 
 		link.Set("q", query+" ") // without the space, the console takes the last word for a prefix
 	}
 	evidence := notify.Evidence{Path: "search?" + link.Encode()}
-	if m.Labels[notify.NameLabel] == failsAlert || !whole {
+	if name := m.Labels[notify.NameLabel]; name == failsAlert || name == missedAlert || !whole {
 		return evidence
 	}
 	ctx, cancel := context.WithTimeout(ctx, linesWait)
 	defer cancel()
-	request := saved.requestWith(saved.owner(tenant), filters, object{"size": maxLines, "sort": object{saved.TimeField: "desc"}})
-	request.Raw.Values.Set("allow_partial_search_results", "true") // any lines will do
-	request.Raw.Values.Set("wait_timeout", "1s")
-	found, err := s.searchAsOwner(ctx, tenant, saved, request)
+	newest := func(to time.Time) (*index.Answer, error) {
+		request := saved.requestWith(saved.owner(tenant), append(filters, saved.between(from, to)), object{"size": maxLines, "sort": object{saved.TimeField: "desc"}})
+		request.Raw.Values.Set("allow_partial_search_results", "true") // any lines will do
+		request.Raw.Values.Set("wait_timeout", "1s")
+		return s.searchAsOwner(ctx, tenant, saved, request)
+	}
+	found, err := newest(end.Add(time.Millisecond))
+	if err == nil && len(found.Hits) == 0 && m.Count != nil && *m.Count > 0 { // the sender's clock is ahead
+		found, err = newest(to)
+	}
 	if err != nil {
 		evidence.Note = "The lines could not be read: " + err.Error()
 		return evidence

@@ -52,7 +52,10 @@ type result struct {
 	Result
 	definition string // that was evaluated
 	silence    string // that it was judged with
+	configs    string // see configsOf; from before the search, so never newer than those that it has used
 	took       time.Duration
+	continues  bool      // this node has made the evaluation before, and that had a count
+	trustAt    time.Time // see followsGap
 }
 
 func evaluatorOf(img *raftmeta.Image, tenant, name string) int32 {
@@ -146,28 +149,37 @@ func (s *Service) evaluate(life context.Context, tenant, name string) {
 	if err == nil {
 		undated, err = s.checkTimeField(ctx, tenant, &saved, found.Total)
 	}
+	if err == nil && undated == "" && saved.isSet() {
+		undated = s.checkTimes(ctx, tenant, &saved, r.At)
+	}
 	r.took = s.o.Now().Sub(r.At)
-	var counted *tally
 	switch {
 	case life.Err() != nil:
 		return
 	case err == nil:
-		counted = tallyOf(found)
 		r.Topics = topicsOf(found)
+		r.configs = configsOf(img, tenant, r.Topics)
 		r.Count, r.Warning = new(found.Total), cmp.Or(undated, strings.Join(saved.reading().Notices, " "), saved.warningOf(found))
 	case ctx.Err() != nil:
 		r.Error = fmt.Sprintf("the saved searches of this tenant take more than %v a minute: make them narrower, or delete some", tenantTime)
 	default:
 		r.Error = fmt.Sprintf("%.500s", err)
 	}
+	s.mu.Lock()
+	last := s.results[keyOf(tenant, name)]
+	s.mu.Unlock()
+	r.continues = last.Count != nil
+	if last.definition == text { // a new threshold applies at once
+		r.trustAt = last.trustAt
+	}
 	if saved.isSet() {
-		s.judge(life, tenant, name, &saved, &r, counted)
+		s.judge(life, tenant, name, &saved, &r, found)
+	}
+	if r.Count == nil && last.definition == text {
+		r.Topics = last.Topics
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if last := s.results[keyOf(tenant, name)]; counted == nil && last.definition == text {
-		r.Topics = last.Topics
-	}
 	s.results[keyOf(tenant, name)] = r
 }
 
@@ -259,6 +271,21 @@ func (s *Service) checkTimeField(ctx context.Context, tenant string, saved *stor
 		return "", errors.New(warning)
 	}
 	return warning, nil
+}
+
+// checkTimes warns of new matches whose time is so far from their arrival that no window counts them, or only a much later one.
+func (s *Service) checkTimes(ctx context.Context, tenant string, saved *stored, at time.Time) (warning string) {
+	if saved.TimeField == mapping.TimestampField {
+		return ""
+	}
+	request := saved.mistimedRequest(saved.owner(tenant))
+	request.Now = at
+	found, err := s.o.Search(ctx, request, saved.window())
+	if err != nil || found.Total == 0 { // the count is right without this
+		return ""
+	}
+	return fmt.Sprintf("%d of the new matches are not counted, because their [%s] is outside the window: "+
+		"if it is a local time, set the topic's search.time.zone; if they arrive late, make the window longer", found.Total, saved.TimeField)
 }
 
 // current returns the results that this node has for the present definitions.

@@ -116,6 +116,14 @@ func (d *Definition) undatedRequest(who index.Principal) index.Request {
 	return d.requestWith(who, append(d.inWindow(mapping.TimestampField), object{"bool": object{"must_not": dated}}), nil)
 }
 
+// mistimedRequest returns the search that counts the matches that arrived in the window with a time in the future, or with one that
+// was already outside the window when they arrived.
+func (d *Definition) mistimedRequest(who index.Principal) index.Request {
+	early := object{"range": object{d.TimeField: object{"lt": fmt.Sprintf("now-%ds", 2*d.window()/time.Second)}}}
+	late := object{"range": object{d.TimeField: object{"gt": fmt.Sprintf("now+%ds", clockSlack/time.Second)}}}
+	return d.requestWith(who, append(d.inWindow(mapping.TimestampField), object{"bool": object{"should": []object{early, late}}}), nil)
+}
+
 // inWindow returns the filters that apply the window to a field.
 func (d *Definition) inWindow(field string) []object {
 	if d.Window == "" {

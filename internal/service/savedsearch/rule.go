@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"crypto/sha256"
 	"fmt"
+	"math"
 	"regexp"
 	"slices"
 	"strings"
@@ -30,6 +31,7 @@ const (
 	matchesAlert = "SavedSearchMatches"
 	failsAlert   = "SavedSearchFails"
 	limitAlert   = "SavedSearchTooManyValues"
+	missedAlert  = "SavedSearchMissedWindows"
 )
 
 // noValue stands for the records that lack the field of a rule.
@@ -82,6 +84,12 @@ type tally struct {
 	// unlisted is the most records that a value outside of values can have, and slack the most that a count in it can lack. Both are 0
 	// unless the field has more than maxValues values.
 	unlisted, slack int64
+
+	end     time.Time // of a window that was missed; zero for the present one
+	warning string
+	// afterGap means that the window may lack records because the cluster was down. A low count then proves nothing.
+	afterGap bool
+	missed   missed
 }
 
 type valueCount struct {
@@ -163,7 +171,7 @@ func (j judge) firing(state notify.State) map[string]notify.Alert {
 // failed is the observation of an evaluation without a count. It says nothing of the other alerts, so they stay.
 func (j judge) failed(state notify.State, reason string) notify.Observation {
 	summary := fmt.Sprintf("Saved search %s cannot be evaluated, so its alerts can neither fire nor be resolved: %s", j.name, reason)
-	return notify.Observation{Known: state.Known, Checks: []notify.Check{{Labels: j.labels(failsAlert, ""), Holds: true, For: failureDelay, Summary: summary}}}
+	return notify.Observation{Memory: state.Memory, Checks: []notify.Check{{Labels: j.labels(failsAlert, ""), Holds: true, For: failureDelay, Summary: summary}}}
 }
 
 // counted is the observation of an evaluation with a count. An alert changes only if its bounds leave no doubt.
@@ -178,7 +186,7 @@ func (j judge) counted(state notify.State, t *tally, now time.Time) notify.Obser
 			continue
 		}
 		c, certain := j.check(value, t)
-		if _, most := t.bounds(value); j.Below != nil && value != "" && most == 0 && now.Sub(a.Since) >= forgetAfter {
+		if _, most := t.bounds(value); j.Below != nil && value != "" && most == 0 && certain && now.Sub(a.Since) >= forgetAfter {
 			c.Holds = false
 			c.Summary = fmt.Sprintf("%s: %s %s has had too few records for a day, and now has none. It is no longer watched until it has one again.", j.name, j.By, value)
 			known = slices.DeleteFunc(known, func(v string) bool { return v == value })
@@ -190,21 +198,35 @@ func (j judge) counted(state notify.State, t *tally, now time.Time) notify.Obser
 			room--
 		}
 	}
-	for _, value := range j.candidates(known, t) {
-		_, fires := firing[value]
-		switch least, most := t.bounds(value); {
-		case fires || !j.holds(least) || !j.holds(most):
-		case room == 0:
-			waiting++
-		default:
-			room--
-			c, _ := j.check(value, t)
-			o.Checks = append(o.Checks, c)
+	for _, c := range slices.Concat(j.holding(known, t), t.missed.checks) {
+		value := c.Labels[j.label()]
+		if _, fires := firing[value]; fires {
+			continue
 		}
+		firing[value] = notify.Alert{}
+		if room == 0 {
+			waiting++
+			continue
+		}
+		room--
+		o.Checks = append(o.Checks, c)
 	}
 	o.Known = known
-	o.Checks = append(o.Checks, j.checkLimits(waiting, unwatched, t))
+	o.Checks = append(o.Checks, j.checkLimits(waiting, unwatched, t), j.checkMissed(t.missed))
 	return o
+}
+
+// holding returns the checks of the values that are past the threshold without doubt.
+func (j judge) holding(known []string, t *tally) (checks []notify.Check) {
+	for _, value := range j.candidates(known, t) {
+		if least, _ := t.bounds(value); !j.holds(least) {
+			continue
+		}
+		if c, certain := j.check(value, t); certain {
+			checks = append(checks, c)
+		}
+	}
+	return checks
 }
 
 // watched returns the values that a rule with Below knows after an evaluation, and how many did not fit.
@@ -254,8 +276,18 @@ func (j judge) check(value string, t *tally) (c notify.Check, certain bool) {
 	} else if value != "" {
 		of = fmt.Sprintf(" with %s %s", j.By, value)
 	}
-	c = notify.Check{Labels: j.labels(matchesAlert, value), Holds: j.holds(least), Count: &least}
-	c.Summary = fmt.Sprintf("%s: %s %s%s in the last %s (the alert fires %s).", j.name, count, records, of, j.Window, j.condition())
+	period := "the last " + j.Window
+	if !t.end.IsZero() {
+		period = fmt.Sprintf("the %s before %s, found after a gap in the evaluations", j.Window, notify.Minute(t.end))
+	}
+	c = notify.Check{Labels: j.labels(matchesAlert, value), Holds: j.holds(least), Count: &least, CountedAt: t.end}
+	c.Summary = fmt.Sprintf("%s: %s %s%s in %s (the alert fires %s).", j.name, count, records, of, period, j.condition())
+	if t.warning != "" {
+		c.Summary += " Warning: " + t.warning
+	}
+	if t.afterGap {
+		most = math.MaxInt64
+	}
 	return c, j.holds(least) == j.holds(most)
 }
 

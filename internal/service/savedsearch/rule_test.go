@@ -91,7 +91,7 @@ func TestMessageStatesTheLimit(t *testing.T) {
 
 func TestRemovedSourceIsForgottenAfterADay(t *testing.T) {
 	j := judge{"s", &Definition{Rule: Rule{By: "host", Below: new(int64(1))}}}
-	state, counted := notify.State{Known: []string{"gone"}}, &tally{total: 1, values: []valueCount{{"up", 1}}}
+	state, counted := notify.State{Memory: notify.Memory{Known: []string{"gone"}}}, &tally{total: 1, values: []valueCount{{"up", 1}}}
 	for i, want := range []int{1, 1, 0, 0} {
 		now := epoch.Add(time.Duration(i) * forgetAfter / 2)
 		state, _ = apply(state, j.counted(state, counted, now), now)

@@ -2,6 +2,7 @@
 // with a Rule is an alert, whose state and messages package notify keeps. Invariants:
 //
 //   - A count is exact. An evaluation that fails or is incomplete has an error and no count, so it cannot pass for 0.
+//   - An alert with Above checks every window, even after a gap in its evaluations, or tells its target that it could not.
 //   - An evaluation has the permissions that the owner has at that moment, and uses the tenant's search quota.
 //   - One node evaluates each search: the one that would coordinate a consumer group with its name.
 //   - A user sees only the searches whose topics it may read, and the values of their alerts only if it may read what was counted.

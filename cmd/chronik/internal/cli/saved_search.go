@@ -87,7 +87,7 @@ func (s *savedSearch) state() string {
 		state += ", silenced until " + s.SilencedUntil.Format(time.RFC3339)
 	}
 	if s.Last != nil && s.Last.Delivery.Error != "" {
-		state += fmt.Sprintf(", %d messages queued: %s", s.Last.Delivery.Queued, s.Last.Delivery.Error)
+		state += fmt.Sprintf(", cannot send (%d queued): %s", s.Last.Delivery.Queued, s.Last.Delivery.Error)
 	}
 	return state
 }
