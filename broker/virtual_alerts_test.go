@@ -1,11 +1,13 @@
 package broker
 
 import (
+	"errors"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -13,6 +15,7 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/service/notify"
 	"github.com/chronik-stream/chronik/internal/testkit/memfs"
+	"github.com/chronik-stream/chronik/internal/testkit/testutil"
 	"github.com/chronik-stream/chronik/internal/testkit/webhook"
 	"github.com/chronik-stream/chronik/raftmeta"
 )
@@ -34,14 +37,14 @@ func withAlerts(t *testing.T, nodes int32, targets map[string]string, test func(
 		}
 	}
 	inBubble(t, func(t *testing.T) {
-		tune = append(tune, func(o *Options) {
+		tune = slices.Insert(tune, 0, func(o *Options) {
 			o.NotifyTargets = dir
 			if nodes == 1 {
 				o.BootstrapExpect = 1
 				o.Join = nil
 			}
 		})
-		c := alerting{startVirtualOf(t, nodes, 1, map[string]string{"min.insync.replicas": "1"}, tune...), new(webhook.Receiver)}
+		c := alerting{startVirtualOf(t, nodes, 1, map[string]string{"min.insync.replicas": "1"}, tune...), &webhook.Receiver{Blocked: "forbidden"}}
 		server := &http.Server{Handler: c.Receiver}
 		listener := c.client.listen(80)
 		go server.Serve(listener)
@@ -199,14 +202,14 @@ func TestVirtualAlertsOutlastTheirNodeAndTarget(t *testing.T) {
 			}
 			time.Sleep(10 * time.Second)
 			c.Fail("flaky", 0)
-			c.gets(75*time.Second, "flaky", "firing resolved", "service", service)
+			c.gets(95*time.Second, "flaky", "firing resolved", "service", service)
 			c.gets(0, "sound", "firing resolved", "service", service)
 		}
 		time.Sleep(time.Minute)
-		hasParts(t, c.request("GET /v1/cluster", ""), "ChronikNotificationsFail", "target dead: it does not respond within 10s")
+		hasParts(t, c.request("GET /v1/cluster", ""), "ChronikNotificationsFail", "target dead: it does not respond within 30s")
 		hasParts(t, c.request("GET /v1/searches/dead", ""), `"delivery":{"queued":6,"error":"target dead`)
 		c.Fail("dead", 0)
-		c.gets(75*time.Second, "dead", "firing resolved firing resolved firing resolved")
+		c.gets(95*time.Second, "dead", "firing resolved firing resolved firing resolved")
 		if problems := c.request("GET /v1/cluster", ""); strings.Contains(problems, "ChronikNotificationsFail") {
 			t.Errorf("the target is still a problem: %s", problems)
 		}
@@ -391,4 +394,27 @@ func TestVirtualDelayedMessageHasItsOwnTimeAndLines(t *testing.T) {
 		c.gets(time.Minute, "oncall", "firing firing")
 		c.gets(time.Minute, "oncall", "firing firing firing")
 	})
+}
+
+func TestVirtualRejectedMessageLosesItsLinesOrIsAProblem(t *testing.T) {
+	withAlerts(t, 1, map[string]string{"oncall": "heartbeat: 10s"}, func(t *testing.T, c alerting) {
+		c.log("forbidden", 1)
+		c.request("PUT /v1/searches/lines", `{"topics":["logs"],"notify":"oncall"}`)
+		hasParts(t, c.gets(5*time.Second, "oncall", "firing", "search", "lines").Text, "rejected them with status 403")
+		c.request("PUT /v1/searches/label", `{"topics":["logs"],"by":"service","notify":"oncall"}`)
+		time.Sleep(90 * time.Second)
+		hasParts(t, c.request("GET /v1/cluster", ""), "target oncall: it responds with status 403")
+	})
+}
+
+func TestVirtualEmptyDirectoryResolvesNoProblem(t *testing.T) {
+	var dir string
+	withAlerts(t, 1, map[string]string{"ops": "cluster-problems: all", "broken": "repeat: never"}, func(t *testing.T, c alerting) {
+		c.gets(6*time.Minute, "ops", "firing")
+		testutil.Must(t, errors.Join(os.Rename(dir, dir+".away"), os.Mkdir(dir, 0o700)))
+		time.Sleep(time.Minute)
+		testutil.Must(t, errors.Join(os.Remove(dir), os.Rename(dir+".away", dir)))
+		time.Sleep(7 * time.Minute)
+		c.gets(0, "ops", "firing")
+	}, func(o *Options) { dir = o.NotifyTargets })
 }

@@ -30,7 +30,7 @@ func Client(read func(path string) ([]byte, error), caFile, certFile, keyFile st
 	}
 	pair, err := readKeyPair(read, certFile, keyFile)
 	if err != nil {
-		return nil, fmt.Errorf("tls-cert: %w", err)
+		return nil, err
 	}
 	// With Certificates, Go would omit one whose CA the server does not name, and the client would be anonymous.
 	config.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return &pair, nil }
@@ -41,11 +41,15 @@ func Client(read func(path string) ([]byte, error), caFile, certFile, keyFile st
 func readKeyPair(read func(path string) ([]byte, error), certFile, keyFile string) (tls.Certificate, error) {
 	cert, err := read(certFile)
 	if err != nil {
-		return tls.Certificate{}, err
+		return tls.Certificate{}, fmt.Errorf("tls-cert: %w", err)
 	}
 	key, err := read(keyFile)
 	if err != nil {
-		return tls.Certificate{}, err
+		return tls.Certificate{}, fmt.Errorf("tls-key: %w", err)
 	}
-	return KeyPair(textfile.PEM(cert), textfile.PEM(key))
+	pair, err := KeyPair(textfile.PEM(cert), textfile.PEM(key))
+	if err != nil {
+		return pair, fmt.Errorf("tls-cert and tls-key: %w", err)
+	}
+	return pair, nil
 }

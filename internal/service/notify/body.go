@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -73,9 +74,12 @@ func bodyOf(from sender, m *Message, evidence Evidence) []byte {
 		a.Status = "resolved"
 		a.EndsAt = m.Sent
 	}
+	a.Labels[SeverityLabel] = cmp.Or(severities[m.Labels[SeverityLabel]], m.Labels[SeverityLabel])
+	a.Labels["instance"] = instanceOf(from, m.Labels)
 	a.Labels["cluster_id"] = from.cluster
 	if from.tenant != "" {
 		a.Labels["tenant"] = from.tenant
+		a.Annotations["summary"] += " (tenant " + from.tenant + ")"
 	}
 	if from.console != "" {
 		a.GeneratorURL = from.console + evidence.Path
@@ -90,28 +94,45 @@ func bodyOf(from sender, m *Message, evidence Evidence) []byte {
 	a.Fingerprint = set.Fingerprint().String()
 	text, _ := json.Marshal(body{ // it has nothing that can fail
 		Receiver: m.Target, Status: a.Status, Alerts: []bodyAlert{a}, GroupLabels: a.Labels, CommonLabels: a.Labels, CommonAnnotations: a.Annotations,
-		ExternalURL: from.console, Version: "4", GroupKey: "{}:" + set.String(), Text: textOf(m, &a),
+		ExternalURL: from.console, Version: "4", GroupKey: "{}:" + set.String(), Text: textOf(m, &a, notesOf(m, evidence)),
 	})
 	return text
 }
 
+// severities has the names that receivers know, where ours differ.
+var severities = map[string]string{"error": "critical", "none": "informational"}
+
+// instanceOf returns what tells an alert from all others of its name. Alerta, for one, reads no other label for that.
+func instanceOf(from sender, labels Labels) string {
+	parts := []string{from.tenant, labels["search"], labels[kindLabel]}
+	for _, name := range slices.Sorted(maps.Keys(labels)) {
+		if name == SeverityLabel && labels[kindLabel] != "" || !slices.Contains([]string{NameLabel, SeverityLabel, "search", kindLabel, runbookLabel}, name) {
+			parts = append(parts, labels[name])
+		}
+	}
+	parts = slices.DeleteFunc(append(parts, from.cluster), func(part string) bool { return part == "" })
+	return strings.Join(parts, "/")
+}
+
+func notesOf(m *Message, evidence Evidence) string {
+	notes := oneLine(evidence.Note, maxLine)
+	if m.Dropped > 0 {
+		notes += fmt.Sprintf(" %d earlier messages were dropped, because the target was unavailable for too long.", m.Dropped)
+	}
+	return strings.TrimSpace(notes)
+}
+
 func annotationsOf(m *Message, evidence Evidence) Labels {
-	all := Labels{"summary": oneLine(m.Summary, maxSummary)}
-	var lines, notes []string
+	all := Labels{
+		"summary":     oneLine(cmp.Or(m.Title, m.Summary), maxSummary),
+		"description": strings.TrimSpace(oneLine(m.Summary, maxSummary) + " " + notesOf(m, evidence)),
+	}
+	var lines []string
 	for _, line := range evidence.Lines {
 		lines = append(lines, oneLine(line, maxLine))
 	}
-	if evidence.Note != "" {
-		notes = append(notes, oneLine(evidence.Note, maxLine))
-	}
-	if m.Dropped > 0 {
-		notes = append(notes, fmt.Sprintf("%d earlier messages were dropped, because the target was unavailable for too long.", m.Dropped))
-	}
 	if lines != nil {
 		all["lines"] = strings.Join(lines, "\n")
-	}
-	if notes != nil {
-		all["description"] = strings.Join(notes, " ")
 	}
 	if m.Count != nil {
 		all["count"] = strconv.FormatInt(*m.Count, 10)
@@ -120,7 +141,7 @@ func annotationsOf(m *Message, evidence Evidence) Labels {
 }
 
 // textOf uses only the markup that Slack and Mattermost share.
-func textOf(m *Message, a *bodyAlert) string {
+func textOf(m *Message, a *bodyAlert, notes string) string {
 	title := strings.ToUpper(a.Status)
 	switch {
 	case m.Labels[SeverityLabel] == "none":
@@ -131,15 +152,15 @@ func textOf(m *Message, a *bodyAlert) string {
 	if tenant := a.Labels["tenant"]; tenant != "" {
 		title += ", tenant " + tenant
 	}
-	parts := []string{"[" + title + "] " + inert(a.Annotations["summary"])}
+	parts := []string{"[" + title + "] " + inert(oneLine(m.Summary, maxSummary))}
 	if m.Repeated || m.Resolved {
 		parts = append(parts, "It began at "+Minute(m.Since)+".")
 	}
 	if lines := a.Annotations["lines"]; lines != "" {
 		parts = append(parts, "```", inert(lines), "```")
 	}
-	if note := a.Annotations["description"]; note != "" {
-		parts = append(parts, inert(note))
+	if notes != "" {
+		parts = append(parts, inert(notes))
 	}
 	for _, link := range [][2]string{{a.GeneratorURL, "Open in the console"}, {a.Annotations["runbook_url"], "Runbook"}} {
 		if link[0] != "" {
@@ -174,7 +195,8 @@ func oneLine(text string, most int) string {
 
 // inert returns text that a chat service shows without a mention or a link, and that cannot end a code block.
 //
-// Slack's own syntax is in angle brackets, which are escaped. Both services also find addresses and names in plain text, Slack even
+// Slack's own syntax is in angle brackets. They become look-alikes, because Mattermost shows an entity in a code block undecoded.
+// Both services also find addresses and names in plain text, Slack even
 // in a code block, and no setting of a message turns that off in both. So a zero-width space breaks what would make one.
 func inert(text string) string {
 	for _, sign := range linking {
@@ -190,6 +212,7 @@ var (
 		regexp.MustCompile(`(:)(/)`),                      // a URL
 		regexp.MustCompile(`(?i)(mailto|\btel|\bsms)(:)`), // one without slashes
 		regexp.MustCompile(`(\])([(\[:])`),                // a link of Markdown
+		regexp.MustCompile(`(&)([\w#])`),                  // an entity
 	}
-	escapes = strings.NewReplacer("&", "&amp;", "<", "&lt;", ">", "&gt;", "`", "'")
+	escapes = strings.NewReplacer("<", "‹", ">", "›", "`", "'")
 )

@@ -2,17 +2,21 @@ package notify
 
 import (
 	"encoding/json"
+	"fmt"
 	"regexp"
 	"strings"
 	"testing"
+	"time"
 	"unicode/utf8"
 
 	"pgregory.net/rapid"
+
+	"github.com/chronik-stream/chronik/internal/testkit/testutil"
 )
 
 // active matches what Slack or Mattermost would not show as text. By their documentation of incoming webhooks and of formatting, those are
-// control sequences in angle brackets, other entities than three, mentions, addresses, and Markdown's code and links.
-var active = regexp.MustCompile("[<>`]" + `|&(?:[^alg]|$)|[@#~]\w|://|\w\.\pL|mailto:\w|\]\(|[\x00-\x09\x0b-\x1f\x{202e}]`)
+// control sequences in angle brackets, entities, mentions, addresses, and Markdown's code and links.
+var active = regexp.MustCompile("[<>`]" + `|&[\w#]|[@#~]\w|://|\w\.\pL|mailto:\w|\]\(|[\x00-\x09\x0b-\x1f\x{202e}]`)
 
 func TestRecordsStayTextInAChat(t *testing.T) {
 	pieces := rapid.SampledFrom([]string{
@@ -41,6 +45,35 @@ func TestRecordsStayTextInAChat(t *testing.T) {
 			t.Errorf("the text has %d characters", n)
 		}
 	})
+}
+
+// Receivers identify an alert by its summary, or by its name and instance. So each is constant for an alert, and differs between alerts.
+func TestReceiversCanTellAlertsApart(t *testing.T) {
+	owners := map[string]string{}
+	for _, tenant := range []string{"", "acme"} {
+		for _, labels := range []Labels{
+			{"search": "a", SeverityLabel: "error"}, {"search": "b", SeverityLabel: "error"}, {"search": "a", "host": "x", SeverityLabel: "error"},
+			{kindLabel: "full", SeverityLabel: "error"}, {kindLabel: "full", SeverityLabel: "warning"}, {kindLabel: "full", "node": "2", SeverityLabel: "error"},
+		} {
+			state, alert := State{Target: "t"}, fmt.Sprint(tenant, labels)
+			for i, holds := range []bool{true, true, false} {
+				c := Check{Labels: labels, Holds: holds, Summary: fmt.Sprint(labels, i)}
+				state = state.after(Observation{Checks: []Check{c}}, epoch.Add(time.Duration(i)*time.Hour), time.Minute, false)
+				var got body
+				testutil.Must(t, json.Unmarshal(bodyOf(sender{tenant: tenant}, &state.Queue[0], Evidence{}), &got))
+				state.Queue = nil
+				for _, id := range []string{got.CommonAnnotations["summary"], got.CommonLabels["instance"]} {
+					if owner, seen := owners[id]; seen != (i > 0) || seen && owner != alert {
+						t.Errorf("message %d of %s has %q, which belongs to %q", i, alert, id, owner)
+					}
+					owners[id] = alert
+				}
+				if severity := got.CommonLabels[SeverityLabel]; severity != "critical" && severity != "warning" || got.CommonAnnotations["description"] != c.Summary {
+					t.Errorf("the body is %+v", got)
+				}
+			}
+		}
+	}
 }
 
 func TestOrdinaryLineIsUnchanged(t *testing.T) {

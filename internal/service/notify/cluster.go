@@ -79,11 +79,12 @@ func (s *Service) clusterWatch(target string) Watch {
 	}
 }
 
-// endUnwanted ends the groups of the targets that no longer ask for problems. A file that cannot be read may still do so.
+// endUnwanted ends the groups of the targets that no longer ask for problems. A file that cannot be read may still do so,
+// and so may all files if the directory has none: its volume may be missing.
 func (s *Service) endUnwanted(ctx context.Context, all targets, prefix string) {
 	for _, group := range s.Groups(s.o.Meta.Image(), "", prefix) {
 		name := strings.TrimPrefix(group, prefix)
-		if t := all.byName[name]; all.err == nil && all.invalid[name] == nil && (t == nil || t.problems == "") {
+		if t := all.byName[name]; len(all.byName) > 0 && all.invalid[name] == nil && (t == nil || t.problems == "") {
 			s.Observe(ctx, Key{Name: group}, s.o.Now(), Watch{Owned: s.isController, ofCluster: true, local: prefix == nodePrefix}, nil)
 		}
 	}

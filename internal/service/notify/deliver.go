@@ -20,7 +20,7 @@ const (
 	reloadInterval = 10 * time.Second
 	maxBackoff     = time.Minute
 	maxRetryAfter  = 15 * time.Minute
-	// failingAfter is how long a target must fail before that is a problem of the cluster.
+	// failingAfter is how long a target must fail, or a message wait, before that is a problem of the cluster.
 	failingAfter = time.Minute
 	testInterval = time.Second
 	// delayedAfter is the age at which a message states its time.
@@ -198,7 +198,13 @@ func (s *Service) deliver(ctx context.Context, p *parcel) error {
 	if s.o.Now().Sub(p.Sent) >= delayedAfter {
 		evidence.Note = strings.TrimSpace("This message was delayed: it is from " + Minute(p.Sent) + ". " + evidence.Note)
 	}
-	if err := s.send(ctx, t, tenant, &p.Message, evidence); err != nil || p.group == nil {
+	err := s.send(ctx, t, tenant, &p.Message, evidence)
+	if rejected, ok := errors.AsType[*statusError](err); ok && rejected.mayBeForBody() && len(evidence.Lines) > 0 {
+		evidence.Lines = nil
+		evidence.Note = strings.TrimSpace(fmt.Sprintf("%s The lines are left out, because the target rejected them with status %d.", evidence.Note, rejected.status))
+		err = s.send(ctx, t, tenant, &p.Message, evidence)
+	}
+	if err != nil || p.group == nil {
 		return err
 	}
 	if len(evidence.Lines) > 0 {
@@ -227,6 +233,9 @@ func (s *Service) settle(name string, p *parcel, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	l := s.lanes[name]
+	if p.group != nil {
+		p.group.err = err
+	}
 	if err != nil {
 		if l.err == nil || l.err.Error() != err.Error() {
 			s.o.Logger.Warn("failed to send a notification; will retry", "err", err)
@@ -281,6 +290,9 @@ func (s *Service) failing() map[string]string {
 		}
 	}
 	for key, g := range s.groups {
+		if err := s.obstacleLocked(g); err != nil && s.o.Now().Sub(g.view.next(g.watch.Target).Sent) >= failingAfter {
+			why[g.watch.Target] = err.Error()
+		}
 		if _, err := s.targets.find(key.Tenant, g.watch.Target); err != nil && g.watch.Target != "" && !g.watch.ofCluster {
 			why[g.watch.Target] = fmt.Sprintf("%s: %v", key, err)
 		}

@@ -128,6 +128,7 @@ type group struct {
 	// The view is what other goroutines read without waiting for the metadata. Service.mu guards it.
 	watch Watch
 	view  State
+	err   error // of the last attempt to send one of its messages
 }
 
 // Observe updates a group with what observe has found at a time, and returns the new state. The caller owns the
@@ -251,8 +252,20 @@ func (s *Service) DeliveryOf(key Key) (d Delivery) {
 	d.Queued = len(g.view.Queue)
 	if _, err := s.targets.find(key.Tenant, g.watch.Target); err != nil {
 		d.Error = err.Error()
-	} else if l := s.lanes[g.watch.Target]; l != nil && l.err != nil && d.Queued > 0 {
-		d.Error = l.err.Error()
+	} else if err := s.obstacleLocked(g); err != nil {
+		d.Error = err.Error()
 	}
 	return d
+}
+
+// obstacleLocked returns why the oldest message of a group waits, or nil. Its target may accept those of other groups.
+func (s *Service) obstacleLocked(g *group) error {
+	m := g.view.next(g.watch.Target)
+	if m == nil {
+		return nil
+	}
+	if l := s.lanes[m.Target]; g.err == nil && l != nil {
+		return l.err
+	}
+	return g.err
 }

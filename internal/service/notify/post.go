@@ -15,7 +15,7 @@ import (
 )
 
 // requestWait bounds one request to a target.
-const requestWait = 10 * time.Second
+const requestWait = 30 * time.Second
 
 // statusError is a response other than 2xx.
 type statusError struct {
@@ -29,6 +29,11 @@ func (e *statusError) Error() string {
 		text += ", and redirects are not followed"
 	}
 	return text
+}
+
+// mayBeForBody reports whether another body may be accepted. A firewall, for one, rejects a line that looks like an attack.
+func (e *statusError) mayBeForBody() bool {
+	return e.status/100 == 4 && e.status != http.StatusTooManyRequests
 }
 
 // post sends one body. Its error has nothing of the request or the response, which may repeat the URL.

@@ -1,6 +1,7 @@
 package notify
 
 import (
+	"cmp"
 	"encoding/json"
 	"maps"
 	"slices"
@@ -44,7 +45,9 @@ type Alert struct {
 	// Sent is when its last message was queued. It is zero if the target has not been told.
 	Sent    time.Time `json:"sent,omitzero"`
 	Summary string    `json:"summary,omitempty"` // of that message
-	Nodes   []int32   `json:"nodes,omitempty"`   // that it has affected
+	// Title is the same in all its messages, because some receivers identify an alert by it.
+	Title string  `json:"title,omitempty"`
+	Nodes []int32 `json:"nodes,omitempty"` // that it has affected
 }
 
 // Message tells a target that an alert is firing or resolved.
@@ -72,6 +75,7 @@ type Check struct {
 	Labels  Labels
 	Holds   bool
 	Summary string
+	Title   string // without a count or a time; default the first Summary
 	Count   *int64
 	For     time.Duration // how long it must hold before the target is told
 	Nodes   []int32       // the message is repeated when one is added
@@ -142,6 +146,7 @@ func (s *State) enqueue(a *Alert, c Check, now time.Time) {
 	repeated := c.Holds && !a.Sent.IsZero()
 	a.Sent = now
 	a.Summary = c.Summary
+	a.Title = cmp.Or(a.Title, c.Title, c.Summary)
 	a.Nodes = slices.Compact(slices.Sorted(slices.Values(slices.Concat(a.Nodes, c.Nodes))))
 	s.Queue = append(s.Queue, Message{
 		Alert: *a, Subject: s.Subject, Target: s.Target, Count: c.Count, CountedAt: c.CountedAt, Resolved: !c.Holds, Repeated: repeated,

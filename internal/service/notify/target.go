@@ -100,8 +100,8 @@ func readTargets(node int32, dir string) targets {
 	}
 	for _, entry := range entries {
 		file := entry.Name()
-		extension := filepath.Ext(file)
-		name := strings.TrimSuffix(file, extension)
+		name := strings.TrimSuffix(file, filepath.Ext(file))
+		extension := strings.ToLower(filepath.Ext(file))
 		if strings.HasPrefix(file, ".") || extension != ".yaml" && extension != ".yml" { // of an editor or Kubernetes, or a certificate
 			continue
 		}
@@ -120,6 +120,10 @@ func readTargets(node int32, dir string) targets {
 		t.name = name
 		all.byName[name] = t
 	}
+	// A directory without any entry awaits its first target. That of a missing Kubernetes Secret has hidden ones.
+	if len(entries) > 0 && len(all.byName)+len(all.invalid) == 0 {
+		all.err = errors.New("the directory of --notify-targets has no file named NAME.yaml")
+	}
 	return all
 }
 
@@ -137,7 +141,7 @@ func readTarget(dir, file string) (*target, error) {
 	if err != nil {
 		return nil, withoutPath(err)
 	}
-	var f targetFile
+	f := targetFile{Tenants: []string{""}}
 	if err := textfile.DecodeYAML(text, &f); err != nil {
 		return nil, fmt.Errorf("%sinvalid YAML, or an unknown key; the keys are url, headers (a map), tenants (a list), "+
 			"cluster-problems, heartbeat, repeat, console-url, tls-ca, tls-cert and tls-key", lineNumber.FindString(err.Error()))
@@ -146,9 +150,6 @@ func readTarget(dir, file string) (*target, error) {
 		return nil, err
 	}
 	t := &target{url: f.URL, header: http.Header{}, tenants: f.Tenants, problems: f.Problems, consoleURL: f.ConsoleURL}
-	if f.Tenants == nil {
-		t.tenants = []string{""}
-	}
 	for name, value := range f.Headers {
 		t.header.Set(name, value)
 	}
@@ -186,6 +187,8 @@ func (f *targetFile) check() error {
 		return errors.New("a client certificate needs tls-cert and tls-key")
 	case f.Problems != "" && f.Problems != allProblems && f.Problems != onlyErrors:
 		return errors.New("cluster-problems must be all or errors")
+	case len(f.Tenants) == 0:
+		return errors.New(`tenants is empty: list a tenant, or remove the key for the default tenant`)
 	case slices.ContainsFunc(f.Tenants, func(name string) bool { return name != "" && !raftmeta.ValidTenantName(name) }):
 		return errors.New(`tenants must be a list of names, in which "" is the default tenant`)
 	}

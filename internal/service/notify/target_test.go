@@ -25,21 +25,23 @@ func read(t *testing.T, files ...string) (*target, error) {
 func TestInvalidFileNamesItsFaultAndNoSecret(t *testing.T) {
 	const url = "url: https://example.org/SECRET\n"
 	for text, want := range map[string]string{
-		"":                                 "`url: https://HOST/PATH`",
-		"https://example.org/SECRET":       "line 1: invalid YAML",
-		"url: example.org/SECRET":          "`url: https://HOST/PATH`",
-		"url: https://SECRET/%zz":          "`url: https://HOST/PATH`",
-		"url: *SECRET":                     "invalid YAML",
-		url + "SECRET: 1":                  "line 2: invalid YAML, or an unknown key",
-		url + "headers: SECRET":            "headers (a map)",
-		url + `headers: {A: "SECRET\n"}`:   "a header has a character",
-		url + "tls-ca: SECRET":             "tls-ca: no such file",
-		url + "tls-cert: SECRET":           "needs tls-cert and tls-key",
-		url + "heartbeat: 1s":              "at least 10s",
-		url + "repeat: SECRET":             "repeat must be a duration",
-		url + "cluster-problems: true":     "all or errors",
-		url + "tenants: [SECRET]":          "a list of names",
-		url + "console-url: SECRET:6092/a": "console-url must be",
+		"":                                        "`url: https://HOST/PATH`",
+		"https://example.org/SECRET":              "line 1: invalid YAML",
+		"url: example.org/SECRET":                 "`url: https://HOST/PATH`",
+		"url: https://SECRET/%zz":                 "`url: https://HOST/PATH`",
+		"url: *SECRET":                            "invalid YAML",
+		url + "SECRET: 1":                         "line 2: invalid YAML, or an unknown key",
+		url + "headers: SECRET":                   "headers (a map)",
+		url + `headers: {A: "SECRET\n"}`:          "a header has a character",
+		url + "tls-ca: SECRET":                    "tls-ca: no such file",
+		url + "tls-cert: SECRET":                  "needs tls-cert and tls-key",
+		url + "tenants:\n# - acme":                "tenants is empty",
+		url + "tls-cert: a.yaml\ntls-key: SECRET": "tls-key: no such file",
+		url + "heartbeat: 1s":                     "at least 10s",
+		url + "repeat: SECRET":                    "repeat must be a duration",
+		url + "cluster-problems: true":            "all or errors",
+		url + "tenants: [SECRET]":                 "a list of names",
+		url + "console-url: SECRET:6092/a":        "console-url must be",
 	} {
 		if _, err := read(t, "a.yaml", text); err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "SECRET") {
 			t.Errorf("%q: %v, want %q", text, err, want)
@@ -48,6 +50,16 @@ func TestInvalidFileNamesItsFaultAndNoSecret(t *testing.T) {
 	if _, err := read(t, "a.yaml", url, "a.yml", url); err == nil {
 		t.Error("one of two files was chosen")
 	}
+}
+
+func TestDirectoryWithoutATargetIsAFault(t *testing.T) {
+	for _, file := range []string{"a", "a.yaml.txt", "..data"} {
+		if _, err := read(t, file, "url: http://h/p"); err == nil || !strings.Contains(err.Error(), "has no file named NAME.yaml") {
+			t.Errorf("%s: %v", file, err)
+		}
+	}
+	_, err := read(t, "a.YAML", "url: http://h/p")
+	testutil.Must(t, err)
 }
 
 func TestFileAsEditorsSaveIt(t *testing.T) {

@@ -69,7 +69,7 @@ var notInLabel = regexp.MustCompile(`\W`)
 // label returns the name of the label that has the value of By.
 func (r *Rule) label() string {
 	name := notInLabel.ReplaceAllString(strings.TrimSuffix(r.By, ".keyword"), "_")
-	taken := []string{notify.NameLabel, notify.SeverityLabel, "search", "tenant", "cluster_id", "runbook"}
+	taken := []string{notify.NameLabel, notify.SeverityLabel, "search", "instance", "tenant", "cluster_id", "runbook"}
 	if name == "" || name[0] <= '9' || name[0] == '_' || slices.Contains(taken, name) {
 		return "by_" + name
 	}
@@ -282,6 +282,10 @@ func (j judge) check(value string, t *tally) (c notify.Check, certain bool) {
 	}
 	c = notify.Check{Labels: j.labels(matchesAlert, value), Holds: j.holds(least), Count: &least, CountedAt: t.end}
 	c.Summary = fmt.Sprintf("%s: %s %s%s in %s (the alert fires %s).", j.name, count, records, of, period, j.condition())
+	c.Title = fmt.Sprintf("%s: too many records%s", j.name, of)
+	if j.Below != nil {
+		c.Title = fmt.Sprintf("%s: too few records%s", j.name, of)
+	}
 	if t.warning != "" {
 		c.Summary += " Warning: " + t.warning
 	}

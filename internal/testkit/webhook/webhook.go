@@ -35,6 +35,9 @@ const Hang = -1
 
 // Receiver keeps the messages that it accepts, by the first segment of their path. The zero value accepts all.
 type Receiver struct {
+	// Blocked is a text for which it rejects a message with 403, as a firewall does. Set it before the first request.
+	Blocked string
+
 	mu       sync.Mutex
 	accepted map[string][]Message
 	rejected map[string][]time.Time
@@ -56,6 +59,10 @@ func (r *Receiver) ServeHTTP(w http.ResponseWriter, request *http.Request) {
 	m := Message{Body: string(body), Header: request.Header}
 	if err != nil || json.Unmarshal(body, &m) != nil || len(m.Alerts) == 0 {
 		w.WriteHeader(http.StatusBadRequest)
+		return
+	}
+	if r.Blocked != "" && strings.Contains(m.Body, r.Blocked) {
+		w.WriteHeader(http.StatusForbidden)
 		return
 	}
 	path, _, _ := strings.Cut(request.URL.Path[1:], "/")

@@ -57,7 +57,7 @@ type savedTestCmd struct {
 }
 
 // targetWait is how long a node waits for a target.
-const targetWait = 10 * time.Second
+const targetWait = 30 * time.Second
 
 func (c *savedTestCmd) Run(a *app) error {
 	c.Timeout += targetWait
