@@ -27,7 +27,7 @@ func (f unparsedField) line() string {
 	case f.Records > 0:
 		return fmt.Sprintf("%d of %d in %s (search for %s)", f.Count, f.Records, f.Field, f.Query)
 	case f.Field == parse.Line:
-		return "no record is a line of text, so no step reads _value"
+		return fmt.Sprintf("%d in _value; no record is indexed as a line of text", f.Count)
 	}
 	return "no record has the field " + f.Field
 }
