@@ -21,6 +21,7 @@ func (c *searchCmd) newest(a *app, values url.Values, out *foundPrinter) error {
 	progress := c.All && a.attended && a.terminal == nil // on the screen, the matches are the progress
 	if c.All {
 		values = with(values, "allow_partial_search_results", "false", "track_total_hits", strconv.FormatBool(progress))
+		values.Set("wait_timeout", fmt.Sprint(max(1, (c.Timeout/2).Milliseconds()), "ms")) // an export often follows a bulk load
 	}
 	var first *foundAnswer
 	var shown int64
