@@ -212,6 +212,9 @@ func (s *state) merge(agg dsl.NamedAgg, o *state) {
 			}
 		}
 	}
+	if len(s.buckets) == 0 && s.missed == 0 { // filling a map costs more than counting its terms did
+		s.buckets, o.buckets = o.buckets, s.buckets
+	}
 	for key, theirs := range o.buckets {
 		if s.missed > 0 && s.buckets[key] == nil {
 			theirs.missed += s.missed

@@ -374,12 +374,17 @@ func trimAggs(aggs []dsl.NamedAgg, states []*state) {
 		truncateAggs(aggs, states, exactTerms) // masks have their own limit
 		return
 	}
-	for keep, tooLarge := exactTerms, statesBytes(states) > exactBytes; keep > 0 && tooLarge; {
+	for keep, tooLarge := exactTerms, exceedExactBytes(states); keep > 0 && tooLarge; {
 		keep /= trimFactor
 		if truncateAggs(aggs, states, keep) {
-			tooLarge = statesBytes(states) > exactBytes
+			tooLarge = exceedExactBytes(states)
 		}
 	}
+}
+
+// exceedExactBytes visits the buckets only if their number does not decide.
+func exceedExactBytes(states []*state) bool {
+	return slices.ContainsFunc(states, func(s *state) bool { return len(s.buckets) > exactTerms }) || statesBytes(states) > exactBytes
 }
 
 // truncateAggs keeps only the first keep buckets of a terms aggregation, or shard_size buckets if that is set. It also

@@ -268,7 +268,12 @@ func (o *opener) phraseInValues(candidates cursor, n phraseNode, f mapping.Field
 		if err != nil || v != inRecord || o.chunk.Record == nil {
 			return v != fails, err
 		}
-		return records.holds(doc, n)
+		found := false
+		there, err := records.read(doc)
+		if there && err == nil {
+			records.record.extractor.Each(n.field, func(text, _ string) { found = found || test.passes(text) })
+		}
+		return found, err
 	}}
 	if judge.wanted != nil {
 		c.judge = judge

@@ -60,6 +60,16 @@ func (t *textTest) verdictOn(text []byte) verdict {
 	return fails
 }
 
+// passes applies the test to a string of a record.
+func (t *textTest) passes(text string) bool {
+	if t.noDates {
+		if _, isDate := mapping.ParseTime(text); isDate {
+			return false
+		}
+	}
+	return t.verdictOn([]byte(text)) == passes
+}
+
 // templateJudge tests the templates of a field, each once.
 type templateJudge struct {
 	*textTest
