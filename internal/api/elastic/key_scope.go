@@ -20,11 +20,11 @@ type scopedAccount interface {
 	) (k Key, secret string, err error)
 }
 
-// onlyReads reports whether a request changes nothing. A POST is a change unless the endpoint is a search or a
+// onlyReads reports whether a request changes nothing. A POST is a change unless the endpoint is a search, a preview or a
 // cursor, so a new endpoint is closed to read-only keys by default.
 func (e endpoint) onlyReads(method string) bool {
 	return method == http.MethodGet || method == http.MethodHead || e.methods == searches ||
-		e.name == "scroll" || e.name == "pit"
+		e.name == "scroll" || e.name == "pit" || e.name == "parse"
 }
 
 // OnlyReads reports whether a request is for an endpoint that changes nothing.
