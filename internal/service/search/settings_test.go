@@ -46,6 +46,7 @@ func TestSearchConfigsAct(t *testing.T) {
 		"search.fields": "a:long", "search.format": "text", "search.headers": "true", "search.key": "false", "search.dynamic": "true",
 		"search.max.fields": "1000", "search.linger.ms": "10000", "search.start": "latest", "search.key.raw": "true",
 		config.SearchMapping: config.PackMapping("a:long"), config.SearchIDPartitions: "2",
+		mapping.KeyParse: "_value:logfmt", mapping.KeyTimeField: "time", mapping.KeyTimeZone: "Europe/Berlin",
 	}
 	for name := range defaults {
 		other := map[string]string{name: others[name]}
