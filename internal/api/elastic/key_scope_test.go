@@ -36,7 +36,7 @@ func TestRoleDescriptors(t *testing.T) {
 
 // A read-only key may use other methods than GET and HEAD only on these endpoints.
 func TestEndpointsOfReadOnlyKeys(t *testing.T) {
-	harmless := []string{"search", "count", "msearch", "field_caps", "scroll", "pit", "mget", "refresh", "validate", "cat"}
+	harmless := []string{"search", "count", "msearch", "field_caps", "scroll", "pit", "mget", "refresh", "validate", "cat", "parse"}
 	for _, e := range endpoints {
 		for method := range strings.FieldsSeq(e.methods) {
 			if want := strings.Contains(reads, method) || slices.Contains(harmless, e.name); e.onlyReads(method) != want {
