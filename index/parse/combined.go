@@ -14,7 +14,8 @@ import (
 // Values keep their escapes, so that what is copied from the line also matches the field.
 func readCombined(p *Parser, text []byte) bool {
 	client, text := cutWord(text)
-	identity, text := cutWord(text)                                                                 // of RFC 1413, which no server asks for. If it is no dash, the line has some prefix
+	// No server asks for the identity of RFC 1413. If it is not a dash, the line has some prefix.
+	identity, text := cutWord(text)
 	if host, port, _ := bytes.Cut(client, []byte(":")); isDigits(port) && string(identity) != "-" { // Apache's vhost_combined
 		p.addString("vhost", host)
 		client = identity
