@@ -22,6 +22,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/api/registry"
 	"github.com/chronik-stream/chronik/internal/api/rest"
 	"github.com/chronik-stream/chronik/internal/base/budget"
+	"github.com/chronik-stream/chronik/internal/testkit/testutil"
 )
 
 // worstMemory is the memory of the node that gets the worst requests. Without its budget most of them take gigabytes.
@@ -307,6 +308,8 @@ func TestWorstHTTPRequests(t *testing.T) {
 		}
 	}
 	n.finds("t", "user:u2999", "0-3002")
+	// The requests have written a gigabyte. The indexer holds memory until it is done, which takes long on a busy machine.
+	testutil.Eventually(t, 10*time.Minute, "the written records are not indexed", func() bool { return n.metric("chronik_search_lag_records") == 0 })
 	until(t, "memory stays reserved", func() bool { return n.b.budget.Memory.Used() == 0 })
 }
 
