@@ -2,9 +2,7 @@ package record
 
 import "encoding/binary"
 
-// lz4Front decompresses an lz4 frame incrementally, for readers that want one record of a batch. The library can only
-// decode whole blocks, and Go clients put a whole batch into one. lz4Front reports no errors: if it cannot continue, the
-// caller falls back to Decompress. The zero value cannot continue.
+// lz4Front is the front of an lz4 frame. The library can only decode whole blocks, and Go clients put a whole batch into one.
 type lz4Front struct {
 	frame lz4Frame
 	rest  []byte // the blocks that have not been started
@@ -20,8 +18,6 @@ func newLZ4Front(src []byte) lz4Front {
 // lz4Piece is how much of a large block is unpacked at once.
 const lz4Piece = 8 << 10
 
-// more appends the next piece to out, within its capacity. out must hold all earlier pieces. Do not call it again after
-// it has returned false.
 func (f *lz4Front) more(out []byte) (_ []byte, ok bool) {
 	if len(f.rest) == 0 {
 		return out, false

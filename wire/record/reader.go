@@ -12,21 +12,33 @@ type Reader struct {
 	lim   Limits
 	line  timeline
 
-	payload []byte   // as far as it is unpacked
-	front   lz4Front // unpacks more of it
+	payload []byte // as far as it is unpacked
+	front   front  // unpacks more of it; may be nil
 	whole   bool
 
 	at   int   // position in payload after the record in o.rec
 	read int32 // number of records before that position
 }
 
+// front decompresses a payload piece by piece, so that a reader of one record need not pay for the later ones.
+type front interface {
+	// more appends the next piece to out, within its capacity. out must hold all earlier pieces. It reports no errors: if it
+	// returns false, the caller falls back to Decompress, and must not call it again.
+	more(out []byte) (_ []byte, ok bool)
+}
+
 // Open returns a Reader for b, which must not change until Close. It trusts the header, and it and Find return the same
 // errors as Each.
 func (b Batch) Open(lim Limits) (*Reader, error) {
 	r := &Reader{o: openers.Get().(*opener), batch: b, count: b.Count(), dense: b.Count()-1 == b.LastOffsetDelta(), lim: lim, line: b.timeline()}
-	if b.Codec() == LZ4 {
-		r.front, r.payload = newLZ4Front(b.Payload()), r.o.buf[:0:min(cap(r.o.buf), lim.allowance(len(b.Payload())))]
-	} else if r.count > 0 {
+	r.payload = r.o.buf[:0:min(cap(r.o.buf), lim.allowance(len(b.Payload())))]
+	switch {
+	case b.Codec() == LZ4:
+		r.o.lz4 = newLZ4Front(b.Payload())
+		r.front = &r.o.lz4
+	case b.Codec() == Zstd && r.o.zstd.start(b.Payload()):
+		r.front = &r.o.zstd
+	case r.count > 0:
 		if err := r.unpackMore(); err != nil {
 			r.o.release()
 			return nil, err
@@ -52,7 +64,7 @@ func (r *Reader) Find(offset int64) (*Record, error) {
 		r.rewind()
 	}
 	if len(r.payload) == 0 && offset-r.line.baseOffset > int64(r.line.lastDelta)*2/3 {
-		r.front = lz4Front{} // all at once is faster than most of it in pieces
+		r.front = nil // all at once is faster than most of it in pieces
 	}
 	for rec.Offset < offset {
 		if r.read >= r.count {
@@ -114,9 +126,11 @@ func (r *Reader) passTo(number int32) error {
 
 // unpackMore unpacks the next piece of the payload or, where that cannot be done, all of it.
 func (r *Reader) unpackMore() error {
-	if more, ok := r.front.more(r.payload); ok {
-		r.payload = more
-		return nil
+	if r.front != nil {
+		if more, ok := r.front.more(r.payload); ok {
+			r.payload = more
+			return nil
+		}
 	}
 	var err error
 	r.payload, err = r.o.open(r.batch.Codec(), r.batch.Payload(), r.lim)

@@ -149,7 +149,9 @@ const maxPooledHeaders = 64
 // opener holds the pooled buffers for decoding a batch or set, so that decoding allocates nothing.
 type opener struct {
 	scratch
-	rec Record
+	rec  Record
+	lz4  lz4Front
+	zstd zstdFront
 }
 
 var openers = sync.Pool{New: func() any { return new(opener) }}
@@ -164,6 +166,8 @@ func (o *opener) release() {
 		headers = nil
 	}
 	o.rec = Record{Headers: headers}
+	o.lz4 = lz4Front{}
+	o.zstd.src.Reset(nil)
 	openers.Put(o)
 }
 
