@@ -1,9 +1,12 @@
 package exec
 
 import (
+	"cmp"
 	"container/heap"
 	"math"
 	"slices"
+
+	"github.com/chronik-stream/chronik/index/segment"
 )
 
 // findHits is the second pass (see count.go). Hits that sort after last are not needed; it may be nil.
@@ -81,6 +84,12 @@ func (r *run) openSorts(keys []sortKey) (values []*column, err error) {
 
 // collectHits walks the documents that match.
 func (r *run) collectHits() error {
+	switch k, err := r.rankerOfHits(); {
+	case err != nil:
+		return err
+	case k != nil:
+		return r.collectContenders(k)
+	}
 	scores, chooser := r.plan.scores(), r.chooserOf(r.query)
 	min := r.plan.search.MinScore
 	var doc uint64
@@ -104,6 +113,52 @@ func (r *run) collectHits() error {
 		}
 		doc++
 	}
+}
+
+// rankerOfHits returns nil unless any match can be a hit, and there are enough matches for ranks to save many keys.
+func (r *run) rankerOfHits() (*ranker, error) {
+	const matchesPerHit = 4
+	anyMatch := !r.plan.scores() && r.program.after == nil && r.sure == nil && r.groups == nil
+	if !anyMatch || r.inOrder || r.query.cost() <= uint64(matchesPerHit*r.size) {
+		return nil, nil
+	}
+	return r.rankerOfBlocks(r.program.sorts, r.sorts)
+}
+
+// collectContenders offers only the matches that k cannot rule out. They wait for later rivals as long as there is room,
+// because in a log each record is newer than all before it.
+func (r *run) collectContenders(k *ranker) error {
+	room := int(min(r.query.cost(), uint64(16*r.size+16*segment.ManyDocs)))
+	waiting, err := resized([]uint32(nil), room+segment.ManyDocs, r.limits.Memory)
+	waiting = waiting[:0]
+	var buffer block
+	for from := uint64(0); from != end && err == nil; {
+		var docs []uint32
+		docs, from, err = r.query.fill(from, &buffer)
+		if err == nil && r.post != nil {
+			docs, err = r.post.keep(docs)
+		}
+		r.found.Total += int64(len(docs))
+		waiting = append(waiting, docs...)
+		err = cmp.Or(err, r.ctx.Err())
+		if err != nil || len(waiting) < room && from != end {
+			continue
+		}
+		docs, err = k.contenders(waiting, r.size)
+		waiting = append(waiting[:0], docs...)
+		if err == nil && (len(waiting) > room/2 || from == end) {
+			err = r.offerAll(waiting)
+			waiting = waiting[:0]
+		}
+	}
+	return err
+}
+
+func (r *run) offerAll(docs []uint32) (err error) {
+	for i := 0; i < len(docs) && err == nil; i++ {
+		err = cmp.Or(r.offer(uint64(docs[i]), math.NaN()), r.ctx.Err())
+	}
+	return err
 }
 
 // next returns the next matching document. It only counts the documents whose scores are too low.

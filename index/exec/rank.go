@@ -61,18 +61,18 @@ type rank struct {
 // unranked is the scale of a document that only its key can place.
 const unranked = 0
 
-// ranker finds the few documents whose keys are worth building. It serves the collectors that want the first documents of
-// each bucket or group, and so cannot end early.
+// ranker finds the few documents whose keys are worth building: the first ones of a search, a bucket or a group.
 type ranker struct {
 	run      *run
 	key      *sortKey
 	values   *column          // nil for a key that is no field
 	scales   []dictionaryPart // the ordered ones, after that of the documents without a value
 	decisive bool             // there is no further sort key, so the offset breaks a tie
+	next     *ranker          // breaks the ties of contenders; nil if only their keys can
 
-	memory        *budget.Meter
-	ordinals      []uint32 // the remaining fields are buffers
-	docs, leaders []uint32
+	memory              *budget.Meter
+	ordinals            []uint32 // the remaining fields are buffers
+	docs, leaders, tied []uint32
 }
 
 // newRanker returns nil if the index cannot rank by the first of keys. values are their columns.
@@ -97,7 +97,11 @@ func (r *run) rankerOfBlocks(keys []sortKey, values []*column) (*ranker, error) 
 	case keys[0].score:
 		return r.rankerOfBlocks(keys[1:], values[1:])
 	}
-	return r.newRanker(keys, values)
+	k, err := r.newRanker(keys, values)
+	if k != nil && err == nil && !k.key.offset {
+		k.next, err = r.rankerOfBlocks(keys[1:], values[1:])
+	}
+	return k, err
 }
 
 func (k *ranker) of(doc uint64, score float64) rank {
@@ -143,6 +147,10 @@ func (k *ranker) contenders(docs []uint32, n int) (_ []uint32, err error) {
 	if err != nil {
 		return nil, err
 	}
+	k.tied, err = resized(k.tied, len(docs), k.memory)
+	if err != nil {
+		return nil, err
+	}
 	if k.key.offset {
 		for i, doc := range docs { // a chunk with a wider range of offsets has them all as contenders
 			offset := k.run.offset(uint64(doc)) - k.run.chunk.Base
@@ -151,44 +159,54 @@ func (k *ranker) contenders(docs []uint32, n int) (_ []uint32, err error) {
 			}
 			k.ordinals[i] = uint32(offset)
 		}
-		return k.appendFirst(k.docs[:0], docs, ordinalSpan{0, math.MaxUint32}, n, true), nil
+		return k.appendFirst(k.docs[:0], docs, k.ordinals, ordinalSpan{0, math.MaxUint32}, n, true)
 	}
 	k.values.indexed.OrdinalsOf(docs, k.ordinals)
-	first, recent := k.docs[:0], ordinalSpan{}
-	var few [8]int
-	seen := few[:0]
+	type extent struct{ scale, from, end int } // of a scale among docs, which is mostly that of its segment
+	var few [8]extent
+	first, seen := k.docs[:0], few[:0]
+	recent, at := ordinalSpan{}, 0
 	for i, ordinal := range k.ordinals {
-		if recent.has(ordinal) {
-			continue
+		if !recent.has(ordinal) {
+			scale := k.scaleOf(ordinal)
+			if scale == unranked {
+				first = append(first, docs[i])
+				continue
+			}
+			recent = k.scales[scale-1].ordinalSpan
+			at = slices.IndexFunc(seen, func(e extent) bool { return e.scale == scale })
+			if at < 0 {
+				at = len(seen)
+				seen = append(seen, extent{scale: scale, from: i})
+			}
 		}
-		scale := k.scaleOf(ordinal)
-		if scale == unranked {
-			first = append(first, docs[i])
-			continue
-		}
-		recent = k.scales[scale-1].ordinalSpan
-		if !slices.Contains(seen, scale) {
-			seen = append(seen, scale)
-			oneSegment := ordinal > 0 || k.run.snapshot.Segments() == 1 // which has its documents in offset order
-			first = k.appendFirst(first, docs, recent, n, k.decisive && oneSegment)
+		seen[at].end = i + 1
+	}
+	for _, e := range seen {
+		span := k.scales[e.scale-1].ordinalSpan
+		oneSegment := span.from > 0 || k.run.snapshot.Segments() == 1 // which has its documents in offset order
+		first, err = k.appendFirst(first, docs[e.from:e.end], k.ordinals[e.from:e.end], span, n, k.decisive && oneSegment)
+		if err != nil {
+			return nil, err
 		}
 	}
 	slices.Sort(first)
 	return first, nil
 }
 
-// appendFirst appends the n first of the documents whose k.ordinals are in a span, and unless inOrder all that tie with them.
-func (k *ranker) appendFirst(to, docs []uint32, span ordinalSpan, n int, inOrder bool) []uint32 {
+// appendFirst appends the contenders among the documents whose ordinals are in a span. With inOrder, the earlier of two
+// documents wins a tie.
+func (k *ranker) appendFirst(to, docs, ordinals []uint32, span ordinalSpan, n int, inOrder bool) ([]uint32, error) {
 	flip := uint32(0)
 	if k.key.desc {
 		flip = math.MaxUint32
 	}
 	leaders, bar := k.leaders[:0], uint32(math.MaxUint32)
-	for i := range k.ordinals {
-		if k.key.desc { // times mostly ascend, so the bar is soon final
-			i = len(k.ordinals) - 1 - i
+	for i := range ordinals {
+		if flip != 0 { // times mostly ascend, so the bar is soon final
+			i = len(ordinals) - 1 - i
 		}
-		if place := k.ordinals[i] ^ flip; (place < bar || len(leaders) < n) && span.has(k.ordinals[i]) {
+		if place := ordinals[i] ^ flip; (place < bar || len(leaders) < n) && span.has(ordinals[i]) {
 			at, _ := slices.BinarySearch(leaders, place)
 			leaders = slices.Insert(leaders[:min(len(leaders), n-1)], at, place)
 			bar = leaders[len(leaders)-1]
@@ -196,12 +214,16 @@ func (k *ranker) appendFirst(to, docs []uint32, span ordinalSpan, n int, inOrder
 	}
 	k.leaders = leaders
 	below, _ := slices.BinarySearch(leaders, bar)
-	ties := len(leaders) - below
-	for i, ordinal := range k.ordinals {
-		if place := ordinal ^ flip; place <= bar && span.has(ordinal) && (place < bar || ties > 0 || !inOrder) {
+	tied, room := k.tied[:0], len(leaders)-below
+	for i, ordinal := range ordinals {
+		switch place := ordinal ^ flip; {
+		case place > bar || !span.has(ordinal):
+		case place < bar:
 			to = append(to, docs[i])
-			ties -= int(oneIf(place == bar))
+		case !inOrder || len(tied) < room:
+			tied = append(tied, docs[i])
 		}
 	}
-	return to
+	tied, err := k.next.contenders(tied, room)
+	return append(to, tied...), err
 }
