@@ -111,10 +111,10 @@ func (c *column) ask(doc uint64) ([][]byte, error) {
 	if err != nil || !there {
 		return nil, err
 	}
-	for _, v := range c.record.record.of(c.field) {
+	c.record.record.each(c.field, func(v recordValue) {
 		c.add(v.term)
 		c.dates = c.dates || c.field.Kind == mapping.Dynamic && mapping.IsDate(c.values[len(c.values)-1])
-	}
+	})
 	if len(c.values) > 1 { // as in the index, only numbers, dates and booleans count more than once
 		slices.SortFunc(c.values, bytes.Compare)
 		c.values = slices.CompactFunc(c.values, func(a, b []byte) bool {

@@ -143,6 +143,13 @@ func (x *recordReader) of(f mapping.Field) []recordValue {
 		invariant.Check(false, "nodeFields does not name field %q of a query", f.Path)
 	}
 	var values []recordValue
+	x.each(f, func(v recordValue) { values = append(values, v) })
+	x.values[f] = values
+	return values
+}
+
+// each is like of, but keeps nothing.
+func (x *recordReader) each(f mapping.Field, take func(recordValue)) {
 	x.extractor.Each(f, func(text, term string) {
 		v := recordValue{text: text, term: term}
 		switch f.Kind {
@@ -151,10 +158,8 @@ func (x *recordReader) of(f mapping.Field) []recordValue {
 		case mapping.Keyword:
 			v.term = mapping.KeyTerm([]byte(text))
 		}
-		values = append(values, v)
+		take(v)
 	})
-	x.values[f] = values
-	return values
 }
 
 // any reports whether some term of f is wanted.

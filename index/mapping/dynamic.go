@@ -135,12 +135,21 @@ func appendStringTerm(dst, text []byte) []byte {
 	return append(append(dst, stringTag), text...)
 }
 
+// appendTerm is appendLeafTerm for the view of f.
+func (f Field) appendTerm(dst []byte, leaf leafKind, text []byte) ([]byte, Kind) {
+	if f.OnlyStrings() {
+		leaf = stringLeaf
+	}
+	term, kind := appendLeafTerm(dst, leaf, text)
+	if kind == Date && f.asKeyword() {
+		return appendStringTerm(dst, text), Keyword
+	}
+	return term, kind
+}
+
 // stringTerm returns the term that the string text has in f.
 func (f Field) stringTerm(text string) string {
-	term, kind := appendLeafTerm(nil, stringLeaf, []byte(text))
-	if kind == Date && f.asKeyword() {
-		term = appendStringTerm(nil, []byte(text))
-	}
+	term, _ := f.appendTerm(nil, stringLeaf, []byte(text))
 	return string(term)
 }
 

@@ -98,12 +98,7 @@ func ParseLong(term []byte) (v int64, ok bool) {
 
 func ParseDouble(term []byte) (v float64, ok bool) {
 	u, ok := parseHex(term, wideDigits)
-	if u&signBit != 0 {
-		u ^= signBit
-	} else {
-		u = ^u
-	}
-	return math.Float64frombits(u), ok
+	return doubleOfBits(u), ok
 }
 
 func ParseDate(term []byte) (ms int64, ok bool) { return ParseLong(term) }
@@ -135,6 +130,13 @@ func doubleBits(v float64) uint64 {
 	return u | signBit
 }
 
+func doubleOfBits(u uint64) float64 {
+	if u&signBit != 0 {
+		return math.Float64frombits(u ^ signBit)
+	}
+	return math.Float64frombits(^u)
+}
+
 func timestampBits(ms int64) uint64 { return uint64(min(max(ms, 0), maxTimestamp)) }
 
 func hexTerm(u uint64, digits int) string {
@@ -153,14 +155,18 @@ func parseHex(term []byte, digits int) (u uint64, ok bool) {
 		return 0, false
 	}
 	for _, c := range term {
-		switch {
-		case '0' <= c && c <= '9':
-			u = u<<4 | uint64(c-'0')
-		case 'a' <= c && c <= 'f':
-			u = u<<4 | uint64(c-'a'+10)
-		default:
+		if hexValues[c] < 0 {
 			return 0, false
 		}
+		u = u<<4 | uint64(hexValues[c])
 	}
 	return u, true
 }
+
+// hexValues has -1 for the bytes that are not in lowerHex. A branch between digits and letters would be unpredictable.
+var hexValues = func() (values [256]int8) {
+	for c := range values {
+		values[c] = int8(strings.IndexByte(lowerHex, byte(c)))
+	}
+	return values
+}()

@@ -110,9 +110,10 @@ func parseNumberTerm(term []byte) (n number, ok bool) {
 	if len(term) == 0 || len(term) > wideDigits+restDigits {
 		return n, false
 	}
-	var padded [wideDigits + restDigits]byte
-	copy(padded[copy(padded[:], term):], "00000000000000000000")
-	rest, restOK := parseHex(padded[wideDigits:], restDigits)
-	floor, ok := ParseDouble(padded[:wideDigits])
+	wide := min(len(term), wideDigits)
+	high, ok := parseHex(term[:wide], wide)
+	rest, restOK := parseHex(term[wide:], len(term)-wide)
+	rest <<= 4 * (wideDigits + restDigits - len(term))
+	floor := doubleOfBits(high << (4 * (wideDigits - wide)))
 	return number{floor, uint16(rest)}, ok && restOK && !math.IsNaN(floor)
 }

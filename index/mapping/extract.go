@@ -11,7 +11,8 @@ import (
 type Extractor struct {
 	builder *Builder
 	named   map[string]Field
-	counted int64 // bytes of the record read last; see Within
+	counted int64  // bytes of the record read last; see Within
+	term    []byte // a buffer of Each
 }
 
 // NewExtractor returns an Extractor for the named fields of m. Names that are not fields are ignored, since records
@@ -86,19 +87,19 @@ func (x *Extractor) Each(f Field, take func(text, term string)) {
 		if p.Path != f.Path || (p.Kind == Dynamic || f.Kind == Dynamic || f.View != 0) && p.Field != collected {
 			continue
 		}
-		text := b.buf[v.start:v.end]
+		raw := b.buf[v.start:v.end]
+		text := string(raw)
 		if p.Kind != Dynamic {
-			take(string(text), string(text))
+			take(text, text)
 			continue
 		}
-		term, kind := appendLeafTerm(nil, v.leaf, text)
+		var kind Kind
+		x.term, kind = f.appendTerm(x.term[:0], v.leaf, raw)
 		switch {
-		case f.View == wordView && hasWords(kind):
-			take(string(text), string(text))
-		case f.OnlyStrings() || (f.asKeyword() && kind == Date):
-			take(string(text), f.stringTerm(string(text)))
 		case f.View != wordView:
-			take(string(text), string(term))
+			take(text, string(x.term))
+		case hasWords(kind):
+			take(text, text)
 		}
 	}
 }
