@@ -27,7 +27,7 @@ func (r keyRange) has(key []byte) bool {
 
 // readsPage reports whether collectPage can do the work of c, and is likely to read fewer documents.
 func (r *run) readsPage(c *compositeCollector) bool {
-	if !c.values[0].hasOrdinals() || r.countsScores() || r.inOrder || r.post != nil {
+	if !c.values[0].hasOrdinals() {
 		return false
 	}
 	keys := 1.0 // at most
@@ -64,20 +64,6 @@ func (r *run) collectPage(p *aggPlan, s *state) error {
 		from = c.keyer.within.end
 	}
 	return nil
-}
-
-// collectFrom gives the documents of a cursor to one collector.
-func (r *run) collectFrom(docs cursor, c collector, s *state) (err error) {
-	var buffer block
-	for from := uint64(0); from != end && err == nil; {
-		r.block, from, err = docs.fill(from, &buffer)
-		r.blocks++
-		if err == nil && len(r.block) > 0 {
-			err = c.collect(r.block, s)
-		}
-		err = cmp.Or(err, r.ctx.Err())
-	}
-	return err
 }
 
 // nextTerms limits k to the keys from a given one on that begin with about n terms of the first source. It opens at least the

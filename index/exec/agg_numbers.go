@@ -84,6 +84,26 @@ func (c *numberCollector) collect(docs []uint32, s *state) error {
 	return s.grown(s.digest.bytes(), c.memory)
 }
 
+// collectRows is like collect, but adds each document to the figures at its row.
+func (c *numberCollector) collectRows(docs, rows []uint32, to []figures) (err error) {
+	c.ordinals, err = resized(c.ordinals, len(docs), c.memory)
+	if len(c.table) > 0 {
+		c.column.indexed.OrdinalsOf(docs, c.ordinals)
+	}
+	for i := 0; i < len(docs) && err == nil; i++ {
+		ordinal, row := c.ordinals[i], &to[rows[i]]
+		switch {
+		case int(ordinal) < len(c.table) && c.learn(ordinal):
+			row.addAll(c.table[ordinal:ordinal+1], c.op == dsl.ExtendedStats)
+		case len(c.table) == 0 || ordinal > 0 || c.missing != nil:
+			s := state{figures: *row}
+			err = c.addTerms(uint64(docs[i]), &s)
+			*row = s.figures
+		}
+	}
+	return err
+}
+
 func (c *numberCollector) add(numbers []float64, s *state) {
 	if s.digest != nil {
 		s.digest.addAll(numbers)

@@ -339,16 +339,7 @@ func (b *bucket) figure(aggs []dsl.NamedAgg, o dsl.BucketOrder) float64 {
 func (s *state) figure(agg dsl.Agg, metric string) float64 {
 	switch a := agg.(type) {
 	case dsl.MetricAgg:
-		if a.Op == dsl.Stats || a.Op == dsl.ExtendedStats {
-			return s.figures.extended(metric, a.Sigma)
-		}
-		switch {
-		case s.figures.count == 0 && a.Op == dsl.Max: // as Elasticsearch orders them
-			return math.Inf(-1)
-		case s.figures.count == 0 && a.Op == dsl.Min:
-			return math.Inf(1)
-		}
-		return s.figures.value(a.Op)
+		return s.figures.figure(a, metric)
 	case dsl.CardinalityAgg:
 		return float64(s.sketch.estimate())
 	case dsl.PercentilesAgg:

@@ -20,21 +20,24 @@ type termCounter struct {
 // manyTerms is how many extra buckets may accumulate before the last ones are dropped.
 const manyTerms = 1000
 
+// ordinalsPerMatch is the limit for counting by ordinal. With more, reading the table costs more than the buckets.
+const ordinalsPerMatch = 16
+
 // termCounts visits terms with their document counts. Without withTerms, it may leave the terms out.
 type termCounts func(withTerms bool, visit func(term []byte, docs uint64) error) error
 
-// oneKeyPerTerm reports whether the count of each term of the dictionary is a part of the count of one bucket.
-func (c *termCounter) oneKeyPerTerm() (bool, error) {
-	if complete, err := c.run.dictionaryHasAll(c.plan.field); err != nil || !complete {
+// oneKeyPerTerm reports whether each term of the dictionary of f has a bucket of its own, with all its documents.
+func (r *run) oneKeyPerTerm(f mapping.Field) (bool, error) {
+	if complete, err := r.dictionaryHasAll(f); err != nil || !complete || f.Nanos { // keys have only milliseconds
 		return false, err
 	}
-	twins, err := c.run.mayHaveTwins(c.plan.field) // a document with both counts once
+	twins, err := r.mayHaveTwins(f) // a document with both counts once
 	return !twins && err == nil, err
 }
 
 // collectWhole takes the counts from the dictionary.
 func (c *termCounter) collectWhole(s *state) (done bool, err error) {
-	if able, err := c.oneKeyPerTerm(); !able {
+	if able, err := c.run.oneKeyPerTerm(c.plan.field); !able {
 		return false, err
 	}
 	return true, c.addCounts(s, func(_ bool, visit func([]byte, uint64) error) error {
@@ -45,13 +48,12 @@ func (c *termCounter) collectWhole(s *state) (done bool, err error) {
 // countFirst makes collect count by ordinal if there are many terms, so that those which would be dropped never get a bucket.
 // All calls must then have the same state, which gets the counts from flush.
 func (c *termCounter) countFirst() error {
-	const ordinalsPerMatch = 16 // with more, reading the table costs more than the buckets
 	column, memory := c.values[0].indexed, c.limits.Memory
 	n := column.Ordinals()
 	if n < manyTerms || n > ordinalsPerMatch*c.run.query.cost() || column.Many() || 4*int64(n) > memory.Most()/16 {
 		return nil
 	}
-	if able, err := c.oneKeyPerTerm(); !able {
+	if able, err := c.run.oneKeyPerTerm(c.plan.field); !able {
 		return err
 	}
 	c.counts = make([]uint32, n)
@@ -78,25 +80,37 @@ func (c *termCounter) flush(s *state) error {
 		return nil
 	}
 	return c.addCounts(s, func(withTerms bool, visit func([]byte, uint64) error) (err error) {
-		for next := uint64(1); next < uint64(len(c.counts)) && err == nil; {
-			first := next
-			next++
-			switch {
-			case c.counts[first] == 0:
-			case !withTerms:
-				err = visit(nil, uint64(c.counts[first]))
-			default:
-				walked := c.values[0].indexed.Walk(first, true, func(ordinal uint64, term []byte) {
-					next = ordinal + 1
-					if ordinal >= first && c.counts[ordinal] > 0 && err == nil {
-						err = visit(term, uint64(c.counts[ordinal]))
-					}
-				})
-				err = cmp.Or(err, walked)
+		if withTerms {
+			return c.run.eachCounted(c.values[0].indexed, c.counts, func(ordinal uint32, term []byte) error {
+				return visit(term, uint64(c.counts[ordinal]))
+			})
+		}
+		for ordinal := 1; ordinal < len(c.counts) && err == nil; ordinal++ {
+			if docs := c.counts[ordinal]; docs > 0 {
+				err = visit(nil, uint64(docs))
 			}
 		}
 		return err
 	})
+}
+
+// eachCounted visits the terms of the ordinals above 0 that have a count.
+func (r *run) eachCounted(values *segment.Column, counts []uint32, visit func(ordinal uint32, term []byte) error) (err error) {
+	for next := uint64(1); next < uint64(len(counts)) && err == nil; {
+		first := next
+		next++
+		if counts[first] == 0 {
+			continue
+		}
+		walked := values.Walk(first, true, func(ordinal uint64, term []byte) {
+			next = ordinal + 1
+			if ordinal >= first && counts[ordinal] > 0 && err == nil {
+				err = visit(uint32(ordinal), term)
+			}
+		})
+		err = cmp.Or(err, walked, r.ctx.Err())
+	}
+	return err
 }
 
 // addCounts makes the buckets of the terms that the chunk will return.
@@ -118,7 +132,8 @@ func (c *termCounter) addCounts(s *state, each termCounts) (err error) {
 		if err != nil {
 			return err
 		}
-		s.buckets = make(map[string]*bucket, min(terms/uint64(max(1, snapshot.Segments())), uint64(keep), exactTerms))
+		affordable := c.limits.Memory.Most() / 16 / bucketCost // it is counted only as it fills
+		s.buckets = make(map[string]*bucket, min(int64(terms)/int64(max(1, snapshot.Segments())), int64(keep), affordable))
 	}
 	return each(true, func(term []byte, docs uint64) error {
 		seen++

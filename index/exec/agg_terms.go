@@ -90,24 +90,34 @@ func (s *state) joinEqualTerms(named dsl.NamedAgg, typed bool) {
 	if onlyText {
 		return
 	}
-	for _, key := range sortedKeys(s.buckets) {
-		kind, text := mapping.Kind(key[0]), key[1:]
-		if kind == mapping.Double {
-			v, _ := mapping.ParseDouble([]byte(text))
-			text = mapping.NumberWord(v)
+	usualKeys := map[string]string{}
+	for key := range s.buckets {
+		if usual := usualKey(key); usual != key {
+			usualKeys[key] = usual
 		}
-		if kind != mapping.Keyword && (kind != mapping.Double || math.Abs(keyNumberOf(key)) > 1<<53) {
-			continue
-		}
-		usual := string(mapping.Field{Kind: mapping.Keyword}.AppendIdentity(nil, []byte(text)))
-		if usual == key || mapping.Kind(usual[0]) == mapping.Keyword {
-			continue
-		}
-		if b := s.buckets[key]; b.docs > 0 || s.buckets[usual] == nil {
-			s.add(named, usual, b)
+	}
+	for _, key := range sortedKeys(usualKeys) {
+		if b := s.buckets[key]; b.docs > 0 || s.buckets[usualKeys[key]] == nil {
+			s.add(named, usualKeys[key], b)
 		}
 		delete(s.buckets, key)
 	}
+}
+
+// usualKey returns the key that joinEqualTerms moves a bucket to, which is mostly its own.
+func usualKey(key string) string {
+	kind, text := mapping.Kind(key[0]), key[1:]
+	switch {
+	case kind == mapping.Double && !(math.Abs(keyNumberOf(key)) > 1<<53):
+		text = mapping.NumberWord(keyNumberOf(key))
+	case kind != mapping.Keyword:
+		return key
+	}
+	usual := string(mapping.Field{Kind: mapping.Keyword}.AppendIdentity(nil, []byte(text)))
+	if mapping.Kind(usual[0]) == mapping.Keyword {
+		return key
+	}
+	return usual
 }
 
 func keyNumberOf(key string) float64 {
@@ -439,7 +449,10 @@ func (s *state) truncate(named dsl.NamedAgg, a dsl.TermsAgg, keep int) {
 	most := int64(0)
 	for _, e := range order[keep:] {
 		s.other, most = s.other+e.bucket.docs, max(most, e.bucket.docs+e.bucket.missed)
-		delete(s.buckets, e.key)
+	}
+	s.buckets = make(map[string]*bucket, keep) // most are dropped
+	for _, e := range order[:keep] {
+		s.buckets[e.key] = e.bucket
 	}
 	switch first := a.Order[0]; {
 	case first.Path[0] == "_count" && first.Desc:

@@ -189,6 +189,7 @@ func (r *reader) readBuckets(named dsl.NamedAgg, s *state) {
 		r.fail()
 		return
 	}
+	s.buckets = make(map[string]*bucket, count)
 	for range count {
 		key := r.string()
 		b := &bucket{docs: r.varint(), missed: r.varint()}

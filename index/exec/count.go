@@ -1,6 +1,9 @@
 package exec
 
-import "slices"
+import (
+	"cmp"
+	"slices"
+)
 
 // A chunk is searched in up to two passes. The first counts and aggregates. It reads all matches, in blocks, and needs no
 // sort keys. The second finds the hits. It needs sort keys or scores, but only of the few documents that can be among
@@ -22,7 +25,7 @@ func (r *run) countsScores() bool {
 	return r.plan.scores() && (r.size == 0 || !r.bestFirst() || s.MinScore != nil || aggsNeedScores(s.Aggs))
 }
 
-// aggregate is the first pass, followed by those of the composite aggregations that read only the documents of their page.
+// aggregate is the first pass, followed by those of the aggregations that read only the documents of the buckets that they return.
 func (r *run) aggregate(wantsHits bool) error {
 	if err := r.openQuery(r.countsScores()); err != nil || isEmpty(r.query) {
 		return err
@@ -31,18 +34,56 @@ func (r *run) aggregate(wantsHits bool) error {
 	if err != nil {
 		return err
 	}
-	var paged []int
+	var later []func() error
 	for i, c := range aggs {
-		if c, is := c.(*compositeCollector); is && r.readsPage(c) {
-			paged = append(paged, i)
+		collect, err := r.ownPasses(c)
+		if err != nil {
+			return err
+		}
+		if collect != nil {
+			later = append(later, func() error { return collect(&r.program.aggs[i], r.states[i]) })
 			aggs[i] = nil
 		}
 	}
-	err = r.countAll(aggs, !r.plan.scores() && (wantsHits || paged != nil && r.post == nil))
+	err = r.countAll(aggs, !r.plan.scores() && (wantsHits || later != nil))
 	r.noteDates(r.program.aggs, r.found.kinds)
-	for i := 0; i < len(paged) && err == nil; i++ {
-		err = r.collectPage(&r.program.aggs[paged[i]], r.states[paged[i]])
+	for i := 0; i < len(later) && err == nil; i++ {
+		err = later[i]()
 		r.noteDates(r.program.aggs, r.found.kinds)
+	}
+	return err
+}
+
+// ownPasses returns a function that does the work of c in passes of its own, or nil if that would not save work.
+func (r *run) ownPasses(c collector) (func(*aggPlan, *state) error, error) {
+	if r.countsScores() || r.inOrder || r.post != nil {
+		return nil, nil
+	}
+	switch c := c.(type) {
+	case *compositeCollector:
+		if r.readsPage(c) {
+			return r.collectPage, nil
+		}
+	case *termCounter:
+		if r.snapshot.Segments() > 1 { // in one segment it ranks the terms itself
+			return r.ranksTerms(c.bucketCollector)
+		}
+	case *bucketCollector:
+		return r.ranksTerms(c)
+	}
+	return nil, nil
+}
+
+// collectFrom gives the documents of a cursor to one collector.
+func (r *run) collectFrom(docs cursor, c collector, s *state) (err error) {
+	var buffer block
+	for from := uint64(0); from != end && err == nil; {
+		r.block, from, err = docs.fill(from, &buffer)
+		r.blocks++
+		if err == nil && len(r.block) > 0 {
+			err = c.collect(r.block, s)
+		}
+		err = cmp.Or(err, r.ctx.Err())
 	}
 	return err
 }

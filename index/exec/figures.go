@@ -73,6 +73,19 @@ func (f *figures) merge(o figures) {
 	}
 }
 
+// figure returns the value of a by which buckets are ordered. name is that of one of its stats.
+func (f *figures) figure(a dsl.MetricAgg, name string) float64 {
+	switch {
+	case a.Op == dsl.Stats || a.Op == dsl.ExtendedStats:
+		return f.extended(name, a.Sigma)
+	case f.count == 0 && a.Op == dsl.Max: // as Elasticsearch orders them
+		return math.Inf(-1)
+	case f.count == 0 && a.Op == dsl.Min:
+		return math.Inf(1)
+	}
+	return f.value(a.Op)
+}
+
 // value returns a metric by its name.
 func (f figures) value(op dsl.MetricOp) float64 {
 	switch {

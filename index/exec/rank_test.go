@@ -3,7 +3,10 @@ package exec
 import (
 	"encoding/json"
 	"fmt"
+	"math"
+	"math/rand/v2"
 	"reflect"
+	"strings"
 	"testing"
 
 	"github.com/chronik-stream/chronik/index/dsl"
@@ -36,13 +39,15 @@ func TestRanksChangeNoResult(t *testing.T) {
 	sorts := []string{
 		`[{"@timestamp":"desc"}]`, `["at"]`, `[{"ms":"desc"}]`, `["ms",{"n":"desc"}]`, `[{"level":{"missing":"_first"}}]`, `["mixed"]`,
 		`[{"mixed.keyword":"desc"}]`, `[{"tags":"desc"}]`, `[{"_doc":"desc"}]`, `["_score"]`, `["_score","ms"]`,
+		`["level",{"at":"desc"}]`, `[{"level":{"missing":"_first"}},"mixed"]`, `["level","ms",{"_doc":"desc"}]`, `["level","_partition","n"]`,
 	}
 	eachStorage(t, 1500, func(m *mapping.Mapping, indexed, plain *Chunk) {
 		for _, sort := range sorts {
 			for _, body := range []string{
 				`{"size":0,"aggs":{"a":{"terms":{"field":"level"},"aggs":{"a":{"top_hits":{"size":3,"sort":%s}}}}}}`,
 				`{"size":5,"collapse":{"field":"level"},"sort":%s}`, `{"size":5,"collapse":{"field":"ms"},"sort":%s}`,
-				`{"size":5,"collapse":{"field":"_partition"},"sort":%s}`,
+				`{"size":5,"collapse":{"field":"_partition"},"sort":%s}`, `{"size":7,"sort":%s}`,
+				`{"size":60,"track_total_hits":true,"query":{"term":{"tags":"a"}},"post_filter":{"range":{"n":{"gt":99}}},"sort":%s}`,
 			} {
 				s := parse(t, fmt.Sprintf(body, sort))
 				_, want := search(t, s, m, plain)
@@ -66,6 +71,62 @@ func TestRanksChangeNoResult(t *testing.T) {
 			}
 		}
 	})
+}
+
+// A chunk with more terms than it returns shows the same buckets whether or not it ranks the terms first, and its error bound
+// holds. It also has more hits than wait for their rivals at once.
+func TestRanksOfManyDocumentsChangeNoResult(t *testing.T) {
+	const count = 3 * exactTerms
+	chance := rand.New(rand.NewPCG(7, 8))
+	var records []mapping.Record
+	for i := range int64(count) {
+		user := int(math.Pow(chance.Float64(), 3) * 4 * exactTerms)
+		amount := []string{"null", "[3,3]", `"7"`, fmt.Sprint(chance.IntN(1e6))}[min(3, chance.IntN(20))]
+		value := fmt.Appendf(nil, `{"user":%s,"amount":%s,"kind":%d}`, []string{"null", fmt.Sprint(user)}[min(1, i%50)], amount, i%3)
+		records = append(records, mapping.Record{Offset: i, Timestamp: i, Value: value})
+	}
+	m := mapping.NewMapping(mapping.DefaultConfig())
+	for how, deleted := range map[storage][]int64{sealed: nil, interleaved: {0, 7, count - 1}} {
+		c := openRecords(t, m, Info{Topic: "t", End: count}, records, deleted, how)
+		// A post filter keeps an aggregation to one pass, and search_after makes a search build keys for its hits.
+		for _, order := range []string{
+			`{"_count":"desc"}`, `{"_count":"asc"}`, `{"sum":"desc"}`, `{"sum":"asc"}`, `{"stats.avg":"desc"}`, `[{"stats.min":"asc"},{"_key":"desc"}]`,
+		} {
+			for _, inner := range []string{`"sum":{"sum":{"field":"amount"}},"stats":{"stats":{"field":"amount"}}`, ""} {
+				if inner == "" && !strings.Contains(order, "_count") {
+					continue
+				}
+				terms := func(postFilter string) AggResult {
+					s := parse(t, `{"size":0,`+postFilter+`"aggs":{"a":{"terms":{"field":"user","size":20,"order":`+order+`},"aggs":{`+inner+`}}}}`)
+					_, found := search(t, s, m.With(c.Learned), c)
+					return aggsOf(t, s, found)[0]
+				}
+				got, want := terms(""), terms(`"post_filter":{"term":{"kind":1}},`)
+				if want.DocCountErrorUpperBound == 0 || describe(got) != describe(want) {
+					t.Errorf("order %s with %s:\n%s, want\n%s", order, inner, describe(got), describe(want))
+				}
+			}
+		}
+		for _, sort := range []string{`["kind",{"_timestamp":"desc"}],"search_after":[-1,0]`, `[{"amount":"desc"},"user"],"search_after":[2e6,0]`} {
+			ranked, _, _ := strings.Cut(sort, `,"search_after"`)
+			_, got := search(t, parse(t, `{"size":50,"sort":`+ranked+`}`), m.With(c.Learned), c)
+			_, want := search(t, parse(t, `{"size":50,"sort":`+sort+`}`), m.With(c.Learned), c)
+			if len(want.Hits) != 50 || !reflect.DeepEqual(offsets(got), offsets(want)) {
+				t.Errorf("%s: hits %v, want %v", ranked, offsets(got), offsets(want))
+			}
+		}
+	}
+}
+
+func describe(terms AggResult) string {
+	text := fmt.Sprint(terms.SumOtherDocCount, terms.DocCountErrorUpperBound)
+	for _, b := range terms.Buckets {
+		text += fmt.Sprint(" ", b.Key, ":", b.DocCount)
+		for _, inner := range b.Aggs {
+			text += fmt.Sprint(" ", inner.Value.Value)
+		}
+	}
+	return text
 }
 
 // The pages of a composite aggregation, each of which reads only some terms, are together the one page that has all buckets.
