@@ -63,6 +63,7 @@ type avroType struct {
 
 type avroField struct {
 	name, key  string // key is the name as JSON
+	label      string // the name for error messages
 	typ        *avroType
 	aliases    []string
 	definition *value
@@ -360,6 +361,7 @@ func (p *avroParser) fields(t *avroType, v *value) (err error) {
 	}
 	for _, m := range list.members {
 		f := &avroField{name: m.get("name").string(), definition: m, fallback: m.get("default")}
+		f.label = "field " + f.name
 		switch order := strings.ToLower(m.get("order").string()); {
 		case f.name == "" || m.get("type") == nil:
 			return p.fail(m, `a field needs a "name" and a "type"`)

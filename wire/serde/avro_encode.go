@@ -167,15 +167,15 @@ func (e *avroEncoder) record(t *avroType, v *value, path string) error {
 	}
 	for _, f := range t.fields {
 		var err error
-		switch path := "field " + f.name; {
-		case v.get(f.name) != nil:
-			err = e.value(f.typ, v.get(f.name), path)
+		switch m := v.get(f.name); {
+		case m != nil:
+			err = e.value(f.typ, m, f.label)
 		case f.fallback != nil:
 			e.inDefault++
-			err = e.value(f.typ, f.fallback, "the default of "+path)
+			err = e.value(f.typ, f.fallback, "the default of "+f.label)
 			e.inDefault--
 		default:
-			err = fmt.Errorf("%s of record %s is missing, and has no default", path, t)
+			err = fmt.Errorf("%s of record %s is missing, and has no default", f.label, t)
 		}
 		if err != nil {
 			return err

@@ -242,15 +242,22 @@ func (s *jsonSchema) validate(sub *jsonschema.Schema, v any, steps int) (spent i
 }
 
 func (s *jsonSchema) check(payload []byte, memory *budget.Meter) error {
-	const valueBytes, baseSteps = 512, 20_000 // a value, its native form, and the validator's error about it
+	const valueBytes = 512 // a value, its native form, and the validator's error about it
 	values := 1 + bytes.Count(payload, []byte(",")) + bytes.Count(payload, []byte("[")) + bytes.Count(payload, []byte("{"))
 	if err := memory.Add(int64(valueBytes*values + 2*len(payload))); err != nil {
 		return err
 	}
 	v, err := parseJSON(string(payload))
-	if err == nil {
-		_, err = s.validate(s.root, v.native(), baseSteps+4*len(payload))
+	if err != nil {
+		return err
 	}
+	return s.checkValue(v, len(payload))
+}
+
+// checkValue validates a value whose text has size bytes.
+func (s *jsonSchema) checkValue(v *value, size int) error {
+	const baseSteps = 20_000
+	_, err := s.validate(s.root, v.native(), baseSteps+4*size)
 	if err == errUnsure {
 		return nil
 	}
@@ -283,8 +290,8 @@ func (s *jsonSchema) decode(w *walker, f *schemaid.Frame) error {
 }
 
 func (s *jsonSchema) encode(dst []byte, v *value, _ string) ([]byte, error) {
-	payload := v.append(nil, false)
-	return append(dst, payload...), s.check(payload, nil)
+	out := v.append(dst, false)
+	return out, s.checkValue(v, len(out)-len(dst))
 }
 
 func (s *jsonSchema) recordName(*schemaid.Frame) string { return s.document.get("title").string() }

@@ -10,6 +10,7 @@ package serde
 import (
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/chronik-stream/chronik/wire/serde/schemaid"
 )
@@ -156,7 +157,7 @@ func (s *Schema) Encode(id int32, text []byte, message string) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	return s.encodeValue(schemaid.Prefix(id), v, message)
+	return s.encodeValue(slices.Grow(schemaid.Prefix(id), len(text)), v, message)
 }
 
 func (s *Schema) encodeValue(dst []byte, v *value, message string) ([]byte, error) {

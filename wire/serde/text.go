@@ -77,7 +77,7 @@ func (s *Schema) EncodeRow(id int32, text []byte, message string) ([]byte, error
 	if err != nil {
 		return nil, err
 	}
-	typed := &value{kind: objectValue}
+	typed := &value{kind: objectValue, members: make([]*value, 0, len(row.members))}
 	for _, cell := range row.members {
 		var chosen *value
 		for v := range readingsOf(cell) {
@@ -93,7 +93,7 @@ func (s *Schema) EncodeRow(id int32, text []byte, message string) ([]byte, error
 			typed.members = append(typed.members, chosen)
 		}
 	}
-	return s.encodeValue(schemaid.Prefix(id), typed, message)
+	return s.encodeValue(slices.Grow(schemaid.Prefix(id), len(text)), typed, message)
 }
 
 var (

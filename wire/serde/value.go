@@ -1,6 +1,7 @@
 package serde
 
 import (
+	"bytes"
 	"encoding/json"
 	"fmt"
 	"slices"
@@ -117,7 +118,14 @@ type jsonParser struct {
 	lex  jsonlex.Lexer
 	text string
 	err  error // the first that is not one of syntax
+
+	// Allocating is most of the cost of a record, so values share memory.
+	unused []value
+	open   []*value // the members of the arrays and objects that have not ended yet
 }
+
+// valuesAtOnce is the most values that a jsonParser allocates together.
+const valuesAtOnce = 32
 
 // parseJSON reads one value.
 func parseJSON(text string) (*value, error) {
@@ -172,7 +180,7 @@ func (p *jsonParser) tooLarge(at int, why string) {
 
 func (p *jsonParser) value(depth int) *value {
 	first := p.lex.Peek()
-	v := &value{offset: p.lex.Pos()}
+	v, outer := p.newValue(), len(p.open)
 	switch {
 	case first != '{' && first != '[':
 		p.scalar(v, first)
@@ -181,28 +189,56 @@ func (p *jsonParser) value(depth int) *value {
 	case first == '{':
 		v.kind = objectValue
 		for more := p.lex.Open('{', '}'); more; more = p.lex.Next('}') {
-			key := string(jsonlex.Unescaped(p.lex.Key()))
+			p.lex.Peek()
+			start := p.lex.Pos()
+			key := p.unescaped(start+1, p.lex.Key())
 			m := p.value(depth + 1)
 			m.key = key
-			v.members = append(v.members, m)
+			p.open = append(p.open, m)
 		}
 	default:
 		v.kind = arrayValue
 		for more := p.lex.Open('[', ']'); more; more = p.lex.Next(']') {
-			v.members = append(v.members, p.value(depth+1))
+			m := p.value(depth + 1)
+			p.open = append(p.open, m)
 		}
 	}
+	v.members = append(v.members, p.open[outer:]...)
+	p.open = p.open[:outer]
 	return v
 }
 
+// newValue returns a value at the current position.
+func (p *jsonParser) newValue() *value {
+	if len(p.unused) == 0 {
+		const bytesPerValue = 24 // a guess
+		p.unused = make([]value, min(1+(len(p.text)-p.lex.Pos())/bytesPerValue, valuesAtOnce))
+	}
+	v := &p.unused[0]
+	v.offset = p.lex.Pos()
+	p.unused = p.unused[1:]
+	return v
+}
+
+// unescaped returns the content of a string that the lexer has read from start on.
+func (p *jsonParser) unescaped(start int, text []byte) string {
+	if len(text) == 0 || bytes.IndexByte(text, '\\') >= 0 {
+		return string(jsonlex.Unescaped(text))
+	}
+	return p.text[start : start+len(text)]
+}
+
 func (p *jsonParser) scalar(v *value, first byte) {
-	v.text = string(jsonlex.Scalar(p.lex.Value(0)))
+	if first == '"' {
+		v.kind = stringValue
+		v.text = p.unescaped(v.offset+1, p.lex.Text())
+		return
+	}
+	v.text = p.unescaped(v.offset, p.lex.Value(0))
 	switch first {
 	case 'n':
 	case 't', 'f':
 		v.kind = boolValue
-	case '"':
-		v.kind = stringValue
 	default:
 		v.kind = numberValue
 		_, exponent, _ := strings.Cut(strings.ToLower(v.text), "e")
