@@ -70,6 +70,20 @@ func (a *app) progressOf(total int, things string) func(done int) {
 	}
 }
 
+// readAtOnce returns the versions of all subjects, or nil if they must be read one by one. They may not fit into one response,
+// and other registries cut that list without saying so.
+func readAtOnce(a *app, from *confluent.Client) map[string][]*confluent.Schema {
+	var list []*confluent.Schema
+	if !from.BuiltIn || from.Get(a.ctx, "/schemas?deleted=true&format="+confluent.Stored, &list) != nil {
+		return nil
+	}
+	bySubject := map[string][]*confluent.Schema{}
+	for _, s := range list {
+		bySubject[s.Subject] = append(bySubject[s.Subject], s)
+	}
+	return bySubject
+}
+
 func readRegistry(a *app, from *confluent.Client) (*schemaExport, error) {
 	all := &schemaExport{Schemas: []*confluent.Schema{}, Configs: map[string]map[string]any{}, Modes: map[string]string{}}
 	var subjects []string
@@ -77,14 +91,15 @@ func readRegistry(a *app, from *confluent.Client) (*schemaExport, error) {
 		return nil, err
 	}
 	from.CaughtUp = true
+	known := readAtOnce(a, from)
 	listed, progress := len(subjects), a.progressOf(len(subjects), "subjects read")
 	for i, subject := range append(slices.DeleteFunc(subjects, all.leavesOut), "") {
 		progress(i)
 		err := all.readSettings(a.ctx, from, subject)
-		var versions []*confluent.Schema
+		versions := known[subject]
 		if alias, _ := all.Configs[subject]["alias"].(string); alias != "" && subject != "" { // requests would get the other subject
 			all.cut = append(all.cut, fmt.Sprintf("the versions of %s are hidden by its alias %s; remove that alias at the source", subject, alias))
-		} else if err == nil && subject != "" {
+		} else if err == nil && subject != "" && versions == nil {
 			versions, err = readSubject(a, from, subject, true)
 		}
 		if err != nil {
