@@ -19,7 +19,7 @@ type numberCollector struct {
 	memory *budget.Meter
 
 	// table has the number for each ordinal, if that pays off. NaN: its block of the dictionary has not been read. Inf:
-	// the terms of its documents must be read.
+	// the terms of its documents must be read. Without a missing value, ordinal 0 has a number that is never added.
 	table []float64
 
 	ordinals []uint32  // of the current block
@@ -46,7 +46,10 @@ func (r *run) numberCollector(p *aggPlan, values fieldValues, op dsl.MetricOp) *
 		c.table = slices.Repeat([]float64{math.NaN()}, r.tableSize(values.column, 8, byBlock))
 	}
 	if len(c.table) > 0 {
-		c.table[0] = math.Inf(1)
+		c.table[0] = 0
+		if values.missing != nil {
+			c.table[0] = math.Inf(1)
+		}
 	}
 	return c
 }
@@ -65,10 +68,7 @@ func (c *numberCollector) collect(docs []uint32, s *state) error {
 	for i, ordinal := range c.ordinals {
 		if int(ordinal) < len(table) && (table[ordinal] <= math.MaxFloat64 || c.learn(ordinal)) {
 			numbers[n] = table[ordinal]
-			n++
-			continue
-		}
-		if len(table) > 0 && ordinal == 0 && c.missing == nil {
+			n += int(min(ordinal, 1)) // whether a document has the field is too unpredictable for a branch
 			continue
 		}
 		c.add(numbers[:n], s)
@@ -93,12 +93,12 @@ func (c *numberCollector) collectRows(docs, rows []uint32, to []figures) (err er
 	for i := 0; i < len(docs) && err == nil; i++ {
 		ordinal, row := c.ordinals[i], &to[rows[i]]
 		switch {
-		case int(ordinal) < len(c.table) && c.learn(ordinal):
-			row.addAll(c.table[ordinal:ordinal+1], c.op == dsl.ExtendedStats)
-		case len(c.table) == 0 || ordinal > 0 || c.missing != nil:
+		case int(ordinal) >= len(c.table) || !c.learn(ordinal):
 			s := state{figures: *row}
 			err = c.addTerms(uint64(docs[i]), &s)
 			*row = s.figures
+		case ordinal > 0:
+			row.addAll(c.table[ordinal:ordinal+1], c.op == dsl.ExtendedStats)
 		}
 	}
 	return err

@@ -136,7 +136,8 @@ func (k *termRanking) join() (err error) {
 	}
 	memory := k.run.limits.Memory
 	defer func(before int64) { memory.Sub(memory.Used() - before) }(memory.Used())
-	firsts := map[string]uint32{}
+	_, oldest := k.values.Segment(1)
+	firsts := make(map[string]uint32, min(oldest, k.run.query.cost())) // that segment is mostly the largest
 	return k.run.eachCounted(k.values, k.counts, func(ordinal uint32, term []byte) error {
 		first, known := firsts[string(term)]
 		if !known {
