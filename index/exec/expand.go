@@ -83,7 +83,7 @@ func beginningWith(p pattern) mapping.Interval {
 
 // termsIn opens the documents with a term in an interval that passes accept, which may be nil. They score 1.
 // Every term that passes contains text.
-func (o *opener) termsIn(f mapping.Field, i mapping.Interval, accept func(term []byte) bool, text []byte) (cursor, error) {
+func (o *opener) termsIn(f mapping.Field, i mapping.Interval, accept func(term []byte) bool, text segment.Contained) (cursor, error) {
 	var spans []termSpan
 	for _, s := range o.termSpans(f, i, accept) {
 		terms, err := o.snapshot.CountTerms(s.field, []byte(s.Lo), []byte(s.End))
@@ -106,7 +106,7 @@ func (o *opener) termsIn(f mapping.Field, i mapping.Interval, accept func(term [
 }
 
 // selection returns the terms of a span, all of which contain text. Walking them ends with the search.
-func (o *opener) selection(s termSpan, text []byte) segment.Selection {
+func (o *opener) selection(s termSpan, text segment.Contained) segment.Selection {
 	seen := 0
 	accept := func(term []byte) (bool, error) {
 		seen++
@@ -149,7 +149,7 @@ func (o *opener) rangeOf(n rangeNode) (cursor, error) {
 	case some == noneOfThem || n.interval.Empty():
 		return emptyCursor{}, nil
 	case !n.field.DocValues():
-		return o.termsIn(n.field, n.interval, nil, nil)
+		return o.termsIn(n.field, n.interval, nil, segment.Contained{})
 	}
 	postings, terms, err := o.snapshot.Between(n.field.IndexName(), []byte(n.interval.Lo), []byte(n.interval.End))
 	if err != nil {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/chronik-stream/chronik/index/dsl"
 	"github.com/chronik-stream/chronik/index/mapping"
+	"github.com/chronik-stream/chronik/index/segment"
 )
 
 // onField opens n from the index if the chunk has its field, and else by reading records.
@@ -174,7 +175,7 @@ func (o *opener) text(n textNode) (cursor, error) {
 			unspelled = append(unspelled, rangeNode{n.field, r})
 			continue
 		}
-		var contained []byte
+		var contained segment.Contained
 		if mapping.IsStrings(r) { // the terms of numbers are not their text
 			contained = exactLiteral(n.pattern)
 		}

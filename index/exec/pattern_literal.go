@@ -6,6 +6,8 @@ import (
 	"strings"
 	"unicode/utf8"
 	"unsafe"
+
+	"github.com/chronik-stream/chronik/index/segment"
 )
 
 // literal is text that every match of a pattern contains. A pattern without a fixed beginning is tested against whole
@@ -74,18 +76,21 @@ func (l literal) mayBeIn(term string) bool {
 }
 
 // exactLiteral returns bytes that every match of p contains in just that case. There may be none.
-func exactLiteral(p pattern) []byte {
+func exactLiteral(p pattern) segment.Contained {
 	var l literal
 	switch p := p.(type) {
 	case wildcard:
 		l = p.literal
 	case expression:
 		l = p.literal
+	case fuzzyPattern: // an edit removes one character, which must be one byte
+		ascii := slices.DeleteFunc([]byte(p.text), func(c byte) bool { return c >= utf8.RuneSelf })
+		return segment.Contained{Bytes: ascii, Lacking: p.edits}
 	}
 	if l.fold {
-		return nil
+		return segment.Contained{}
 	}
-	return []byte(l.text)
+	return segment.Contained{Bytes: []byte(l.text)}
 }
 
 // matcherOf returns a function that tests the terms of a dictionary against p.

@@ -103,7 +103,7 @@ func readCorrupt(t *testing.T, whole []byte, at uint32, bytes []byte) {
 	}
 	m := s.NewMarker(make([]uint64, s.Docs()/64+1))
 	for _, field := range []string{"n", "tag", "_value"} {
-		_ = m.AddAll(field, segment.Selection{Text: []byte("x"), Accept: func([]byte) (bool, error) { return true, nil }})
+		_ = m.AddAll(field, segment.Selection{Text: segment.Contained{Bytes: []byte("x")}, Accept: func([]byte) (bool, error) { return true, nil }})
 		if p, _, err := s.Between(field, nil, nil); err == nil {
 			readAll(t, p)
 		}

@@ -74,8 +74,14 @@ type Selection struct {
 	Accept  func(term []byte) (bool, error) // filters them. Its error ends the walk
 
 	// What is known of the terms that Accept takes saves reading most blocks of a dictionary.
-	Text       []byte // they contain it
+	Text       Contained
 	Separators string // they have none of these ASCII characters
+}
+
+// Contained is bytes that a term has, except for a few of them.
+type Contained struct {
+	Bytes   []byte
+	Lacking int // at most
 }
 
 // AddAll adds the terms of a selection.
@@ -99,7 +105,7 @@ func (m *Marker) addSelected(p *part, f *Field, s *Selection) error {
 	if err != nil || from == end {
 		return err
 	}
-	verbatim := storedVerbatim(s.Text)
+	verbatim := storedVerbatim(s.Text.Bytes)
 	var run []byte // the last term of the previous block, up to its first separator
 	terms, ok, err := f.From(s.Lo)
 	for ; ok && terms.Place < end; ok, err = terms.Next() {
@@ -113,7 +119,7 @@ func (m *Marker) addSelected(p *part, f *Field, s *Selection) error {
 		if err != nil {
 			return err
 		}
-		for terms.left == 0 && terms.Place+1 < end && !f.blockHas((terms.Place+1)/BlockTerms, verbatim) {
+		for terms.left == 0 && terms.Place+1 < end && !f.blockHas((terms.Place+1)/BlockTerms, verbatim, s.Text.Lacking) {
 			terms.Place += BlockTerms
 		}
 	}
@@ -194,16 +200,23 @@ func storedVerbatim(text []byte) (verbatim []byte) {
 	return verbatim
 }
 
-// blockHas reports whether a block of the dictionary has all of some bytes. It is true for a corrupt block, so that the
-// caller reads it and fails.
-func (f *Field) blockHas(block uint64, all []byte) bool {
-	if len(all) == 0 {
+// blockHas reports whether a block of the dictionary has all but a few of some bytes. It is true for a corrupt block,
+// so that the caller reads it and fails.
+func (f *Field) blockHas(block uint64, all []byte, lacking int) bool {
+	if len(all) <= lacking {
 		return true
 	}
 	if f.sparse != nil {
 		f.needBlock(block)
 	}
 	from, end := f.blockSpan(block)
-	return from >= end || end > len(f.dictionary) ||
-		!slices.ContainsFunc(all, func(c byte) bool { return bytes.IndexByte(f.dictionary[from:end], c) < 0 })
+	if from >= end || end > len(f.dictionary) {
+		return true
+	}
+	for i := 0; i < len(all) && lacking >= 0; i++ {
+		if bytes.IndexByte(f.dictionary[from:end], all[i]) < 0 {
+			lacking--
+		}
+	}
+	return lacking >= 0
 }

@@ -44,7 +44,11 @@ func TestMarkContaining(t *testing.T) {
 				return bytes.Contains(term, []byte(text)), nil
 			}
 			m := s.NewMarker(got)
-			testutil.Must(t, m.AddAll("tag", segment.Selection{Lo: []byte(within[0]), End: []byte(within[1]), Text: []byte(text), Accept: accept}))
+			known := segment.Contained{Bytes: []byte(text)}
+			if within[1] == "s8" { // as of a fuzzy term
+				known = segment.Contained{Bytes: []byte("Q" + text + "Z"), Lacking: 2}
+			}
+			testutil.Must(t, m.AddAll("tag", segment.Selection{Lo: []byte(within[0]), End: []byte(within[1]), Text: known, Accept: accept}))
 			_, err := m.Finish()
 			if err != nil || !slices.Equal(got, want) {
 				t.Errorf("%q within %q: other documents than expected, %v", text, within, err)
