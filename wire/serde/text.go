@@ -96,6 +96,16 @@ func (s *Schema) EncodeRow(id int32, text []byte, message string) ([]byte, error
 	return s.encodeValue(slices.Grow(schemaid.Prefix(id), len(text)), typed, message)
 }
 
+// TakesNumbers reports whether the field for a column of EncodeRow has a numeric type, perhaps among others.
+func (s *Schema) TakesNumbers(column, message string) bool {
+	if j, is := s.language.(*jsonSchema); is { // its bounds may exclude any one number
+		return j.hasProperty(column, func(_ *jsonComparison, own *subschema) bool {
+			return holds(own, new(10_000), func(sub *subschema) bool { return typesOf(sub)&numberTypes != 0 })
+		})
+	}
+	return s.takes(message, &value{kind: numberValue, text: "1", key: column})
+}
+
 var (
 	// plainNumber matches the cells that are numbers if their field also takes a string.
 	plainNumber = regexp.MustCompile(`^-?(0|[1-9]\d*)(\.\d+)?([eE][+-]\d\d?)?$`)
@@ -168,10 +178,15 @@ func (s *jsonSchema) allows(kind valueKind) bool {
 }
 
 func (s *jsonSchema) takes(_ string, member *value) bool {
-	j, native := &jsonComparison{comparison: &comparison{}}, member.native()
+	native := member.native()
+	return s.hasProperty(member.key, func(j *jsonComparison, own *subschema) bool { return j.mayAccept(s, own, native) })
+}
+
+// hasProperty reports whether s allows an object in which all subschemas of a property pass a test.
+func (s *jsonSchema) hasProperty(name string, test func(*jsonComparison, *subschema) bool) bool {
+	j := &jsonComparison{comparison: &comparison{}}
 	return holds(s.root, new(10_000), func(sub *subschema) bool {
-		return typesOf(sub)&objectType != 0 &&
-			!slices.ContainsFunc(j.propertyOf(sub, member.key), func(own *subschema) bool { return !j.mayAccept(s, own, native) })
+		return typesOf(sub)&objectType != 0 && !slices.ContainsFunc(j.propertyOf(sub, name), func(own *subschema) bool { return !test(j, own) })
 	})
 }
 

@@ -32,6 +32,30 @@ func TestProduceWithASchema(t *testing.T) {
 	}
 }
 
+// A schema changes which columns are numbers, and not how a number is read.
+func TestCSVNumbersWithASchema(t *testing.T) {
+	_, flags := node(t)
+	for subject, schema := range map[string]string{
+		"avro":  `{"type":"record","name":"A","fields":[{"name":"s","type":"string"},{"name":"n","type":["null","double"]}]}`,
+		"proto": `syntax = "proto3"; message M { string s = 1; double n = 2; }`,
+		"json":  `{"type":"object","properties":{"s":{"type":"string"},"n":{"type":"number","minimum":1.1}}}`,
+	} {
+		for _, step := range [][3]string{ // input, command, output
+			{schema, "schema register NAME -", "with id"},
+			{"s;n\n1,250;1.250\n7,5;12,5\n", "produce NAME --schema NAME --input csv", "Produced 2 records"},
+			{"s;n\n1,250;2.250\n", "produce NAME --schema NAME --input csv --decimal comma", "Produced 1 record"},
+			{"s,n\n\"1,5\",3.250\n", "produce NAME --schema NAME --input csv", "Produced 1 record"},
+			{"s;n\nx;1,250\n", "produce NAME --schema NAME --input csv", "--decimal comma"},
+			{"", "consume NAME --decode", `{"s":"1,250","n":1250} {"s":"7,5","n":12.5} {"s":"1,250","n":2250} {"s":"1,5","n":3.25`},
+		} {
+			r := command(t, step[0], append(strings.Fields(strings.ReplaceAll(step[1], "NAME", subject)), flags...)...)
+			if got := strings.NewReplacer("\n", " ", ".0}", "}").Replace(r.stdout + r.stderr); !strings.Contains(got, step[2]) {
+				t.Fatalf("%s: chronik %s: want %q, got %s", subject, step[1], step[2], got)
+			}
+		}
+	}
+}
+
 // TestDecodedCopiesAreRightOrSaySo loads what consume and search print, where that is not the whole record.
 func TestDecodedCopiesAreRightOrSaySo(t *testing.T) {
 	_, flags := node(t)

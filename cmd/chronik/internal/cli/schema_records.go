@@ -152,11 +152,11 @@ func (c *produceCmd) encoding(a *app) (wrap func(load.Next) load.Next, _ error) 
 	if c.Input == "csv" {
 		ofKey, ofValue = (*serde.Schema).EncodeCell, (*serde.Schema).EncodeRow
 	}
-	encodeKey, err := newEncoder(a.ctx, registry, c.KeySchema, "", ofKey)
+	encodeKey, _, err := newEncoder(a.ctx, registry, c.KeySchema, "", ofKey)
 	if err != nil {
 		return nil, fmt.Errorf("--key-schema: %w", err)
 	}
-	encodeValue, err := newEncoder(a.ctx, registry, c.Schema, c.Message, ofValue)
+	encodeValue, schema, err := newEncoder(a.ctx, registry, c.Schema, c.Message, ofValue)
 	if err != nil {
 		return nil, fmt.Errorf("--schema: %w", err)
 	}
@@ -165,6 +165,7 @@ func (c *produceCmd) encoding(a *app) (wrap func(load.Next) load.Next, _ error) 
 			_, err := encodeValue(value)
 			return err == nil
 		}
+		c.reader.TakesNumbers = func(column string) bool { return schema.TakesNumbers(column, c.Message) }
 	}
 	return func(next load.Next) load.Next {
 		return func() (r *kgo.Record, line int, err error) {
@@ -191,22 +192,22 @@ func (c *produceCmd) encoding(a *app) (wrap func(load.Next) load.Next, _ error) 
 	}, nil
 }
 
-// newEncoder returns the encoder for SUBJECT[@VERSION]. Null stays null.
+// newEncoder returns the encoder for SUBJECT[@VERSION], and its schema. Null stays null.
 func newEncoder(
 	ctx context.Context, registry *confluent.Client, given, message string,
 	encode func(s *serde.Schema, id int32, text []byte, message string) ([]byte, error),
-) (func([]byte) ([]byte, error), error) {
+) (func([]byte) ([]byte, error), *serde.Schema, error) {
 	if given == "" {
-		return func(text []byte) ([]byte, error) { return text, nil }, nil
+		return func(text []byte) ([]byte, error) { return text, nil }, nil, nil
 	}
 	subject, version := splitVersion(given)
 	s, err := registry.GetSchema(ctx, fmt.Sprint(versionsPath(subject), "/", version))
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	src, err := registry.Source(ctx, s, cmp.Or(s.Subject, subject))
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	schema, err := serde.Parse(src)
 	return func(text []byte) ([]byte, error) {
@@ -214,5 +215,5 @@ func newEncoder(
 			return nil, nil
 		}
 		return encode(schema, s.ID, text, message)
-	}, err
+	}, schema, err
 }

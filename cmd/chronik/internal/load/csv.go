@@ -25,11 +25,12 @@ const csvSample = 1 << 20
 // csvRecords turns the rows of a CSV file into JSON objects, with the names in its header row as keys.
 type csvRecords struct {
 	in        *bufio.Reader
-	rows      *csv.Reader   // reads from in
-	noQuotes  bool          // rows only knows the delimiter
-	skipped   int           // lines that rows has not read
-	numbers   *numberReader // nil if all cells stay strings, because a schema decides their types
-	anyHeader bool          // the first row has the names, whatever it looks like
+	rows      *csv.Reader // reads from in
+	noQuotes  bool        // rows only knows the delimiter
+	skipped   int         // lines that rows has not read
+	numbers   numberReader
+	schema    func(column string) bool // Reader.TakesNumbers. If it is set, all cells stay strings, and the schema decides their types
+	anyHeader bool                     // the first row has the names, whatever it looks like
 	source    *returnSpotter
 	warn      func(string)
 	keyColumn string
@@ -68,9 +69,8 @@ func newCSVRecords(r io.Reader, o *Reader) *csvRecords {
 	c.rows.FieldsPerRecord = -1
 	c.rows.ReuseRecord = true
 	c.rows.TrimLeadingSpace = !unicode.IsSpace(c.rows.Comma) && bytes.Contains(header, []byte(string(c.rows.Comma)+" "))
-	if !o.hasSchema() {
-		c.numbers = &numberReader{given: decimalMarks[o.Decimal], plain: o.Decimal == "none", delimiter: c.rows.Comma, warn: o.Warn}
-	}
+	c.numbers = numberReader{given: decimalMarks[o.Decimal], plain: o.Decimal == "none", delimiter: c.rows.Comma, warn: o.Warn}
+	c.schema = o.TakesNumbers
 	return c
 }
 
@@ -275,7 +275,7 @@ const titleLines = 20
 func (c *csvRecords) readAhead(header int) (line int, _ error) {
 	columns := make([]numberColumn, len(c.columns))
 	for i, name := range c.columns {
-		columns[i].name = name
+		columns[i] = numberColumn{name: name, text: c.schema != nil && !c.schema(name)}
 	}
 	sample, _ := c.in.Peek(c.in.Buffered())
 	if !c.source.ended { // the last row may go on
@@ -292,9 +292,6 @@ func (c *csvRecords) readAhead(header int) (line int, _ error) {
 		for i, cell := range row[:min(len(row), len(columns))] {
 			columns[i].learn(strings.TrimSpace(cell))
 		}
-	}
-	if c.numbers == nil {
-		return 0, nil
 	}
 	c.numbers.columns = columns
 	return 0, c.numbers.check()
@@ -338,10 +335,10 @@ func (c *csvRecords) record(row []string) (*kgo.Record, error) {
 			value = append(value, "null"...)
 			continue
 		}
-		if number := c.numbers.read(i, strings.TrimSpace(row[i])); number != "" {
+		if number := c.numbers.read(i, strings.TrimSpace(row[i])); number != "" && c.schema == nil {
 			value = append(value, number...)
 		} else {
-			value = jsonlex.AppendQuoted(value, []byte(row[i]))
+			value = jsonlex.AppendQuoted(value, []byte(cmp.Or(number, row[i])))
 		}
 		if name == c.keyColumn {
 			r.Key = []byte(row[i])

@@ -44,7 +44,8 @@ type Reader struct {
 	DetectJSON    bool // JSON values that span lines, and the elements of an array, become records
 	Compacted     bool // the topic is
 	HasKeySchema  bool
-	MatchesSchema func(value []byte) bool // nil unless the values are encoded with a schema
+	MatchesSchema func(value []byte) bool  // nil unless the values are encoded with a schema
+	TakesNumbers  func(column string) bool // of that schema
 
 	warnings sync.Map                  // a set of a few fixed texts
 	shape    atomic.Pointer[jsonShape] // nil if the input is divided by lines

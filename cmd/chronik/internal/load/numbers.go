@@ -92,6 +92,7 @@ func isAddress(cell string) bool {
 // numberColumn is what the cells of a column have shown so far.
 type numberColumn struct {
 	name      string
+	text      bool     // its field in the schema takes no numbers
 	marks     mark     // that some cell needs
 	lists     bool     // it has cells such as 1,2,3 or 1.2.3, so 1,2 is no number either
 	words     bool     // it has other text
@@ -105,7 +106,7 @@ func (c *numberColumn) learn(cell string) mark {
 	if cell == "" || allDigits(cell) && cell[0] != '0' {
 		return bothMarks
 	}
-	if hasWord(cell) {
+	if c.text || hasWord(cell) {
 		c.words = true
 		return 0
 	}
@@ -159,12 +160,12 @@ func (n *numberReader) check() error {
 	return fmt.Errorf("column %.100q has %s, which may have a decimal mark or a thousands separator. %s", c.name, c.ambiguous, chooseMark)
 }
 
-// read returns a cell as a JSON number, or "" if it is text. n may be nil.
+// read returns a cell as a JSON number, or "" if it is text.
 func (n *numberReader) read(column int, cell string) string {
-	if n == nil || cell == "" {
+	c := &n.columns[column]
+	if c.text || cell == "" {
 		return ""
 	}
-	c := &n.columns[column]
 	if rest, is := strings.CutPrefix(cell, "−"); is && !n.plain { // the minus sign of Unicode
 		cell = "-" + rest
 	}
