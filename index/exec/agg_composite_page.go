@@ -27,7 +27,7 @@ func (r keyRange) has(key []byte) bool {
 
 // readsPage reports whether collectPage can do the work of c, and is likely to read fewer documents.
 func (r *run) readsPage(c *compositeCollector) bool {
-	if !c.values[0].hasOrdinals() {
+	if !c.values[0].hasOrdinals() || !r.allowsLaterPass() {
 		return false
 	}
 	keys := 1.0 // at most

@@ -16,11 +16,14 @@ import (
 // termRanking is the collector of the first pass.
 type termRanking struct {
 	run    *run
-	plan   *aggPlan
 	agg    dsl.TermsAgg
 	by     *aggPlan // the metric of the first order; nil if that is the count
 	values *segment.Column
 	metric *numberCollector // of by
+
+	// Of the second pass.
+	buckets *bucketCollector
+	matches *setCursor
 
 	// By ordinal. A term has one in each segment. After join, only the first of them has the term's count and figures.
 	counts  []uint32
@@ -30,14 +33,21 @@ type termRanking struct {
 	ordinals []uint32 // of the current block
 }
 
-// ranksTerms is ownPasses for a bucket aggregation.
-func (r *run) ranksTerms(c *bucketCollector) (func(*aggPlan, *state) error, error) {
+// newTermRanking returns nil unless two passes would save work for a collector.
+func (r *run) newTermRanking(of collector) (*termRanking, error) {
+	c, _ := of.(*bucketCollector)
+	if counter, is := of.(*termCounter); is && r.snapshot.Segments() > 1 { // in one segment it ranks the terms itself
+		c = counter.bucketCollector
+	}
+	if c == nil || !r.allowsLaterPass() {
+		return nil, nil
+	}
 	p := c.plan
 	a, is := p.agg.(dsl.TermsAgg)
 	if !is || a.Categorize || p.missing != nil || p.filter.set() || !c.values[0].hasOrdinals() {
 		return nil, nil
 	}
-	k := &termRanking{run: r, plan: p, agg: a, values: c.values[0].indexed}
+	k := &termRanking{run: r, buckets: c, agg: a, values: c.values[0].indexed}
 	if k.values.Many() || min(k.values.Ordinals(), r.query.cost()) <= uint64(max(exactTerms, keptTerms(a, 0))) {
 		return nil, nil
 	}
@@ -46,71 +56,37 @@ func (r *run) ranksTerms(c *bucketCollector) (func(*aggPlan, *state) error, erro
 	}
 	const countBytes, figuresBytes = 16, 56
 	rowBytes := int64(countBytes)
-	if path := a.Order[0].Path; path[0] != "_count" {
+	if name := a.Order[0].Path[0]; name != "_count" {
 		at := slices.IndexFunc(p.subs, func(sub aggPlan) bool {
 			_, plain := sub.agg.(dsl.MetricAgg)
-			return plain && sub.named.Name == path[0]
+			return plain && sub.named.Name == name
 		})
-		if at < 0 || path[0] == "_key" {
+		if at < 0 || name == "_key" {
 			return nil, nil
 		}
 		k.by = &p.subs[at]
 		rowBytes += figuresBytes
 	}
-	if r.tableSize(c.values[0], rowBytes, ordinalsPerMatch) == 0 {
+	k.counts = make([]uint32, r.tableSize(c.values[0], rowBytes, ordinalsPerMatch))
+	if len(k.counts) == 0 {
 		return nil, nil
 	}
-	return k.collectLeaders, nil
+	return k, k.open()
 }
 
-func (k *termRanking) collectLeaders(p *aggPlan, s *state) error {
-	r := k.run
-	if err := k.addUp(); err != nil {
+func (k *termRanking) open() (err error) {
+	k.matches, err = k.run.newSet()
+	if err != nil || k.by == nil {
 		return err
 	}
-	if err := k.join(); err != nil {
-		return err
-	}
-	k.dropLosers(s)
-	leaders, err := r.marked(func(m *segment.Marker) error {
-		for ordinal, first := range k.first {
-			if k.counts[first] > 0 {
-				m.AddOrdinals(k.values, uint64(ordinal), uint64(ordinal)+1)
-			}
-		}
-		return nil
-	})
-	if err := cmp.Or(err, r.openQuery(false)); err != nil {
-		return err
-	}
-	c, err := r.collector(p)
-	if err != nil {
-		return err
-	}
-	return r.collectFrom(newAllOf([]cursor{r.query}, []cursor{leaders}), c, s)
-}
-
-// addUp is the first pass.
-func (k *termRanking) addUp() error {
-	r := k.run
-	if err := r.openQuery(false); err != nil {
-		return err
-	}
-	k.counts = make([]uint32, k.values.Ordinals())
-	if k.by != nil {
-		values, err := r.fieldValues(k.by)
-		if err != nil {
-			return err
-		}
-		k.metric = r.numberCollector(k.by, values, k.by.agg.(dsl.MetricAgg).Op)
-		k.figures = make([]figures, len(k.counts))
-	}
-	err := r.collectFrom(r.query, k, nil)
-	k.counts[0] = 0 // the documents without a value
+	values, err := k.run.fieldValues(k.by)
+	k.metric = k.run.numberCollector(k.by, values, k.by.agg.(dsl.MetricAgg).Op)
+	k.figures = make([]figures, len(k.counts))
 	return err
 }
 
 func (k *termRanking) collect(docs []uint32, _ *state) (err error) {
+	k.matches.add(docs)
 	k.ordinals, err = resized(k.ordinals, len(docs), k.run.limits.Memory)
 	k.values.OrdinalsOf(docs, k.ordinals)
 	for _, ordinal := range k.ordinals {
@@ -123,6 +99,28 @@ func (k *termRanking) collect(docs []uint32, _ *state) (err error) {
 		return err
 	}
 	return k.metric.collectRows(docs, k.ordinals, k.figures)
+}
+
+// collectLeaders is the second pass.
+func (k *termRanking) collectLeaders(s *state) error {
+	r := k.run
+	k.counts[0] = 0 // the documents without a value
+	if err := k.join(); err != nil {
+		return err
+	}
+	k.dropLosers(s)
+	leaders, err := r.marked(func(m *segment.Marker) error {
+		for ordinal, first := range k.first {
+			if k.counts[first] > 0 {
+				m.AddOrdinals(k.values, uint64(ordinal), uint64(ordinal)+1)
+			}
+		}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	return r.collectFrom(newAllOf([]cursor{k.matches}, []cursor{leaders}), k.buckets, s)
 }
 
 // join sets k.first, and moves what was added up for a term to its first ordinal.

@@ -35,17 +35,23 @@ func (r *run) aggregate(wantsHits bool) error {
 		return err
 	}
 	var later []func() error
+	remember := wantsHits
 	for i, c := range aggs {
-		collect, err := r.ownPasses(c)
+		ranking, err := r.newTermRanking(c)
 		if err != nil {
 			return err
 		}
-		if collect != nil {
-			later = append(later, func() error { return collect(&r.program.aggs[i], r.states[i]) })
+		if ranking != nil {
+			aggs[i] = ranking
+			later = slices.Insert(later, 0, func() error { return ranking.collectLeaders(r.states[i]) }) // a page replaces r.columns
+		}
+		if c, is := c.(*compositeCollector); is && r.readsPage(c) {
 			aggs[i] = nil
+			later = append(later, func() error { return r.collectPage(&r.program.aggs[i], r.states[i]) })
+			remember = true
 		}
 	}
-	err = r.countAll(aggs, !r.plan.scores() && (wantsHits || later != nil))
+	err = r.countAll(aggs, remember && !r.plan.scores())
 	r.noteDates(r.program.aggs, r.found.kinds)
 	for i := 0; i < len(later) && err == nil; i++ {
 		err = later[i]()
@@ -54,25 +60,8 @@ func (r *run) aggregate(wantsHits bool) error {
 	return err
 }
 
-// ownPasses returns a function that does the work of c in passes of its own, or nil if that would not save work.
-func (r *run) ownPasses(c collector) (func(*aggPlan, *state) error, error) {
-	if r.countsScores() || r.inOrder || r.post != nil {
-		return nil, nil
-	}
-	switch c := c.(type) {
-	case *compositeCollector:
-		if r.readsPage(c) {
-			return r.collectPage, nil
-		}
-	case *termCounter:
-		if r.snapshot.Segments() > 1 { // in one segment it ranks the terms itself
-			return r.ranksTerms(c.bucketCollector)
-		}
-	case *bucketCollector:
-		return r.ranksTerms(c)
-	}
-	return nil, nil
-}
+// allowsLaterPass reports whether an aggregation can collect its documents after the first pass, with collectFrom.
+func (r *run) allowsLaterPass() bool { return !r.countsScores() && !r.inOrder && r.post == nil }
 
 // collectFrom gives the documents of a cursor to one collector.
 func (r *run) collectFrom(docs cursor, c collector, s *state) (err error) {

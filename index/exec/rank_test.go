@@ -76,7 +76,10 @@ func TestRanksChangeNoResult(t *testing.T) {
 // A chunk with more terms than it returns shows the same buckets whether or not it ranks the terms first, and its error bound
 // holds. It also has more hits than wait for their rivals at once.
 func TestRanksOfManyDocumentsChangeNoResult(t *testing.T) {
-	const count = 3 * exactTerms
+	const (
+		count   = 3 * exactTerms
+		metrics = `"sum":{"sum":{"field":"amount"}},"stats":{"stats":{"field":"amount"}},"some":{"filter":{"term":{"kind":2}}}`
+	)
 	chance := rand.New(rand.NewPCG(7, 8))
 	var records []mapping.Record
 	for i := range int64(count) {
@@ -92,7 +95,7 @@ func TestRanksOfManyDocumentsChangeNoResult(t *testing.T) {
 		for _, order := range []string{
 			`{"_count":"desc"}`, `{"_count":"asc"}`, `{"sum":"desc"}`, `{"sum":"asc"}`, `{"stats.avg":"desc"}`, `[{"stats.min":"asc"},{"_key":"desc"}]`,
 		} {
-			for _, inner := range []string{`"sum":{"sum":{"field":"amount"}},"stats":{"stats":{"field":"amount"}}`, ""} {
+			for _, inner := range []string{metrics, ""} {
 				if inner == "" && !strings.Contains(order, "_count") {
 					continue
 				}
@@ -123,7 +126,7 @@ func describe(terms AggResult) string {
 	for _, b := range terms.Buckets {
 		text += fmt.Sprint(" ", b.Key, ":", b.DocCount)
 		for _, inner := range b.Aggs {
-			text += fmt.Sprint(" ", inner.Value.Value)
+			text += fmt.Sprint(" ", inner.Value.Value, inner.DocCount)
 		}
 	}
 	return text
