@@ -7,6 +7,7 @@ import (
 	"math"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/chronik-stream/chronik/index/dsl"
@@ -179,10 +180,10 @@ func (s *Searcher) topicOf(who Principal, all []*Topic, name string) (*Topic, er
 // TopicStatus is the state of a topic's index, over all nodes.
 type TopicStatus struct {
 	Topic   *Topic
-	Mapping *mapping.Mapping // with learned fields
-	Docs    int64            // counted once for each partition
-	Bytes   int64            // of one replica's indexes
-	Shards  []ShardStatus    // every replica that is in sync and has an index, by partition
+	Mapping func() *mapping.Mapping // with learned fields; it costs more than the rest, and most callers need none
+	Docs    int64                   // counted once for each partition
+	Bytes   int64                   // of one replica's indexes
+	Shards  []ShardStatus           // every replica that is in sync and has an index, by partition
 }
 
 // ShardStatus is the index of one partition on one node.
@@ -212,7 +213,8 @@ func (s *Searcher) Topics(ctx context.Context, who Principal, patterns []string,
 }
 
 func (s *Searcher) statusOf(t *Topic) TopicStatus {
-	st := TopicStatus{Topic: t, Mapping: mapping.NewMapping(t.Config).With(s.learned(t))}
+	st := TopicStatus{Topic: t}
+	st.Mapping = sync.OnceValue(func() *mapping.Mapping { return mapping.NewMapping(t.Config).With(s.learned(t)) })
 	for partition := range int32(len(t.Partitions)) {
 		var docs, bytes int64
 		for _, r := range s.replicas(t, partition) {

@@ -153,9 +153,12 @@ func (h *handler) mapping(ctx context.Context, q *request) (reply, error) {
 	}
 	out := map[string]any{}
 	for _, t := range topics {
+		if err := q.memory.Add(mappingBytes(t.Mapping())); err != nil {
+			return reply{}, err
+		}
 		top := &property{}
-		for path, f := range fieldsOf(t.Mapping) {
-			if path != mapping.ValueField || len(t.Mapping.Learned()) == 0 { // tools would take it for a column of the JSON
+		for path, f := range fieldsOf(t.Mapping()) {
+			if path != mapping.ValueField || len(t.Mapping().Learned()) == 0 { // tools would take it for a column of the JSON
 				top.add(path, f)
 			}
 		}
@@ -189,8 +192,11 @@ func (h *handler) fieldCaps(ctx context.Context, q *request) (reply, error) {
 	}
 	names, fields := []string{}, map[string]map[string]*capability{}
 	for _, t := range topics {
+		if err := q.memory.Add(mappingBytes(t.Mapping())); err != nil {
+			return reply{}, err
+		}
 		names = append(names, t.Topic.Name)
-		for path, f := range withKeywords(fieldsOf(t.Mapping)) {
+		for path, f := range withKeywords(fieldsOf(t.Mapping())) {
 			if !slices.ContainsFunc(patterns, func(p string) bool { return mapping.Matches(p, path) }) {
 				continue
 			}

@@ -5,6 +5,7 @@ import (
 
 	"github.com/chronik-stream/chronik/index"
 	"github.com/chronik-stream/chronik/index/dsl"
+	"github.com/chronik-stream/chronik/index/mapping"
 )
 
 const (
@@ -71,14 +72,18 @@ func indentedSize(json []byte) int64 {
 	return size + 1
 }
 
-// statusBytes returns the memory for a response about the mappings and replicas of topics.
+// statusBytes returns the memory for a response about the replicas of topics.
 func statusBytes(topics []index.TopicStatus) (bytes int64) {
 	for _, t := range topics {
-		parts := len(t.Shards) + len(t.Topic.Partitions)
-		for _, f := range t.Mapping.Fields() {
-			parts += 2 + strings.Count(f.Path, ".") + len(f.Path)/64 // with FIELD.keyword
-		}
-		bytes += statusCost * int64(parts)
+		bytes += statusCost * int64(len(t.Shards)+len(t.Topic.Partitions))
+	}
+	return bytes
+}
+
+// mappingBytes returns the memory for a response about the fields of m.
+func mappingBytes(m *mapping.Mapping) (bytes int64) {
+	for _, f := range m.Fields() {
+		bytes += statusCost * int64(2+strings.Count(f.Path, ".")+len(f.Path)/64) // with FIELD.keyword
 	}
 	return bytes
 }

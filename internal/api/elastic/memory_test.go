@@ -238,7 +238,7 @@ func (m *memory) Topics(_ context.Context, _ index.Principal, patterns []string,
 	}
 	all := []index.TopicStatus{}
 	for _, t := range topics {
-		status := index.TopicStatus{Topic: &t.Topic, Mapping: t.mapping, Bytes: 1000}
+		status := index.TopicStatus{Topic: &t.Topic, Mapping: func() *mapping.Mapping { return t.mapping }, Bytes: 1000}
 		for p, chunk := range t.chunks {
 			if p == 0 && m.failure != "" {
 				continue

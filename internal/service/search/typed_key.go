@@ -24,7 +24,7 @@ func (s Searcher) LookupTyped(ctx context.Context, l index.Lookup, typed []byte)
 	if err != nil {
 		return index.Found{Err: err}
 	}
-	for _, key := range spellings(typed, topics[0].Mapping.Expand(mapping.KeyField+".*")) {
+	for _, key := range spellings(typed, topics[0].Mapping().Expand(mapping.KeyField+".*")) {
 		found = s.Lookup(ctx, l, key)[0]
 		if len(found.Latest) > 0 || found.Err != nil {
 			break
