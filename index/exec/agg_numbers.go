@@ -42,8 +42,12 @@ func (r *run) metricCollector(p *aggPlan, values fieldValues, op dsl.MetricOp) (
 
 func (r *run) numberCollector(p *aggPlan, values fieldValues, op dsl.MetricOp) *numberCollector {
 	c := &numberCollector{fieldValues: values, field: p.field, op: op, memory: r.limits.Memory}
+	perMatch := float64(byBlock)
+	if op == dsl.Min || op == dsl.Max { // extremeCollector passes on few documents
+		perMatch = byOrdinal
+	}
 	if values.repeats == nil {
-		c.table = slices.Repeat([]float64{math.NaN()}, r.tableSize(values.column, 8, byBlock))
+		c.table = slices.Repeat([]float64{math.NaN()}, r.tableSize(values.column, 8, perMatch))
 	}
 	if len(c.table) > 0 {
 		c.table[0] = 0

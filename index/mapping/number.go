@@ -137,12 +137,16 @@ func parseDouble(text string) (v float64, ok bool) {
 	return v, err == nil
 }
 
-// decimalDigits rejects the words, hex digits and underscores that strconv would also accept.
+// decimalDigits rejects the words, hex digits and underscores that strconv would also accept. It also rejects a second point,
+// which spares IP addresses and versions the parser.
 func decimalDigits(text string) bool {
+	points := 0
 	for i := range len(text) {
-		if c := text[i]; (c < '0' || c > '9') && c != '.' && c != '-' && c != '+' && c != 'e' && c != 'E' {
+		if c := text[i]; c == '.' {
+			points++
+		} else if (c < '0' || c > '9') && c != '-' && c != '+' && c != 'e' && c != 'E' {
 			return false
 		}
 	}
-	return len(text) > 0
+	return len(text) > 0 && points <= 1
 }
