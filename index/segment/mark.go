@@ -101,6 +101,9 @@ func (m *Marker) AddAll(field string, terms Selection) error {
 }
 
 func (m *Marker) addSelected(p *part, f *Field, s *Selection) error {
+	if f.hexLetters && CountLaterLetters(s.Text.Bytes) > s.Text.Lacking+1 { // ids are most of the terms of a log
+		return nil
+	}
 	from, end, err := f.between(s.Lo, s.End)
 	if err != nil || from == end {
 		return err

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/chronik-stream/chronik/index/segment"
+	"github.com/chronik-stream/chronik/internal/testkit/indextest"
 	"github.com/chronik-stream/chronik/internal/testkit/testutil"
 )
 
@@ -56,6 +57,40 @@ func TestMarkContaining(t *testing.T) {
 			if text == "missing" && read > len(tags)/2 {
 				t.Errorf("%d of %d terms were read for a text that none has", read, len(tags))
 			}
+		}
+	}
+}
+
+// A dictionary of hex ids is skipped for a word, and only as long as no term of a merged segment can have it.
+func TestMarkSkipsIDsForAWord(t *testing.T) {
+	var ids []map[string]any
+	for i := range 500 {
+		ids = append(ids, map[string]any{"tag": fmt.Sprintf("s%016x-%d", uint64(i)*0x9e3779b97f4a7c15, i)})
+	}
+	onlyIDs, word := written(t, 0, ids).Segment, written(t, 500, []map[string]any{{"tag": "s0declined"}}).Segment
+	for name, test := range map[string]struct {
+		in          *segment.Segment
+		text        string
+		lacking     int
+		read, found bool
+	}{
+		"a word in ids":         {onlyIDs, "declined", 0, false, false},
+		"a first byte of ids":   {onlyIDs, "s9e", 0, true, true},
+		"a fuzzy term of an id": {onlyIDs, "s9xy", 2, true, false},
+		"a word among ids":      {indextest.Merge(t, []*segment.Segment{onlyIDs, word}, nil), "declined", 0, true, true},
+	} {
+		s, read := segment.NewSnapshot(), false
+		testutil.Must(t, s.Add(test.in, nil))
+		m := s.NewMarker(make([]uint64, 8))
+		testutil.Must(t, m.AddAll("tag", segment.Selection{
+			Text: segment.Contained{Bytes: []byte(test.text), Lacking: test.lacking},
+			Accept: func(term []byte) (bool, error) {
+				read = true
+				return bytes.Contains(term, []byte(test.text)), nil
+			},
+		}))
+		if docs, err := m.Finish(); err != nil || read != test.read || docs > 0 != test.found {
+			t.Errorf("%s: read %v, %d documents, %v", name, read, docs, err)
 		}
 	}
 }

@@ -36,7 +36,18 @@ const (
 	HasPlaces                    // it has term positions
 	InValue                      // its terms are also words of ValueField
 	Prefixed                     // in the directory only: it is another field with a prefix before each term
+	HexLetters                   // in the directory only: no term has a letter after f, except in its first byte
 )
+
+// CountLaterLetters returns how many ASCII letters after f a text has, in either case.
+func CountLaterLetters(text []byte) (n int) {
+	for _, c := range text {
+		if (c|0x20)-'g' <= 'z'-'g' {
+			n++
+		}
+	}
+	return n
+}
 
 // Unless a field has HexTerms, a long term can share its ending with the previous one, and pack hex digits into half a
 // byte each. These bits of its code specify how it is stored.
@@ -77,6 +88,7 @@ type Field struct {
 	at         sections
 	source     string // see Source
 	prefix     []byte
+	hexLetters bool   // see that flag
 	templates  *Field // if it has the words of templates: the column whose ordinals its lists have
 
 	sparse *sparseField // nil if all of the segment can be read
@@ -193,6 +205,8 @@ func (s *Segment) readField(in *source) (*Field, error) {
 		f.source, f.prefix = string(in.take(in.number())), slices.Clone(in.take(in.number()))
 		return f, in.err()
 	}
+	f.hexLetters = f.Flags&HexLetters != 0
+	f.Flags &^= HexLetters
 	f.Terms = in.number()
 	at := in.number()
 	if in.bad || f.Flags >= Prefixed || f.Flags&(HasValues|HasMany) == HasMany || at > uint64(len(s.data)) || f.Terms > uint64(len(s.data)) {

@@ -18,6 +18,8 @@ type dictionary struct {
 	blocks []byte
 	terms  int
 
+	laterLetters bool // the field cannot have the flag HexLetters
+
 	last          []byte // the previous term, as it is stored
 	decoded       []byte
 	doc           int64 // the last document in the block that was the only one with its term
@@ -30,6 +32,7 @@ type dictionary struct {
 func (d *dictionary) reset(f *file, flags segment.Flags, lengths []uint32) {
 	d.file, d.flags, d.start, d.terms = f, flags, f.at(), 0
 	d.out, d.blocks, d.last = d.out[:0], d.blocks[:0], d.last[:0]
+	d.laterLetters = false
 	d.lengths = resized(d.lengths, len(lengths))
 	for doc, length := range lengths {
 		d.lengths[doc] = uint8(min(length, math.MaxUint8))
@@ -64,6 +67,9 @@ func (d *dictionary) addStored(term []byte, l *list) {
 		d.out = append(d.out, term...)
 	} else {
 		d.addDifference(term)
+	}
+	if !d.laterLetters && d.flags&segment.HexTerms == 0 && len(term) > 0 {
+		d.laterLetters = segment.CountLaterLetters(term[1:]) > 0
 	}
 	d.last = append(d.last[:0], term...)
 	d.terms++

@@ -93,7 +93,11 @@ func (f *file) add(p []byte) {
 
 // addField writes the sections after a field's posting lists, and records their positions.
 func (f *file) addField(name string, d *dictionary, v *values) {
-	entry := binary.AppendUvarint(append(make([]byte, 0, 32), byte(d.flags)), uint64(d.terms))
+	flags := d.flags
+	if !d.laterLetters {
+		flags |= segment.HexLetters
+	}
+	entry := binary.AppendUvarint(append(make([]byte, 0, 32), byte(flags)), uint64(d.terms))
 	entry = binary.AppendUvarint(entry, uint64(d.start))
 	start := d.start
 	endSection := func() { entry, start = binary.AppendUvarint(entry, uint64(f.at()-start)), f.at() }
