@@ -206,8 +206,12 @@ func TestChangedMappingRollsAndRebuilds(t *testing.T) {
 func TestRebuildHidesNothing(t *testing.T) {
 	dir, l := builtRow(t)
 	s := open(t, testOptions(t, dir))
+	before := s.Stats()
 	if err := s.Rebuild(t.Context(), Range{0, openEnd}); err != nil {
 		t.Fatal(err)
+	}
+	if st := s.Stats(); st.Docs != before.Docs || st.IndexBytes < before.IndexBytes || s.Outdated() != 300 {
+		t.Errorf("%d of %d documents, %d of %d bytes, %d offsets to index again", st.Docs, before.Docs, st.IndexBytes, before.IndexBytes, s.Outdated())
 	}
 	l.check(t, s)
 	l.end = 380

@@ -226,7 +226,7 @@ func (s *Set) Degraded() bool {
 	})
 }
 
-// Outdated counts the offsets that must still be indexed again, because the topic's mapping or a schema has changed.
+// Outdated counts the offsets that must still be indexed again: the topic's mapping or a schema has changed, or Rebuild has begun.
 func (s *Set) Outdated() (offsets int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -236,7 +236,7 @@ func (s *Set) Outdated() (offsets int64) {
 			offsets += c.state.Next - max(c.base, c.state.Low)
 		case c.outdatedLocked():
 			offsets += c.end - max(c.base, c.state.Low)
-		case c.old != nil && c.old.outdatedLocked():
+		case c.old != nil:
 			offsets += max(c.end-c.state.Next, 1) // the old chunk serves searches until this one is sealed
 		}
 	}
@@ -297,15 +297,16 @@ func (s *Set) Stats() Stats {
 	maps.Copy(st.Quarantined, s.stats.Quarantined)
 	st.Chunks = len(s.row)
 	for _, c := range s.row {
-		st.Docs += c.state.Docs
+		serving := cmp.Or(c.old, c)
+		st.Docs += serving.state.Docs
+		for _, f := range serving.files {
+			st.IndexBytes += f.Bytes
+		}
 		if c.handle != nil {
 			st.Open++
 		}
 		if c.sealedLocked() {
 			st.Sealed++
-			for _, f := range c.files {
-				st.IndexBytes += f.Bytes
-			}
 		} else if c.handle != nil && !c.completeLocked() {
 			// Bleve subtracts counters that change while it reads them, so the result may be slightly negative.
 			st.MemoryBytes += max(0, int64(c.handle.scorch.MemoryUsed())) + c.retained
