@@ -334,7 +334,7 @@ bench-search: build # Measure what search costs and how fast it answers, beside 
 	$(GO) run ./bench/search $(SEARCHFLAGS)
 
 .PHONY: bench-features
-bench-features: build # Time every command that moves data, route, query and aggregation at two sizes, beside OpenSearch and kcat: 20 minutes
+bench-features: build # Time every command that moves data, route, query and aggregation at two sizes, beside OpenSearch and kcat: 15 minutes
 	./integration/setup.sh search
 	$(GO) run ./bench/search --only features $(SEARCHFLAGS)
 
