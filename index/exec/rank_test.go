@@ -8,6 +8,7 @@ import (
 	"reflect"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/chronik-stream/chronik/index/dsl"
 	"github.com/chronik-stream/chronik/index/mapping"
@@ -118,6 +119,28 @@ func TestRanksOfManyDocumentsChangeNoResult(t *testing.T) {
 				t.Errorf("%s: hits %v, want %v", ranked, offsets(got), offsets(want))
 			}
 		}
+	}
+}
+
+// The terms of a date_nanos share the bucket of their millisecond, so none may be dropped for its own count.
+func TestTermsOfNanosecondsAreCountedByBucket(t *testing.T) {
+	const repeated, crowded = 2000, exactTerms // milliseconds with two equal values; different values in one more
+	var records []mapping.Record
+	add := func(ms, nanos int) {
+		at := time.UnixMilli(int64(ms)).Add(time.Duration(nanos)).UTC().Format(time.RFC3339Nano)
+		records = append(records, mapping.Record{Offset: int64(len(records)), Value: fmt.Appendf(nil, `{"v":%q}`, at)})
+	}
+	for i := range 2 * repeated {
+		add(i/2, 0)
+	}
+	for i := range crowded {
+		add(repeated, i)
+	}
+	m := testMapping(t, "v:date(nanos=true)")
+	s := parse(t, `{"size":0,"aggs":{"a":{"terms":{"field":"v","size":1}}}}`)
+	_, found := search(t, s, m, openRecords(t, m, Info{Topic: "t", End: int64(len(records))}, records, nil, sealed))
+	if got := aggsOf(t, s, found)[0]; got.Buckets[0].DocCount != crowded || got.DocCountErrorUpperBound != 0 {
+		t.Error(describe(got))
 	}
 }
 
