@@ -143,13 +143,14 @@ const noClass = segment.NoOrdinal
 // classifierOf returns the classifier for an aggregation on one field, or nil if none pays off.
 func (r *run) classifierOf(values *column, agg dsl.Agg) classifier {
 	const classBytes = 48 // of a knownClass
-	_, byTime := agg.(dsl.DateHistogramAgg)
+	_, histogram := agg.(dsl.DateHistogramAgg)
+	_, ranges := agg.(dsl.DateRangeAgg)
 	switch near := neighborsIn(agg); {
 	case values == nil || values.constant:
 		return oneClass{}
 	case !values.hasOrdinals():
 		return nil
-	case byTime: // times follow the log, so the next document is mostly in the same span
+	case histogram || ranges: // times follow the log, so the next document is mostly in the same span
 		return &spanClasses{values: values, near: near}
 	case near != nil:
 		return &spanClasses{values: values, near: near, table: make([]uint32, r.tableSize(values, 4, byBlock))}

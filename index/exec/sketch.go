@@ -68,10 +68,13 @@ func (s *sketch) estimate() int64 {
 	if s.hashes != nil {
 		return int64(len(s.hashes))
 	}
-	sum, empty := 0.0, 0.0
+	var byRank [256]uint32
 	for _, rank := range s.registers {
-		sum += math.Ldexp(1, -int(rank))
-		empty += oneIf(rank == 0)
+		byRank[rank]++
+	}
+	sum, empty := 0.0, float64(byRank[0])
+	for rank, n := range byRank[:64] {
+		sum += math.Ldexp(float64(n), -rank)
 	}
 	const m = float64(registers)
 	estimate := 0.7213 / (1 + 1.079/m) * m * m / sum

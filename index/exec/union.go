@@ -57,6 +57,10 @@ func mostOf(c cursor) (most float64, ok bool) {
 	case boosted:
 		most, ok = mostOf(c.cursor)
 		return c.boost * most, ok && c.boost >= 0
+	case *without:
+		most, ok = mostOf(c.cursor)
+		_, alsoNot := mostOf(c.not)
+		return most, ok && alsoNot
 	case *allOf:
 		for _, inner := range c.order {
 			if _, ok := mostOf(inner); !ok {
