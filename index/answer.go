@@ -40,7 +40,7 @@ type Answer struct {
 	Shards   []Shard               // one for each partition that was asked for, by topic and partition
 	TopicIDs map[string]string     // by name; offsets belong to an id, because a topic can be deleted and created again
 	Snapshot []dsl.PartitionOffset // sent back as max_offset, it lets later pages see the same records
-	// RuleIDs identify the rules of the topics that parse their records, by name. With other rules, the same records have other
+	// RuleIDs identify how topics read their records, by name, unless that is as JSON. With other rules, the same records have other
 	// fields and times, so a later page would skip or repeat hits.
 	RuleIDs map[string]string
 

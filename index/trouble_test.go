@@ -223,6 +223,38 @@ func TestChangedFields(t *testing.T) {
 	}
 }
 
+// A chunk that was indexed as text knows only when its records arrived. It must not be skipped for a range of their own times.
+func TestChangedFormatHidesNoTimes(t *testing.T) {
+	w := newWorld(t, 1)
+	logs := w.topic("logs", "", []int32{1})
+	reconfigure := func(format mapping.Format) {
+		changed := *logs
+		changed.Config.Format = format
+		w.mu.Lock()
+		w.topics = []*Topic{&changed}
+		w.mu.Unlock()
+		w.nodes[1].keep(&changed, 0)
+	}
+	records := lines(0, 1000)
+	for i := range records {
+		records[i].Timestamp = 1_700_000_000_000
+		records[i].Value = []byte(`{"@timestamp":"2020-01-01T00:00:00Z"}`)
+	}
+	reconfigure(mapping.FormatText)
+	w.append(logs, 0, records...)
+	w.indexed()
+	const search = `{"size":0,"track_total_hits":true,"query":{"range":{"@timestamp":{"gte":"2019-01-01","lt":"2021-01-01"}}}}`
+	asText := w.nodes[1].search(search)
+	reconfigure(mapping.FormatAuto)
+	a := w.nodes[1].search(search)
+	if asText.Total != 0 || !a.Partial() && a.Total != 1000 {
+		t.Errorf("%d hits as text; then %d, partial %t", asText.Total, a.Total, a.Partial())
+	}
+	if a.RuleIDs["logs"] == asText.RuleIDs["logs"] {
+		t.Error("a later page would not notice that the times have changed")
+	}
+}
+
 // TestReadYourWrites waits for a new record on a node that does not have its partition.
 func TestReadYourWrites(t *testing.T) {
 	w := newWorld(t, 2)

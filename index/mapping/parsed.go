@@ -47,13 +47,19 @@ func (c Config) parses() bool { return c.Format != FormatNone && (c.Parse != "" 
 // hasFields reports whether a value can have fields.
 func (c Config) hasFields() bool { return c.readsJSON() || c.parses() }
 
-// TimeForm is equal for the configs that read the same @timestamp from every record. It is empty if c parses nothing.
-func (c Config) TimeForm() string {
-	if !c.parses() {
-		return ""
+// NoJSON is the TimeForm of a config that reads neither JSON nor fields in text.
+const NoJSON = "no-json"
+
+// TimeForm is equal for the configs that read the same @timestamp from every record. It is empty if c reads only JSON.
+func (c Config) TimeForm() (form string) {
+	if c.parses() {
+		sum := sha256.Sum256([]byte(c.Parse + "\n" + c.TimeField + "\n" + c.TimeZone))
+		form = hex.EncodeToString(sum[:8])
 	}
-	sum := sha256.Sum256([]byte(c.Parse + "\n" + c.TimeField + "\n" + c.TimeZone))
-	return hex.EncodeToString(sum[:8])
+	if !c.readsJSON() {
+		form += NoJSON
+	}
+	return form
 }
 
 // newParser returns nil if m parses nothing.

@@ -9,11 +9,13 @@ import (
 	"net/http"
 	"net/url"
 	"os"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/chronik-stream/chronik/cmd/chronik/internal/cmdline"
 	"github.com/chronik-stream/chronik/index/dsl"
+	"github.com/chronik-stream/chronik/index/mapping"
 )
 
 type searchCmd struct {
@@ -113,7 +115,7 @@ func (c *searchCmd) readQuery(a *app, values url.Values) error {
 func (c *searchCmd) parsesRecords(a *app) bool {
 	nothing := map[string]any{"query": map[string]any{"match_none": struct{}{}}}
 	found, err := c.search(a.ctx, c.Timeout, c.Topic, "_count", url.Values{}, nothing)
-	return err == nil && len(found.Chronik.RuleIDs) > 0
+	return err == nil && slices.ContainsFunc(slices.Collect(maps.Values(found.Chronik.RuleIDs)), func(id string) bool { return id != mapping.NoJSON })
 }
 
 // timeField returns the field that orders the matches. Scripts rely on --from and --to selecting by record timestamp.
