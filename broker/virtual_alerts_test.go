@@ -378,6 +378,11 @@ func TestVirtualMatchesOutsideTheWindowAreAWarning(t *testing.T) {
 		c.request("PUT /v1/searches/all", `{"topics":["logs"],"above":5}`)
 		time.Sleep(5 * time.Second)
 		hasParts(t, c.request("GET /v1/searches/all", ""), `"count":1,"warning":"2 of the new matches are not counted`, "search.time.zone")
+
+		old := `{"index":{}}` + "\n" + `{"@timestamp":"` + time.Now().UTC().Add(-time.Hour).Format(time.RFC3339) + `"}` + "\n"
+		c.request("POST /logs/_bulk", strings.Repeat(old, 500))
+		time.Sleep(time.Minute)
+		hasParts(t, c.request("GET /v1/searches/all", ""), `"count":1,"warning":"at least 100 of the new matches are not counted`)
 	})
 }
 

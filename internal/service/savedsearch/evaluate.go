@@ -284,8 +284,12 @@ func (s *Service) checkTimes(ctx context.Context, tenant string, saved *stored, 
 	if err != nil || found.Total == 0 { // the count is right without this
 		return ""
 	}
-	return fmt.Sprintf("%d of the new matches are not counted, because their [%s] is outside the window: "+
-		"if it is a local time, set the topic's search.time.zone; if they arrive late, make the window longer", found.Total, saved.TimeField)
+	count := fmt.Sprint(found.Total)
+	if found.AtLeast {
+		count = "at least " + count
+	}
+	return fmt.Sprintf("%s of the new matches are not counted, because their [%s] is outside the window: "+
+		"if it is a local time, set the topic's search.time.zone; if they arrive late, make the window longer", count, saved.TimeField)
 }
 
 // current returns the results that this node has for the present definitions.

@@ -116,12 +116,16 @@ func (d *Definition) undatedRequest(who index.Principal) index.Request {
 	return d.requestWith(who, append(d.inWindow(mapping.TimestampField), object{"bool": object{"must_not": dated}}), nil)
 }
 
+// maxMistimed is where mistimedRequest stops counting. During an import of old logs, it matches millions of records.
+const maxMistimed = 100
+
 // mistimedRequest returns the search that counts the matches that arrived in the window with a time in the future, or with one that
 // was already outside the window when they arrived.
 func (d *Definition) mistimedRequest(who index.Principal) index.Request {
 	early := object{"range": object{d.TimeField: object{"lt": fmt.Sprintf("now-%ds", 2*d.window()/time.Second)}}}
 	late := object{"range": object{d.TimeField: object{"gt": fmt.Sprintf("now+%ds", clockSlack/time.Second)}}}
-	return d.requestWith(who, append(d.inWindow(mapping.TimestampField), object{"bool": object{"should": []object{early, late}}}), nil)
+	filters := append(d.inWindow(mapping.TimestampField), object{"bool": object{"should": []object{early, late}}})
+	return d.requestWith(who, filters, object{"size": 0, "track_total_hits": maxMistimed})
 }
 
 // inWindow returns the filters that apply the window to a field.
