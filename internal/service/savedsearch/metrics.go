@@ -44,13 +44,18 @@ func (c collector) Collect(out chan<- prometheus.Metric) {
 // alertRule returns a rule file for Prometheus, which may scrape several clusters that have a search of this name. last_over_time
 // keeps the alert firing while another node takes over.
 func alertRule(tenant, name string, r *Rule) string {
+	const clusterLabels = "job, namespace, cluster, tenant, search"
 	series := func(metric string) string {
 		return fmt.Sprintf("chronik_saved_search_%s{tenant=%q,search=%q}", metric, tenant, name)
 	}
 	byCluster := func(metric, span string) string {
-		return fmt.Sprintf("max by (job, namespace, cluster, tenant, search) (last_over_time(%s[%s]))", series(metric), span)
+		return fmt.Sprintf("max by (%s) (last_over_time(%s[%s]))", clusterLabels, series(metric), span)
 	}
-	fires, summary := byCluster("matches", "2m"), "{{ $value }} records match the saved search "+name
+	// A search that fails has no count. Its last one then stands for a day, unless the search is deleted.
+	count := byCluster("matches", "2m")
+	last := fmt.Sprintf("last_over_time((max by (%s) (%s))[1d:30s])", clusterLabels, series("matches"))
+	fires := fmt.Sprintf("(%s or %s and %s)", count, last, byCluster("failed", "2m"))
+	summary := "{{ $value }} records match the saved search " + name
 	if r.isSet() { // unlike the count, this metric outlasts a failed evaluation
 		fires, summary = byCluster("firing", "2m"), "The saved search "+name+" is past its threshold"
 	}
