@@ -436,3 +436,31 @@ func TestLastDeliveryComesAloneToAClientThatFetchesAhead(t *testing.T) {
 	w.ack(0, 0, ackRelease)
 	w.expect(10, "1-1/2")
 }
+
+func TestADeletionSaysThatTheJobsOfALeaderThatIsDownAreUnknown(t *testing.T) {
+	t.Parallel()
+	nodes := startCluster(t, 3, nil)
+	n := nodes[0]
+	n.createReplicated("jobs", 3, 1)
+	offsets := kmsg.AlterShareGroupOffsetsRequestTopic{Topic: "jobs"}
+	for partition := range int32(3) {
+		offsets.Partitions = append(offsets.Partitions, kmsg.AlterShareGroupOffsetsRequestTopicPartition{Partition: partition})
+	}
+	client, err := kgo.NewClient(kgo.SeedBrokers(n.addr))
+	testutil.Must(t, err)
+	defer client.Close()
+	reset, err := (&kmsg.AlterShareGroupOffsetsRequest{GroupID: "workers", Topics: []kmsg.AlterShareGroupOffsetsRequestTopic{offsets}}).RequestWith(t.Context(), client)
+	testutil.Must(t, err)
+	if reset.ErrorCode != 0 || reset.Topics[0].Partitions[0].ErrorCode != 0 {
+		t.Fatalf("the group has no offsets: %+v", reset)
+	}
+	until(t, "an empty queue has jobs", func() bool {
+		return strings.HasPrefix(n.askConsole("GET topics/jobs/deletion", "").Body.String(), "[]")
+	})
+	leader := slices.IndexFunc(nodes, func(other *testNode) bool { return other.b.nodeID == n.partitionOn("jobs", 0).Leader })
+	nodes[leader].stop()
+	n = nodes[(leader+1)%len(nodes)]
+	until(t, "the jobs are left out", func() bool {
+		return strings.Contains(n.askConsole("GET topics/jobs/deletion", "").Body.String(), "workers will lose unfinished jobs (their number is unknown)")
+	})
+}

@@ -79,7 +79,7 @@ func TestTenantUsesOnlyItsOwnTargets(t *testing.T) {
 
 	n.expectWeb(boss, "DELETE /v1/tenants/acme", "", http.StatusAccepted, "")
 	until(t, "the tenant's alerts stay", func() bool {
-		return len(n.b.meta.Image().ConfigNames("acme", raftmeta.TemplateResource)) == 0 && n.metric("chronik_notify_queued_messages") == 0
+		return len(n.b.meta.Image().ConfigNames("acme", raftmeta.SearchResource)) == 0 && n.metric("chronik_notify_queued_messages") == 0
 	})
 	if len(receiver.Accepted("acme"))+len(receiver.Accepted("ops"))+len(receiver.Accepted("globex")) != 1 {
 		t.Error("a target has got a message of a tenant that may not use it")
@@ -134,7 +134,7 @@ func TestMessageHasOnlyLinesThatItsOwnerMayRead(t *testing.T) {
 	if m := receiver.Accepted("oncall", "search", "late")[0]; strings.Contains(m.Body, "public") || !strings.Contains(m.Text, "could not be read") {
 		t.Errorf("the message is %s", m.Body)
 	}
-	if stored := fmt.Sprint(n.b.meta.Image().Config(raftmeta.TemplateResource, "alerts/search/all")); !strings.Contains(stored, "shop") || strings.Contains(stored, "public") {
+	if stored := fmt.Sprint(n.b.meta.Image().Config(raftmeta.SearchResource, "alerts/search/all")); !strings.Contains(stored, "shop") || strings.Contains(stored, "public") {
 		t.Errorf("the metadata must have the value and no line: %s", stored)
 	}
 	n.stop()

@@ -1,13 +1,22 @@
 package broker
 
 import (
+	"encoding/json"
 	"fmt"
+	"maps"
+	"math/rand/v2"
+	"path"
+	"regexp"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
 
+	"github.com/chronik-stream/chronik/internal/api/elastic"
+	"github.com/chronik-stream/chronik/internal/api/ingest"
 	"github.com/chronik-stream/chronik/internal/api/kafka"
 	"github.com/chronik-stream/chronik/internal/security/acl"
+	"github.com/chronik-stream/chronik/internal/testkit/testutil"
 )
 
 func swap(from, to string) string {
@@ -144,5 +153,164 @@ func TestIndexFieldMatchesAliases(t *testing.T) {
 			body := fmt.Sprintf(`{"size":0,"aggs":{"a":{"filter":{"wildcard":{"_index":%q}}}}}`, name)
 			n.expectWeb("", "POST /x*,y/_search", body, 200, fmt.Sprintf(`"a":{"doc_count":%d}`, count))
 		}
+	}
+}
+
+// aliasPairs returns the status of a request that lists aliases, and each "index alias" in its response. An index without any is "index ".
+func (n *testNode) aliasPairs(path string) (status int, pairs []string) {
+	n.t.Helper()
+	w := n.askAs("GET", path, "", "")
+	var byIndex map[string]json.RawMessage
+	if err := json.Unmarshal(w.Body.Bytes(), &byIndex); err != nil {
+		n.t.Fatal(err)
+	}
+	for index, text := range byIndex {
+		var listed struct{ Aliases map[string]any }
+		if json.Unmarshal(text, &listed) == nil && len(listed.Aliases) == 0 {
+			pairs = append(pairs, index+" ")
+		}
+		for name := range listed.Aliases {
+			pairs = append(pairs, index+" "+name)
+		}
+	}
+	slices.Sort(pairs)
+	return w.Code, pairs
+}
+
+// drawSelection returns a list of names, patterns and exclusions, and the names that it selects.
+func drawSelection(r *rand.Rand, names []string) (list, selected []string) {
+	for i := range 1 + r.IntN(3) {
+		entry := names[r.IntN(len(names))]
+		entry = []string{entry, entry[:1] + "*", "*" + entry[1:], "*"}[r.IntN(4)]
+		matching := slices.DeleteFunc(slices.Clone(names), func(name string) bool {
+			matches, _ := path.Match(entry, name)
+			return !matches
+		})
+		selected = slices.DeleteFunc(selected, func(name string) bool { return slices.Contains(matching, name) })
+		if i > 0 && strings.Contains(list[0], "*") && r.IntN(2) == 0 {
+			entry = "-" + entry
+		} else {
+			selected = append(selected, matching...)
+		}
+		list = append(list, entry)
+	}
+	return list, selected
+}
+
+// A removal takes away the selected pairs that existed before its request, and a listing has the selected pairs and nothing else.
+func TestAliasesAgreeWithASetOfPairs(t *testing.T) {
+	t.Parallel()
+	n, r := startNode(t, nil), rand.New(rand.NewPCG(testutil.Seed(t), 0))
+	indices, aliases := []string{"x1", "x2", "y1", "y2"}, []string{"a1", "a2", "b1"}
+	for _, index := range indices {
+		n.expectWeb("", "PUT /"+index, "", 200, "")
+	}
+	model := map[string]bool{}
+	for range 200 {
+		before, effective := maps.Clone(model), 0
+		var actions []any
+		for range 1 + r.IntN(4) {
+			if r.IntN(3) > 0 {
+				index, name := indices[r.IntN(len(indices))], aliases[r.IntN(len(aliases))]
+				actions = append(actions, map[string]any{"add": map[string]any{"index": index, "alias": name}})
+				model[index+" "+name] = true
+				effective++
+				continue
+			}
+			indexList, someIndices := drawSelection(r, indices)
+			aliasList, someAliases := drawSelection(r, aliases)
+			actions = append(actions, map[string]any{"remove": map[string]any{"indices": indexList, "aliases": aliasList}})
+			removed := 0
+			for pair := range before {
+				if slices.Contains(someIndices, pair[:2]) && slices.Contains(someAliases, pair[3:]) {
+					delete(model, pair)
+					removed++
+				}
+			}
+			effective += min(removed, 1)
+		}
+		body, _ := json.Marshal(map[string]any{"actions": actions})
+		if effective == 0 {
+			n.expectWeb("", "POST /_aliases", string(body), 404, "aliases_not_found_exception")
+		} else {
+			n.expectWeb("", "POST /_aliases", string(body), 200, fmt.Sprintf(`"errors":%t`, effective < len(actions)))
+		}
+		list, selected := drawSelection(r, aliases)
+		for names, selected := range map[string][]string{"_all": aliases, strings.Join(list, ","): selected} {
+			want := slices.DeleteFunc(slices.Sorted(maps.Keys(model)), func(pair string) bool { return !slices.Contains(selected, pair[3:]) })
+			if _, got := n.aliasPairs("/_alias/" + names); !slices.Equal(got, want) {
+				t.Fatalf("after %s, %s lists %q, want %q", body, names, got, want)
+			}
+			if rows := n.askAs("GET", "/_cat/aliases/"+names+"?format=text", "", "").Body.String(); strings.Count(rows, "\n") != len(want) {
+				t.Fatalf("after %s, the table of %s is %q, want %q", body, names, rows, want)
+			}
+		}
+	}
+}
+
+func TestAliasRequestsThatCannotApplyAreRejected(t *testing.T) {
+	t.Parallel()
+	n := startNode(t, nil)
+	n.expectWeb("", "PUT /x1", `{"aliases":{"a":{}}}`, 200, "")
+	n.expectWeb("", "PUT /x2", "", 200, "")
+	n.expectWeb("", "PUT /x*/_alias/pattern", "", 200, "")
+	n.expectWeb("", "GET /_alias/a,b,c*,-d", "", 404, `{"error":"alias [b] missing","status":404,"x1":{"aliases":{"a":{}}}}`)
+	n.expectWeb("", "GET /_alias/nothing*", "", 200, "{}")
+	n.expectWeb("", "POST /_aliases", swap("missing", "x2"), 404, "no such index [missing]")
+	n.expectWeb("", "PUT /a/_alias/b", "", 400, "[a] is an alias")
+	n.expectWeb("", "PUT /x*,-x1/_alias/b", "", 400, "cannot exclude")
+	for _, indices := range []string{"x1", "*1", "x*,-x1"} {
+		n.expectWeb("", "DELETE /"+indices+"/_alias/pattern", "", 400, "cannot be removed in part")
+	}
+	n.expectWeb("", "POST /_aliases", `{"actions":[{"add":{"index":"x2","alias":"pattern"}},{"remove":{"index":"x*","alias":"pattern"}}]}`, 200, "")
+	if _, got := n.aliasPairs("/_alias/pattern"); !slices.Equal(got, []string{"x2 pattern"}) {
+		t.Errorf("after a swap from a pattern: %q", got)
+	}
+}
+
+// The index behind a rollover alias, and an alias, work wherever the name of their topic does.
+func TestEveryListedNameWorksInEveryRoute(t *testing.T) {
+	t.Parallel()
+	n := startNode(t, nil)
+	n.expectWeb("", "PUT /app-000001", `{"aliases":{"app":{"is_write_index":true}}}`, 200, "")
+	n.expectWeb("", "PUT /app-000001/_alias/other", "", 200, "")
+	n.expectWeb("", "PUT /app/_doc/1?refresh", "{}", 201, "")
+	bodies := map[string]string{"_bulk": oneItem, "_mget": `{"ids":["1"]}`, "_msearch": "{}\n{}\n", "_field_caps": `{"fields":"*"}`}
+	for _, route := range slices.Concat(elastic.Endpoints(), ingest.Endpoints()) {
+		method, pattern, _ := strings.Cut(route, " ")
+		if !regexp.MustCompile(`{(index|topics?)}`).MatchString(pattern) || method == "DELETE" {
+			continue
+		}
+		statusOf := func(name string) int {
+			url := strings.NewReplacer("{index}", name, "{topics}", name, "{topic}", name, "{id}", "1", "{type}", "t", "{name}", "more").Replace(pattern)
+			body := bodies[path.Base(pattern)]
+			switch {
+			case strings.HasSuffix(url, "/record"):
+				url += "?key=1"
+			case strings.HasSuffix(url, "/_pit"), strings.HasSuffix(url, "/point_in_time"):
+				url += "?keep_alive=1m"
+			case body == "" && method != "GET" && !strings.HasSuffix(url, "/rebuild"):
+				body = "{}"
+			}
+			return n.askAs(method, url, "", body).Code
+		}
+		want := statusOf("app")
+		for _, name := range []string{"app-000001", "other"} {
+			if got := statusOf(name); got != want && (name != "other" || !strings.HasSuffix(pattern, "{name}")) { // an alias has no aliases
+				t.Errorf("%s: %s gets %d, and the topic %d", route, name, got, want)
+			}
+		}
+	}
+	n.expectWeb("", "DELETE /_all/_alias/more", "", 200, "")
+	n.expectWeb("", "PUT /app-0*/_alias/pattern", "", 200, "")
+	const all = `{"app-000001":{"aliases":{"app":{"is_write_index":true},"other":{},"pattern":{}}`
+	n.expectWeb("", "GET /_alias", "", 200, all+"}}")
+	n.expectWeb("", "GET /app-000001", "", 200, all+`,"mappings":{`)
+	n.expectWeb("", "DELETE /app-000001/_alias/other", "", 200, "")
+
+	n.expectWeb("", "PUT /app-000002", "", 200, "")
+	n.expectWeb("", "PUT /app-000001/_alias/app", `{"is_write_index":true}`, 200, "")
+	for _, request := range []string{"PUT /app-000002/_alias/app", "DELETE /app-000001/_alias/app", "DELETE /app-*/_alias/app"} {
+		n.expectWeb("", request, "", 400, "needs no rollover")
 	}
 }

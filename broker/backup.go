@@ -61,7 +61,7 @@ func (b *Broker) hasData(ctx context.Context, store objstore.Store, img *raftmet
 }
 
 func (b *Broker) isController() bool {
-	return b.cluster.Controller() == b.nodeID && b.health.Ready() == nil
+	return b.cluster.Controller() == b.nodeID && b.health.Serving() == nil
 }
 
 // noteCopy keeps a copied data directory from writing to the stores of its original.
@@ -86,7 +86,7 @@ func (b *Broker) newAdmin() *admin.Service {
 func (b *Broker) newBackups() *backup.Node {
 	return backup.New(backup.Options{
 		NodeID: b.nodeID, Store: b.backupStore, Tiered: b.tierStore, Meta: b.meta, Host: b.host, Logs: b.logs, Tier: b.tier,
-		Settings: b.settings, Controller: b.cluster.Controller, Ready: b.health.Ready, Call: b.cluster.Call,
+		Settings: b.settings, Controller: b.cluster.Controller, Ready: b.health.Serving, Call: b.cluster.Call,
 		Admin: b.newAdmin(), DefaultStore: b.options.defaultStore(), RestoreSource: b.options.Restore.From,
 		TenantBytes: func(ctx context.Context, name string) int64 {
 			for _, t := range b.tenants.Tenants(ctx) {

@@ -192,7 +192,8 @@ type Broker struct {
 	store, secondStore     objstore.Store    // see Options.openStores
 	tierStore, backupStore *storeowner.Guard // see guardStores
 
-	pinned *vfs.Pinned        // Options.FS, if that is the operating system's; otherwise nil
+	disk   *vfs.Watched       // Options.FS
+	pinned *vfs.Pinned        // below disk, if that is the operating system's; otherwise nil
 	abort  context.CancelFunc // ends run
 
 	logs    *log.Dir
@@ -321,7 +322,8 @@ func newBroker(o Options) (*Broker, error) {
 func (b *Broker) initServices(background, requests context.Context) (err error) {
 	b.host = manager.New(background, manager.Options{
 		NodeID: b.nodeID, Epoch: b.brokerEpoch.Load, Meta: b.meta, Settings: b.settings, LogDir: b.logDirPath, Logs: b.logs, Losses: b.losses,
-		Link: b.cluster.Peers().Link, Call: b.cluster.Call, OutOfTouch: b.cluster.OutOfTouch, Deadlines: b.deadlines, Tasks: &b.tasks,
+		Link: b.cluster.Peers().Link, Call: b.cluster.Call, OutOfTouch: b.cluster.OutOfTouch, BrokenLinks: b.cluster.BrokenLinks,
+		Deadlines: b.deadlines, Tasks: &b.tasks,
 		SharesStore: func(other *raftmeta.Broker) bool { return b.tier.SharesStore(other) },
 		Now:         b.now, Logger: b.logger, Registerer: b.options.Registry,
 	})
@@ -388,7 +390,7 @@ func (b *Broker) initServices(background, requests context.Context) (err error) 
 		CheckWindow: func(ctx context.Context, tenant string, topics []string, window time.Duration) error {
 			return b.mirrors.CheckWindow(ctx, tenant, topics, window)
 		},
-		Epoch: b.brokerEpoch.Load, Meta: b.meta, Settings: b.settings, Host: b.host, Ready: b.health.Ready, Call: b.callSearch, Tasks: &b.tasks,
+		Epoch: b.brokerEpoch.Load, Meta: b.meta, Settings: b.settings, Host: b.host, Ready: b.health.Serving, Call: b.callSearch, Tasks: &b.tasks,
 		Stale:    b.cluster.MayBeStale,
 		Isolated: b.cluster.Isolated, Who: gate.Searcher, Rights: b.rights, Searching: b.quotas.Searching, Indexing: b.quotas.Indexing,
 		Now: b.now, Logger: b.logger, Audit: b.audit, Registerer: b.options.Registry,
@@ -404,7 +406,7 @@ func (b *Broker) initServices(background, requests context.Context) (err error) 
 		NodeID: b.nodeID, Epoch: b.brokerEpoch.Load, Rack: b.options.Rack, Levels: b.options.levels, Settings: b.settings, Rights: b.rights, Quotas: b.quotas,
 		Tenants: b.shareConnections(b.tenants), HTTPAddress: b.httpAddress(), Authn: b.authn, Schemas: b.schemas,
 		Meta: b.meta, Cluster: b.cluster, Host: b.host, LogDir: b.logDirPath, Logs: b.logs, Groups: b.groups, Owners: b.owners, Txns: b.txns,
-		Budget: b.budget, Tier: b.tier, GossipKeyDifference: b.gossipKeyDifference,
+		Budget: b.budget, Tier: b.tier,
 		Deadlines: b.deadlines, Tasks: &b.tasks, Now: b.now, ClockAhead: b.clockExcess, Logger: b.logger, LogLevels: b.logLevels, Audit: b.audit, Registerer: b.options.Registry,
 	})
 	b.backups = b.newBackups()

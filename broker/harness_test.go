@@ -39,8 +39,6 @@ const (
 	upgradeOnly    int8 = 1
 
 	firstFetchWithMarkers = 4
-
-	doubtFor = 2400 * time.Millisecond
 )
 
 func deref(s *string) string {

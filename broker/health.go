@@ -16,10 +16,11 @@ import (
 
 // health implements the liveness and readiness probes.
 type health struct {
-	serving atomic.Bool
-	logs    *log.Dir     // set while the node serves
-	behind  atomic.Int64 // replicas that have not been in sync in this run
-	hitBug  atomic.Bool  // see wire.Options.HitBug
+	serving  atomic.Bool
+	logs     *log.Dir     // set while the node serves
+	excluded func() error // see cluster.Node.Excluded; set while the node serves
+	behind   atomic.Int64 // replicas that have not been in sync in this run
+	hitBug   atomic.Bool  // see wire.Options.HitBug
 }
 
 // Alive implements rest.Health.
@@ -33,12 +34,21 @@ func (h *health) Alive() error {
 	return nil
 }
 
-// Ready implements rest.Health.
-func (h *health) Ready() error {
+// Serving implements rest.Health.
+func (h *health) Serving() error {
 	if !h.serving.Load() {
 		return errors.New("the node is starting or stopping")
 	}
 	return h.Alive()
+}
+
+// Ready implements rest.Health. A node that the cluster has excluded still handles what it can, but a load balancer should
+// prefer the others.
+func (h *health) Ready() error {
+	if err := h.Serving(); err != nil {
+		return err
+	}
+	return h.excluded()
 }
 
 // Settled implements rest.Health.
@@ -86,7 +96,7 @@ func (h *health) settle(ctx context.Context, node int32, image func() *raftmeta.
 
 // inspect adds the findings that belong to no single service.
 func (b *Broker) inspect(report finding.Report) {
-	if b.health.Settled() != nil {
+	if b.health.Serving() != nil || b.health.behind.Load() > 0 {
 		report[finding.NotSettled] = finding.Finding{}
 	}
 	if b.health.hitBug.Load() {

@@ -46,7 +46,7 @@ func (b *Broker) startHTTP() (stop func() error) {
 func (b *Broker) newSearchAPI(apiKeys *apikey.Keeper) http.Handler {
 	api := elastic.New(elastic.Options{
 		Searcher: b.searching.Searcher(), Who: b.searching.Who, Await: b.searching.Await, Brokers: b.searching.Brokers,
-		Ready: b.health.Ready, Account: apiKeys.Account, Budget: b.budget, Isolated: b.cluster.Isolated,
+		Ready: b.health.Serving, Account: apiKeys.Account, Budget: b.budget, Isolated: b.cluster.Isolated,
 		Identity: func(tenant string) elastic.Identity {
 			return elastic.Identity{Node: b.nodeID, ClusterID: b.meta.Image().ClusterIDOf(tenant).String(), Version: b.options.Version}
 		},
@@ -132,7 +132,7 @@ func (b *Broker) serveLocally(ctx, serving context.Context, nc net.Conn) error {
 	return io.EOF
 }
 
-// inspectRetention adds the topics that keep less than their lifecycle policy.
+// inspectRetention adds the topics whose retention differs from their lifecycle policy.
 func (b *Broker) inspectRetention(report finding.Report) {
 	ingest.InspectRetention(report, b.meta.Image(), b.settings.Layers())
 }

@@ -171,7 +171,7 @@ func worstByRoute() map[string][]worstRequest {
 		"GET /_cat/health":          nil, "GET /_cat/nodes": nil, "GET /_cat/count": nil, "GET /_cat/count/{topics}": nil,
 		"GET /_cat/shards": nil, "GET /_cat/shards/{topics}": nil, "GET /v1/searches": nil, "GET /v1/searches/{id}": nil,
 		"GET /console/api/searches": nil, "PUT /console/api/searches/{name}": nil, "DELETE /console/api/searches/{name}": nil,
-		"DELETE /{index}": nil, "DELETE /_data_stream/{index}": nil, "PUT /{index}/_mapping": nil,
+		"DELETE /{index}": nil, "DELETE /_data_stream/{index}": nil, "PUT /{index}/_mapping": nil, "PUT /{index}/_settings": nil,
 		"GET /_component_template": nil,
 		"PUT /_component_template/{name}": {
 			{"most fields", "", `{"template":{"mappings":{"properties":{` + list(19_000, `"field#":{"type":"keyword"}`) + `}}}}`},

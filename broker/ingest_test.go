@@ -83,7 +83,7 @@ func TestIngestNeedsAProducersPermissions(t *testing.T) {
 	audited, err := os.ReadFile(n.options.AuditLog)
 	for _, want := range []string{
 		`"client_id":"http","act":"CreateTopics","resource":"topic missing","change":"retention.ms=-1, search.enable=true","outcome":"ok"`,
-		`"act":"PutTemplate","resource":"index template a","change":"components=, fields=, partitions=2, patterns=*,`,
+		`"act":"PutTemplate","resource":"index template a","change":"components=, data_stream=false, fields=, partitions=2, patterns=*,`,
 	} {
 		if !strings.Contains(string(audited), want) {
 			t.Errorf("the audit log lacks %s (%v):\n%s", want, err, audited)

@@ -4,96 +4,82 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/base/deadline"
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
-// This release behaves as at raftmeta.MinLevel whatever the cluster's level is, so a starting node raises a lower one. It goes no
-// further, because release 0.5 must be able to return until an operator raises the level.
+// This release has no behavior for the levels below raftmeta.MinLevel, so a starting node raises a lower one before it serves. It
+// goes no further, because release 0.6 must be able to return until an operator raises the level.
 
 const (
-	// oldNodeWait is how long a starting node waits for the nodes of release 0.4 or older to be upgraded or fenced. After a stop
-	// of the whole cluster, they count as running until the controller has fenced them.
-	oldNodeWait = time.Minute
-	// retryRaise is the time between two attempts to raise the level.
+	// raiseWait is how long a starting node waits until it may raise the level. After a stop of the whole cluster, the other nodes
+	// count as running an older release until they have registered, or the controller has fenced them.
+	raiseWait = time.Minute
+	// retryRaise is the time between two checks.
 	retryRaise = 200 * time.Millisecond
 
 	ingestEnable = "http.ingest.enable"
 )
 
-// planRaise returns the command that raises the feature level to the minimum, or nil if none is needed or possible. It also
-// returns the running brokers that do not support the minimum. earlier lists the nodes that gossip shows to run an earlier
-// release, which may be fenced and still apply the metadata log.
-func planRaise(img *raftmeta.Image, earlier []int32) (_ *raftmeta.RaiseFeatureLevel, tooOld []int32) {
+// planRaise returns the command that raises the feature level to the minimum, or nil if none is needed. It also returns the running
+// brokers that do not support the minimum, and so prevent it. Those that are down can return once they are upgraded.
+func planRaise(img *raftmeta.Image) (_ *raftmeta.RaiseFeatureLevel, tooOld []int32) {
 	if img.FeatureLevel() >= raftmeta.MinLevel {
 		return nil, nil
 	}
 	raise := &raftmeta.RaiseFeatureLevel{Level: raftmeta.MinLevel}
-	earlierRuns := len(earlier) > 0
 	for broker := range img.Brokers() {
-		runs := broker.State != raftmeta.Fenced || slices.Contains(earlier, broker.ID)
 		switch {
-		case broker.Levels.Include(raftmeta.SafeDefaultsLevel):
 		case broker.Levels.Include(raftmeta.MinLevel):
-			earlierRuns = earlierRuns || runs
-		case runs:
+		case broker.State != raftmeta.Fenced:
 			tooOld = append(tooOld, broker.ID)
 		default:
 			raise.IgnoreFenced = true
 		}
 	}
-	if len(tooOld) > 0 || raise.IgnoreFenced && earlierRuns {
-		return nil, tooOld
-	}
-	return raise, nil
+	return raise, tooOld
 }
 
-// reachMinLevel comes after the registration, and before the node serves clients.
-//
-// It leaves the level lower in one case: a broker of 0.4 is down, and a node of 0.5 runs, which cannot apply IgnoreFenced.
-// Waiting would stall the rolling upgrade. All running nodes know every command of the minimum level then, so this one serves,
-// and raiseLater takes over.
+// reachMinLevel comes after the node has registered and published its gossip key's id, and before it serves clients.
 func (b *Broker) reachMinLevel(ctx context.Context) error {
 	if b.options.levels.Max <= raftmeta.MinLevel { // a test plays an earlier release
 		return nil
 	}
-	if err := b.awaitOldNodes(ctx); err != nil {
-		return err
-	}
-	if err := b.keepIngestOff(ctx); err != nil {
-		return err
-	}
-	if err := b.raiseLevel(ctx); err != nil {
-		return err
-	}
-	if level := b.meta.Image().FeatureLevel(); level < raftmeta.MinLevel {
-		b.logger.Warn("a broker that last ran release 0.4 or older is down, so the feature level stays below the minimum until "+
-			"all running nodes are upgraded; a rollback to 0.5 is impossible from then on, unless you first remove that broker "+
-			"with `chronik cluster remove`", "level", level, "minimum", raftmeta.MinLevel)
-	}
-	return nil
-}
-
-// awaitOldNodes returns once every running broker supports the minimum level.
-func (b *Broker) awaitOldNodes(ctx context.Context) error {
 	for waited := time.Duration(0); ; waited += retryRaise {
-		_, tooOld := planRaise(b.meta.Image(), b.cluster.EarlierNodes())
-		switch {
-		case len(tooOld) == 0:
+		raise, tooOld := planRaise(b.meta.Image())
+		if raise == nil {
 			return nil
-		case waited >= oldNodeWait:
-			return fmt.Errorf("nodes %v run release 0.4 or older, which cannot share a cluster with this release. "+
-				"What to do: upgrade all nodes to 0.5 first, or stop all nodes and start them with this release", tooOld)
+		}
+		obstacle := b.obstacleToRaise(tooOld)
+		switch {
+		case obstacle == nil:
+			return b.raiseLevel(ctx, raise)
+		case waited >= raiseWait:
+			return fmt.Errorf("this release needs feature level %d, and cannot raise the cluster to it: %w", raise.Level, obstacle)
 		case waited == formLogInterval:
-			b.logger.Warn("waiting for the nodes of release 0.4 or older to stop", "nodes", tooOld)
+			b.logger.Warn("waiting to raise the feature level", "because", obstacle)
 		}
 		if err := deadline.Sleep(ctx, retryRaise); err != nil {
 			return wrap("raise the feature level", err)
 		}
 	}
+}
+
+// obstacleToRaise returns how the minimum level would lock out a node, or nil.
+func (b *Broker) obstacleToRaise(tooOld []int32) error {
+	if len(tooOld) > 0 {
+		return fmt.Errorf("nodes %v run release 0.5 or older. "+
+			"What to do: upgrade all nodes to 0.6 first, or stop all nodes and start them with this release", tooOld)
+	}
+	if difference := b.gossipKeyDifference(); difference != "" {
+		return fmt.Errorf("%s. Use release 0.6 for that, or stop all nodes and start them with this release and the same key", difference)
+	}
+	if b.exposesPeerPort() { // at that level, the nodes of 0.6 would not start again
+		return errors.New(b.exposedPeerPort())
+	}
+	return nil
 }
 
 // keepIngestOff stores that the HTTP port accepts no records, if it accepted none at the cluster's level and the operator has
@@ -122,30 +108,17 @@ func (b *Broker) keepIngestOff(ctx context.Context) error {
 	return err
 }
 
-// raiseLevel raises the level to the minimum if that is possible now.
-func (b *Broker) raiseLevel(ctx context.Context) error {
-	before := b.meta.Image()
-	raise, _ := planRaise(before, b.cluster.EarlierNodes())
-	if raise == nil {
-		return nil
+func (b *Broker) raiseLevel(ctx context.Context, raise *raftmeta.RaiseFeatureLevel) error {
+	if err := b.keepIngestOff(ctx); err != nil {
+		return err
 	}
+	before := b.meta.Image().FeatureLevel()
 	err := b.propose(ctx, "raise the feature level", raise)
 	if errors.Is(err, raftmeta.ErrLevelFalls) { // another node has raised it further
 		return nil
 	}
 	if err == nil {
-		b.logger.Info("the feature level was raised to the minimum", "level", raise.Level, "before", before.FeatureLevel())
+		b.logger.Info("the feature level was raised to the minimum", "level", raise.Level, "before", before)
 	}
 	return err
-}
-
-// raiseLater raises the level that reachMinLevel had to leave, once the last node of 0.5 has stopped or the old broker is removed.
-func (b *Broker) raiseLater(ctx context.Context) error {
-	for b.options.levels.Max > raftmeta.MinLevel && b.meta.Image().FeatureLevel() < raftmeta.MinLevel {
-		if deadline.Sleep(ctx, retryRaise) != nil {
-			break
-		}
-		_ = b.raiseLevel(ctx) // the next round tries again
-	}
-	return nil
 }

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chronik-stream/chronik/cluster"
 	"github.com/chronik-stream/chronik/internal/base/uuid"
 	"github.com/chronik-stream/chronik/internal/testkit/testutil"
 	"github.com/chronik-stream/chronik/raftmeta"
@@ -19,15 +20,12 @@ func upTo(level uint16) raftmeta.Levels { return raftmeta.Levels{Min: raftmeta.F
 // TestPlanRaise tries every mix of releases and states for three brokers.
 func TestPlanRaise(t *testing.T) {
 	type broker struct {
-		newest          uint16
-		active, gossips bool
+		newest uint16
+		active bool
 	}
 	var kinds []broker
-	for _, newest := range []uint16{1, 5, 6, 7} {
-		kinds = append(kinds, broker{newest, true, false}, broker{newest, false, false})
-		if newest < 7 {
-			kinds = append(kinds, broker{newest, false, true})
-		}
+	for _, newest := range []uint16{1, 6, 7, 8} {
+		kinds = append(kinds, broker{newest, true}, broker{newest, false})
 	}
 	for i := range len(kinds) * len(kinds) * len(kinds) {
 		brokers := []broker{kinds[i%len(kinds)], kinds[i/len(kinds)%len(kinds)], kinds[i/len(kinds)/len(kinds)]}
@@ -41,34 +39,28 @@ func TestPlanRaise(t *testing.T) {
 			return result
 		}
 		apply(&raftmeta.InitCluster{ClusterID: uuid.ID{1}})
-		var earlier, oldRunning []int32
-		var oldDown, previousRuns bool
+		var oldRunning []int32
+		oldDown := false
 		for i, b := range brokers {
 			id := int32(i + 1)
 			epoch := apply(&raftmeta.RegisterBroker{ID: id, Incarnation: uuid.ID{byte(id)}, Levels: upTo(b.newest)}).BrokerEpoch
 			if b.active {
 				apply(&raftmeta.ActivateBroker{ID: id, Epoch: epoch})
 			}
-			if b.gossips {
-				earlier = append(earlier, id)
-			}
-			runs := b.active || b.gossips
-			if b.newest < 6 && runs {
+			if b.newest < 7 && b.active {
 				oldRunning = append(oldRunning, id)
 			}
-			oldDown = oldDown || b.newest < 6 && !runs
-			previousRuns = previousRuns || b.newest == 6 && runs
+			oldDown = oldDown || b.newest < 7 && !b.active
 		}
-		raise, tooOld := planRaise(img, earlier)
-		possible := len(oldRunning) == 0 && !(oldDown && previousRuns)
-		if !slices.Equal(tooOld, oldRunning) || (raise != nil) != possible {
-			t.Fatalf("%+v: raise %+v, too old %v", brokers, raise, tooOld)
+		raise, tooOld := planRaise(img)
+		if !slices.Equal(tooOld, oldRunning) {
+			t.Fatalf("%+v: too old %v", brokers, tooOld)
 		}
-		if raise == nil {
+		if len(tooOld) > 0 {
 			continue
 		}
 		apply(raise)
-		if again, _ := planRaise(img, earlier); raise.IgnoreFenced != oldDown || img.FeatureLevel() != 6 || again != nil {
+		if again, _ := planRaise(img); raise.IgnoreFenced != oldDown || img.FeatureLevel() != 7 || again != nil {
 			t.Fatalf("%+v: %+v leads to level %d, and then %+v", brokers, raise, img.FeatureLevel(), again)
 		}
 	}
@@ -78,14 +70,15 @@ func TestPlanRaise(t *testing.T) {
 type releases struct {
 	*virtualCluster
 	newest map[int32]uint16 // the highest level of each node's next run
+	keys   map[int32][]byte // its gossip key
 }
 
 // formedAt runs a test on a cluster that the release with a level has formed.
 func formedAt(t *testing.T, level uint16, test func(t *testing.T, c releases)) {
 	t.Parallel()
 	inBubble(t, func(t *testing.T) {
-		c := releases{newest: map[int32]uint16{1: level, 2: level, 3: level}}
-		c.virtualCluster = startVirtual(t, 1, nil, func(o *Options) { o.levels = upTo(c.newest[o.NodeID]) })
+		c := releases{newest: map[int32]uint16{1: level, 2: level, 3: level}, keys: map[int32][]byte{}}
+		c.virtualCluster = startVirtual(t, 1, nil, func(o *Options) { o.levels, o.GossipKey = upTo(c.newest[o.NodeID]), c.keys[o.NodeID] })
 		time.Sleep(time.Second)
 		test(t, c)
 	})
@@ -108,50 +101,46 @@ func (c releases) expectLevel(id int32, want uint16) {
 	}
 }
 
+// expectNoStart restarts a node with this release, which must fail.
+func (c releases) expectNoStart(id int32, because string) {
+	c.t.Helper()
+	n := c.node(id)
+	n.shutDown()
+	c.newest[id] = 8
+	n.launch()
+	n.over = true
+	if err := n.stopped(c.t); err == nil || !strings.Contains(err.Error(), because) {
+		c.t.Fatalf("the start ended with %v", err)
+	}
+}
+
 func TestVirtualRollFromALowLevel(t *testing.T) {
-	for _, level := range []uint16{1, 4} {
+	for _, level := range []uint16{1, 6} {
 		t.Run(fmt.Sprint(level), func(t *testing.T) {
 			formedAt(t, level, func(t *testing.T, c releases) {
-				c.roll(6, 1, 2, 3)
+				c.roll(7, 1, 2, 3)
 				c.expectLevel(3, level)
 				for id := int32(1); id <= 3; id++ {
-					c.roll(7, id)
-					c.expectLevel(id, 6)
+					c.roll(8, id)
+					c.expectLevel(id, 7)
 					if open := c.node(id).b.settings.Resolved().Bool(ingestEnable); open != (level >= 4) {
 						t.Errorf("node %d accepts records over HTTP: %t", id, open)
 					}
 				}
-				c.roll(6, 1) // a rollback
+				c.roll(7, 1) // a rollback
 			})
 		})
 	}
 }
 
 func TestVirtualRollPastAnOldBrokerThatIsDown(t *testing.T) {
-	formedAt(t, 3, func(t *testing.T, c releases) {
-		c.roll(6, 1, 2)
+	formedAt(t, 6, func(t *testing.T, c releases) {
+		c.roll(7, 1, 2)
 		c.node(3).shutDown()
-		c.roll(7, 1)
-		time.Sleep(5 * time.Second)
-		c.expectLevel(1, 3) // node 2 could not apply the command
-		if c.node(1).b.settings.Resolved().Bool(ingestEnable) {
-			t.Error("node 1 accepts records over HTTP")
-		}
-		c.roll(7, 2)
-		c.expectLevel(2, 6)
+		c.roll(8, 1)
+		c.expectLevel(1, 7)
 		c.newest[3] = 7
 		c.node(3).start()
-	})
-}
-
-func TestVirtualLevelRisesWhenTheOldBrokerIsUpgraded(t *testing.T) {
-	formedAt(t, 5, func(t *testing.T, c releases) {
-		c.roll(6, 1, 2)
-		c.node(3).shutDown()
-		c.roll(7, 1)
-		c.newest[3] = 6
-		c.node(3).start()
-		c.eventually(5*time.Second, "the level stays", func() bool { return c.node(1).b.meta.Image().FeatureLevel() == 6 })
 	})
 }
 
@@ -159,31 +148,45 @@ func TestVirtualUpgradeOfAStoppedCluster(t *testing.T) {
 	formedAt(t, 5, func(t *testing.T, c releases) {
 		for _, n := range c.nodes {
 			n.crash()
-			c.newest[n.id] = 7
+			c.newest[n.id] = 8
 		}
 		c.node(1).launch()
 		c.node(2).launch()
 		for id := int32(1); id <= 2; id++ { // node 3 counts as active until the controller fences it
 			c.node(id).await()
-			c.expectLevel(id, 6)
+			c.expectLevel(id, 7)
 		}
 	})
 }
 
 func TestVirtualRunningOldNodeStopsTheStart(t *testing.T) {
-	formedAt(t, 5, func(t *testing.T, c releases) {
-		n := c.node(1)
-		n.shutDown()
-		c.newest[1] = 7
-		n.launch()
-		n.over = true
-		if err := n.stopped(t); err == nil || !strings.Contains(err.Error(), "nodes [2 3] run release 0.4 or older") {
-			t.Fatalf("the start ended with %v", err)
-		}
-		c.newest[1] = 5
-		n.start()
-		c.expectLevel(1, 5)
+	formedAt(t, 6, func(t *testing.T, c releases) {
+		c.expectNoStart(1, "nodes [2 3] run release 0.5 or older")
+		c.newest[1] = 6
+		c.node(1).start()
+		c.expectLevel(1, 6)
 	})
+}
+
+// Below level 7, nodes with different gossip keys can work together.
+func TestVirtualRaiseLocksOutNoNodeWithAnotherKey(t *testing.T) {
+	key := []byte("0123456789abcdef")
+	for name, other := range map[string][]byte{"another key": []byte("fedcba9876543210"), "no key": nil} {
+		t.Run(name, func(t *testing.T) {
+			formedAt(t, 6, func(t *testing.T, c releases) {
+				c.keys[1], c.keys[2], c.keys[3] = key, key, other
+				c.roll(7, 1, 2, 3)
+				c.expectNoStart(1, fmt.Sprintf("%q on node 3", cluster.GossipKeyID(other)))
+				c.newest[1] = 7
+				c.node(1).start()
+				c.expectLevel(1, 6)
+				c.keys[3] = key
+				c.roll(7, 3)
+				c.roll(8, 1)
+				c.expectLevel(1, 7)
+			})
+		})
+	}
 }
 
 func TestRaisingKeepsIngestAsItWas(t *testing.T) {

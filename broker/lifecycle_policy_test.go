@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"encoding/json"
 	"fmt"
 	"strings"
 	"testing"
@@ -90,7 +91,9 @@ func TestNewTopicsKeepWhatElasticsearchWouldKeep(t *testing.T) {
 			n.expectDays("t2-0", 7)
 		}
 		n.expectWeb("", "DELETE /_index_template/t", "", 200, "")
-		n.expectShortRetention("")
+		n.expectRetentionRemedy("`PUT /_ilm/policy/missing`")
+		n.expectWeb("", "PUT /_ilm/policy/missing", policyOf(keepsForever), 200, "")
+		n.expectRetentionRemedy("")
 	}
 }
 
@@ -116,7 +119,7 @@ func TestTopicsKeepTheirRecordsWithoutAClusterDefault(t *testing.T) {
 	setDefault(raftmeta.ConfigOp{Kind: raftmeta.ConfigDelete, Key: key})
 	n.expectDays("logs-a", keepsForever)
 	n.expectDays("other", keepsForever)
-	n.expectShortRetention("")
+	n.expectRetentionRemedy("")
 
 	n = &testNode{t: t, dir: t.TempDir(), options: Options{Config: map[string]string{key: "604800000"}, Unset: []string{key}}}
 	n.start()
@@ -124,8 +127,8 @@ func TestTopicsKeepTheirRecordsWithoutAClusterDefault(t *testing.T) {
 	n.expectDays("other", keepsForever)
 }
 
-// expectShortRetention checks the command that the status gives for topics that keep too little, or that there are none.
-func (n *testNode) expectShortRetention(command string) {
+// expectRetentionRemedy checks the command that the status gives for topics with the wrong retention, or that there are none.
+func (n *testNode) expectRetentionRemedy(command string) {
 	n.t.Helper()
 	until(n.t, "the status is wrong about "+command, func() bool {
 		status := n.askAs("GET", "/v1/cluster", "", "").Body.String()
@@ -153,7 +156,7 @@ func TestTopicsFollowTheirPolicyUntilTheyAreAltered(t *testing.T) {
 	n.alterTopic("logs-a", "segment.ms", "60000")
 	n.alterTopic("logs-b", "retention.ms", "86400000") // the same value, but now the operator's
 	setPolicy(2, 1)
-	n.expectShortRetention("`chronik topic alter logs-b --set retention.ms=172800000 --set lifecycle.policy=p`")
+	n.expectRetentionRemedy("`chronik topic alter logs-b --set retention.ms=172800000 --set lifecycle.policy=p`")
 
 	if got := n.alterTopic("logs-b", config.LifecyclePolicy, "p"); got.ErrorCode != kerr.InvalidConfig.Code {
 		t.Errorf("a policy without its retention: %+v", got)
@@ -164,7 +167,7 @@ func TestTopicsFollowTheirPolicyUntilTheyAreAltered(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	n.expectShortRetention("")
+	n.expectRetentionRemedy("")
 	setPolicy(3, 3)
 	n.expectWeb("", "DELETE /_ilm/policy/p", "", 200, "")
 	n.expectDays("logs-a", 3)
@@ -192,15 +195,130 @@ func TestShorteningAPolicyNeedsThePermissionOfEachTopic(t *testing.T) {
 	n.expectDays("logs-a", 1)
 }
 
-// Until the feature level is raised, a topic has only configs that release 0.5 knows.
-func TestBelowLevelSevenTheStatusNamesATopicBehindItsPolicy(t *testing.T) {
+// rollingPolicy returns a policy with the ages that are not empty.
+func rollingPolicy(maxAge, minAge string) string {
+	rollover, wait := `"max_primary_shard_size":"50gb"`, ""
+	if maxAge != "" {
+		rollover += `,"max_age":"` + maxAge + `"`
+	}
+	if minAge != "" {
+		wait = `"min_age":"` + minAge + `",`
+	}
+	return `{"policy":{"phases":{"hot":{"actions":{"rollover":{` + rollover + `}}},"delete":{` + wait + `"actions":{"delete":{}}}}}}`
+}
+
+// storedPolicy returns what GET shows of a policy, as the body of a PUT.
+func (n *testNode) storedPolicy(name string) string {
+	n.t.Helper()
+	var all map[string]struct {
+		Policy json.RawMessage `json:"policy"`
+	}
+	if err := json.Unmarshal(n.askAs("GET", "/_ilm/policy/"+name, "", "").Body.Bytes(), &all); err != nil {
+		n.t.Fatal(err)
+	}
+	return `{"policy":` + string(all[name].Policy) + `}`
+}
+
+func TestAPolicyThatDeletesKeepsItsAgeAfterTheRollover(t *testing.T) {
 	t.Parallel()
-	n := &testNode{t: t, dir: t.TempDir(), options: Options{levels: raftmeta.Levels{Min: 1, Max: raftmeta.AvailabilityLevel}}}
-	n.start()
-	n.expectWeb("", "PUT /_ilm/policy/p", policyOf(30), 200, "")
+	n := startNode(t, nil)
 	n.expectWeb("", "PUT /_index_template/t", policyTemplate, 200, "")
-	n.expectWeb("", "PUT /logs-a", "", 200, "")
-	n.expectWeb("", "PUT /_ilm/policy/p", policyOf(keepsForever), 200, "")
-	n.expectDays("logs-a", 30)
-	n.expectShortRetention("`chronik topic alter logs-a --set retention.ms=-1`")
+	n.expectWeb("", "PUT /logs-old", "", 200, "")
+	days := map[string]int{"": 0, "0ms": 0, "999micros": 0, "48h": 2, "30d": 30}
+	for maxAge, before := range days {
+		for minAge, after := range days {
+			if before+after == 0 {
+				n.expectWeb("", "PUT /_ilm/policy/p", rollingPolicy(maxAge, minAge), 400, "at once")
+				continue
+			}
+			n.expectWeb("", "PUT /_ilm/policy/p", policyOf(keepsForever), 200, "")
+			n.expectWeb("", "PUT /_ilm/policy/p", rollingPolicy(maxAge, minAge), 200, "")
+			n.expectDays("logs-old", before+after)
+			n.expectWeb("", "PUT /_ilm/policy/p", n.storedPolicy("p"), 200, "")
+			n.expectDays("logs-old", before+after)
+		}
+	}
+	for body, reason := range map[string]string{
+		rollingPolicy("100000d", "100000d"):                                                    "292 years",
+		`{"policy":{"phases":{"delet":{"min_age":"1d","actions":{"delete":{}}}}}}`:             "unknown key",
+		`{"policy":{"phases":{"delete":{"min_age":"1d","actions":{"remove":{}}}}}}`:            "unknown key",
+		`{"policy":{"phases":{"delete":{"min_age":"1d","actions":{"wait_for_snapshot":{}}}}}}`: "wait_for_snapshot",
+	} {
+		n.expectWeb("", "PUT /_ilm/policy/p", body, 400, reason)
+	}
+	n.expectWeb("", "PUT /_index_template/u", `{"index_patterns":"u","template":{"lifecycle":{"data_retention":"0d"}}}`, 400, "at once")
+}
+
+// Release 0.6 gave no limit to the topics of these policies.
+func TestPoliciesThatWereMisreadLimitOnlyNewTopics(t *testing.T) {
+	t.Parallel()
+	n := startNode(t, nil)
+	_, err := n.b.meta.Propose(t.Context(), &raftmeta.SetConfig{
+		Type: raftmeta.SearchResource, Name: admin.PolicyPrefix + "p",
+		Change: raftmeta.ConfigChange{Ops: []raftmeta.ConfigOp{{Key: "retention.ms", Value: "0"}}},
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for i, test := range []struct {
+		policy, body string
+		days         int
+	}{
+		{"p", rollingPolicy("30d", "0ms"), 30},
+		{"7-days-default", rollingPolicy("7d", "7d"), 14},
+		{"30-days@lifecycle", n.storedPolicy("30-days-default"), 60},
+		{"365-days-default", rollingPolicy("30d", "365d"), 395},
+	} {
+		old, fresh := fmt.Sprint("logs-old", i), fmt.Sprint("logs-new", i)
+		n.createTopic(old, 1, "search.enable", "true", "retention.ms", "-1", config.LifecyclePolicy, test.policy)
+		n.expectWeb("", "PUT /_index_template/t", strings.Replace(policyTemplate, `"p"`, `"`+test.policy+`"`, 1), 200, "")
+		for range 2 {
+			n.expectWeb("", "PUT /_ilm/policy/"+test.policy, test.body, 200, "")
+			n.expectDays(old, keepsForever)
+		}
+		n.expectWeb("", "PUT /"+fresh, "", 200, "")
+		n.expectDays(fresh, test.days)
+		n.expectRetentionRemedy(fmt.Sprintf("`chronik topic alter %s --set retention.ms=%d --set lifecycle.policy=%s`", old, test.days*86_400_000, test.policy))
+		n.expectWeb("", "PUT /_ilm/policy/"+test.policy, policyOf(3), 200, "")
+		n.expectDays(old, 3)
+	}
+}
+
+// Each way to limit logs in Elasticsearch limits a new topic, and the status names a topic that it is too late for.
+func TestAnAcceptedRetentionAppliesOrIsReported(t *testing.T) {
+	t.Parallel()
+	const builtIn, twoDays = `{"template":{"settings":{"lifecycle.name":"90-days-default"}}}`, `{"template":{"lifecycle":{"data_retention":"2d"}}}`
+	n := startNode(t, nil)
+	n.expectWeb("", "DELETE /_ilm/policy/7-days-default", "", 400, "built in")
+	n.expectWeb("", "PUT /_index_template/low", `{"index_patterns":"logs-*","template":{"settings":{"number_of_shards":2}}}`, 200, "")
+	n.expectWeb("", "PUT /_index_template/high", `{"index_patterns":"logs-own-*","priority":200}`, 200, "")
+	for i, test := range []struct {
+		path, body, prefix string
+		days               int
+	}{
+		{"_component_template/logs@custom", builtIn, "logs-generic-", 120},
+		{"_component_template/logs@custom", twoDays, "logs-generic-", 2},
+		{"_component_template/logs-otel@custom", twoDays, "logs-generic.otel-", 2},
+		{"_component_template/metrics@custom", builtIn, "metrics-a-", 120},
+		{"_ilm/policy/logs", policyOf(5), "logs-generic-", 5},
+		{"_ilm/policy/logs@lifecycle", policyOf(6), "logs-generic-", 6},
+		{"_index_template/t", `{"index_patterns":"web*",` + builtIn[1:], "web", 120},
+		{"_template/t", `{"index_patterns":"web*","settings":{"lifecycle.name":"7-days@lifecycle"}}`, "web", 14},
+	} {
+		old, fresh, other := fmt.Sprint(test.prefix, "old", i), fmt.Sprint(test.prefix, "new", i), fmt.Sprint("logs-own-", i)
+		n.expectWeb("", "PUT /"+old, "", 200, "")
+		n.expectWeb("", "PUT /"+test.path, test.body, 200, "")
+		for topic, days := range map[string]int{fresh: test.days, other: keepsForever, fmt.Sprint("logs-", i): keepsForever} {
+			n.expectWeb("", "POST /"+topic+"/_doc", "{}", 201, "")
+			n.expectDays(topic, days)
+		}
+		n.expectDays(old, keepsForever)
+		n.expectRetentionRemedy(fmt.Sprintf("`chronik topic alter %s --set retention.ms=%d", old, test.days*86_400_000))
+		if got := n.alterTopic(old, config.LifecyclePolicy, config.NoPolicy); got.ErrorCode != 0 {
+			t.Fatalf("%+v", got)
+		}
+		n.expectRetentionRemedy("")
+		n.expectWeb("", "DELETE /"+fresh, "", 200, "")
+		n.expectWeb("", "DELETE /"+test.path, "", 200, "")
+	}
 }

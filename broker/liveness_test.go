@@ -54,17 +54,6 @@ func TestMetadataWaitForASilentBroker(t *testing.T) {
 	}
 }
 
-// TestSuspicionDoesNotLastForever checks that Metadata stops waiting if the controller keeps the broker active.
-func TestSuspicionDoesNotLastForever(t *testing.T) {
-	n := startNode(t, nil)
-	c := n.raw()
-	b := n.silentBroker(9)
-	n.b.api.Doubt(9, b.Epoch, n.b.now().Add(-doubtFor))
-	if ids := c.knownBrokers(); !slices.Contains(ids, 9) {
-		t.Errorf("the answer names only %v: it waited until the broker was fenced", ids)
-	}
-}
-
 // TestALeaderOutOfTouchSendsClientsAway matters because a partitioned broker cannot know the current leader.
 func TestALeaderOutOfTouchSendsClientsAway(t *testing.T) {
 	t.Parallel()

@@ -7,13 +7,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
-
 	"github.com/chronik-stream/chronik/cluster"
 	"github.com/chronik-stream/chronik/internal/base/vfs"
 	"github.com/chronik-stream/chronik/internal/testkit/testutil"
-	"github.com/chronik-stream/chronik/raftmeta"
 )
 
 // beyondLoopback listens on loopback, and reports another address.
@@ -48,35 +44,19 @@ func TestRequiredAuthenticationNeedsAProtectedPeerPort(t *testing.T) {
 	testutil.Must(t, run(dir, "required", "0123456789abcdef"))
 }
 
-func TestDifferentGossipKeysAreNamedAndBlockTheUpgrade(t *testing.T) {
+func TestDifferentGossipKeysAreNamed(t *testing.T) {
 	t.Parallel()
-	key := []byte("0123456789abcdef")
-	nodes := startCluster(t, 3, nil, func(o *Options) {
-		o.GossipKey = key
-		o.levels = raftmeta.Levels{Min: raftmeta.SupportedLevels.Min, Max: raftmeta.SafeDefaultsLevel - 1}
-	})
-	restart := func(n *testNode, key []byte) {
-		n.stop()
-		n.options.GossipKey = key
-		n.options.levels = raftmeta.SupportedLevels
-		n.start()
+	nodes := startCluster(t, 3, nil, func(o *Options) { o.GossipKey = []byte("0123456789abcdef") })
+	other := []byte("fedcba9876543210")
+	until(t, "the key is not stored", func() bool { return cluster.HadGossipKey(vfs.OS{}, nodes[2].dir) })
+	nodes[2].stop()
+	nodes[2].options.GossipKey = other
+	nodes[2].start()
+	for _, n := range nodes {
+		until(t, "status does not name the node", func() bool {
+			return strings.Contains(strings.Join(n.b.startupWarnings(), ""), fmt.Sprintf("%q on node 3", cluster.GossipKeyID(other)))
+		})
 	}
-	restart(nodes[0], key)
-	restart(nodes[1], key)
-	raise := kmsg.UpdateFeaturesRequestFeatureUpdate{Feature: FeatureLevel, MaxVersionLevel: int16(raftmeta.SafeDefaultsLevel), UpgradeType: upgradeOnly}
-	for _, other := range [][]byte{[]byte("fedcba9876543210"), nil} {
-		restart(nodes[2], other)
-		for _, n := range nodes {
-			until(t, "status does not name the node", func() bool {
-				return strings.Contains(strings.Join(n.b.startupWarnings(), ""), fmt.Sprintf("%q on node 3", cluster.GossipKeyID(other)))
-			})
-			if code := n.updateFeature(2, false, raise); code != kerr.InvalidUpdateVersion.Code {
-				t.Fatalf("node %d, with the key %q on node 3: code %d", n.b.nodeID, other, code)
-			}
-		}
-	}
-	restart(nodes[2], key)
-	until(t, "the upgrade fails with equal keys", func() bool { return nodes[0].updateFeature(2, false, raise) == 0 })
 }
 
 func TestGossipKeyIsRemovedOnlyOnPurpose(t *testing.T) {

@@ -200,7 +200,9 @@ func (b *Broker) gossipKeyDifference() string {
 	img := b.meta.Image()
 	all := config.Published{}
 	for broker := range img.Brokers() {
-		all[broker.ID] = img.Config(raftmeta.BrokerResource, publishedBy(broker.ID))
+		if broker.Levels.Include(raftmeta.MinLevel) { // the others have yet to be upgraded or restored, perhaps with a new key
+			all[broker.ID] = img.Config(raftmeta.BrokerResource, publishedBy(broker.ID))
+		}
 	}
 	return all.GossipKeyDifference()
 }
@@ -212,8 +214,7 @@ func (b *Broker) peerWarnings() []string {
 		list = append(list, difference)
 	}
 	if b.exposesPeerPort() {
-		list = append(list, fmt.Sprintf("%s. From feature level %d on, node %d does not start without that",
-			b.exposedPeerPort(), raftmeta.SafeDefaultsLevel, b.nodeID))
+		list = append(list, fmt.Sprintf("%s. Node %d does not start again without that", b.exposedPeerPort(), b.nodeID))
 	}
 	return list
 }

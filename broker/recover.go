@@ -11,6 +11,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/base/uuid"
 	"github.com/chronik-stream/chronik/internal/base/vfs"
 	"github.com/chronik-stream/chronik/raftmeta"
+	"github.com/chronik-stream/chronik/raftmeta/raftstore"
 )
 
 // raftDirName is the directory of the metadata log within a data directory.
@@ -35,7 +36,7 @@ func ExamineMetadata(dataDir string) (r Remains, err error) {
 			NodeID: id.nodeID, ClusterID: id.clusterID, LastTerm: left.LastTerm, LastIndex: left.LastIndex,
 			Members: left.Members, ServerID: cluster.ServerID(id.nodeID, id.directoryID),
 		}
-		var damaged *raftmeta.DamagedError
+		var damaged *raftstore.DamagedError
 		switch {
 		case errors.As(err, &damaged):
 			r.Damage = damaged.Error()
@@ -65,7 +66,7 @@ func RecoverMetadata(dataDir string) error {
 	return withStoppedNode(dataDir, func(id identity) error {
 		dir, server := filepath.Join(dataDir, raftDirName), cluster.ServerID(id.nodeID, id.directoryID)
 		_, err := raftmeta.Recover(dir, server, nil)
-		var damaged *raftmeta.DamagedError
+		var damaged *raftstore.DamagedError
 		if !errors.As(err, &damaged) && !errors.Is(err, raftmeta.ErrNoState) {
 			return err
 		}
@@ -114,7 +115,7 @@ func withStoppedNode(dataDir string, do func(identity) error) (err error) {
 	if !hasIdentity(fsys, dataDir) {
 		return fmt.Errorf("%s is not the data directory of a node: it has no %s", dataDir, identityFile)
 	}
-	lock, err := fsys.Lock(filepath.Join(dataDir, ".lock"))
+	lock, err := fsys.Lock(filepath.Join(dataDir, lockFile))
 	if err != nil {
 		return fmt.Errorf("data directory %s: %w: stop the node first", dataDir, err)
 	}

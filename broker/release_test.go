@@ -20,11 +20,14 @@ import (
 	"github.com/chronik-stream/chronik/wire/record"
 )
 
+// releaseCommits are those of 0.1, 0.2 and so on. The fixture of each has all that the one before has.
+var releaseCommits = []string{"bf47705", "a2363dc", "eacab0f", "87bed4a2", "48af009f", "959efd17"}
+
 // TestADirectoryOfEachReleaseOpensWhole opens a data directory that the release's own binary wrote (testdata/release.sh),
 // with open and sealed index chunks. The second start reads what this release made of it.
 func TestADirectoryOfEachReleaseOpensWhole(t *testing.T) {
 	t.Parallel()
-	for i, release := range []string{"bf47705", "a2363dc", "eacab0f", "87bed4a2", "48af009f"} {
+	for i, release := range releaseCommits {
 		format := i + 1
 		t.Run(release, func(t *testing.T) {
 			n := &testNode{t: t, dir: t.TempDir()}
@@ -32,10 +35,11 @@ func TestADirectoryOfEachReleaseOpensWhole(t *testing.T) {
 				t.Fatal(err)
 			}
 			sealed := sealedSegments(t, n.dir)
+			wantLevel := max(raftmeta.MinLevel, uint16(format+1)) // from 0.4 on, the release's own level is format+1
 			for start := range 2 {
 				n.start()
-				if level := n.b.meta.Image().FeatureLevel(); start == 0 && level != 6 {
-					t.Errorf("the feature level is %d, want the minimum, 6", level)
+				if level := n.b.meta.Image().FeatureLevel(); start == 0 && level != wantLevel {
+					t.Errorf("the feature level is %d, want %d", level, wantLevel)
 				}
 				n.holdsTheRelease()
 				if start == 0 { // only then are the chunks in tiered storage replaced
@@ -43,14 +47,13 @@ func TestADirectoryOfEachReleaseOpensWhole(t *testing.T) {
 						t.Fatal(err)
 					}
 				}
-				for _, holds := range []func(){n.holdsFormat2, n.holdsFormat3, n.holdsFormat4, n.holdsFormat5}[:format-1] {
-					holds()
-				}
+				n.holdsFormats(format)
 				n.stop()
 			}
-			for _, segment := range sealed { // they have another layout
-				if _, err := os.Stat(segment); err == nil {
-					t.Errorf("the sealed segment %s was kept", segment)
+			sameLayout := format >= 6
+			for _, segment := range sealed {
+				if _, err := os.Stat(segment); (err == nil) != sameLayout {
+					t.Errorf("the sealed segment %s must be kept only if it has this release's layout: %v", segment, err)
 				}
 			}
 		})
@@ -59,7 +62,8 @@ func TestADirectoryOfEachReleaseOpensWhole(t *testing.T) {
 
 // TestABackupOfEachReleaseRestores restores the backup in the fixture's object store into a new node.
 func TestABackupOfEachReleaseRestores(t *testing.T) {
-	for _, release := range []string{"eacab0f", "87bed4a2", "48af009f"} {
+	const first = 3 // the first format with backups
+	for i, release := range releaseCommits[first-1:] {
 		t.Run(release, func(t *testing.T) {
 			old := t.TempDir()
 			if err := unpack(filepath.Join("testdata", release+".tar.gz"), old); err != nil {
@@ -70,14 +74,7 @@ func TestABackupOfEachReleaseRestores(t *testing.T) {
 			if got := n.partitionValues("plain", 2); len(got) != 200 || got[199] != "plain-2-5-40" {
 				t.Errorf("plain-2 has %d records %.200v", len(got), got)
 			}
-			n.holdsFormat2()
-			n.holdsFormat3()
-			if release != "eacab0f" {
-				n.holdsFormat4()
-			}
-			if release == "48af009f" {
-				n.holdsFormat5()
-			}
+			n.holdsFormats(first + i)
 			if level := n.b.meta.Image().FeatureLevel(); level != raftmeta.SupportedLevels.Max { // a restore founds a new cluster
 				t.Errorf("the feature level is %d", level)
 			}
@@ -85,14 +82,43 @@ func TestABackupOfEachReleaseRestores(t *testing.T) {
 	}
 }
 
-// holdsFormat5 checks a topic with a large mapping, whose lifecycle policy was extended after its creation.
-func (n *testNode) holdsFormat5() {
+// holdsFormats checks what the fixtures have gained from the second format up to the last.
+func (n *testNode) holdsFormats(last int) {
 	n.t.Helper()
-	n.finds("wide", "label600:Two", "0-1")
-	n.finds("wide", "message:two", "0-0")
-	n.finds("wide", `client:"10.0.0.0/8"`, "0-0")
-	n.expectDays("wide", 36500)
-	n.expectShortRetention("chronik topic alter wide --set retention.ms=6307200000000")
+	holdsFormat5 := func() { n.holdsFormat5(last) }
+	for _, holds := range []func(){n.holdsFormat2, n.holdsFormat3, n.holdsFormat4, holdsFormat5, n.holdsFormat6}[:last-1] {
+		holds()
+	}
+}
+
+// holdsFormat6 checks versions of documents, an alias, a parsing rule, a tiered index chunk and a firing alert.
+func (n *testNode) holdsFormat6() {
+	n.t.Helper()
+	n.finds("docs", "*", "kept", "replaced")
+	n.finds("current", "state:open", "kept")
+	n.expectWeb("", "GET /docs/_count?q=state:open&history=true", "", http.StatusOK, `"count":3,`)
+	n.finds("lines", "level:error AND ms:>100", "0-2")
+	n.finds("archived", `"failed for order 7"`, "0-1006", "0-2006")
+	n.expectWeb("", "GET /archived/_count?q=fail*", "", http.StatusOK, `"count":2000,`)
+	until(n.t, "the alert does not fire since the time when the fixture was made", func() bool {
+		return strings.Contains(n.askAs("GET", "/v1/searches/silent", "", "").Body.String(), `"since":"2027-01-09T03:24:12.003Z"`)
+	})
+}
+
+// holdsFormat5 checks a topic with a large mapping, whose lifecycle policy was extended after its creation.
+func (n *testNode) holdsFormat5(format int) {
+	n.t.Helper()
+	first, second := "a", "b"
+	if format == 5 { // documents had no ids of their own, and topics did not follow their policy
+		first, second = "0-0", "0-1"
+		n.expectDays("wide", 36500)
+		n.expectRetentionRemedy("chronik topic alter wide --set retention.ms=6307200000000")
+	} else {
+		n.expectDays("wide", 73000)
+	}
+	n.finds("wide", "label600:Two", second)
+	n.finds("wide", "message:two", first)
+	n.finds("wide", `client:"10.0.0.0/8"`, first)
 }
 
 func (n *testNode) holdsFormat4() {

@@ -13,6 +13,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/base/uuid"
 	"github.com/chronik-stream/chronik/internal/base/vfs"
 	"github.com/chronik-stream/chronik/raftmeta"
+	"github.com/chronik-stream/chronik/raftmeta/raftstore"
 )
 
 // errIdentityLost means that meta.properties cannot be read, or is missing from a directory that has been used.
@@ -78,7 +79,7 @@ func isSystem(err error) bool {
 
 // withRemedy adds one line of advice for the operator to a startup error.
 func (b *Broker) withRemedy(err error) error {
-	var damaged *raftmeta.DamagedError
+	var damaged *raftstore.DamagedError
 	dir, remedy := b.options.DataDir, ""
 	switch {
 	case err == nil:
@@ -126,7 +127,7 @@ func (r *remedied) Unwrap() error { return r.err }
 // prints the last line that the command line prints for an error of Run.
 func (b *Broker) stopFor(err error) {
 	if errors.Is(err, raftmeta.ErrCorrupt) {
-		err = &raftmeta.DamagedError{File: b.raftDir(), Err: err}
+		err = &raftstore.DamagedError{File: b.raftDir(), Err: err}
 	}
 	err = b.withRemedy(err)
 	b.logger.Error("the metadata log cannot be used any further, stopping", "err", err)

@@ -17,6 +17,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/service/backup"
 	"github.com/chronik-stream/chronik/partition/log"
 	"github.com/chronik-stream/chronik/raftmeta"
+	"github.com/chronik-stream/chronik/raftmeta/raftstore"
 )
 
 // Restore makes new nodes form their cluster from a backup. With the zero value they form an empty cluster.
@@ -79,7 +80,7 @@ func (b *Broker) form(ctx context.Context, source restoreSource) (cluster.Format
 	if err != nil && source.err != nil && ctx.Err() == nil {
 		return f, source.err
 	}
-	if hasState, _ := raftmeta.HasState(b.raftDir()); err != nil || source.store == nil || len(f.Founders) > 0 || hasState {
+	if hasState, _ := raftstore.HasState(b.raftDir()); err != nil || source.store == nil || len(f.Founders) > 0 || hasState {
 		return f, err
 	}
 	for {

@@ -96,8 +96,10 @@ func TestNewPasswordEndsConsoleSessions(t *testing.T) {
 		revokes bool
 	}{
 		{func() { n.addUser("alice", "right") }, false},
-		{func() { n.expectConsole("POST users", `{"user":"alice","password":"right"}`, 200, "") }, false},
-		{func() { n.expectConsole("POST users", `{"user":"alice","password":"right","revoke":true}`, 200, "") }, true},
+		{func() { n.expectConsole("POST users", `{"user":"alice","password":"right","change":true}`, 200, "") }, false},
+		{func() {
+			n.expectConsole("POST users", `{"user":"alice","password":"right","change":true,"revoke":true}`, 200, "")
+		}, true},
 	} {
 		alice := signIn("alice")
 		n.expectConsole("GET session", "", 200, `"user":"alice"`, "Cookie", alice)

@@ -86,11 +86,16 @@ func (s *Security) tlsMode() string {
 	return cmp.Or(s.KafkaTLS, "optional")
 }
 
-// openTLS loads the certificates of the client ports that have TLS.
+// openTLS checks the startup configs about principals, and loads the certificates of the client ports that have TLS.
 func (b *Broker) openTLS() (err error) {
 	b.principals, err = principal.Parse(b.settings.Broker().PrincipalRules)
 	if err != nil {
 		return err
+	}
+	for _, name := range config.Principals(b.settings.Layers().Static[config.SuperUsers]) {
+		if err := principal.CheckNew(name); err != nil {
+			return fmt.Errorf("%s: %w", config.SuperUsers, err)
+		}
 	}
 	if err := b.openPeerTLS(); err != nil {
 		return err

@@ -17,10 +17,6 @@ const (
 	leaveWait = 10 * time.Second
 	// leaderless is how long a stopping node waits for a new controller: two elections.
 	leaderless = 2 * time.Second
-	// diskCheck is how often the node checks whether the data directory has failed.
-	diskCheck = 500 * time.Millisecond
-	// diskTimeout is how long a sync may take before this node asks to be fenced (replication.md 5.4).
-	diskTimeout = 10 * time.Second
 )
 
 // serve handles clients until ctx ends or a listener fails. Then it shuts down in order: it finishes the writes over HTTP,
@@ -85,35 +81,6 @@ func (b *Broker) serve(ctx context.Context) error {
 	b.health.serving.Store(false)
 	b.endWaiting()
 	return errors.Join(err, b.server.Shutdown(bounded), b.peerServer.Shutdown(bounded))
-}
-
-// watchDisk asks to be fenced while the data directory has failed or does not respond: a live heartbeat with a dead disk
-// is worse than a crash (replication.md 5.4). It stops the node if the directory is replaced. It ends with ctx.
-func (b *Broker) watchDisk(ctx context.Context) error {
-	tick := time.NewTicker(diskCheck)
-	defer tick.Stop()
-	said := ""
-	for {
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-tick.C:
-		}
-		if b.isReplaced() {
-			b.abort()
-			return nil
-		}
-		now := ""
-		if err := b.logs.Failed(); err != nil {
-			now = err.Error()
-		} else if b.logs.Syncing() > diskTimeout {
-			now = fmt.Sprintf("a sync of the data directory has taken longer than %v", diskTimeout)
-		}
-		if now != said {
-			said = now
-			b.cluster.Unwell(now)
-		}
-	}
 }
 
 func (b *Broker) isReplaced() bool { return b.pinned != nil && b.pinned.Check() != nil }

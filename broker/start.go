@@ -18,8 +18,12 @@ import (
 	"github.com/chronik-stream/chronik/partition/log"
 	"github.com/chronik-stream/chronik/partition/manager"
 	"github.com/chronik-stream/chronik/raftmeta"
+	"github.com/chronik-stream/chronik/raftmeta/raftstore"
 	"github.com/chronik-stream/chronik/wire"
 )
+
+// lockFile keeps a second process out of the data directory.
+const lockFile = ".lock"
 
 // formLogInterval is how often a node logs that it is still waiting for other nodes.
 const formLogInterval = 10 * time.Second
@@ -32,7 +36,7 @@ func (b *Broker) run(ctx context.Context, ready func(*Broker)) (err error) {
 	if err := makeDurable(b.options.FS, b.options.DataDir, b.logDirPath); err != nil {
 		return fmt.Errorf("create data directory: %w", err)
 	}
-	lock, err := b.options.FS.Lock(filepath.Join(b.options.DataDir, ".lock"))
+	lock, err := b.options.FS.Lock(filepath.Join(b.options.DataDir, lockFile))
 	if err != nil {
 		return fmt.Errorf("lock data directory %s: %w", b.options.DataDir, err)
 	}
@@ -46,6 +50,8 @@ func (b *Broker) run(ctx context.Context, ready func(*Broker)) (err error) {
 		b.budget.Ballast = budget.OpenBallast(b.pinned, filepath.Join(b.options.DataDir, "ballast"))
 		defer func() { err = errors.Join(cmp.Or(b.pinned.Check(), err), b.pinned.Close()) }() // other errors only follow from that
 	}
+	b.disk = &vfs.Watched{FS: b.options.FS}
+	b.options.FS = b.disk
 	ctx, b.abort = context.WithCancel(ctx)
 	defer b.abort()
 	identity, err := b.findIdentity(b.wantedID())
@@ -110,9 +116,8 @@ func (b *Broker) run(ctx context.Context, ready func(*Broker)) (err error) {
 		return errors.Join(err, work.Wait())
 	}
 	b.logger.Info("node is ready", "node", b.nodeID, "cluster", identity.clusterID, "partitions", len(b.host.All()), "start", b.now().Sub(b.started))
-	b.health.logs = b.logs
+	b.health.logs, b.health.excluded = b.logs, b.cluster.Excluded
 	work.Go(b.health.settle(background, b.nodeID, b.meta.Image))
-	work.Go(func() error { return b.raiseLater(background) })
 	b.health.serving.Store(true)
 	b.local = b.listenLocally()
 	if ready != nil {
@@ -170,11 +175,11 @@ const (
 
 // openCluster opens the peer port and discovery. The returned function closes both.
 func (b *Broker) openCluster(identity *identity, source restoreSource) (stop func() error, _ error) {
-	hasState, err := raftmeta.HasState(b.raftDir())
+	hasState, err := raftstore.HasState(b.raftDir())
 	if err != nil {
 		return nil, err
 	}
-	if b.exposesPeerPort() && (!hasState || cluster.RequiresPeerKeys(b.options.FS, b.options.DataDir)) {
+	if b.exposesPeerPort() {
 		return nil, errors.New(b.exposedPeerPort())
 	}
 	if err := b.checkForgottenKey(); err != nil {
@@ -317,13 +322,13 @@ func (b *Broker) joinCluster(ctx context.Context, identity *identity, loaded fun
 	if err := b.finishBootstrap(ctx); err != nil {
 		return err
 	}
-	if err := b.reachMinLevel(ctx); err != nil {
-		return err
-	}
 	if err := b.noteCopy(ctx); err != nil {
 		return err
 	}
 	if err := b.publishProtections(ctx); err != nil {
+		return err
+	}
+	if err := b.reachMinLevel(ctx); err != nil {
 		return err
 	}
 	b.readAdvertiseFile()

@@ -13,7 +13,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/chronik-stream/chronik/internal/service/notify"
 	"github.com/chronik-stream/chronik/internal/testkit/memfs"
 	"github.com/chronik-stream/chronik/internal/testkit/testutil"
 	"github.com/chronik-stream/chronik/internal/testkit/webhook"
@@ -134,7 +133,7 @@ func TestVirtualAlertFiresRepeatsAndResolves(t *testing.T) {
 		c.request("DELETE /v1/searches/errors", "")
 		hasParts(t, c.gets(5*time.Second, "oncall", before+" resolved", "service", "db").Text, "changed or deleted")
 		time.Sleep(time.Second)
-		if left := c.running()[0].meta.Image().ConfigNames("", raftmeta.TemplateResource); len(left) > 0 {
+		if left := c.running()[0].meta.Image().ConfigNames("", raftmeta.SearchResource); len(left) > 0 {
 			t.Errorf("the metadata still has %v", left)
 		}
 	})
@@ -274,16 +273,11 @@ func TestVirtualFailedDiskIsSent(t *testing.T) {
 	})
 }
 
-func TestVirtualAlertsWaitForTheFeatureLevel(t *testing.T) {
+func TestVirtualInvalidTargetsAreSent(t *testing.T) {
 	withAlerts(t, 1, map[string]string{"ops": "cluster-problems: all", "broken": "heartbeat: often", "wrong": "repeat: never"}, func(t *testing.T, c alerting) {
-		c.request("PUT /v1/searches/errors", `{"topics":["logs"],"window":"1m"}`)
-		hasParts(t, c.try("PUT /v1/searches/errors", `{"topics":["logs"],"above":1}`).Body.String(), "need feature level 7")
 		hasParts(t, c.gets(6*time.Minute, "ops", "firing", "kind", "notifications_fail").Annotation("summary"),
 			"2 targets fail", "broken.yaml: heartbeat must be a duration", "wrong.yaml")
-		if stored := c.running()[0].meta.Image().ConfigNames("", raftmeta.TemplateResource); strings.Contains(fmt.Sprint(stored), notify.ConfigPrefix) {
-			t.Errorf("release 0.5 would count %v as templates", stored)
-		}
-	}, func(o *Options) { o.levels = upTo(raftmeta.MinLevel) })
+	})
 }
 
 func TestVirtualEveryMatchIsInAGroup(t *testing.T) {

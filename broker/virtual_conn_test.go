@@ -19,6 +19,7 @@ import (
 type half struct {
 	net   *virtualNet
 	way   way
+	call  way // in which the connection was opened, if it is to a peer port
 	queue []segment
 	bytes int
 	news  chan struct{} // closed when there may be more to read
@@ -39,6 +40,13 @@ func (h *half) pushLocked(data []byte, err error) {
 	h.queue = append(h.queue, segment{time.Now().Add(virtualLatency), data, err})
 	h.bytes += len(data)
 	h.wakeLocked()
+}
+
+func (h *half) passesLocked(s *segment) bool {
+	if h.net.noFetches[h.way] && len(s.data) >= 6 && string(s.data[4:6]) == "\x00\x01" { // the API key of Fetch
+		return false
+	}
+	return !h.net.cut[h.way] && !h.net.firewalled[h.call] && (len(s.data) <= 1400 || !h.net.smallMTU[h.way])
 }
 
 func (h *half) wakeLocked() {
@@ -96,7 +104,7 @@ func (c *virtualConn) tryRead(p []byte) (n int, news <-chan struct{}, at time.Ti
 		return 0, nil, at, os.ErrDeadlineExceeded
 	}
 	h := c.in
-	if len(h.queue) > 0 && !h.net.cut[h.way] {
+	if len(h.queue) > 0 && h.passesLocked(&h.queue[0]) {
 		head := &h.queue[0]
 		switch {
 		case now.Before(head.at):

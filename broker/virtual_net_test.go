@@ -23,12 +23,15 @@ const virtualLatency = 200 * time.Microsecond
 // a connection, as TCP does, and drops packets. It waits only on channels and timers, which do not stop the bubble's
 // clock.
 type virtualNet struct {
-	mu       sync.Mutex // guards the fields below and those of every machine, conn and half; held for moments
-	machines map[string]*virtualMachine
-	cut      map[way]bool
-	conns    map[*virtualConn]struct{} // both ends of each open connection
-	nextPort int
-	changed  chan struct{} // closed when a link comes up or a machine boots
+	mu         sync.Mutex // guards the fields below and those of every machine, conn and half; held for moments
+	machines   map[string]*virtualMachine
+	cut        map[way]bool
+	firewalled map[way]bool              // the peer port drops the packets of connections that are opened this way
+	smallMTU   map[way]bool              // drops packets over 1,400 bytes, and so holds up everything behind them
+	noFetches  map[way]bool              // holds up only the fetches of followers
+	conns      map[*virtualConn]struct{} // both ends of each open connection
+	nextPort   int
+	changed    chan struct{} // closed when a link comes up or a machine boots
 }
 
 // way is one direction of the link between two machines.
@@ -36,7 +39,8 @@ type way struct{ from, to string }
 
 func newVirtualNet() *virtualNet {
 	return &virtualNet{
-		machines: map[string]*virtualMachine{}, cut: map[way]bool{}, conns: map[*virtualConn]struct{}{},
+		machines: map[string]*virtualMachine{}, conns: map[*virtualConn]struct{}{},
+		cut: map[way]bool{}, firewalled: map[way]bool{}, smallMTU: map[way]bool{}, noFetches: map[way]bool{},
 		nextPort: 30_000, changed: make(chan struct{}),
 	}
 }
@@ -100,11 +104,21 @@ func (n *virtualNet) setWay(from, to string, open bool) {
 	n.changedLocked()
 }
 
+// impair adds a way to one of the network's sets of faults.
+func (n *virtualNet) impair(faults map[way]bool, w way) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	faults[w] = true
+}
+
 // heal opens all ways.
 func (n *virtualNet) heal() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	clear(n.cut)
+	clear(n.firewalled)
+	clear(n.smallMTU)
+	clear(n.noFetches)
 	n.changedLocked()
 }
 
@@ -143,7 +157,7 @@ func (m *virtualMachine) dial(ctx context.Context, _, address string) (net.Conn,
 		return &net.OpError{Op: "dial", Net: "tcp", Addr: tcpAddr(host, port), Err: err}
 	}
 	for {
-		target, changed := m.reach(host)
+		target, changed := m.reach(host, port)
 		if target != nil {
 			if err := deadline.Sleep(ctx, 2*virtualLatency); err != nil {
 				return nil, failed(err)
@@ -163,12 +177,12 @@ func (m *virtualMachine) dial(ctx context.Context, _, address string) (net.Conn,
 }
 
 // reach finds the machine at an address if bytes pass both ways.
-func (m *virtualMachine) reach(ip string) (*virtualMachine, <-chan struct{}) {
+func (m *virtualMachine) reach(ip string, port int) (*virtualMachine, <-chan struct{}) {
 	m.net.mu.Lock()
 	defer m.net.mu.Unlock()
 	target := m.net.machines[ip]
 	open := m.life == machineUp && target != nil && target.life != powerLost && !m.net.cut[way{m.ip, ip}] && !m.net.cut[way{ip, m.ip}]
-	if !open {
+	if !open || port == peerPort && m.net.firewalled[way{m.ip, ip}] {
 		target = nil
 	}
 	return target, m.net.changed
@@ -184,6 +198,9 @@ func (m *virtualMachine) connect(target *virtualMachine, port int) (net.Conn, er
 	}
 	n.nextPort++
 	there, back := newHalf(n, way{m.ip, target.ip}), newHalf(n, way{target.ip, m.ip})
+	if port == peerPort {
+		there.call, back.call = there.way, there.way
+	}
 	caller := &virtualConn{machine: m, in: back, out: there, local: tcpAddr(m.ip, n.nextPort), remote: l.addr}
 	callee := &virtualConn{machine: target, in: there, out: back, local: l.addr, remote: caller.local}
 	caller.peer, callee.peer = callee, caller

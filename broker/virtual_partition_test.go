@@ -98,15 +98,16 @@ func TestVirtualLag(t *testing.T) {
 		leader, follower := controller%3+1, (controller+1)%3+1
 		c.create("u", leader)
 		c.mustProduce("u", nil, time.Second, "0")
-		c.between(c.node(leader), c.node(follower), false, false)
+		c.net.impair(c.net.noFetches, way{virtualIP(follower), virtualIP(leader)})
+		time.Sleep(time.Second) // the fetch in flight ends
 		if _, err := c.produce(leader, "u", nil, time.Second, "1"); err != errKafka(kerr.RequestTimedOut.Code) {
 			t.Errorf("with a silent follower in the ISR, a produce is answered with: %v", err)
 		}
-		took := c.eventually(13*time.Second, "the ISR has not shrunk", func() bool {
+		took := c.eventually(8*time.Second, "the ISR has not shrunk", func() bool {
 			return !slices.Contains(c.node(leader).partition("u", 0).ISR, follower)
 		})
-		if took < 8*time.Second {
-			t.Errorf("the ISR has shrunk after %v already", took+time.Second)
+		if took < 4*time.Second {
+			t.Errorf("the ISR has shrunk after %v already", took+2*time.Second)
 		}
 		c.mustProduce("u", nil, time.Second, "2")
 		c.net.heal()
@@ -130,8 +131,8 @@ func TestVirtualIdlePartitionKeepsItsISR(t *testing.T) {
 			c.mustProduce("busy", nil, time.Second, "0")
 			time.Sleep(400 * time.Millisecond)
 		}
-		c.between(c.node(leader), c.node(follower), false, false)
-		if _, err := c.produce(leader, "idle", nil, 7*time.Second, "0"); err != errKafka(kerr.RequestTimedOut.Code) {
+		c.net.impair(c.net.noFetches, way{virtualIP(follower), virtualIP(leader)})
+		if _, err := c.produce(leader, "idle", nil, 5*time.Second, "0"); err != errKafka(kerr.RequestTimedOut.Code) {
 			t.Errorf("the produce request did not wait for the follower: %v", err)
 		}
 		if isr := c.node(leader).partition("idle", 0).ISR; len(isr) != 3 {

@@ -184,7 +184,7 @@ func (d *drill) fault() (name string, end func()) {
 	n := d.nodes[d.rng.IntN(len(d.nodes))]
 	other := d.nodes[(int(n.id)+d.rng.IntN(2))%len(d.nodes)]
 	nothing := func() {}
-	kind := d.rng.IntN(9)
+	kind := d.rng.IntN(11)
 	if n.up.Load() == nil && kind < 5 {
 		return "nothing", nothing // it is down already
 	}
@@ -211,6 +211,10 @@ func (d *drill) fault() (name string, end func()) {
 		there := d.rng.IntN(2) == 0
 		d.between(n, other, false, there)
 		return fmt.Sprint("cut ", n.id, " to ", other.id, " back ", there), nothing
+	case 8, 9:
+		s := sicknesses[d.rng.IntN(networkSicknesses)]
+		s.begin(n)
+		return fmt.Sprint(s.name, " ", n.id), nothing
 	default:
 		d.stall(n, true)
 		return fmt.Sprint("stall ", n.id), nothing

@@ -18,7 +18,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/base/deadline"
 )
 
-// The faults and limits are those of bench/soak.
+// The faults and limits are those of bench/soak, and the sicknesses.
 const (
 	restartAfter = 2 * time.Second
 	leastGap     = time.Second
@@ -81,13 +81,21 @@ func killAndRestart(n *virtualNode) {
 // see. With CHRONIK_VIRTUAL_TIME, the faults are spread over that time. Otherwise each kind strikes once, in quick succession.
 func TestVirtualUptime(t *testing.T) {
 	length, _ := time.ParseDuration(os.Getenv("CHRONIK_VIRTUAL_TIME"))
+	faults := slices.Clone(weeklyFaults)
+	for _, s := range sicknesses {
+		faults = append(faults, weeklyFault{s.name, 2, func(n *virtualNode) {
+			cure := s.begin(n)
+			time.Sleep(30 * time.Second)
+			cure()
+		}})
+	}
 	var schedule []weeklyFault
-	for _, f := range weeklyFaults {
+	for _, f := range faults {
 		schedule = append(schedule, slices.Repeat([]weeklyFault{f}, f.weekly)...)
 	}
 	allowedForEach := 7 * day / 1000 / time.Duration(len(schedule))
 	if length == 0 {
-		schedule = slices.Clone(weeklyFaults)
+		schedule = faults
 	}
 	chance := rand.New(rand.NewPCG(1, 1))
 	chance.Shuffle(len(schedule), func(i, j int) { schedule[i], schedule[j] = schedule[j], schedule[i] })
@@ -150,12 +158,13 @@ func (c *virtualCluster) uptimeProbes() (probes []uptimeProbe) {
 	for _, n := range c.nodes {
 		topic := probeTopic(n)
 		c.create(topic, n.id)
-		client := client(kgo.DefaultProduceTopic(topic), kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{topic: {0: kgo.NewOffset().AtStart()}}))
+		client := client(kgo.DefaultProduceTopic(topic), kgo.ProducerBatchCompression(kgo.NoCompression()), // a record needs two packets
+			kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{topic: {0: kgo.NewOffset().AtStart()}}))
 		next := int64(0)
 		probes = append(probes, func(ctx context.Context) error {
 			client.ResumeFetchTopics(topic)
 			defer client.PauseFetchTopics(topic) // idle fetches would take most of the test's time
-			written, err := client.ProduceSync(ctx, kgo.StringRecord("probe")).First()
+			written, err := client.ProduceSync(ctx, kgo.SliceRecord(make([]byte, 2000))).First()
 			for err == nil && next <= written.Offset {
 				client.PollFetches(ctx).EachRecord(func(r *kgo.Record) {
 					if r.Offset != next {

@@ -243,9 +243,9 @@ func TestSilentBrokerIsFencedAndComesBack(t *testing.T) {
 	awaitState(t, leader, silent.place.node, raftmeta.Fenced)
 	silent.SetBroker(silent.epoch)
 	awaitState(t, leader, silent.place.node, raftmeta.Active)
-	silent.Unwell("disk")
+	silent.SetCondition(Condition{Unwell: "disk", Failed: true})
 	awaitState(t, leader, silent.place.node, raftmeta.Fenced)
-	silent.Unwell("")
+	silent.SetCondition(Condition{})
 	awaitState(t, leader, silent.place.node, raftmeta.Active)
 }
 

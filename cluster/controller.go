@@ -82,6 +82,9 @@ func (c *controller) lead(ctx context.Context, meta *raftmeta.Node, number uint6
 	ready, cancel := context.WithTimeout(ctx, barrierTimeout)
 	err := meta.Barrier(ready)
 	cancel()
+	if errors.Is(err, context.DeadlineExceeded) && c.n.Unwell() != "" {
+		c.resign(meta, number, sickUnwell)
+	}
 	if err != nil || !stillLeads(meta, number) {
 		return
 	}
@@ -99,12 +102,23 @@ func (c *controller) lead(ctx context.Context, meta *raftmeta.Node, number uint6
 	c.n.log.Info("this node is not the controller any more", "term", number)
 }
 
+// resign ends a term because this node is sick. It then asks its successor to fence it, which would otherwise have to watch its
+// links for a while.
+func (c *controller) resign(meta *raftmeta.Node, term uint64, reason string) {
+	c.n.log.Warn("this node cannot work, and leaves the controller role to another", "term", term, "reason", reason)
+	meta.Resign(term, handOverTime)
+	if reason == sickUnreachable {
+		c.n.broker.change(func() { c.n.broker.resigned = c.n.o.Now().Add(handOverTime) })
+	}
+}
+
 func stillLeads(meta *raftmeta.Node, term uint64) bool { return meta.IsLeader() && meta.Term() == term }
 
 func (c *controller) begin(after predecessor) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.live, c.audits = newLiveness(c.n.o.SessionTimeout), newAudits()
+	c.live.self, c.live.pinged = c.n.o.NodeID, c.n.pingedHealth
 	c.live.predecessor, c.leads = after, map[int32]time.Duration{}
 	c.n.metrics.controller.Set(1)
 }
@@ -188,7 +202,7 @@ func (c *controller) heartbeat(req *kmsg.BrokerHeartbeatRequest) *kmsg.BrokerHea
 	}
 	j := c.live.hear(im, sound{
 		broker: req.BrokerID, epoch: req.BrokerEpoch, applied: req.CurrentMetadataOffset,
-		wantFence: req.WantFence, wantShutdown: req.WantShutdown, patient: isPatient(req),
+		wantFence: req.WantFence, wantShutdown: req.WantShutdown, patient: isPatient(req), health: readHealth(req),
 	}, c.n.o.Now())
 	switch {
 	case j.unknown:
@@ -275,6 +289,14 @@ func (t *term) run() {
 
 // act proposes a command that results from a change in broker liveness.
 func (t *term) act(a action) {
+	if a.reason == slowDisk {
+		t.start(slowDisk, t.handOver)
+		return
+	}
+	if a.command == nil {
+		t.c.resign(t.meta, t.number, a.reason)
+		return
+	}
 	t.propose(a.broker, a.command, func(err error) {
 		if err != nil {
 			return
@@ -292,9 +314,28 @@ func (t *term) act(a action) {
 	})
 }
 
-// propose starts a proposal without waiting. It does nothing if one about the same thing, or too many in all, are in
-// flight; a later step then retries.
+// handOver transfers Raft leadership away from a slow disk.
+func (t *term) handOver(ctx context.Context) {
+	t.c.n.log.Warn("this node's disk delays every change of the metadata, so it hands over the controller role")
+	if err := t.meta.TransferLeadership(ctx, nil); err != nil {
+		t.c.n.log.Warn("no other node has taken the controller role, trying again later", "err", err)
+		<-ctx.Done() // each attempt holds up proposals, so they are rare
+	}
+}
+
+// propose starts a proposal without waiting, unless start declines.
 func (t *term) propose(about any, command raftmeta.Command, done func(error)) (sent bool) {
+	return t.start(about, func(ctx context.Context) {
+		err := t.proposeNow(ctx, command)
+		if done != nil {
+			done(err)
+		}
+	})
+}
+
+// start runs work in the background, for at most proposeTimeout. It does nothing if work about the same thing, or too much in
+// all, is in flight; a later step then retries.
+func (t *term) start(about any, work func(context.Context)) (started bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.inFlight[about] || len(t.inFlight) >= maxProposals {
@@ -304,10 +345,7 @@ func (t *term) propose(about any, command raftmeta.Command, done func(error)) (s
 	t.running.Go(func() {
 		ctx, cancel := context.WithTimeout(t.ctx, proposeTimeout)
 		defer cancel()
-		err := t.proposeNow(ctx, command)
-		if done != nil {
-			done(err)
-		}
+		work(ctx)
 		t.mu.Lock()
 		delete(t.inFlight, about)
 		t.mu.Unlock()

@@ -11,7 +11,9 @@
 //   - The group changes by one server at a time, and the remaining voters always have a healthy majority
 //     (voter_policy.go).
 //   - Gossip never fences, elects or removes a node. Only the controller fences a broker, with a command in its own
-//     term, after missed heartbeats or a refused connection (I23).
+//     term, after missed heartbeats or a refused connection (I23), or because the broker is sick (diagnosis.go).
+//   - A sick broker is excluded only while most brokers are healthy without it, and keeps the partitions that no other can
+//     lead.
 //
 // # Leases
 //
@@ -25,20 +27,22 @@
 //	OutOfTouch   there has been no sign of a Raft leader   a session       acks=all, empty fetches, Metadata, coordinators
 //	Isolated     there has been no sign of a Raft leader   IsolationGrace  all other requests for partitions led here
 //
+// The last two also hold for a node that is excluded and cannot apply the metadata log.
+//
 // A session is Options.SessionTimeout, 1.2 s. IsolationGrace is 10 s, which outlasts any election.
 //
 // # Goroutines
 //
 // Open starts discovery, the peer port's accept loop and memberlist's goroutines; Close stops them and waits. Run sends
-// heartbeats and watches the Raft leadership. While this node leads, a term runs the controller's steps, membership
-// changes, recovery elections, one probe per other broker and one goroutine per proposal in flight; they end with the
-// term. Each peer connection has a reader.
+// heartbeats, pings each other broker, and watches the Raft leadership. While this node leads, a term runs the
+// controller's steps, membership changes, recovery elections, one probe per other broker and one goroutine per proposal in
+// flight; they end with the term. Each peer connection has a reader.
 //
 // # Locks
 //
-// All locks are leaves, and none is held across a call to another node or a proposal: brokerState.mu (the next
-// heartbeat), controller.mu (sessions), term.mu (proposals in flight), gossip.mu (members), Link.mu and those of the
-// connection pools. Two are held across I/O: gossip.telling, because memberlist takes one change at a time, and
-// bootstrapVotes.busy, because a vote must be on disk before the next step. Other locks are taken under Node.checkingKeys,
-// which is held while the accepted keys are chosen and stored.
+// No lock is held across a call to another node or a proposal. controller.mu (sessions) comes before pings.mu (the other
+// brokers), and that before brokerState.mu (the next heartbeat). term.mu (proposals in flight), gossip.mu (members), Link.mu
+// and those of the connection pools are leaves. Two are held across I/O: gossip.telling, because memberlist takes one change
+// at a time, and bootstrapVotes.busy, because a vote must be on disk before the next step. Other locks are taken under
+// Node.checkingKeys, which is held while the accepted keys are chosen and stored.
 package cluster

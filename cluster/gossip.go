@@ -22,7 +22,6 @@ type gossip struct {
 	telling sync.Mutex // held while memberlist updates this node's metadata, which is not safe concurrently
 	logger  *slog.Logger
 	metrics *metrics
-	earlier *earlierNodes
 
 	mu       sync.Mutex // guards the fields below
 	self     member
@@ -50,9 +49,9 @@ var (
 )
 
 // openGossip starts listening. The node knows no members until join is called.
-func openGossip(o *Options, self member, m *metrics, earlier *earlierNodes) (*gossip, error) {
+func openGossip(o *Options, self member, m *metrics) (*gossip, error) {
 	g := &gossip{
-		logger: o.Logger, metrics: m, earlier: earlier, self: self, runs: map[string]member{}, lost: map[int32]string{},
+		logger: o.Logger, metrics: m, self: self, runs: map[string]member{}, lost: map[int32]string{},
 		stale: map[uuid.ID]bool{}, shunned: map[identity]bool{}, news: make(chan struct{}),
 	}
 	logger := newGossipLogger(o.Logger)
@@ -282,7 +281,6 @@ func (g *gossip) heard(node *memberlist.Node, what string) {
 		g.sawEntry = true
 	}
 	g.runs[node.Name] = m
-	g.earlier.note(g.latestLocked()[m.node])
 	delete(g.lost, m.node) // it may have returned at another address
 	g.changedLocked()
 }

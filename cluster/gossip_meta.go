@@ -26,8 +26,7 @@ type member struct {
 	clusterID   uuid.ID
 	peerAddress string
 	standing    standing
-	expect      int  // BootstrapExpect
-	provesKey   bool // on the peer port; false for release 0.5
+	expect      int // BootstrapExpect
 }
 
 // memberVersion is the first byte of an encoded member. Readers ignore bytes after the fields they know,
@@ -45,10 +44,7 @@ func (m *member) append(dst []byte) []byte {
 	dst = append(dst, m.clusterID[:]...)
 	dst = append(dst, byte(m.standing), byte(m.expect), byte(len(m.peerAddress)))
 	dst = append(dst, m.peerAddress...)
-	if m.provesKey {
-		dst = append(dst, 1)
-	}
-	return dst
+	return append(dst, 1) // release 0.6 proves its key only to nodes that send this
 }
 
 // maxAddress bounds a peer address, so that a member fits into memberlist's 512 bytes.
@@ -65,11 +61,10 @@ func readMember(b []byte) (member, error) {
 	rest := b[16:]
 	m.standing, m.expect = standing(rest[0]), int(rest[1])
 	length := int(rest[2])
-	if len(rest) < 3+length || m.standing > standingFormed {
+	if len(rest) < 3+length+1 || m.standing > standingFormed {
 		return member{}, errMember
 	}
 	m.peerAddress = string(rest[3 : 3+length])
-	m.provesKey = len(rest) > 3+length && rest[3+length] == 1
 	return m, nil
 }
 

@@ -16,7 +16,7 @@ import (
 func TestANodeThatCameBackElsewhereIsNotLookedForAnyMore(t *testing.T) {
 	g := &gossip{
 		logger: slog.New(slog.DiscardHandler), metrics: newMetrics(prometheus.NewRegistry()), self: member{identity: identity{node: 1}},
-		runs: map[string]member{}, lost: map[int32]string{}, news: make(chan struct{}), earlier: new(earlierNodes),
+		runs: map[string]member{}, lost: map[int32]string{}, news: make(chan struct{}),
 	}
 	run := func(number uint64, port uint16) *memberlist.Node {
 		m := member{identity: identity{node: 2, directory: uuid.ID{2}}, run: number, peerAddress: "127.0.0.1:1"}

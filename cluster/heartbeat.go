@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"sync"
@@ -20,17 +21,19 @@ type brokerState struct {
 	leased  atomic.Pointer[time.Time] // send time of the last heartbeat that a remote controller acknowledged; see Leased
 	known   atomic.Pointer[time.Time] // see current; nil for never
 
-	learning atomic.Pointer[knowledge] // the index to apply before known advances; nil if none
+	exclusion atomic.Pointer[exclusion] // nil if this broker was never excluded
+	learning  atomic.Pointer[knowledge] // the index to apply before known advances; nil if none
 
-	mu       sync.Mutex // guards the fields below
-	epoch    int64      // of the registration, -1 before
-	loaded   bool
-	unwell   string
-	leaving  bool
-	patient  bool          // it waits for a shutdown permit before leaving
-	released chan struct{} // closed when the controller lets this broker stop
-	free     bool          // released is closed
-	kick     chan struct{} // signaled when a heartbeat is due at once
+	mu        sync.Mutex // guards the fields below
+	epoch     int64      // of the registration, -1 before
+	loaded    bool
+	condition Condition
+	resigned  time.Time // until when it counts as unwell for having resigned as the controller
+	leaving   bool
+	patient   bool          // it waits for a shutdown permit before leaving
+	released  chan struct{} // closed when the controller lets this broker stop
+	free      bool          // released is closed
+	kick      chan struct{} // signaled when a heartbeat is due at once
 }
 
 func (b *brokerState) init() {
@@ -67,32 +70,56 @@ func (b *brokerState) isLoaded() bool {
 	return b.loaded
 }
 
-// Unwell sets the reason why this broker should be fenced although it is alive. An empty reason marks it healthy again
-// (replication.md 5.4).
-func (n *Node) Unwell(reason string) {
-	n.broker.change(func() {
-		if n.broker.unwell != reason {
-			n.log.Warn("this broker's health changed", "unwell", reason)
-		}
-		n.broker.unwell = reason
-	})
+func (b *brokerState) currentEpoch() int64 {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.epoch
+}
+
+func (b *brokerState) wantsToServe() bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.loaded && !b.leaving
+}
+
+// SetCondition sets what this broker knows of its own state. The controller takes a broker that is unwell out of service if the
+// others can do without it, and one that has failed in any case (replication.md 5.4).
+func (n *Node) SetCondition(c Condition) {
+	b := &n.broker
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.condition.Unwell != c.Unwell {
+		n.log.Warn("this broker's health changed", "unwell", c.Unwell)
+		b.beatNow()
+	}
+	b.condition = c
+}
+
+func (b *brokerState) currentCondition(now time.Time) Condition {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.condition.Unwell == "" && now.Before(b.resigned) {
+		return Condition{Unwell: causeUnreachable}
+	}
+	return b.condition
 }
 
 // Private tagged fields of heartbeats, numbered far above Kafka's own. In a request, auditTag carries the sender's last
 // fingerprint (log index uint64, hash [32]), the empty patientTag means that the sender is waiting for a shutdown
-// permit, and clockTag carries its time in ms. In a response, the empty divergedTag means that the sender's state differs
-// from the majority's, and indexTag carries the log index uint64 that the controller has applied.
+// permit, clockTag carries its time in ms, and healthTag its health as JSON, if anything is wrong. In a response, the empty
+// divergedTag means that the sender's state differs from the majority's, and indexTag carries the log index uint64 that the controller has applied.
 const (
 	auditTag    = 10_000
 	patientTag  = 10_001
 	clockTag    = 10_002
+	healthTag   = 10_003
 	divergedTag = 10_000
 	indexTag    = 10_001
 )
 
 // heartbeat builds the next heartbeat. It returns false before the broker is registered.
 func (n *Node) heartbeat(meta *raftmeta.Node) (*kmsg.BrokerHeartbeatRequest, bool) {
-	b := &n.broker
+	own, b := n.health(), &n.broker
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.epoch < 0 {
@@ -102,9 +129,13 @@ func (n *Node) heartbeat(meta *raftmeta.Node) (*kmsg.BrokerHeartbeatRequest, boo
 	req := kmsg.NewPtrBrokerHeartbeatRequest()
 	req.BrokerID, req.BrokerEpoch = n.o.NodeID, b.epoch
 	req.CurrentMetadataOffset = int64(image.Index())
-	req.WantFence = !b.loaded || b.unwell != ""
+	req.WantFence = !b.loaded || own.Unwell != ""
 	req.WantShutdown = b.leaving
 	req.UnknownTags.Set(clockTag, appendUint64(nil, uint64(n.o.Now().UnixMilli())))
+	if b.loaded && (own.Condition != Condition{} || len(own.Overdue) > 0) {
+		text, _ := json.Marshal(own) // it has only strings and numbers
+		req.UnknownTags.Set(healthTag, text)
+	}
 	if b.patient {
 		req.UnknownTags.Set(patientTag, []byte{})
 	}
@@ -117,6 +148,16 @@ func (n *Node) heartbeat(meta *raftmeta.Node) (*kmsg.BrokerHeartbeatRequest, boo
 func isPatient(req *kmsg.BrokerHeartbeatRequest) (found bool) {
 	req.UnknownTags.Each(func(tag uint32, _ []byte) { found = found || tag == patientTag })
 	return found
+}
+
+// readHealth finds the sender's health in a heartbeat.
+func readHealth(req *kmsg.BrokerHeartbeatRequest) (h health) {
+	req.UnknownTags.Each(func(tag uint32, value []byte) {
+		if tag == healthTag && json.Unmarshal(value, &h) != nil {
+			h = health{}
+		}
+	})
+	return h
 }
 
 // readAudit finds the fingerprint in a heartbeat.
@@ -256,6 +297,9 @@ func (n *Node) heartbeatAnswer(resp *kmsg.BrokerHeartbeatResponse, sent time.Tim
 	if heard.index > 0 { // without the controller's index, this node cannot know that it is current
 		n.current() // frees the slot if the previous index has been applied
 		n.learn(heard)
+	}
+	if resp.IsFenced {
+		n.noteExclusion(heard.index)
 	}
 	if resp.ShouldShutdown {
 		n.broker.mu.Lock()

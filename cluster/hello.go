@@ -43,7 +43,7 @@ var (
 	ErrOtherCluster = errors.New("the node at the other end belongs to another cluster")
 
 	errOtherNode    = errors.New("another node answers at this address")
-	errUnknownHello = errors.New("the node at the other end does not know this kind or version of hello")
+	errUnknownHello = errors.New("the node at the other end does not know this kind or version of hello; if it runs release 0.5 or older, upgrade it")
 	errNotFormed    = errors.New("the node at the other end belongs to no cluster yet")
 )
 
@@ -138,14 +138,14 @@ type introduction struct {
 	proved    peerKey
 }
 
-// sayHello performs the caller's side of the hello, with proof of the gossip key if prove is set and the connection has no TLS.
+// sayHello performs the caller's side of the hello, with proof of the gossip key if there is one and the connection has no TLS.
 // It returns the introduction even if the hello is rejected, unless the other end lacks the key.
-func (p *Peers) sayHello(conn net.Conn, deadline time.Time, kind byte, to identity, prove bool) (introduction, error) {
+func (p *Peers) sayHello(conn net.Conn, deadline time.Time, kind byte, to identity) (introduction, error) {
 	if err := conn.SetDeadline(deadline); err != nil {
 		return introduction{}, err
 	}
 	h := hello{kind: kind, version: helloVersion, clusterID: *p.clusterID.Load(), from: p.self, to: to}
-	if prove && !isTLS(conn) {
+	if len(p.keys.provable()) > 0 && !isTLS(conn) {
 		h.version = provingVersion
 	}
 	out := h.append(nil)

@@ -10,10 +10,15 @@ import (
 // goroutine: the caller feeds it heartbeats and asks for the resulting actions. A new controller starts with a new
 // liveness, so every session restarts, except that of the previous controller (4.4).
 type liveness struct {
-	timeout  time.Duration // SessionTimeout
-	sessions map[int32]*session
-	looked   time.Time // when step was called last
-	turned   time.Time // when giveTurn last ran
+	timeout     time.Duration                                           // SessionTimeout
+	self        int32                                                   // the controller's broker
+	pinged      func(broker int32, epoch int64) (_ health, recent bool) // for brokers whose heartbeats do not arrive
+	sessions    map[int32]*session
+	looked      time.Time // when step was called last
+	commonFault time.Time // when a broker last had a symptom that most others shared
+	turned      time.Time // when giveTurn last ran
+
+	delaysCommits bool // the controller should hand over its role, although it is not sick
 
 	predecessor predecessor // used only to start the first sessions
 }
@@ -46,6 +51,19 @@ type session struct {
 	hasTurn      bool
 	refused      bool // its peer port refused a connection since the last heartbeat: the process is gone
 
+	health health
+
+	// The fields below belong to diagnose.
+	sick        string        // why it should not serve, or ""
+	held        bool          // it may not return yet
+	excused     bool          // its silence does not count yet
+	hold        time.Duration // how long it must be healthy before it returns
+	wellSince   time.Time     // while it is not active
+	activeSince time.Time     // zero while it is not active
+	heardSince  time.Time
+	quietAt     time.Time // when it last missed heartbeats without being fenced
+	lateAt      time.Time // when its heartbeat, or a ping between it and the controller, was last late while it was active
+
 	stopping      time.Time // when it was first seen shutting down
 	shutdownIndex uint64    // metadata index that shows the shutdown
 }
@@ -54,7 +72,7 @@ type session struct {
 const stopLimit = 5 * time.Second
 
 func newLiveness(timeout time.Duration) *liveness {
-	return &liveness{timeout: timeout, sessions: map[int32]*session{}}
+	return &liveness{timeout: timeout, self: -1, pinged: func(int32, int64) (health, bool) { return health{}, false }, sessions: map[int32]*session{}}
 }
 
 // sound holds the contents of one heartbeat.
@@ -65,6 +83,7 @@ type sound struct {
 	wantFence    bool
 	wantShutdown bool
 	patient      bool
+	health       health
 }
 
 // judgement is the result of a heartbeat. At most one of stale and unknown is set, and then no other field is.
@@ -72,7 +91,7 @@ type judgement struct {
 	unknown        bool // the broker has not registered
 	stale          bool // another incarnation has registered since
 	early          bool // its registration is newer than this node's metadata
-	fenced         bool
+	fenced         bool // or otherwise out of service against its will
 	caughtUp       bool
 	shouldShutdown bool
 	due            bool // the controller should step now
@@ -85,7 +104,7 @@ func (l *liveness) follow(im *raftmeta.Image, now time.Time) {
 		seen++
 		s := l.sessions[b.ID]
 		if s == nil || s.epoch != b.Epoch {
-			s = &session{epoch: b.Epoch, heard: l.predecessor.sessionStart(b.ID, now, l.timeout)}
+			s = &session{epoch: b.Epoch, heard: l.predecessor.sessionStart(b.ID, now, l.timeout), heardSince: now}
 			l.sessions[b.ID] = s
 		}
 		if b.State != raftmeta.ShuttingDown {
@@ -118,12 +137,17 @@ func (l *liveness) hear(im *raftmeta.Image, in sound, now time.Time) judgement {
 		return judgement{early: true}
 	}
 	s := l.sessions[b.ID]
+	if s.beaten && b.State == raftmeta.Active && now.Sub(s.heard) > l.timeout/4 { // one retransmission is enough for that
+		s.lateAt = now
+	}
 	s.heard, s.beaten, s.refused = now, true, false
-	s.applied, s.wantFence, s.wantShutdown, s.patient = in.applied, in.wantFence, in.wantShutdown, in.patient
+	s.applied, s.wantShutdown, s.patient, s.health = in.applied, in.wantShutdown, in.patient, in.health
+	s.wantFence = in.wantFence && (in.health.Unwell == "" || in.health.Failed) // otherwise diagnose decides
 	letGo := in.wantShutdown && l.mayStop(im, b, s, now)
 	s.hasTurn = s.hasTurn || letGo // a fenced broker may stop at once; a pending activation must not make it count as staying
 	_, _, due := s.verdict(b, now, l.timeout)
-	return judgement{fenced: b.State == raftmeta.Fenced, caughtUp: in.applied >= b.Epoch, due: due, shouldShutdown: letGo}
+	fenced := b.State == raftmeta.Fenced || b.State == raftmeta.ShuttingDown && !in.wantShutdown
+	return judgement{fenced: fenced, caughtUp: in.applied >= b.Epoch, due: due, shouldShutdown: letGo}
 }
 
 // refuse records that a broker's peer port refused a connection. It reports whether that was not already known.
@@ -159,10 +183,13 @@ func (l *liveness) mayStop(im *raftmeta.Image, b *raftmeta.Broker, s *session, n
 	return true
 }
 
+// slowDisk is the reason for which a controller hands over its role and keeps its partitions.
+const slowDisk = "slow disk"
+
 // action is a command that results from a change in broker liveness.
 type action struct {
 	broker  int32
-	command raftmeta.Command
+	command raftmeta.Command // nil if the controller must give up its role
 	reason  string
 }
 
@@ -171,11 +198,25 @@ type action struct {
 func (l *liveness) step(im *raftmeta.Image, now time.Time) []action {
 	l.forgive(now)
 	l.follow(im, now)
+	l.diagnose(im, now)
+	if own := l.sessions[l.self]; own != nil && own.sick != "" {
+		return []action{{broker: l.self, reason: own.sick}}
+	}
 	var actions []action
+	if l.delaysCommits {
+		actions = append(actions, action{broker: l.self, reason: slowDisk})
+	}
 	for b := range im.Brokers() {
-		if command, reason, due := l.sessions[b.ID].verdict(b, now, l.timeout); due {
-			actions = append(actions, action{b.ID, command, reason})
+		s := l.sessions[b.ID]
+		command, reason, due := s.verdict(b, now, l.timeout)
+		if !due {
+			continue
 		}
+		// A sick broker keeps the partitions that no other can lead, as it does during a shutdown.
+		if reason == s.sick && !s.wantFence && holdsLastReplica(im, b.ID) {
+			command = &raftmeta.BeginShutdown{ID: b.ID, Epoch: b.Epoch}
+		}
+		actions = append(actions, action{b.ID, command, reason})
 	}
 	return actions
 }
@@ -213,19 +254,24 @@ func (l *liveness) forgive(now time.Time) {
 func (s *session) verdict(b *raftmeta.Broker, now time.Time, timeout time.Duration) (raftmeta.Command, string, bool) {
 	silent := now.Sub(s.heard) > timeout
 	fence := &raftmeta.FenceBroker{ID: b.ID, Epoch: b.Epoch}
+	ready := s.beaten && !silent && !s.refused && !s.wantFence && !s.wantShutdown && !s.held && s.applied >= b.Epoch
 	switch {
 	case b.State == raftmeta.Fenced:
-		if s.beaten && !silent && !s.refused && !s.wantFence && !s.wantShutdown && s.applied >= b.Epoch {
+		if ready {
 			return &raftmeta.ActivateBroker{ID: b.ID, Epoch: b.Epoch}, "ready", true
 		}
 	case s.refused:
 		return fence, "refused", true
-	case silent:
+	case silent && !s.excused:
 		return fence, "silent", true
+	case b.State == raftmeta.ShuttingDown && ready: // it was sick, and only a fenced broker can be activated
+		return fence, "recovered", true
 	case b.State == raftmeta.Active && s.wantShutdown && (!s.patient || s.hasTurn):
 		return &raftmeta.BeginShutdown{ID: b.ID, Epoch: b.Epoch}, "stopping", true
 	case b.State == raftmeta.Active && s.beaten && s.wantFence:
-		return fence, "unwell", true
+		return fence, sickUnwell, true
+	case b.State == raftmeta.Active && s.sick != "":
+		return fence, s.sick, true
 	}
 	return nil, "", false
 }

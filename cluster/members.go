@@ -10,6 +10,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/chronik-stream/chronik/cluster/placement"
+	"github.com/chronik-stream/chronik/internal/base/deadline"
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
@@ -39,15 +40,8 @@ func (t *term) keepMembers(ctx context.Context) {
 	if members, err := t.meta.Members(); err == nil { // a broker may be removed before the first round
 		voterPolicy.observe(members, nil, t.c.n.o.Now())
 	}
-	ticker := time.NewTicker(healthInterval)
-	defer ticker.Stop()
 	var resigned time.Time
-	for {
-		select {
-		case <-ticker.C:
-		case <-ctx.Done():
-			return
-		}
+	for range deadline.Ticks(ctx, healthInterval) {
 		members, err := t.meta.Members()
 		if err != nil || t.over() {
 			continue

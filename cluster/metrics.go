@@ -49,7 +49,8 @@ func newMetrics(reg prometheus.Registerer) *metrics {
 	}
 }
 
-// showContact exports the time of the last contact with a Raft leader, which each iteration of beat records.
+// showContact exports the time of the last contact with a Raft leader, which each iteration of beat records, and the
+// broken links.
 func (n *Node) showContact() {
 	promauto.With(n.o.Registerer).NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "chronik_cluster_contact_age_seconds",
@@ -60,4 +61,8 @@ func (n *Node) showContact() {
 		}
 		return math.Inf(1)
 	})
+	promauto.With(n.o.Registerer).NewGaugeFunc(prometheus.GaugeOpts{
+		Name: "chronik_cluster_broken_links",
+		Help: "Nodes with which this node cannot exchange data, although a third node can with both. Above 0: check the network between them.",
+	}, func() float64 { return float64(len(n.BrokenLinks())) })
 }

@@ -59,7 +59,7 @@ func (n *Node) hasFixedPort() bool {
 // leader, the others send only heartbeats and fetches until they have elected another. Those suffice to keep a node from
 // founding a cluster alone. One of several initial voters ignores them: they may come from a voter that has finished first.
 func (n *Node) claimed(h hello, trusted bool) {
-	if !n.hasFixedPort() || !trusted && h.version == provingVersion { // release 0.5 may have the key without proving it
+	if !n.hasFixedPort() || !trusted {
 		return
 	}
 	meta := n.metadata()
@@ -68,7 +68,7 @@ func (n *Node) claimed(h hello, trusted bool) {
 	} else if meta == nil && n.o.BootstrapExpect == 1 {
 		n.claim.CompareAndSwap(nil, &h)
 	}
-	if meta == nil || h.kind != kindRaft || !trusted {
+	if meta == nil || h.kind != kindRaft {
 		return
 	}
 	if members, err := meta.Members(); err != nil || len(members) != 1 || members[0].ID != meta.ServerID() {

@@ -37,7 +37,6 @@ type Node struct {
 	yieldsUntil    atomic.Pointer[time.Time]  // see claimed; nil if the node does not yield
 	lastClaim      atomic.Pointer[datedClaim] // to which the node did not yield
 
-	earlier      earlierNodes
 	keysRequired atomic.Bool // see peerKeysFile
 	checkingKeys sync.Mutex  // held during checkKeys
 
@@ -45,6 +44,7 @@ type Node struct {
 
 	meta       atomic.Pointer[raftmeta.Node]
 	broker     brokerState
+	pings      pings
 	controller controller
 	changing   chan struct{} // holds a token while this node, as the leader, changes the Raft group
 
@@ -67,6 +67,7 @@ func Open(o Options) (*Node, error) {
 		changing: make(chan struct{}, 1),
 	}
 	n.broker.init()
+	n.pings.peers = map[int32]*pinged{}
 	n.showContact()
 	n.controller.init(n)
 	var err error
@@ -76,6 +77,7 @@ func Open(o Options) (*Node, error) {
 	}
 	n.life, n.end = context.WithCancel(context.Background())
 	n.peers = newPeers(o.PeerListener, o.PeerAdvertise, o.TLS, n.openKeyring(), o.Logger, n.self, n.find)
+	n.peers.dialFailed = n.pings.dialFailed
 	n.peers.mixed.Store(o.AllowPlaintext)
 	if o.MaxGreeting > 0 {
 		n.peers.maxGreeting.Store(int32(min(o.MaxGreeting, maxGreeting)))
@@ -100,6 +102,8 @@ func Open(o Options) (*Node, error) {
 	n.handlers[MethodPledge] = n.serveBootstrapVote
 	n.handlers[MethodOutcome] = n.serveOutcome
 	n.handlers[MethodHealth] = n.serveHealth
+	n.handlers[methodPing] = n.servePing
+	n.handlers[methodForward] = n.serveForward
 	if err := n.lookAround(); err != nil {
 		_ = n.gossip.leave(goodbye) // or for some seconds, the others would look for the original of a copy here
 		return nil, errors.Join(err, n.Close())
@@ -110,7 +114,7 @@ func Open(o Options) (*Node, error) {
 func (n *Node) openGossip() error {
 	self := member{
 		identity: n.self, run: uint64(time.Now().UnixNano()), clusterID: n.o.ClusterID,
-		peerAddress: n.peers.Address(), expect: n.o.BootstrapExpect, provesKey: true,
+		peerAddress: n.peers.Address(), expect: n.o.BootstrapExpect,
 	}
 	switch {
 	case len(self.peerAddress) > maxAddress:
@@ -121,7 +125,7 @@ func (n *Node) openGossip() error {
 		self.standing = standingVoted
 	}
 	var err error
-	n.gossip, err = openGossip(&n.o, self, n.metrics, &n.earlier)
+	n.gossip, err = openGossip(&n.o, self, n.metrics)
 	return err
 }
 
@@ -235,9 +239,15 @@ func (n *Node) OutOfTouch() bool { return n.outOfTouchFor(n.o.SessionTimeout) }
 
 // outOfTouchFor checks with Raft before it returns true. Heartbeats that are still waiting for a dead controller can
 // notice a contact up to a session late, so a new leader could otherwise be considered partitioned.
+//
+// Contact is of no use to a node that cannot apply the metadata log. From when such a node is excluded, it counts as one that
+// has just been fenced for its silence.
 func (n *Node) outOfTouchFor(limit time.Duration) bool {
 	if n.broker.contact.Load() == nil {
 		return false // not started: nothing is served yet
+	}
+	if e, stale := n.exclusion(); stale && n.o.Now().Sub(e.since)+n.o.SessionTimeout >= limit {
+		return true
 	}
 	silent := func() bool { return n.o.Now().Sub(*n.broker.contact.Load()) > limit }
 	if !silent() {
@@ -247,7 +257,7 @@ func (n *Node) outOfTouchFor(limit time.Duration) bool {
 	return silent()
 }
 
-// Run does the node's work until ctx ends: it sends heartbeats, and is the controller while this server
+// Run does the node's work until ctx ends: it sends heartbeats and pings, and is the controller while this server
 // leads the Raft group. When it returns, all that has stopped.
 func (n *Node) Run(ctx context.Context) error {
 	if n.metadata() == nil {
@@ -257,6 +267,10 @@ func (n *Node) Run(ctx context.Context) error {
 	group, ctx := errgroup.WithContext(ctx)
 	group.Go(func() error { return n.beat(ctx) })
 	group.Go(func() error { return n.controller.watch(ctx) })
+	group.Go(func() error {
+		n.keepPinging(ctx)
+		return nil
+	})
 	group.Go(func() error {
 		n.settleKeys(ctx)
 		return nil
@@ -306,15 +320,4 @@ func (n *Node) Close() error {
 		}
 	})
 	return err
-}
-
-// EarlierNodes returns the ids of the nodes that gossip shows to be alive with release 0.5 or older.
-func (n *Node) EarlierNodes() (ids []int32) {
-	members, _ := n.gossip.view()
-	for _, m := range members {
-		if !m.provesKey {
-			ids = append(ids, m.node)
-		}
-	}
-	return ids
 }

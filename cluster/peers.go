@@ -48,6 +48,7 @@ type Peers struct {
 	noTLSLog   lograte.Gate               // during a migration, every connection first tries TLS
 	noProofLog lograte.Gate               // a node with another key calls several times a second
 	connect    func(ctx context.Context, network, address string) (net.Conn, error)
+	dialFailed func(address string)
 	logger     *slog.Logger
 	clusterID  atomic.Pointer[uuid.ID]           // zero before the node has one
 	claimed    atomic.Pointer[func(hello, bool)] // see Node.claimed; may be nil
@@ -75,7 +76,7 @@ func newPeers(
 	}
 	p := &Peers{
 		listener: listener, advertise: advertise, logger: logger, self: self, locate: locate,
-		keys: keys, closed: make(chan struct{}),
+		keys: keys, closed: make(chan struct{}), dialFailed: func(string) {},
 	}
 	p.security.Store(security)
 	p.maxGreeting.Store(maxGreeting)
@@ -169,18 +170,14 @@ func (p *Peers) logRejection(conn net.Conn, err error) {
 
 // dial opens a connection of the given kind to another node's peer port. It succeeds only if the intended node
 // responds; the zero identity accepts any node.
-func (p *Peers) dial(ctx context.Context, kind byte, address string, to identity) (net.Conn, introduction, error) {
+func (p *Peers) dial(ctx context.Context, kind byte, address string, to identity) (_ net.Conn, _ introduction, err error) {
 	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
-	prove := len(p.keys.provable()) > 0 && !(p.keys.tolerant() && p.keys.isEarlier(address))
-	conn, met, err := p.dialOnce(ctx, kind, address, to, prove)
-	if prove && errors.Is(err, errUnknownHello) { // release 0.5; sayHello has checked that no key is needed
-		return p.dialOnce(ctx, kind, address, to, false)
-	}
-	return conn, met, err
-}
-
-func (p *Peers) dialOnce(ctx context.Context, kind byte, address string, to identity, prove bool) (net.Conn, introduction, error) {
+	defer func() {
+		if err != nil {
+			p.dialFailed(address)
+		}
+	}()
 	conn, err := p.open(ctx, address)
 	if err != nil {
 		return nil, introduction{}, err
@@ -188,7 +185,7 @@ func (p *Peers) dialOnce(ctx context.Context, kind byte, address string, to iden
 	stop := context.AfterFunc(ctx, func() { _ = conn.SetDeadline(time.Unix(1, 0)) })
 	defer stop()
 	deadline, _ := ctx.Deadline()
-	met, err := p.sayHello(conn, deadline, kind, to, prove)
+	met, err := p.sayHello(conn, deadline, kind, to)
 	if err != nil {
 		return nil, met, errors.Join(fmt.Errorf("peer %s: %w", address, err), conn.Close())
 	}

@@ -35,8 +35,8 @@ import (
 //
 // A node accepts more than its own key in two cases:
 //
-//   - Below raftmeta.SafeDefaultsLevel it also accepts noKey, because release 0.5 proves none. A node on a new directory does
-//     so only after gossip, which needs the key, has shown it a node of that release.
+//   - On a directory whose cluster is below raftmeta.SafeDefaultsLevel, it also accepts noKey until it has raised the level.
+//     The nodes of such a cluster may have different keys, and this one must read the metadata to name them.
 //   - After its key has changed, it accepts the earlier ones until gossip shows that all brokers have the new one. So one
 //     rolling restart rotates, adds or removes the key.
 const (
@@ -75,18 +75,16 @@ func sum(key []byte, label string, text []byte) []byte {
 
 // keyring decides which keys a peer port accepts, and closes the connections of a key when it stops accepting that.
 type keyring struct {
-	// tolerant reports whether noKey is accepted for the sake of release 0.5.
+	// tolerant reports whether noKey is accepted because of a low feature level.
 	tolerant func() bool
-	// isEarlier reports whether that release runs at a peer address. It would reject a hello of version 2, and log a warning.
-	isEarlier func(address string) bool
-	others    connSet // connections that have not proved the node's own key
+	others   connSet // connections that have not proved the node's own key
 
 	mu   sync.Mutex // guards keys
 	keys []peerKey  // the node's own first
 }
 
 func newKeyring(keys ...peerKey) *keyring {
-	return &keyring{keys: keys, tolerant: func() bool { return false }, isEarlier: func(string) bool { return false }}
+	return &keyring{keys: keys, tolerant: func() bool { return false }}
 }
 
 func (r *keyring) all() []peerKey {
@@ -194,8 +192,7 @@ func (n *Node) openKeyring() *keyring {
 		}
 	}
 	ring := newKeyring(keys...)
-	ring.tolerant = func() bool { return !n.requiresKeys() && (n.o.HasState || n.earlier.seen()) }
-	ring.isEarlier = n.earlier.runsAt
+	ring.tolerant = func() bool { return !n.requiresKeys() && n.o.HasState }
 	return ring
 }
 
@@ -246,12 +243,6 @@ func (n *Node) lackingKey() (ids []int32) {
 	return ids
 }
 
-// RequiresPeerKeys reports whether the node of a data directory has seen its cluster at the feature level from which peers must
-// prove the gossip key.
-func RequiresPeerKeys(fsys vfs.FS, dataDir string) bool {
-	return !vfs.Missing(fsys, filepath.Join(dataDir, peerKeysFile))
-}
-
 // HadGossipKey reports whether the last run of a data directory's node required its peers to prove a key.
 func HadGossipKey(fsys vfs.FS, dataDir string) bool {
 	keys, _ := readPeerKeys(fsys, dataDir) // openKeyring reports a corrupt file
@@ -291,33 +282,4 @@ func writePeerKeys(fsys vfs.FS, dataDir string, keys []peerKey) error {
 		text = fmt.Appendf(text, "%x\n", key)
 	}
 	return vfs.WriteFileAtomic(fsys, filepath.Join(dataDir, peerKeysFile), trailer.Comment.Append(text))
-}
-
-// earlierNodes holds the peer addresses at which gossip has seen nodes that prove no key. Its zero value is ready for use.
-type earlierNodes struct {
-	mu        sync.Mutex      // guards addresses
-	addresses map[string]bool // false once the node is upgraded
-}
-
-func (e *earlierNodes) note(m member) {
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	if e.addresses == nil {
-		e.addresses = map[string]bool{}
-	}
-	if e.addresses[m.peerAddress] || !m.provesKey && len(e.addresses) < maxLost {
-		e.addresses[m.peerAddress] = !m.provesKey
-	}
-}
-
-func (e *earlierNodes) seen() bool {
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	return len(e.addresses) > 0
-}
-
-func (e *earlierNodes) runsAt(address string) bool {
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	return e.addresses[address]
 }

@@ -102,7 +102,7 @@ func TestProofIsRequiredFromTheFeatureLevelOn(t *testing.T) {
 	if _, err := conn.Read(make([]byte, 1)); err != io.EOF {
 		t.Errorf("a connection without proof stays open: %v", err)
 	}
-	eventually(t, "the level is stored", func() bool { return RequiresPeerKeys(h.o.FS, p.dir) })
+	eventually(t, "the level is stored", func() bool { return HadGossipKey(h.o.FS, p.dir) })
 
 	for _, corrupt := range []bool{false, true} {
 		h.kill()

@@ -62,7 +62,7 @@ func (p *Peers) ProbeTLS(ctx context.Context, address string) error {
 		return err
 	}
 	deadline, _ := ctx.Deadline()
-	_, err = p.sayHello(conn, deadline, kindKafka, identity{}, false)
+	_, err = p.sayHello(conn, deadline, kindKafka, identity{})
 	_ = conn.Close() // the hello has already shown the result
 	return err
 }

@@ -9,6 +9,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/chronik-stream/chronik/internal/base/deadline"
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
@@ -37,16 +38,9 @@ func (p suspectPartition) preferred() []int32 {
 
 // recoverPartitions gives leaders to such partitions while the term lasts (replication.md 11.4).
 func (t *term) recoverPartitions(ctx context.Context) {
-	ticker := time.NewTicker(recoverInterval)
-	defer ticker.Stop()
 	seen := uint64(0)
 	waiting := map[partitionKey]bool{} // partitions whose wait was already logged
-	for {
-		select {
-		case <-ticker.C:
-		case <-ctx.Done():
-			return
-		}
+	for range deadline.Ticks(ctx, recoverInterval) {
 		im := t.meta.Image()
 		if im.Index() == seen && len(waiting) == 0 {
 			continue

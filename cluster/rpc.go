@@ -35,6 +35,8 @@ const (
 	// as JSON. Response: an array with a raftmeta.LogExtent for each partition, null if it is not open yet.
 	MethodLogExtents
 	MethodProduce // asks a leader to append batches that another node has received over HTTP; see internal/api/kafka
+	methodPing    // see ping
+	methodForward // makes a call for a node whose link to the recipient is broken; see serveForward
 
 	// MethodOfBroker is the first of the methods that share the lane of the broker, up to 255.
 	MethodOfBroker   Method = 64
@@ -177,7 +179,7 @@ func (n *Node) Call(ctx context.Context, address string, method Method, body []b
 	start := time.Now()
 	n.metrics.callsInFlight.Inc()
 	defer n.metrics.callsInFlight.Dec()
-	answer, err := n.call(ctx, address, method, body)
+	answer, err := n.callAround(ctx, address, method, body)
 	n.metrics.callSeconds.WithLabelValues(method.String()).Observe(time.Since(start).Seconds())
 	if err != nil {
 		n.metrics.callErrors.WithLabelValues(method.String()).Inc()
@@ -206,8 +208,8 @@ func (n *Node) callBroker(ctx context.Context, broker int32, method Method, body
 	return n.Call(ctx, address, method, body)
 }
 
-func (n *Node) call(ctx context.Context, address string, method Method, body []byte) ([]byte, error) {
-	links := n.lane(method).links
+func (n *Node) call(ctx context.Context, lane *lane, address string, method Method, body []byte) ([]byte, error) {
+	links := lane.links
 	link, err := links.take(ctx, address)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrNotSent, err)

@@ -45,6 +45,9 @@ func (n *Node) serveCall(r *wire.Request) {
 	}
 	method := Method(data[0])
 	handle, lane := n.handlers[method], n.lane(method)
+	if method == methodForward && len(data) > 1 {
+		lane = n.lane(Method(data[1]))
+	}
 	switch {
 	case handle == nil:
 		replyCall(r, nil, fmt.Errorf("%w: %d", ErrUnknownMethod, method))

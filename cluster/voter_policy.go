@@ -224,14 +224,10 @@ func votingRacks(im *raftmeta.Image) map[int32]string {
 	return racks
 }
 
-// drainingVoters returns the brokers that should give up their votes. There are none while a node runs release 0.5, which as
-// the controller would move the votes back.
+// drainingVoters returns the brokers that should give up their votes.
 func drainingVoters(im *raftmeta.Image) map[int32]bool {
 	draining := map[int32]bool{}
 	for b := range im.Brokers() {
-		if b.Levels.Max < raftmeta.SafeDefaultsLevel {
-			return nil
-		}
 		draining[b.ID] = b.Draining
 	}
 	return draining

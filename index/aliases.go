@@ -21,8 +21,8 @@ type aliasingCluster interface {
 	Aliases(tenant, pattern string) []AliasOf
 }
 
-// aliased returns the topics that who may read of the aliases that match a pattern. For who, an alias without any does not exist.
-func (s *Searcher) aliased(who Principal, pattern string) []AliasOf {
+// resolveAliases returns the topics that who may read of the aliases that match a pattern. For who, an alias without any does not exist.
+func (s *Searcher) resolveAliases(who Principal, pattern string) []AliasOf {
 	cluster, ok := s.o.Cluster.(aliasingCluster)
 	if !ok || strings.HasPrefix(pattern, `"`) {
 		return nil
@@ -40,17 +40,24 @@ func topicsIn(all []*Topic, list []AliasOf) (topics []*Topic) {
 	return topics
 }
 
-// OneTopic returns the topic that an alias stands for, or else the name itself. An alias of several topics is an error.
+// OneTopic returns the topic that an alias or the name of an index stands for, or else the name itself. An alias of several topics is an error.
 func (s *Searcher) OneTopic(ctx context.Context, who Principal, name string) (string, error) {
 	if strings.Contains(name, "*") {
 		return name, nil
 	}
 	s.expect(ctx, who, name)
-	switch list := s.aliased(who, name); len(list) {
+	switch list := s.resolveAliases(who, name); len(list) {
 	case 0:
+		all := s.o.Cluster.Topics(who.Tenant)
+		if s.o.Cluster.Exists(who.Tenant, name) {
+			return name, nil
+		}
+		if at := slices.IndexFunc(all, func(t *Topic) bool { return t.Index == name && s.mayInclude(who, t.Name) }); name != "" && at >= 0 {
+			return all[at].Name, nil
+		}
 		return name, nil
 	case 1:
 		return list[0].Topic.Name, nil
 	}
-	return "", refusef(dsl.IllegalArgument, "alias [%s] has more than one index, so it cannot name a single document: name the index", name)
+	return "", dsl.Errorf(dsl.IllegalArgument, "alias [%s] has more than one index, so it cannot name a single document: name the index", name)
 }

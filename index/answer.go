@@ -82,7 +82,7 @@ type Hit struct {
 
 // newHit returns a Hit with what r has besides its value. It keeps no reference to r, which may be a part of a peer's whole message.
 func newHit(topic string, partition int32, r *mapping.Record, score float64) *Hit {
-	kept := cloneRecord(&mapping.Record{Key: r.Key, Headers: r.Headers})
+	kept := (&mapping.Record{Key: r.Key, Headers: r.Headers}).Clone()
 	idHeader, identified := kept.IDHeader()
 	return &Hit{
 		Topic: topic, Partition: partition, Offset: r.Offset, Score: score, Timestamp: r.Timestamp, Undecoded: r.Undecoded,

@@ -2,13 +2,14 @@ package index
 
 import (
 	"context"
-	"errors"
 	"net/url"
 	"testing"
 	"time"
 
 	"github.com/chronik-stream/chronik/index/dsl"
 	"github.com/chronik-stream/chronik/index/indexer"
+	"github.com/chronik-stream/chronik/index/message"
+	"github.com/chronik-stream/chronik/internal/testkit/indexnode"
 	"github.com/chronik-stream/chronik/partition"
 	"github.com/chronik-stream/chronik/partition/core"
 	"github.com/chronik-stream/chronik/wire/record"
@@ -44,7 +45,7 @@ func TestUnconfirmedHighWatermark(t *testing.T) {
 	w.append(topic, 0, lines(0, 10)...)
 	w.indexed()
 	n := w.nodes[1]
-	replica := n.replicas[indexer.ID{Topic: topic.ID}]
+	replica := n.Replicas[indexer.ID{Topic: topic.ID}]
 	lead := func(epoch core.LeaderEpoch, isr ...int32) {
 		view := core.View{LeaderEpoch: epoch, Replicas: []int32{1, 3}, ISR: isr, MinISR: 1}
 		if err := replica.Lead(1, view, time.Now()); err != nil {
@@ -58,7 +59,7 @@ func TestUnconfirmedHighWatermark(t *testing.T) {
 	}
 	raw, err := batch.Build(nil)
 	if err == nil {
-		_, err = replica.Append(raw, partition.AcksAll, make(ack, 1))
+		_, err = replica.Append(raw, partition.AcksAll, make(indexnode.Ack, 1))
 	}
 	if err != nil {
 		t.Fatal(err)
@@ -93,24 +94,37 @@ func TestUnconfirmedHighWatermark(t *testing.T) {
 	}
 }
 
-// Releases before 0.3 can miss records without a warning, so searches neither go to their nodes nor come from them.
-func TestReleasesBeforeCommitReportsAreRejected(t *testing.T) {
+// A leader with stale metadata may have been replaced, so it cannot say what is committed, on whichever node the search arrives.
+func TestAStaleLeaderConfirmsNothing(t *testing.T) {
+	w := newWorld(t, 2)
+	w.append(w.topic("logs", "level:keyword", []int32{1}), 0, lines(0, 10)...)
+	w.indexed()
+	for _, stale := range []bool{true, false} {
+		w.nodes[1].stale.Store(stale)
+		for id, n := range w.nodes {
+			values := url.Values{"wait": {"hw"}, "wait_timeout": {"60ms"}}
+			a, err := n.searcher.Search(t.Context(), Request{Raw: dsl.Raw{Values: values}})
+			if err != nil || a.Partial() != stale {
+				t.Errorf("node %d, with a leader that is stale (%t): %+v, %v", id, stale, a, err)
+			}
+		}
+	}
+}
+
+// A node that does not report what is committed could miss records without a warning, so it gets no searches.
+func TestNodeWithoutAReportIsNotSearched(t *testing.T) {
 	w := newWorld(t, 2)
 	topic := w.topic("logs", "level:keyword", []int32{2})
 	w.append(topic, 0, lines(0, 10)...)
 	w.indexed()
 	w.breakNetwork(func(_ context.Context, _, _ int32, body []byte) error {
-		if body[1] == kindOf(&askingCommits{}) {
-			return errMessage
+		if body[1] == message.Kind(&message.StatusRequest{}) {
+			return message.ErrInvalid
 		}
 		t.Errorf("a node that rejects the request for its report got request %d", body[1])
 		return nil
 	})
 	if a := w.nodes[1].search(`{}`); !a.Partial() || a.Total != 0 {
 		t.Errorf("%d hits from %+v; want an incomplete result", a.Total, a.Shards)
-	}
-	const plainReport = 1
-	if _, err := w.nodes[2].searcher.Serve(t.Context(), []byte{wireVersion, plainReport}); !errors.Is(err, errMessage) {
-		t.Errorf("the request of release 0.2 for a report: %v; want %v", err, errMessage)
 	}
 }

@@ -6,11 +6,12 @@ import (
 
 	"github.com/chronik-stream/chronik/index/chunk"
 	"github.com/chronik-stream/chronik/index/indexer"
+	"github.com/chronik-stream/chronik/index/message"
 )
 
-// copySources lists the replicas from which this node may copy the index of a partition. The leader comes last, because
+// CopySources lists the replicas from which this node may copy the index of a partition. The leader comes last, because
 // it is busy with producers.
-func (s *Searcher) copySources(p indexer.Partition) (sources []indexer.Peer) {
+func (s *Searcher) CopySources(p indexer.Partition) (sources []indexer.Peer) {
 	topics := s.o.Cluster.Topics(p.Tenant)
 	i := slices.IndexFunc(topics, func(t *Topic) bool { return t.ID == p.ID.Topic })
 	if i < 0 || int(p.ID.Partition) >= len(topics[i].Partitions) {
@@ -37,7 +38,7 @@ type remoteShard struct {
 
 // Offer implements indexer.Peer.
 func (r remoteShard) Offer(ctx context.Context, offset int64) ([]byte, error) {
-	o, err := ask[offered](ctx, r.s, r.node, &offering{r.id, offset})
+	o, err := send[message.OfferResponse](ctx, r.s, r.node, &message.OfferRequest{ID: r.id, Offset: offset})
 	if err != nil {
 		return nil, err
 	}
@@ -46,27 +47,9 @@ func (r remoteShard) Offer(ctx context.Context, offset int64) ([]byte, error) {
 
 // Read implements indexer.Peer.
 func (r remoteShard) Read(ctx context.Context, p chunk.Piece) ([]byte, error) {
-	c, err := ask[copied](ctx, r.s, r.node, &copying{r.id, p})
+	c, err := send[message.CopyResponse](ctx, r.s, r.node, &message.CopyRequest{ID: r.id, Piece: p})
 	if err != nil {
 		return nil, err
 	}
 	return c.Data, nil
-}
-
-func (s *Searcher) offerHere(ctx context.Context, q *offering) (*offered, error) {
-	shard := s.o.Keeper.Shard(q.ID)
-	if shard == nil {
-		return &offered{}, nil
-	}
-	data, err := shard.Offer(ctx, q.Offset)
-	return &offered{data}, err
-}
-
-func (s *Searcher) copyHere(ctx context.Context, q *copying) (*copied, error) {
-	shard := s.o.Keeper.Shard(q.ID)
-	if shard == nil {
-		return &copied{}, nil
-	}
-	data, err := shard.Read(ctx, q.Piece)
-	return &copied{data}, err
 }

@@ -43,7 +43,7 @@ func (s *Searcher) Existing(ctx context.Context, who Principal, topic string, id
 	}
 	ctx, cancel := context.WithTimeout(ctx, existingWait)
 	defer cancel()
-	limits, found := s.settings().Request, map[string]Existing{}
+	limits, found := s.o.Settings().Request, map[string]Existing{}
 	search := func(body string, ids []string) ([]Hit, error) {
 		list, _ := json.Marshal(ids) // strings cannot fail
 		values := url.Values{

@@ -3,21 +3,13 @@ package index
 import (
 	"errors"
 	"fmt"
-
-	"github.com/chronik-stream/chronik/index/dsl"
-	"github.com/chronik-stream/chronik/internal/base/budget"
 )
 
 // The types of a *dsl.Error that this package adds, as Elasticsearch calls them.
 const (
 	IndexNotFound = "index_not_found_exception" // a named topic does not exist or is not searchable: status 404
 	Forbidden     = "security_exception"        // the caller may not read a named topic: status 403
-
-	CircuitBreaking = "circuit_breaking_exception" // the search does not fit into a node's memory budget: status 429
 )
-
-// ErrBusy means that too many searches are queued on the nodes involved. A retry may succeed.
-var ErrBusy = errors.New("too many searches wait (search.max.queue)")
 
 // ErrOutOfTouch means that ACLs are enforced and this node's metadata may be stale.
 var ErrOutOfTouch = errors.New("this node has no contact with the cluster, so its permissions may be stale: use another node")
@@ -36,18 +28,4 @@ func (e *PartialError) Error() string {
 		}
 	}
 	return "not all partitions could be searched"
-}
-
-func refusef(kind, format string, args ...any) error {
-	return &dsl.Error{Type: kind, Reason: fmt.Sprintf(format, args...)}
-}
-
-// breaker turns a rejection by the memory budget into a *dsl.Error, which ends the whole search and can be sent between
-// nodes. Other errors are returned as they are.
-func breaker(err error) error {
-	var exceeded *budget.ExceededError
-	if !errors.As(err, &exceeded) {
-		return err
-	}
-	return refusef(CircuitBreaking, "data too large: %v", exceeded)
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"sync"
@@ -13,12 +14,15 @@ import (
 	"github.com/chronik-stream/chronik/index/exec"
 	"github.com/chronik-stream/chronik/index/indexer"
 	"github.com/chronik-stream/chronik/index/mapping"
+	"github.com/chronik-stream/chronik/index/message"
 )
 
 const (
-	// answerGrace is how long after a search's deadline the nodes' responses are still accepted. They send what they
+	// responseGrace is how long after a search's deadline the nodes' responses are still accepted. They send what they
 	// have found by the deadline.
-	answerGrace = 500 * time.Millisecond
+	responseGrace = 500 * time.Millisecond
+	// aggregationGrace is how long after the deadline merging the aggregations may take.
+	aggregationGrace = 900 * time.Millisecond
 	// fetchGrace is how long after the deadline reading the records of a page may take.
 	fetchGrace = 2 * time.Second
 
@@ -30,8 +34,8 @@ const (
 	aliasCost = 80
 )
 
-// gathering is a search that this node coordinates.
-type gathering struct {
+// distributedSearch is a search that this node coordinates.
+type distributedSearch struct {
 	s        *Searcher
 	who      Principal
 	settings Settings
@@ -42,84 +46,84 @@ type gathering struct {
 	mappings map[string]*mapping.Mapping // by topic, as plans
 	plans    map[string]*exec.Plan
 	targets  []*target            // by topic and partition
-	needs    map[indexer.ID]int64 // the offsets that wait waits for; aim computes the missing ones
+	needs    map[indexer.ID]int64 // the offsets that wait waits for; chooseReplicas computes the missing ones
 	timedOut bool
 
 	part   bool // see Request
 	lookup *Lookup
 
 	unplanned int64 // the memory in use before the plans
-	misfit    error // why the search fits no topic; set while it waits for new records that may change that
+	mismatch  error // why the search fits no topic; set while it waits for new records that may change that
 }
 
-// newGathering parses a request, and determines which nodes can serve it.
-func (s *Searcher) newGathering(ctx context.Context, r Request) (*gathering, error) {
-	g := &gathering{s: s, who: r.Who, settings: s.settings(), raw: r.Raw, part: r.Part, lookup: r.lookup}
-	g.settings.Chunk.Memory = r.Memory
+// newDistributedSearch parses a request, and determines which nodes can serve it.
+func (s *Searcher) newDistributedSearch(ctx context.Context, r Request) (*distributedSearch, error) {
+	d := &distributedSearch{s: s, who: r.Who, settings: s.o.Settings(), raw: r.Raw, part: r.Part, lookup: r.lookup}
+	d.settings.Chunk.Memory = r.Memory
 	err := r.Memory.Add(r.Raw.Cost())
 	if err != nil {
 		return nil, err
 	}
-	g.search, err = r.Raw.Parse(g.settings.Request, cmp.Or(r.Now, s.o.Now()))
+	d.search, err = r.Raw.Parse(d.settings.Request, cmp.Or(r.Now, s.o.Now()))
 	if err != nil {
 		return nil, err
 	}
 	patterns := r.Topics
-	if len(g.search.Options.Indices) > 0 {
-		patterns = g.search.Options.Indices
+	if len(d.search.Options.Indices) > 0 {
+		patterns = d.search.Options.Indices
 	}
-	g.topics, err = s.resolve(ctx, r.Who, patterns, g.search.Options)
+	d.topics, err = s.resolve(ctx, r.Who, patterns, d.search.Options)
 	if err != nil {
 		return nil, err
 	}
-	if err := oneTopicWhereNoneIsNamed(g.search, g.topics); err != nil {
+	if err := oneTopicWhereNoneIsNamed(d.search, d.topics); err != nil {
 		return nil, err
 	}
-	for _, t := range g.topics {
+	for _, t := range d.topics {
 		if err := r.Memory.Add(partitionCost * int64(len(t.Partitions))); err != nil {
 			return nil, err
 		}
 	}
-	g.unplanned = r.Memory.Used()
+	d.unplanned = r.Memory.Used()
 	age := maxAge
-	if g.search.WaitHighWatermark {
+	if d.search.WaitHighWatermark {
 		age = 0
 	}
-	s.peers.need(ctx, s.others(g.topics), age)
+	s.peers.need(ctx, s.others(d.topics), age)
 	// A field may have been learned just now, or an index opened.
-	err = g.plan()
-	if err != nil || !g.aim() || len(g.unknown()) > 0 {
-		err = g.planAgain(ctx, freshAge)
-		g.aim()
+	err = d.plan()
+	if err != nil || !d.chooseReplicas() || len(d.unknown()) > 0 {
+		err = d.planAgain(ctx, freshAge)
+		d.chooseReplicas()
 	}
-	return g, err
+	return d, err
 }
 
 // planAgain plans again, with learned fields that are at most age old.
-func (g *gathering) planAgain(ctx context.Context, age time.Duration) error {
-	g.s.peers.need(ctx, g.s.others(g.topics), age)
-	g.settings.Chunk.Memory.Rewind(g.unplanned)
-	return g.plan()
+func (d *distributedSearch) planAgain(ctx context.Context, age time.Duration) error {
+	d.s.peers.need(ctx, d.s.others(d.topics), age)
+	d.settings.Chunk.Memory.Rewind(d.unplanned)
+	return d.plan()
 }
 
 // waitAndPlan waits for the indexes. The records that they add meanwhile may have new fields, or values of new types,
 // so only then is a search rejected for a field that it does not fit.
-func (g *gathering) waitAndPlan(ctx context.Context) error {
-	waited := g.wait(ctx)
-	dynamic := slices.ContainsFunc(g.topics, func(t *Topic) bool { return len(g.plans[t.Name].DynamicFields()) > 0 })
-	if waited && (dynamic || g.misfit != nil) {
-		if err := g.planAgain(ctx, 0); err != nil {
+func (d *distributedSearch) waitAndPlan(ctx context.Context) error {
+	waited := d.wait(ctx)
+	dynamic := slices.ContainsFunc(d.topics, func(t *Topic) bool { return len(d.plans[t.Name].DynamicFields()) > 0 })
+	if waited && (dynamic || d.mismatch != nil) {
+		if err := d.planAgain(ctx, 0); err != nil {
 			return err
 		}
 	}
-	return g.misfit
+	return d.mismatch
 }
 
 // oneTopicWhereNoneIsNamed rejects offsets that could refer to more than one topic.
 func oneTopicWhereNoneIsNamed(search *dsl.Search, topics []*Topic) error {
 	unnamed := func(p dsl.PartitionOffset) bool { return p.Topic == "" }
 	if len(topics) > 1 && (slices.ContainsFunc(search.MinOffset, unnamed) || slices.ContainsFunc(search.MaxOffset, unnamed)) {
-		return refusef(dsl.IllegalArgument, "min_offset and max_offset must name the topic, as in topic:partition:offset, where %d are searched", len(topics))
+		return dsl.Errorf(dsl.IllegalArgument, "min_offset and max_offset must name the topic, as in topic:partition:offset, where %d are searched", len(topics))
 	}
 	return nil
 }
@@ -142,70 +146,70 @@ func (s *Searcher) others(topics []*Topic) (nodes []int32) {
 
 // plan validates the search against every topic. If a field has different kinds in different topics, the search need fit
 // only one, and the others have no matching values.
-func (g *gathering) plan() error {
-	g.learned, g.mappings, g.plans = map[*Topic][]mapping.Field{}, map[string]*mapping.Mapping{}, map[string]*exec.Plan{}
-	var refusal error
-	for _, t := range g.topics {
-		g.learned[t] = g.s.learned(t)
-		if err := g.settings.Chunk.Memory.Add(fieldCost * int64(len(t.Config.Fields)+len(g.learned[t]))); err != nil {
+func (d *distributedSearch) plan() error {
+	d.learned, d.mappings, d.plans = map[*Topic][]mapping.Field{}, map[string]*mapping.Mapping{}, map[string]*exec.Plan{}
+	var rejection error
+	for _, t := range d.topics {
+		d.learned[t] = d.s.learned(t)
+		if err := d.settings.Chunk.Memory.Add(fieldCost * int64(len(t.Config.Fields)+len(d.learned[t]))); err != nil {
 			return err
 		}
-		g.mappings[t.Name] = mapping.NewMapping(t.Config).With(g.learned[t])
-		plan, err := exec.NewPlan(g.search, t.Name, g.mappings[t.Name], g.settings.Chunk)
-		if full := g.settings.Chunk.Memory.Err(); full != nil {
+		d.mappings[t.Name] = mapping.NewMapping(t.Config).With(d.learned[t])
+		plan, err := exec.NewPlan(d.search, t.Name, d.mappings[t.Name], d.settings.Chunk)
+		if full := d.settings.Chunk.Memory.Err(); full != nil {
 			return full
 		}
 		if err != nil {
-			refusal = cmp.Or(refusal, err)
+			rejection = cmp.Or(rejection, err)
 			continue
 		}
-		g.plans[t.Name] = plan
+		d.plans[t.Name] = plan
 	}
-	g.misfit = nil
-	if refusal != nil && len(g.plans) == 0 && !g.part && !slices.ContainsFunc(g.topics, g.s.stillLearning) {
-		g.misfit = refusal
-		if !g.search.WaitHighWatermark && len(g.search.MinOffset) == 0 {
-			return refusal
+	d.mismatch = nil
+	if rejection != nil && len(d.plans) == 0 && !d.part && !slices.ContainsFunc(d.topics, d.s.stillLearning) {
+		d.mismatch = rejection
+		if !d.search.WaitHighWatermark && len(d.search.MinOffset) == 0 {
+			return rejection
 		}
 	}
-	for _, t := range g.topics {
-		if g.plans[t.Name] != nil {
+	for _, t := range d.topics {
+		if d.plans[t.Name] != nil {
 			continue
 		}
-		plan, err := exec.NewPartPlan(g.search, t.Name, g.mappings[t.Name], g.settings.Chunk)
+		plan, err := exec.NewPartPlan(d.search, t.Name, d.mappings[t.Name], d.settings.Chunk)
 		if err != nil {
 			return err
 		}
-		g.plans[t.Name] = plan
+		d.plans[t.Name] = plan
 	}
-	plans := make([]*exec.Plan, len(g.topics))
-	for i, t := range g.topics {
-		plans[i] = g.plans[t.Name]
+	plans := make([]*exec.Plan, len(d.topics))
+	for i, t := range d.topics {
+		plans[i] = d.plans[t.Name]
 	}
-	if g.search.Aliases == nil && slices.ContainsFunc(plans, (*exec.Plan).NeedsAliases) { // few searches do, and there may be many
-		return g.planWithAliases()
+	if d.search.Aliases == nil && slices.ContainsFunc(plans, (*exec.Plan).NeedsAliases) { // few searches do, and there may be many
+		return d.planWithAliases()
 	}
 	return exec.CheckTypes(plans)
 }
 
 // planWithAliases plans again, with the aliases of the topics that the user may read.
-func (g *gathering) planWithAliases() error {
-	all, memory := g.s.aliased(g.who, "*"), g.settings.Chunk.Memory
-	memory.Rewind(g.unplanned)
+func (d *distributedSearch) planWithAliases() error {
+	all, memory := d.s.resolveAliases(d.who, "*"), d.settings.Chunk.Memory
+	memory.Rewind(d.unplanned)
 	if err := memory.Add(aliasCost * int64(len(all))); err != nil {
 		return err
 	}
-	g.unplanned, g.search.Aliases = memory.Used(), map[string][]string{}
+	d.unplanned, d.search.Aliases = memory.Used(), map[string][]string{}
 	for _, a := range all {
-		g.search.Aliases[a.Topic.Name] = append(g.search.Aliases[a.Topic.Name], a.Alias)
+		d.search.Aliases[a.Topic.Name] = append(d.search.Aliases[a.Topic.Name], a.Alias)
 	}
-	return g.plan()
+	return d.plan()
 }
 
 // stillLearning reports whether t has records whose fields are not known yet, because a partition's index is being
 // built. A search that seems not to fit the fields is then incomplete rather than wrong.
 func (s *Searcher) stillLearning(t *Topic) bool {
-	complete := func(r replica) bool { return r.known && len(r.Missing) == 0 && r.Lag <= tolerableLag }
+	complete := func(r replica) bool { return r.known && len(r.Missing) == 0 && r.Lag <= message.TolerableLag }
 	for i := range t.Partitions {
 		if t.Config.Dynamic && !slices.ContainsFunc(s.replicas(t, int32(i)), complete) {
 			return true
@@ -215,12 +219,12 @@ func (s *Searcher) stillLearning(t *Topic) bool {
 }
 
 // unknown lists the fields that the search names and none of its topics has.
-func (g *gathering) unknown() (names []string) {
-	if g.part {
+func (d *distributedSearch) unknown() (names []string) {
+	if d.part {
 		return nil
 	}
-	for i, t := range g.topics {
-		of := g.plans[t.Name].Unknown()
+	for i, t := range d.topics {
+		of := d.plans[t.Name].Unknown()
 		if i == 0 {
 			names = of
 		}
@@ -231,14 +235,14 @@ func (g *gathering) unknown() (names []string) {
 
 // stillUnknown reevaluates unknown after the search. The plans are older than the result, and the indexes may have
 // learned a field while the search waited for them.
-func (g *gathering) stillUnknown(ctx context.Context) []string {
-	names := g.unknown()
+func (d *distributedSearch) stillUnknown(ctx context.Context) []string {
+	names := d.unknown()
 	if len(names) == 0 {
 		return names
 	}
-	g.s.peers.need(ctx, g.s.others(g.topics), 0)
-	for _, t := range g.topics {
-		m := mapping.NewMapping(t.Config).With(g.s.learned(t))
+	d.s.peers.need(ctx, d.s.others(d.topics), 0)
+	for _, t := range d.topics {
+		m := mapping.NewMapping(t.Config).With(d.s.learned(t))
 		names = slices.DeleteFunc(names, func(name string) bool {
 			_, known := m.Field(name)
 			return known || (strings.Contains(name, "*") && len(m.Expand(name)) > 0)
@@ -247,35 +251,45 @@ func (g *gathering) stillUnknown(ctx context.Context) []string {
 	return names
 }
 
-// aim lists the partitions to search and chooses a replica for each. It reports whether all of them have one.
-func (g *gathering) aim() (all bool) {
-	g.targets, all = nil, true
-	for _, t := range g.topics {
+// chooseReplicas lists the partitions to search and chooses a replica for each. It reports whether all of them have one.
+func (d *distributedSearch) chooseReplicas() (all bool) {
+	d.targets, all = nil, true
+	for _, t := range d.topics {
 		for i := range t.Partitions {
 			partition := int32(i)
-			if !wanted(g.search, partition, len(t.Partitions)) {
+			if !wanted(d.search, partition, len(t.Partitions)) {
 				continue
 			}
 			one := &target{topic: t, id: indexer.ID{Topic: t.ID, Partition: partition}, node: noNode}
-			need, known := g.needs[one.id]
+			need, known := d.needs[one.id]
 			if !known {
-				commits := func() []indexer.Commit { return g.s.commits(t, partition) }
-				need, known = needed(g.search, t.Name, partition, commits)
+				commits := func() []indexer.Commit { return d.s.commits(t, partition) }
+				need, known = needed(d.search, t.Name, partition, commits)
 			}
 			one.need, one.unconfirmed = need, !known
 			c := choice{
-				self: g.s.o.Cluster.NodeID(), id: one.id, need: one.need, preference: g.search.Options.Preference,
+				self: d.s.o.Cluster.NodeID(), id: one.id, need: one.need, preference: d.search.Options.Preference,
 				latest: t.Config.Start == mapping.StartLatest,
 			}
-			one.replicas = c.order(g.s.replicas(t, partition))
+			one.replicas = c.order(d.s.replicas(t, partition))
 			if !one.next() {
-				one.finished = finished{Absent: true, Failure: "no replica that is in sync has an index of it"}
+				one.PartitionResult = message.PartitionResult{Absent: true, Failure: d.s.whyNoReplica(t.Partitions[i])}
 				all = false
 			}
-			g.targets = append(g.targets, one)
+			d.targets = append(d.targets, one)
 		}
 	}
 	return all
+}
+
+// whyNoReplica explains that no replica of a partition is known to have an index.
+func (s *Searcher) whyNoReplica(r Replicas) string {
+	for _, node := range r.ISR {
+		if k := s.peers.of(node); k != nil && k.err != nil {
+			return fmt.Sprintf("node %d has not reported its indexes: %v", node, k.err)
+		}
+	}
+	return "no replica that is in sync has an index of it"
 }
 
 // wanted reports whether a search includes a partition.
@@ -302,10 +316,9 @@ func (s *Searcher) replicas(t *Topic, partition int32) (all []replica) {
 // not been polled.
 func (s *Searcher) status(id indexer.ID, node int32) (st indexer.Status, known bool) {
 	if node == s.o.Cluster.NodeID() {
-		if shard := s.o.Keeper.Shard(id); shard != nil {
-			return shard.Status(), true
-		}
-	} else if k := s.peers.of(node); k != nil {
+		return s.o.Local.Status(id)
+	}
+	if k := s.peers.of(node); k != nil {
 		st, known = k.shards[id]
 	}
 	return st, known
@@ -314,82 +327,80 @@ func (s *Searcher) status(id indexer.ID, node int32) (st indexer.Status, known b
 // learned returns the fields that any node has learned for a topic.
 func (s *Searcher) learned(t *Topic) (fields []mapping.Field) {
 	for i := range t.Partitions {
-		if shard := s.o.Keeper.Shard(indexer.ID{Topic: t.ID, Partition: int32(i)}); shard != nil {
-			fields = union(fields, taught(shard))
-		}
+		fields = message.UnionFields(fields, s.o.Local.Learned(indexer.ID{Topic: t.ID, Partition: int32(i)}))
 	}
 	for _, node := range s.others([]*Topic{t}) {
 		if k := s.peers.of(node); k != nil {
-			fields = union(fields, k.learned[t.ID])
+			fields = message.UnionFields(fields, k.learned[t.ID])
 		}
 	}
 	return fields
 }
 
 // gather runs the search on all nodes and merges their results.
-func (g *gathering) gather(ctx context.Context, deadline time.Time) (*exec.Partial, error) {
-	ctx, cancel := context.WithDeadline(ctx, deadline.Add(answerGrace))
+func (d *distributedSearch) gather(ctx context.Context, deadline time.Time) (*exec.Partial, error) {
+	ctx, cancel := context.WithDeadline(ctx, deadline.Add(responseGrace))
 	defer cancel()
 	var statistics []byte
-	scores := g.needsStatistics()
-	alone := scores && !slices.ContainsFunc(g.targets, func(t *target) bool {
-		return t.node != g.s.o.Cluster.NodeID() || len(t.replicas) > 0
+	scores := d.needsStatistics()
+	alone := scores && !slices.ContainsFunc(d.targets, func(t *target) bool {
+		return t.node != d.s.o.Cluster.NodeID() || len(t.replicas) > 0
 	})
 	if scores && !alone {
 		var err error
-		statistics, err = g.statistics(ctx, deadline)
+		statistics, err = d.statistics(ctx, deadline)
 		if err != nil {
 			return nil, err
 		}
 	}
 	var decoding sync.Mutex // guards the Meter
-	parts := make([]*exec.Partial, 0, len(g.plans))
-	for _, plan := range g.plans {
+	parts := make([]*exec.Partial, 0, len(d.plans))
+	for _, plan := range d.plans {
 		parts = append(parts, plan.Nothing())
 	}
-	err := g.s.scatter(ctx, g.targets, func(ctx context.Context, e *errand) (*reply, error) {
-		q := g.question(e, deadline, false, statistics)
-		q.alone = alone
-		f, err := g.ask(ctx, e, q)
+	err := d.s.scatter(ctx, d.targets, d.progressRequest(), func(ctx context.Context, e *nodeRequest) (*reply, error) {
+		q := d.newRequest(e, deadline, false, statistics)
+		q.OnlyNode = alone
+		f, err := d.send(ctx, e, q)
 		if err != nil {
 			return nil, err
 		}
 		decoding.Lock()
 		defer decoding.Unlock()
-		one, err := exec.DecodePartial(g.search, g.settings.Chunk, f.Found)
-		return g.reply(f, func() { parts = append(parts, one) }), breaker(err)
+		one, err := exec.DecodePartial(d.search, d.settings.Chunk, f.Found)
+		return d.reply(f, func() { parts = append(parts, one) }), message.Breaker(err)
 	})
 	if err != nil {
 		return nil, err
 	}
-	g.timedOut = g.timedOut || errors.Is(ctx.Err(), context.DeadlineExceeded)
-	if slices.ContainsFunc(g.targets, func(t *target) bool { return t.Absent && t.busy }) {
-		return nil, ErrBusy
+	d.timedOut = d.timedOut || errors.Is(ctx.Err(), context.DeadlineExceeded)
+	if slices.ContainsFunc(d.targets, func(t *target) bool { return t.Absent && t.busy }) {
+		return nil, message.ErrBusy
 	}
-	return exec.Merge(g.search, g.settings.Chunk, parts...)
+	return exec.Merge(d.search, parts...), nil
 }
 
 // statistics gathers the term statistics that make scores consistent. It takes at most half of the time, so that a
 // hanging node leaves the others time to search.
-func (g *gathering) statistics(ctx context.Context, deadline time.Time) ([]byte, error) {
+func (d *distributedSearch) statistics(ctx context.Context, deadline time.Time) ([]byte, error) {
 	left := time.Until(deadline)
 	ctx, cancel := context.WithTimeout(ctx, left/2)
 	defer cancel()
 	all := exec.NewStatistics()
-	err := g.s.scatter(ctx, g.targets, func(ctx context.Context, e *errand) (*reply, error) {
-		f, err := g.ask(ctx, e, g.question(e, deadline.Add(-2*left/3), true, nil))
+	err := d.s.scatter(ctx, d.targets, d.progressRequest(), func(ctx context.Context, e *nodeRequest) (*reply, error) {
+		f, err := d.send(ctx, e, d.newRequest(e, deadline.Add(-2*left/3), true, nil))
 		if err != nil {
 			return nil, err
 		}
 		one, err := exec.DecodeStatistics(f.Found)
-		return g.reply(f, func() { all.Merge(one) }), err
+		return d.reply(f, func() { all.Merge(one) }), err
 	})
-	g.timedOut = g.timedOut || errors.Is(ctx.Err(), context.DeadlineExceeded)
+	d.timedOut = d.timedOut || errors.Is(ctx.Err(), context.DeadlineExceeded)
 	return all.Append(nil), err
 }
 
-func (g *gathering) needsStatistics() bool {
-	for _, plan := range g.plans {
+func (d *distributedSearch) needsStatistics() bool {
+	for _, plan := range d.plans {
 		if plan.NeedsStatistics() {
 			return true
 		}
@@ -397,14 +408,15 @@ func (g *gathering) needsStatistics() bool {
 	return false
 }
 
-func (g *gathering) question(e *errand, deadline time.Time, counting bool, statistics []byte) *question {
-	q := &question{
-		Now: g.search.Now.UnixNano(), Left: time.Until(deadline), Raw: g.raw, Counting: counting, Statistics: statistics, Spare: e.spare, search: g.search,
+func (d *distributedSearch) newRequest(e *nodeRequest, deadline time.Time, counting bool, statistics []byte) *message.SearchRequest {
+	q := &message.SearchRequest{
+		Now: d.search.Now.UnixNano(), Left: time.Until(deadline), Raw: d.raw, Counting: counting, Statistics: statistics, Hedge: e.hedge, Parsed: d.search,
+		AllTerms: d.settings.Chunk.AllTerms, Candidates: d.settings.Chunk.Candidates,
 	}
 	for _, t := range e.targets { // they are sorted by topic
 		if n := len(q.Topics); n == 0 || q.Topics[n-1].ID != t.topic.ID {
 			name := t.topic.Name
-			q.Topics = append(q.Topics, topicPart{ID: t.topic.ID, Name: name, Learned: g.learned[t.topic], Aliases: g.search.Aliases[name]})
+			q.Topics = append(q.Topics, message.TopicPartitions{ID: t.topic.ID, Name: name, Learned: d.learned[t.topic], Aliases: d.search.Aliases[name]})
 		}
 		last := &q.Topics[len(q.Topics)-1]
 		last.Partitions = append(last.Partitions, t.id.Partition)
@@ -412,30 +424,34 @@ func (g *gathering) question(e *errand, deadline time.Time, counting bool, stati
 	return q
 }
 
-// ask runs the search for a node's targets on that node.
-func (g *gathering) ask(ctx context.Context, e *errand, q *question) (*finding, error) {
-	f, err := g.s.askFor(ctx, g.who.Tenant, e.node, q)
+func (d *distributedSearch) progressRequest() *message.ProgressRequest {
+	return &message.ProgressRequest{Now: d.search.Now.UnixNano()}
+}
+
+// send runs the search for a node's targets on that node.
+func (d *distributedSearch) send(ctx context.Context, e *nodeRequest, q *message.SearchRequest) (*message.SearchResponse, error) {
+	f, err := d.s.sendSearch(ctx, d.who.Tenant, e.node, q)
 	if err != nil {
 		return nil, err
 	}
 	if len(f.Parts) != len(e.targets) {
-		return nil, errMessage
+		return nil, message.ErrInvalid
 	}
 	for i, t := range e.targets {
 		switch p := &f.Parts[i]; {
 		case p.End < t.need:
-			p.fail("offsets from %d on are not indexed yet, and were waited for up to %d", p.End, t.need-1)
+			p.Fail("offsets from %d on are not indexed yet, and were waited for up to %d", p.End, t.need-1)
 		case t.unconfirmed:
-			p.fail("no leader has confirmed the high watermark, so records from offset %d on may be missing", p.End)
+			p.Fail("no leader has confirmed the high watermark, so records from offset %d on may be missing", p.End)
 		}
 	}
 	return f, nil
 }
 
-// reply converts a finding for scatter. take merges the finding with the others.
-func (g *gathering) reply(f *finding, take func()) *reply {
+// reply converts a response for scatter. take merges it with the others.
+func (d *distributedSearch) reply(f *message.SearchResponse, take func()) *reply {
 	return &reply{parts: f.Parts, keep: func() {
 		take()
-		g.timedOut = g.timedOut || f.TimedOut
+		d.timedOut = d.timedOut || f.TimedOut
 	}}
 }

@@ -3,7 +3,6 @@ package index
 import (
 	"context"
 	"fmt"
-	"path/filepath"
 	"testing"
 	"time"
 
@@ -23,14 +22,14 @@ func TestSearchNeedsOnlySomeDiscardedChunks(t *testing.T) {
 	}
 	w.indexed()
 	n.stop()
-	indextest.Relabel(t, filepath.Join(n.path, "index"))
+	indextest.Relabel(t, n.IndexDir)
 	w.topics = nil // so that the node starts without indexing
 	n.start()
 	w.topics = []*Topic{logs}
 	n.keepActive(logs, 0, false)
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 	defer cancel()
-	shard := n.shard(ctx, indexer.ID{Topic: logs.ID})
+	shard := n.Shard(ctx, indexer.ID{Topic: logs.ID})
 
 	between := func(field string, from, to int64) string {
 		return fmt.Sprintf(`{"query":{"range":{%q:{"gte":%d,"lte":%d}}}}`, field, from, to)

@@ -42,7 +42,7 @@ type Found struct {
 
 // Lookup returns a result for each key. It finds all keys in the same few searches.
 func (s *Searcher) Lookup(ctx context.Context, l Lookup, keys ...[]byte) []Found {
-	k := &keySearch{Lookup: l, history: !s.o.Mixed(), latest: map[string][]Hit{}, decided: map[keyIn]bool{}, skipped: []string{}}
+	k := &keySearch{Lookup: l, latest: map[string][]Hit{}, decided: map[keyIn]bool{}, skipped: []string{}}
 	err := s.lookUp(ctx, k, keys)
 	results := make([]Found, len(keys))
 	for i, key := range keys {
@@ -69,9 +69,9 @@ func (s *Searcher) lookUp(ctx context.Context, k *keySearch, keys [][]byte) (err
 		}
 	}
 	if len(k.partitions) == 0 {
-		return refusef(dsl.IllegalArgument, "topic [%s] has no partition %d", k.topic.Name, *k.Partition)
+		return dsl.Errorf(dsl.IllegalArgument, "topic [%s] has no partition %d", k.topic.Name, *k.Partition)
 	}
-	settings := s.settings()
+	settings := s.o.Settings()
 	for some := range slices.Chunk(keys, max(1, min(settings.Request.MaxTerms, settings.Request.MaxResultWindow-1, maxLookupKeys))) {
 		k.pending = map[string]bool{}
 		for _, key := range some {
@@ -118,13 +118,13 @@ func (s *Searcher) lookUpOnce(ctx context.Context, k *keySearch, settings Settin
 // keyedTopic returns the topic of a lookup if its keys are indexed.
 func (s *Searcher) keyedTopic(ctx context.Context, l Lookup) (*Topic, error) {
 	t, err := s.topic(ctx, l.Who, l.Topic)
-	refusal, _ := errors.AsType[*dsl.Error](err)
+	rejection, _ := errors.AsType[*dsl.Error](err)
 	switch {
-	case refusal != nil && refusal.Type == IndexNotFound && s.o.Cluster.Exists(l.Who.Tenant, l.Topic):
-		return nil, refusef(dsl.IllegalArgument, "topic [%s] is not indexed: set search.enable=true search.format=none "+
+	case rejection != nil && rejection.Type == IndexNotFound && s.o.Cluster.Exists(l.Who.Tenant, l.Topic):
+		return nil, dsl.Errorf(dsl.IllegalArgument, "topic [%s] is not indexed: set search.enable=true search.format=none "+
 			"to index its keys without its values", l.Topic)
 	case err == nil && !t.Config.Key && !(l.IsID && t.Config.HasVersions()):
-		return nil, refusef(dsl.IllegalArgument, "the keys of topic [%s] are not indexed: set search.key=true. With "+
+		return nil, dsl.Errorf(dsl.IllegalArgument, "the keys of topic [%s] are not indexed: set search.key=true. With "+
 			"search.enable=true search.format=none, only the keys are indexed", l.Topic)
 	}
 	return t, err
@@ -140,7 +140,6 @@ type keySearch struct {
 	Lookup
 	topic      *Topic
 	partitions []int32
-	history    bool            // searches need that parameter to see every record
 	pending    map[string]bool // the keys that may have further records
 	decided    map[keyIn]bool  // the last record is known
 	skipped    []string        // the places of hits whose record is gone, or has another key with the same term
@@ -189,12 +188,10 @@ func (k *keySearch) request(limits dsl.Limits) Request {
 	values := url.Values{
 		"wait": {"hw"}, "allow_partial_search_results": {"false"}, "partition": {strings.Join(partitions, ",")},
 		"sort": {"_offset:desc"}, "size": {fmt.Sprint(min(size, limits.MaxResultWindow))}, "track_total_hits": {"false"},
+		"history": {"true"}, // a replaced record or a tombstone can be the last one with its key
 	}
 	if k.Before != "" {
 		values.Set("before", k.Before)
-	}
-	if k.history {
-		values.Set("history", "true")
 	}
 	body, _ := json.Marshal(object{ // strings and numbers cannot fail
 		"query":    object{"bool": object{"filter": object{"terms": object{field: terms}}, "must_not": unwanted}},
@@ -233,9 +230,9 @@ func (k *keySearch) keep(key string, h Hit) {
 	slices.SortFunc(latest, func(a, b Hit) int {
 		return cmp.Or(cmp.Compare(b.Timestamp, a.Timestamp), cmp.Compare(a.Partition, b.Partition))
 	})
-	k.bytes += shownCost + h.size()
+	k.bytes += hitCost + h.size()
 	if !k.Whole && len(latest) > 1 {
-		k.bytes -= shownCost + latest[1].size()
+		k.bytes -= hitCost + latest[1].size()
 		latest = slices.Delete(latest, 1, 2)
 	}
 	k.latest[key] = latest

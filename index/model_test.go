@@ -69,7 +69,7 @@ func TestAnyNodeAnswersAsAScanDoes(t *testing.T) {
 		"one node": {{1}, {1}, {1}}, "three nodes": {{1}, {2}, {3}}, "two replicas each": {{1, 2}, {2, 3}, {3, 1}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			w := newWorld(t, int(slices.Max(slices.Concat(replicas...))))
+			w := newSizedWorld(t, int(slices.Max(slices.Concat(replicas...))), tinySizes())
 			m := w.modelled("t", replicas...)
 			for range 2 {
 				w.fill(m, 40)

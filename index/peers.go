@@ -8,6 +8,7 @@ import (
 
 	"github.com/chronik-stream/chronik/index/indexer"
 	"github.com/chronik-stream/chronik/index/mapping"
+	"github.com/chronik-stream/chronik/index/message"
 	"github.com/chronik-stream/chronik/internal/base/uuid"
 )
 
@@ -22,28 +23,29 @@ const (
 
 // peers caches the status of the indexes on other nodes. A node is polled for a while after it was last needed.
 type peers struct {
-	ask func(ctx context.Context, node int32) (*commitReport, error)
+	request func(ctx context.Context, node int32) (*message.StatusResponse, error)
 
 	mu     sync.Mutex // guards the fields below
-	known  map[int32]*knowledge
+	known  map[int32]*nodeStatus
 	needed map[int32]time.Time
 	hung   map[int32]time.Time // when each node last delayed a search
 }
 
-// knowledge is the status that a node reported. It is immutable.
-type knowledge struct {
+// nodeStatus is the status that a node reported. It is immutable.
+type nodeStatus struct {
 	asked   time.Time
-	shards  map[indexer.ID]indexer.Status // nil: it did not respond
+	err     error // why it did not respond
+	shards  map[indexer.ID]indexer.Status
 	learned map[uuid.ID][]mapping.Field
 	commits map[indexer.ID]indexer.Commit
 }
 
-func newPeers(ask func(ctx context.Context, node int32) (*commitReport, error)) *peers {
-	return &peers{ask: ask, known: map[int32]*knowledge{}, needed: map[int32]time.Time{}, hung: map[int32]time.Time{}}
+func newPeers(send func(ctx context.Context, node int32) (*message.StatusResponse, error)) *peers {
+	return &peers{request: send, known: map[int32]*nodeStatus{}, needed: map[int32]time.Time{}, hung: map[int32]time.Time{}}
 }
 
 // of returns the known status of a node, or nil.
-func (p *peers) of(node int32) *knowledge {
+func (p *peers) of(node int32) *nodeStatus {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.known[node]
@@ -121,11 +123,14 @@ func (p *peers) poll(caller context.Context, nodes []int32) {
 	var asking sync.WaitGroup
 	for _, node := range nodes {
 		asking.Go(func() {
-			k := &knowledge{asked: time.Now()}
-			if r, err := p.ask(ctx, node); err == nil {
-				k.take(r)
-			} else if caller.Err() != nil {
+			k := &nodeStatus{asked: time.Now()}
+			r, err := p.request(ctx, node)
+			if err != nil && caller.Err() != nil {
 				return
+			}
+			k.err = err
+			if err == nil {
+				k.take(r)
 			}
 			p.mu.Lock()
 			defer p.mu.Unlock()
@@ -137,7 +142,7 @@ func (p *peers) poll(caller context.Context, nodes []int32) {
 	asking.Wait()
 }
 
-func (k *knowledge) take(r *commitReport) {
+func (k *nodeStatus) take(r *message.StatusResponse) {
 	k.commits = make(map[indexer.ID]indexer.Commit, len(r.Commits))
 	for _, c := range r.Commits {
 		k.commits[c.ID] = c
@@ -150,40 +155,4 @@ func (k *knowledge) take(r *commitReport) {
 	for _, l := range r.Learned {
 		k.learned[l.Topic] = l.Fields
 	}
-}
-
-// report returns the status of this node's indexes.
-func (s *Searcher) report() *report {
-	r := &report{Short: s.o.Mixed()}
-	learned := map[uuid.ID][]mapping.Field{}
-	for _, shard := range s.o.Keeper.Shards() {
-		id := shard.Partition().ID
-		r.Shards = append(r.Shards, shardReport{id, shard.Status()})
-		if fields := taught(shard); len(fields) > 0 {
-			learned[id.Topic] = union(learned[id.Topic], fields)
-		}
-	}
-	for topic, fields := range learned {
-		r.Learned = append(r.Learned, learnedFields{topic, fields})
-	}
-	return r
-}
-
-// taught returns the fields that a shard has learned from records.
-func taught(shard *indexer.Shard) []mapping.Field {
-	if c := shard.Partition().Config; !c.Dynamic && !c.Headers {
-		return nil // avoids visiting all chunks
-	}
-	return shard.Mapping().Learned()
-}
-
-// maxLearned bounds the fields that a node lists for one topic, give or take one partition.
-const maxLearned = 4000
-
-// union merges two lists of fields that are sorted by path.
-func union(fields, more []mapping.Field) []mapping.Field {
-	if len(fields) >= maxLearned {
-		return fields
-	}
-	return mapping.Union(fields, more)
 }

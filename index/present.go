@@ -77,7 +77,7 @@ const (
 	sourceByteCost  = 12   // a control character becomes six bytes of JSON, which are copied
 	unmappedKeyCost = 1200 // its whole path
 	leafCost        = 96
-	shownCost       = 512
+	hitCost         = 512
 	sortValueCost   = 48
 )
 
@@ -96,7 +96,7 @@ func (p *presenter) hit(found *exec.Hit, r *mapping.Record) (*Hit, error) {
 	}
 	h := p.present(found, r)
 	p.memory.Sub(scratch)
-	return h, p.memory.Add(int64(shownCost + h.size() + len(found.Key) + sortValueCost*len(p.search.Sort)))
+	return h, p.memory.Add(int64(hitCost + h.size() + len(found.Key) + sortValueCost*len(p.search.Sort)))
 }
 
 func (p *presenter) present(found *exec.Hit, r *mapping.Record) *Hit {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/chronik-stream/chronik/index/dsl"
 	"github.com/chronik-stream/chronik/index/mapping"
+	"github.com/chronik-stream/chronik/index/message"
 	"github.com/chronik-stream/chronik/index/parse"
 )
 
@@ -39,10 +40,10 @@ func (s *Searcher) Preview(ctx context.Context, r Request, rules *mapping.ParseR
 		return nil, err
 	}
 	if len(found.Hits) > maxPreviewed {
-		return nil, refusef(dsl.IllegalArgument, "a preview may have %d records at most", maxPreviewed)
+		return nil, dsl.Errorf(dsl.IllegalArgument, "a preview may have %d records at most", maxPreviewed)
 	}
 	began := time.Now()
-	defer func() { s.o.Allowance.Spend(t.Tenant, time.Since(began)) }()
+	defer func() { s.o.Quota.Spend(t.Tenant, time.Since(began)) }()
 	ctx, cancel := context.WithTimeout(ctx, found.Search.Timeout)
 	defer cancel()
 	if rules == nil {
@@ -50,15 +51,15 @@ func (s *Searcher) Preview(ctx context.Context, r Request, rules *mapping.ParseR
 	}
 	config, err := t.Config.WithRules(*rules)
 	if err != nil {
-		return nil, refusef(dsl.IllegalArgument, "%v", err)
+		return nil, dsl.Errorf(dsl.IllegalArgument, "%v", err)
 	}
 	m, p := mapping.NewMapping(config), &Preview{ParseRules: config.ParseRules, Current: t.Config.ParseRules}
 	for _, h := range found.Hits {
 		if ctx.Err() != nil {
-			return nil, refusef(dsl.IllegalArgument, "parsing these records takes too long: preview fewer, or simplify the pattern")
+			return nil, dsl.Errorf(dsl.IllegalArgument, "parsing these records takes too long: preview fewer, or simplify the pattern")
 		}
 		if err := r.Memory.Add(previewByteCost * int64(len(h.Value))); err != nil {
-			return nil, breaker(err)
+			return nil, message.Breaker(err)
 		}
 		p.Records = append(p.Records, PreviewedRecord{h.Position(), m.Preview(&mapping.Record{Value: h.Value, Timestamp: h.Timestamp})})
 	}

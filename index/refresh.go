@@ -8,6 +8,7 @@ import (
 
 	"github.com/chronik-stream/chronik/index/dsl"
 	"github.com/chronik-stream/chronik/index/indexer"
+	"github.com/chronik-stream/chronik/index/message"
 	"github.com/chronik-stream/chronik/internal/base/deadline"
 )
 
@@ -24,7 +25,7 @@ func (s *Searcher) Await(ctx context.Context, tenant string, ends []dsl.Partitio
 		var waits sync.WaitGroup
 		for node, offsets := range behind {
 			waits.Go(func() {
-				if _, err := ask[waited](step, s, node, &waiting{Left: waitStep, Offsets: offsets}); err != nil {
+				if _, err := send[message.WaitResponse](step, s, node, &message.WaitRequest{Left: waitStep, Offsets: offsets}); err != nil {
 					<-step.Done() // the node may recover, or leave the ISR
 				}
 			})
@@ -42,7 +43,7 @@ func (s *Searcher) Await(ctx context.Context, tenant string, ends []dsl.Partitio
 // reports that an in-sync replica has no index yet, or that no replica of a partition is indexing.
 func (s *Searcher) behind(
 	ctx context.Context, tenant string, ends []dsl.PartitionOffset, age time.Duration,
-) (byNode map[int32][]partitionOffset, unopened bool) {
+) (byNode map[int32][]message.PartitionOffset, unopened bool) {
 	byTopic := map[string][]dsl.PartitionOffset{}
 	for _, end := range ends {
 		byTopic[end.Topic] = append(byTopic[end.Topic], end)
@@ -51,7 +52,7 @@ func (s *Searcher) behind(
 		return byTopic[t.Name] == nil
 	})
 	s.peers.need(ctx, s.others(topics), age)
-	byNode = map[int32][]partitionOffset{}
+	byNode = map[int32][]message.PartitionOffset{}
 	for _, t := range topics {
 		for _, end := range byTopic[t.Name] {
 			if int(end.Partition) >= len(t.Partitions) || end.Offset == 0 {
@@ -63,7 +64,7 @@ func (s *Searcher) behind(
 				unopened = unopened || !r.known
 				if r.Active && r.IndexedTo < end.Offset {
 					id := indexer.ID{Topic: t.ID, Partition: end.Partition}
-					byNode[r.node] = append(byNode[r.node], partitionOffset{id, end.Offset})
+					byNode[r.node] = append(byNode[r.node], message.PartitionOffset{ID: id, Offset: end.Offset})
 				}
 			}
 			unopened = unopened || !covered

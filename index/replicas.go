@@ -10,11 +10,8 @@ import (
 
 	"github.com/chronik-stream/chronik/index/chunk"
 	"github.com/chronik-stream/chronik/index/indexer"
+	"github.com/chronik-stream/chronik/index/message"
 )
-
-// tolerableLag is how old the oldest unindexed record may be before a result counts as incomplete. It is greater than
-// every search.linger.ms, so younger records are simply not visible yet.
-const tolerableLag = 15 * time.Second
 
 // replica is an in-sync replica of a partition, with the known state of its index.
 type replica struct {
@@ -82,7 +79,7 @@ func (r *replica) has(need int64) bool {
 	return r.IndexedTo >= need && !slices.ContainsFunc(r.Missing, func(gap chunk.Range) bool { return gap.From < need })
 }
 
-func (r *replica) whole() bool   { return len(r.Missing) == 0 && r.Lag <= tolerableLag }
+func (r *replica) whole() bool   { return len(r.Missing) == 0 && r.Lag <= message.TolerableLag }
 func (r *replica) current() bool { return r.Active || r.IndexedTo >= r.HighWatermark }
 
 func trueFirst(a, b bool) int {

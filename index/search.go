@@ -2,10 +2,8 @@ package index
 
 import (
 	"context"
-	"log/slog"
 	"net/netip"
 	"runtime"
-	"sync"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -14,6 +12,7 @@ import (
 	"github.com/chronik-stream/chronik/index/exec"
 	"github.com/chronik-stream/chronik/index/indexer"
 	"github.com/chronik-stream/chronik/index/mapping"
+	"github.com/chronik-stream/chronik/index/message"
 	"github.com/chronik-stream/chronik/internal/base/budget"
 	"github.com/chronik-stream/chronik/internal/base/keyscope"
 	"github.com/chronik-stream/chronik/internal/base/uuid"
@@ -38,6 +37,8 @@ type Topic struct {
 	Copied bool
 	// Index is search.index.name. It selects the topic as Name does.
 	Index string
+	// Overrides has the configs that are set on the topic. It is shared and read-only.
+	Overrides map[string]string
 }
 
 // Replicas lists the nodes that have a partition.
@@ -55,86 +56,63 @@ type Cluster interface {
 	Exists(tenant, topic string) bool
 	// MayRead reports whether who has the READ permission on the topic.
 	MayRead(who Principal, topic string) bool
-	// Call passes body to Serve on another node. Requests and responses are at most MaxMessage bytes. The caller owns
-	// the response.
+	// Call is message.Client.Call.
 	Call(ctx context.Context, node int32, body []byte) ([]byte, error)
+}
+
+// Local is the shard side of this node. The coordinator sends it the same requests as other nodes, without encoding them. Its
+// status is always current, whereas that of other nodes is polled. Only Handle and Prefetch block.
+type Local interface {
+	Handle(ctx context.Context, request message.Message) (message.Message, error)
+	// Prefetch downloads the tiered records of a request together, before its partitions are requested one by one.
+	Prefetch(ctx context.Context, request *message.FetchRequest)
+	Status(id indexer.ID) (_ indexer.Status, known bool)
+	Commit(id indexer.ID) (_ indexer.Commit, known bool)
+	Learned(id indexer.ID) []mapping.Field
 }
 
 // Options configures a Searcher.
 type Options struct {
 	Cluster    Cluster
-	Keeper     *indexer.Keeper
-	Allowance  indexer.Allowance // for searches; nil is indexer.Unlimited
-	Budget     *budget.Node      // for memory and threads; nil means no limit, and all cores
+	Local      Local
+	Quota      indexer.Quota // for searches
+	Budget     *budget.Node  // for memory and threads; nil means no limit, and all cores
 	Settings   func() Settings
-	Mixed      func() bool // whether a node of the previous release is up; nil means false
 	Now        func() time.Time
-	Logger     *slog.Logger
 	Registerer prometheus.Registerer
 }
 
-// Settings bounds the resources of searches. A zero field means its default.
+// Settings bounds the resources of searches.
 type Settings struct {
 	Request dsl.Limits
 	Chunk   exec.Limits
-	Queue   int // search.max.queue: searches queued on this node; more are rejected; default 128
-	// AnswerBytes is search.max.response.bytes, the limit for the records in one response. Default 32 MiB.
+	// AnswerBytes is search.max.response.bytes, the limit for the records in one response.
 	AnswerBytes int
 }
 
-// Searcher coordinates the searches that this node receives, and runs its part of those that other nodes coordinate.
+// Searcher coordinates the searches that this node receives. It is safe for concurrent use.
 type Searcher struct {
 	o       Options
 	memory  *budget.Pool
-	gate    *gate
+	cores   int
+	client  message.Client
 	peers   *peers
 	metrics *metrics
 }
 
-// New makes a Searcher.
+// New makes a Searcher. The caller must call Run.
 func New(o Options) *Searcher {
-	if o.Allowance == nil {
-		o.Allowance = indexer.Unlimited{}
-	}
-	if o.Mixed == nil {
-		o.Mixed = func() bool { return false }
-	}
-	s, cores := &Searcher{o: o, metrics: newMetrics(o.Registerer)}, runtime.NumCPU()
+	s := &Searcher{o: o, cores: runtime.NumCPU(), metrics: newMetrics(o.Registerer)}
 	if o.Budget != nil {
-		s.memory, cores = o.Budget.Memory, o.Budget.Process.CPUs
+		s.memory, s.cores = o.Budget.Memory, o.Budget.Process.CPUs
 	}
-	s.gate = newGate(cores)
-	s.peers = newPeers(s.askReport)
+	s.client = message.Client{Call: o.Cluster.Call, MaxBytes: message.MaxBytes, Memory: s.memory}
+	s.peers = newPeers(s.requestStatus)
 	return s
 }
 
-func (s *Searcher) settings() Settings {
-	settings := s.o.Settings()
-	if settings.Request == (dsl.Limits{}) {
-		settings.Request = dsl.DefaultLimits()
-	}
-	if settings.Chunk == (exec.Limits{}) {
-		settings.Chunk = exec.DefaultLimits()
-	}
-	if settings.Queue == 0 {
-		settings.Queue = 128
-	}
-	if settings.AnswerBytes == 0 {
-		settings.AnswerBytes = 32 << 20
-	}
-	return settings
-}
-
-// Run polls the other nodes' indexing progress, copies chunks that this node lacks from them, and compares versions, until ctx ends.
-func (s *Searcher) Run(ctx context.Context) error {
-	defer s.gate.crew.Close()
-	var background sync.WaitGroup
-	defer background.Wait()
-	background.Go(func() { s.o.Keeper.Copy(ctx, s.copySources) })
-	background.Go(func() { s.keepComparing(ctx) })
-	s.peers.run(ctx)
-	return nil
-}
+// Run polls the other nodes' indexing progress until ctx ends.
+func (s *Searcher) Run(ctx context.Context) { s.peers.run(ctx) }
 
 // Request is an unparsed search.
 type Request struct {
@@ -151,7 +129,7 @@ type Request struct {
 	lookup *Lookup // specifies what the hits have of their records; nil for other searches
 }
 
-// Search runs a search or a count. The error is a *dsl.Error for a client's mistake, ErrBusy, a *LimitError, or a
+// Search runs a search or a count. The error is a *dsl.Error for a client's mistake, message.ErrBusy, a *LimitError, or a
 // *PartialError if the result is incomplete and the request does not accept that.
 func (s *Searcher) Search(ctx context.Context, r Request) (*Answer, error) {
 	started := time.Now()
@@ -160,7 +138,7 @@ func (s *Searcher) Search(ctx context.Context, r Request) (*Answer, error) {
 		defer r.Memory.Release()
 	}
 	a, err := s.search(ctx, r)
-	err = breaker(err)
+	err = message.Breaker(err)
 	s.metrics.searched(r.Raw.Form, time.Since(started), a, err)
 	if err != nil {
 		return nil, err
@@ -177,19 +155,19 @@ func (s *Searcher) search(ctx context.Context, r Request) (*Answer, error) {
 	if err := s.admit(r.Who); err != nil {
 		return nil, err
 	}
-	g, err := s.newGathering(ctx, r)
+	d, err := s.newDistributedSearch(ctx, r)
 	if err != nil {
 		return nil, err
 	}
-	if err := g.waitAndPlan(ctx); err != nil {
+	if err := d.waitAndPlan(ctx); err != nil {
 		return nil, err
 	}
-	deadline := time.Now().Add(g.search.Timeout)
+	deadline := time.Now().Add(d.search.Timeout)
 	ctx, cancel := context.WithDeadline(ctx, deadline.Add(fetchGrace))
 	defer cancel()
-	found, err := g.gather(ctx, deadline)
+	found, err := d.gatherExactly(ctx, deadline)
 	if err != nil {
 		return nil, err
 	}
-	return g.show(ctx, found)
+	return d.buildResult(ctx, found, deadline)
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/chronik-stream/chronik/index/dsl"
 	"github.com/chronik-stream/chronik/index/indexer"
 	"github.com/chronik-stream/chronik/index/mapping"
+	"github.com/chronik-stream/chronik/index/message"
 	"github.com/chronik-stream/chronik/internal/base/budget"
 )
 
@@ -41,7 +42,7 @@ func (s *Searcher) resolve(ctx context.Context, who Principal, given []string, o
 					delete(chosen, t)
 				}
 			}
-			for _, t := range topicsIn(all, s.aliased(who, excluded)) {
+			for _, t := range topicsIn(all, s.resolveAliases(who, excluded)) {
 				if !strings.Contains(excluded, "*") { // as in Elasticsearch, a pattern excludes only by the names of topics
 					delete(chosen, t)
 				}
@@ -82,7 +83,7 @@ func (s *Searcher) expect(ctx context.Context, who Principal, patterns ...string
 		}
 		name := strings.Trim(pattern, `"`)
 		missing := withName(all, name) == nil && !slices.ContainsFunc(all, func(t *Topic) bool { return t.matches(name) })
-		if missing && len(s.aliased(who, pattern)) == 0 && s.mayInclude(who, name) {
+		if missing && len(s.resolveAliases(who, pattern)) == 0 && s.mayInclude(who, name) {
 			lagging.CatchUp(ctx)
 			return
 		}
@@ -110,7 +111,7 @@ func (s *Searcher) named(who Principal, all []*Topic, pattern string, options ds
 		pattern = "*"
 	}
 	if pattern != "*" {
-		named = topicsIn(all, s.aliased(who, pattern))
+		named = topicsIn(all, s.resolveAliases(who, pattern))
 	}
 	if !strings.Contains(pattern, "*") {
 		if len(named) > 0 {
@@ -120,8 +121,8 @@ func (s *Searcher) named(who Principal, all []*Topic, pattern string, options ds
 		if err == nil {
 			return []*Topic{t}, nil
 		}
-		var refusal *dsl.Error
-		if errors.As(err, &refusal) && refusal.Type == IndexNotFound && options.IgnoreUnavailable {
+		var rejection *dsl.Error
+		if errors.As(err, &rejection) && rejection.Type == IndexNotFound && options.IgnoreUnavailable {
 			return nil, nil
 		}
 		return nil, err
@@ -133,10 +134,10 @@ func (s *Searcher) named(who Principal, all []*Topic, pattern string, options ds
 	}
 	// A forgotten password must not look like missing data. The ACLs decide, so the response does not reveal topics.
 	if len(named) == 0 && who.Name == anonymous && !s.o.Cluster.MayRead(who, pattern) {
-		return nil, refusef(Forbidden, "%s may not read topics [%s]", who.Name, pattern)
+		return nil, dsl.Errorf(Forbidden, "%s may not read topics [%s]", who.Name, pattern)
 	}
 	if len(named) == 0 && options.ForbidNoIndices {
-		return nil, refusef(IndexNotFound, "no such index [%s]", pattern)
+		return nil, dsl.Errorf(IndexNotFound, "no such index [%s]", pattern)
 	}
 	return named, nil
 }
@@ -158,23 +159,23 @@ func withName(all []*Topic, name string) *Topic {
 // topicOf finds the named topic in all. A principal that may not read the topic does not learn whether it exists.
 func (s *Searcher) topicOf(who Principal, all []*Topic, name string) (*Topic, error) {
 	if !who.Scope.Reads(name) {
-		return nil, refusef(Forbidden, "topic [%s] is outside the scope of this API key", name)
+		return nil, dsl.Errorf(Forbidden, "topic [%s] is outside the scope of this API key", name)
 	}
 	if !s.o.Cluster.MayRead(who, name) {
-		return nil, refusef(Forbidden, "%s may not read topic [%s]", who.Name, name)
+		return nil, dsl.Errorf(Forbidden, "%s may not read topic [%s]", who.Name, name)
 	}
 	if t := withName(all, name); t != nil {
 		return t, nil
 	}
 	if s.o.Cluster.Exists(who.Tenant, name) {
-		return nil, refusef(IndexNotFound, "no such index [%s]: the topic is not searchable, which its config search.enable=true would change", name)
+		return nil, dsl.Errorf(IndexNotFound, "no such index [%s]: the topic is not searchable, which its config search.enable=true would change", name)
 	}
 	for _, t := range all {
 		if t.Index != "" && t.Index == name && s.mayInclude(who, t.Name) {
 			return t, nil
 		}
 	}
-	return nil, refusef(IndexNotFound, "no such index [%s]", name)
+	return nil, dsl.Errorf(IndexNotFound, "no such index [%s]", name)
 }
 
 // TopicStatus is the state of a topic's index, over all nodes.
@@ -194,7 +195,7 @@ type ShardStatus struct {
 
 // Complete reports whether every search of this index has a complete result.
 func (s *ShardStatus) Complete() bool {
-	return len(s.Missing) == 0 && s.Lag <= tolerableLag && !s.Degraded
+	return len(s.Missing) == 0 && s.Lag <= message.TolerableLag && !s.Degraded
 }
 
 // Topics returns the status of the topics that match patterns, as in Request.Topics, and that who may read. The error
@@ -254,12 +255,12 @@ func (s *Searcher) Documents(
 			from.replicas = append(from.replicas, replica{node: node})
 		}
 		if !from.next() {
-			from.finished = finished{Absent: true, Failure: "no replica of the partition is up"}
+			from.PartitionResult = message.PartitionResult{Absent: true, Failure: "no replica of the partition is up"}
 			return nil, &PartialError{&Answer{Shards: []Shard{from.shard()}}}
 		}
 		targets = append(targets, from)
 	}
-	found, m, settings, size := map[dsl.ID]*Hit{}, mapping.NewMapping(t.Config), s.settings(), 0
+	found, m, settings, size := map[dsl.ID]*Hit{}, mapping.NewMapping(t.Config), s.o.Settings(), 0
 	err = s.fetch(ctx, targets, places, !source.Disabled, func(p place, r *mapping.Record) error {
 		id := dsl.ID{Partition: p.Partition, Offset: p.Offset}
 		if found[id] != nil {
@@ -276,7 +277,7 @@ func (s *Searcher) Documents(
 		if len(found) > 1 && size > settings.AnswerBytes {
 			return tooManyBytes(settings)
 		}
-		return memory.Add(int64(shownCost + h.size()))
+		return memory.Add(int64(hitCost + h.size()))
 	})
 	if at := slices.IndexFunc(targets, func(t *target) bool { return t.unread }); err == nil && at >= 0 {
 		err = &PartialError{&Answer{Shards: []Shard{targets[at].shard()}}}
@@ -288,8 +289,8 @@ func (s *Searcher) Documents(
 // which knows that first.
 func (s *Searcher) readers(t *Topic, partition int32, offset int64) (nodes []int32) {
 	self, p := s.o.Cluster.NodeID(), t.Partitions[partition]
-	shard := s.o.Keeper.Shard(indexer.ID{Topic: t.ID, Partition: partition})
-	if slices.Contains(p.ISR, self) && shard != nil && shard.Status().HighWatermark > offset {
+	local, known := s.o.Local.Status(indexer.ID{Topic: t.ID, Partition: partition})
+	if slices.Contains(p.ISR, self) && known && local.HighWatermark > offset {
 		nodes = append(nodes, self)
 	}
 	if p.Leader != noNode {
@@ -306,20 +307,8 @@ func (s *Searcher) Rebuild(ctx context.Context, who Principal, topic string) err
 	}
 	var errs []error
 	for _, node := range append(s.others([]*Topic{t}), s.o.Cluster.NodeID()) {
-		if _, err := ask[done](ctx, s, node, &rebuilding{t.ID}); err != nil {
+		if _, err := send[message.Empty](ctx, s, node, &message.RebuildRequest{Topic: t.ID}); err != nil {
 			errs = append(errs, fmt.Errorf("node %d: %w", node, err))
-		}
-	}
-	return errors.Join(errs...)
-}
-
-func (s *Searcher) rebuildHere(ctx context.Context, q *rebuilding) error {
-	var errs []error
-	for _, shard := range s.o.Keeper.Shards() {
-		if id := shard.Partition().ID; id.Topic == q.Topic {
-			if err := shard.Rebuild(ctx); err != nil {
-				errs = append(errs, fmt.Errorf("partition %d: %w", id.Partition, err))
-			}
 		}
 	}
 	return errors.Join(errs...)

@@ -4,16 +4,19 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math/rand/v2"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
-	"github.com/prometheus/client_golang/prometheus"
-
 	"github.com/chronik-stream/chronik/index/dsl"
 	"github.com/chronik-stream/chronik/index/mapping"
+	"github.com/chronik-stream/chronik/index/message"
+	"github.com/chronik-stream/chronik/internal/base/deadline"
+	"github.com/chronik-stream/chronik/internal/testkit/testutil"
 )
 
 var errCut = errors.New("the link is cut")
@@ -48,7 +51,7 @@ func TestLostNodes(t *testing.T) {
 		}
 	}
 	w.indexed()
-	for _, kind := range []byte{kindOf(&question{}), kindOf(&reading{})} {
+	for _, kind := range []byte{message.Kind(&message.SearchRequest{}), message.Kind(&message.FetchRequest{})} {
 		for node := range int32(2) {
 			node += 2
 			w.breakNetwork(nil)
@@ -80,7 +83,7 @@ func TestSlowNode(t *testing.T) {
 	w.append(logs, 1, lines(10, 10)...)
 	w.indexed()
 	w.nodes[1].search(`{}`)
-	w.breakNetwork(only(2, kindOf(&question{}), hang))
+	w.breakNetwork(only(2, message.Kind(&message.SearchRequest{}), hang))
 	began := time.Now()
 	a := w.nodes[1].search(`{"timeout":"100ms","query":{"match_all":{}},"size":100}`)
 	if took := time.Since(began); took > 3*time.Second || !a.TimedOut || !a.Partial() || len(a.Hits) != 10 || a.Shards[1].Failure == "" || a.Shards[0].Failure != "" {
@@ -104,7 +107,7 @@ func TestHangingNode(t *testing.T) {
 		delete(peers.hung, node)
 	}
 	const body = `{"timeout":"20s","query":{"match":{"msg":"took"}},"size":100,"track_total_hits":true}`
-	for _, kind := range []byte{kindOf(&question{}), kindOf(&reading{})} {
+	for _, kind := range []byte{message.Kind(&message.SearchRequest{}), message.Kind(&message.FetchRequest{})} {
 		for node := range int32(2) {
 			node += 2
 			asked := atomic.Int32{}
@@ -129,35 +132,69 @@ func TestHangingNode(t *testing.T) {
 	}
 }
 
+// A node that takes long is left to finish as long as it shows progress.
+func TestOnlyAStalledNodeIsHedged(t *testing.T) {
+	for working, wantAsked := range map[bool][]int32{true: {2}, false: {2, 3}} {
+		synctest.Test(t, func(t *testing.T) {
+			var steps atomic.Int64
+			server := &message.Server{MaxBytes: message.MaxBytes, Handle: func(context.Context, message.Message) (message.Message, error) {
+				if working {
+					steps.Add(1)
+				}
+				return &message.ProgressResponse{Steps: steps.Load()}, nil
+			}}
+			s := New(Options{Cluster: oneServer{server: server}})
+			ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
+			defer cancel()
+			asked := make(chan int32, 2)
+			err := s.scatter(ctx, []*target{{node: 2, replicas: []replica{{node: 3}}}}, &message.ProgressRequest{}, func(ctx context.Context, e *nodeRequest) (*reply, error) {
+				asked <- e.node
+				return &reply{parts: make([]message.PartitionResult, 1), keep: func() {}}, deadline.Sleep(ctx, 4*time.Second)
+			})
+			close(asked)
+			var got []int32
+			for node := range asked {
+				got = append(got, node)
+			}
+			if err != nil || !slices.Equal(got, wantAsked) {
+				t.Errorf("working %t: nodes %v were asked, want %v; %v", working, got, wantAsked, err)
+			}
+		})
+	}
+}
+
+// oneServer is node 1 of a cluster whose other nodes all respond like server.
+type oneServer struct {
+	Cluster
+	server *message.Server
+}
+
+func (oneServer) NodeID() int32 { return 1 }
+
+func (c oneServer) Call(ctx context.Context, _ int32, body []byte) ([]byte, error) {
+	return c.server.Serve(ctx, body)
+}
+
+// A search that lacks a partition says why its node has not reported.
+func TestFailedStatusIsNamed(t *testing.T) {
+	w := newWorld(t, 2)
+	w.topic("logs", "", []int32{2})
+	w.breakNetwork(only(2, 0, cut))
+	if a := w.nodes[1].search(`{}`); !strings.Contains(a.Shards[0].Failure, errCut.Error()) {
+		t.Errorf("%+v", a.Shards)
+	}
+}
+
 // TestRejectionIsFinal checks that a search which one replica rejects is not sent to another.
 func TestRejectionIsFinal(t *testing.T) {
 	w := newWorld(t, 1)
 	asked := 0
-	err := w.nodes[1].searcher.scatter(t.Context(), []*target{{node: 1, replicas: []replica{{node: 2}}}}, func(context.Context, *errand) (*reply, error) {
+	err := w.nodes[1].searcher.scatter(t.Context(), []*target{{node: 1, replicas: []replica{{node: 2}}}}, nil, func(context.Context, *nodeRequest) (*reply, error) {
 		asked++
-		return nil, refusef(dsl.TooManyClauses, "no")
+		return nil, dsl.Errorf(dsl.TooManyClauses, "no")
 	})
-	if refusal := (*dsl.Error)(nil); !errors.As(err, &refusal) || asked != 1 {
+	if rejection := (*dsl.Error)(nil); !errors.As(err, &rejection) || asked != 1 {
 		t.Errorf("%v, asked %d times", err, asked)
-	}
-}
-
-// TestSpareQuestions checks that a busy node rejects hedged requests, so that slow nodes do not slow down the others.
-func TestSpareQuestions(t *testing.T) {
-	w := newWorld(t, 1)
-	s := w.nodes[1].searcher
-	for range s.gate.cores {
-		if err := s.gate.enter("", 0); err != nil {
-			t.Fatal(err)
-		}
-	}
-	q := &question{Left: time.Second, Raw: request(`{}`).Raw}
-	if _, err := s.searchHere(t.Context(), q); err != nil {
-		t.Errorf("a question that can wait: %v", err)
-	}
-	q.Spare = true
-	if _, err := s.searchHere(t.Context(), q); !errors.Is(err, ErrBusy) {
-		t.Errorf("a spare question: %v", err)
 	}
 }
 
@@ -223,8 +260,17 @@ func TestChangedFields(t *testing.T) {
 	}
 }
 
-// A chunk that was indexed as text knows only when its records arrived. It must not be skipped for a range of their own times.
+// A chunk that was indexed as text knows only when its records arrived. It must not be skipped for a range of their own times,
+// however far those are before or after that.
 func TestChangedFormatHidesNoTimes(t *testing.T) {
+	rng := rand.New(rand.NewPCG(testutil.Seed(t), 0))
+	arrived := time.UnixMilli(1_700_000_000_000)
+	for _, direction := range []time.Duration{-1, 1} {
+		checkChangedFormat(t, arrived, arrived.Add(direction*time.Hour<<(5+rng.IntN(10))))
+	}
+}
+
+func checkChangedFormat(t *testing.T, arrived, happened time.Time) {
 	w := newWorld(t, 1)
 	logs := w.topic("logs", "", []int32{1})
 	reconfigure := func(format mapping.Format) {
@@ -237,13 +283,13 @@ func TestChangedFormatHidesNoTimes(t *testing.T) {
 	}
 	records := lines(0, 1000)
 	for i := range records {
-		records[i].Timestamp = 1_700_000_000_000
-		records[i].Value = []byte(`{"@timestamp":"2020-01-01T00:00:00Z"}`)
+		records[i].Timestamp = arrived.UnixMilli()
+		records[i].Value = fmt.Appendf(nil, `{"@timestamp":%q}`, happened.Format(time.RFC3339))
 	}
 	reconfigure(mapping.FormatText)
 	w.append(logs, 0, records...)
 	w.indexed()
-	const search = `{"size":0,"track_total_hits":true,"query":{"range":{"@timestamp":{"gte":"2019-01-01","lt":"2021-01-01"}}}}`
+	search := fmt.Sprintf(`{"size":0,"track_total_hits":true,"query":{"range":{"@timestamp":{"gte":%d,"lte":%[1]d}}}}`, happened.UnixMilli())
 	asText := w.nodes[1].search(search)
 	reconfigure(mapping.FormatAuto)
 	a := w.nodes[1].search(search)
@@ -312,34 +358,6 @@ func TestPagesOfOneSnapshot(t *testing.T) {
 	}
 }
 
-// TestTooManySearches fills the queue of a node.
-func TestTooManySearches(t *testing.T) {
-	w := newWorld(t, 1)
-	logs := w.topic("logs", "n:long", []int32{1})
-	w.append(logs, 0, lines(0, 3)...)
-	w.indexed()
-	gate := w.nodes[1].searcher.gate
-	admitted := 0
-	for gate.enter("", 128) == nil {
-		admitted++
-	}
-	if admitted != gate.cores+128 {
-		t.Errorf("%d searches are let in", admitted)
-	}
-	if _, err := w.nodes[1].searcher.Search(t.Context(), request(`{}`)); !errors.Is(err, ErrBusy) {
-		t.Errorf("a search too many: %v", err)
-	}
-	gate.leave("")
-	w.nodes[1].search(`{}`)
-	for admitted = 0; gate.enter("another", 128) == nil; {
-		admitted++
-	}
-	if admitted != (gate.cores+128)/2 {
-		t.Errorf("%d searches of another tenant are let in", admitted)
-	}
-}
-
-// TestTopics resolves names as a client writes them.
 func TestQuotedTopicNames(t *testing.T) {
 	w := newWorld(t, 1)
 	names := []string{"-x", "_all", "x"}
@@ -402,29 +420,4 @@ func TestTopicsWhileMetadataChange(t *testing.T) {
 	if topics, err := s.resolve(t.Context(), Principal{}, []string{"logs"}, dsl.Options{}); err != nil || len(topics) != 1 {
 		t.Errorf("%v, %v: a search of no topic claims to be whole", topics, err)
 	}
-}
-
-// A node works on a search for as long as the request asks, up to search.max.timeout. Here it waits for a core meanwhile.
-func TestLongTimeout(t *testing.T) {
-	w := newWorld(t, 1)
-	w.append(w.topic("logs", "level:keyword,msg:text,n:long", []int32{1}), 0, lines(0, 10)...)
-	w.indexed()
-	options := w.nodes[1].searcher.o
-	synctest.Test(t, func(t *testing.T) {
-		options.Registerer = prometheus.NewRegistry()
-		s := New(options)
-		defer s.gate.crew.Close()
-		for busy, timesOut := range map[time.Duration]bool{59 * time.Second: false, 61 * time.Second: true} {
-			cores := int64(s.gate.cores)
-			if err := s.gate.chunks.Take(t.Context(), "", cores); err != nil {
-				t.Fatal(err)
-			}
-			time.AfterFunc(busy, func() { s.gate.chunks.Give(cores) })
-			a, err := s.Search(t.Context(), request(`{"timeout":"60s"}`, "logs"))
-			if err != nil || a.TimedOut != timesOut || (len(a.Hits) == 10) == timesOut {
-				t.Errorf("busy for %v: %+v, %v", busy, a, err)
-			}
-			time.Sleep(busy)
-		}
-	})
 }

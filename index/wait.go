@@ -10,6 +10,7 @@ import (
 
 	"github.com/chronik-stream/chronik/index/dsl"
 	"github.com/chronik-stream/chronik/index/indexer"
+	"github.com/chronik-stream/chronik/index/message"
 	"github.com/chronik-stream/chronik/internal/base/deadline"
 )
 
@@ -44,34 +45,34 @@ func needed(search *dsl.Search, topic string, partition int32, commits func() []
 
 // waitStep is how long one choice of replicas is waited for. Meanwhile a leader may stop indexing, because a follower does it, and
 // a node may die.
-const waitStep = time.Second
+const waitStep = message.MaxWait
 
 // wait gives the indexes time to reach the offsets that the search needs. The results show how far they got. It reports
 // whether the search needs any offset.
-func (g *gathering) wait(ctx context.Context) bool {
-	if !slices.ContainsFunc(g.targets, func(t *target) bool { return t.need > 0 || t.unconfirmed }) {
+func (d *distributedSearch) wait(ctx context.Context) bool {
+	if !slices.ContainsFunc(d.targets, func(t *target) bool { return t.need > 0 || t.unconfirmed }) {
 		return false
 	}
 	began := time.Now()
-	ctx, cancel := context.WithTimeout(ctx, g.search.WaitTimeout)
+	ctx, cancel := context.WithTimeout(ctx, d.search.WaitTimeout)
 	defer cancel()
-	g.needs = map[indexer.ID]int64{}
-	for !(g.settleNeeds(ctx) && g.reached(ctx)) && ctx.Err() == nil {
-		g.s.peers.need(ctx, g.s.others(g.topics), freshAge)
-		g.aim()
+	d.needs = map[indexer.ID]int64{}
+	for !(d.settleNeeds(ctx) && d.reached(ctx)) && ctx.Err() == nil {
+		d.s.peers.need(ctx, d.s.others(d.topics), freshAge)
+		d.chooseReplicas()
 	}
-	g.s.metrics.waited.Observe(time.Since(began).Seconds())
+	d.s.metrics.waited.Observe(time.Since(began).Seconds())
 	return true
 }
 
 // settleNeeds freezes the needs that are known, so that later records do not move them. It reports whether all are
 // known. If not, it pauses so that leaders can confirm their high watermarks.
-func (g *gathering) settleNeeds(ctx context.Context) (all bool) {
+func (d *distributedSearch) settleNeeds(ctx context.Context) (all bool) {
 	all = true
-	for _, t := range g.targets {
+	for _, t := range d.targets {
 		all = all && !t.unconfirmed
 		if !t.unconfirmed {
-			g.needs[t.id] = t.need
+			d.needs[t.id] = t.need
 		}
 	}
 	if !all {
@@ -81,14 +82,14 @@ func (g *gathering) settleNeeds(ctx context.Context) (all bool) {
 }
 
 // reached reports whether the chosen replicas have what the search needs, now or within waitStep.
-func (g *gathering) reached(ctx context.Context) bool {
+func (d *distributedSearch) reached(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, waitStep)
 	defer cancel()
 	until, _ := ctx.Deadline()
-	byNode := map[int32][]partitionOffset{}
-	for _, t := range g.targets {
+	byNode := map[int32][]message.PartitionOffset{}
+	for _, t := range d.targets {
 		if t.need > 0 {
-			byNode[t.node] = append(byNode[t.node], partitionOffset{t.id, t.need})
+			byNode[t.node] = append(byNode[t.node], message.PartitionOffset{ID: t.id, Offset: t.need})
 		}
 	}
 	var waits sync.WaitGroup
@@ -96,7 +97,7 @@ func (g *gathering) reached(ctx context.Context) bool {
 	for node, offsets := range byNode {
 		waits.Go(func() {
 			if node != noNode {
-				if w, err := ask[waited](ctx, g.s, node, &waiting{Left: time.Until(until), Offsets: offsets}); err == nil && w.All {
+				if w, err := send[message.WaitResponse](ctx, d.s, node, &message.WaitRequest{Left: time.Until(until), Offsets: offsets}); err == nil && w.All {
 					return
 				}
 			}

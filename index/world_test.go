@@ -6,23 +6,21 @@ import (
 	"fmt"
 	"log/slog"
 	"net/url"
-	"os"
-	"path/filepath"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
-	"github.com/prometheus/client_golang/prometheus"
 	"go.uber.org/goleak"
 
 	"github.com/chronik-stream/chronik/index/dsl"
+	"github.com/chronik-stream/chronik/index/exec"
 	"github.com/chronik-stream/chronik/index/indexer"
 	"github.com/chronik-stream/chronik/index/mapping"
-	"github.com/chronik-stream/chronik/partition"
-	"github.com/chronik-stream/chronik/partition/core"
-	"github.com/chronik-stream/chronik/partition/log"
-	"github.com/chronik-stream/chronik/wire/record"
+	"github.com/chronik-stream/chronik/index/message"
+	"github.com/chronik-stream/chronik/index/shard"
+	"github.com/chronik-stream/chronik/internal/testkit/indexnode"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -35,6 +33,7 @@ type world struct {
 	t     testing.TB
 	nodes map[int32]*node
 	pack  func(batch []byte) []byte // compresses appended batches; may be nil
+	sizes
 
 	mu     sync.Mutex // guards the fields below
 	topics []*Topic
@@ -42,68 +41,59 @@ type world struct {
 	broken func(ctx context.Context, from, to int32, body []byte) error // nil: the network works
 }
 
+// sizes may change the work of a search, but not its answer.
+type sizes struct {
+	maxBytes int // of a call between nodes
+	limits   exec.Limits
+}
+
 // node is one broker. It leads its own replica of every partition, and the test gives all replicas the same records.
 type node struct {
+	*indexnode.Node
 	w        *world
 	id       int32
-	path     string
-	dir      *log.Dir
-	keeper   *indexer.Keeper
+	server   *shard.Server
+	peerPort *message.Server
 	searcher *Searcher
-	replicas map[indexer.ID]*partition.Replica
+	stale    atomic.Bool
 	stop     func()
 }
 
 func newWorld(t testing.TB, nodes int) *world {
-	w := &world{t: t, nodes: map[int32]*node{}}
+	return newSizedWorld(t, nodes, sizes{message.MaxBytes, exec.DefaultLimits()})
+}
+
+func newSizedWorld(t testing.TB, nodes int, s sizes) *world {
+	w := &world{t: t, nodes: map[int32]*node{}, sizes: s}
 	for id := range int32(nodes) {
-		n := &node{w: w, id: id + 1, path: t.TempDir(), replicas: map[indexer.ID]*partition.Replica{}}
+		n := &node{Node: indexnode.New(t, id+1), w: w, id: id + 1}
 		w.nodes[n.id] = n
-		dir, err := log.OpenDir(log.DirOptions{Path: filepath.Join(n.path, "log")})
-		if err != nil {
-			t.Fatal(err)
-		}
-		n.dir = dir
-		stop := run(func(ctx context.Context) { dir.Run(ctx) })
-		t.Cleanup(func() {
-			stop()
-			dir.Close()
-		})
 		n.start()
 		t.Cleanup(func() { n.stop() })
 	}
 	return w
 }
 
-// run runs tasks until the function that it returns is called.
-func run(tasks ...func(context.Context)) (stop func()) {
-	ctx, cancel := context.WithCancel(context.Background())
-	var running sync.WaitGroup
-	for _, task := range tasks {
-		running.Go(func() { task(ctx) })
-	}
-	return func() {
-		cancel()
-		running.Wait()
-	}
-}
-
 // start makes the keeper and the searcher, as a broker does when it starts.
 func (n *node) start() {
-	t := n.w.t
-	var err error
-	n.keeper, err = indexer.New(indexer.Options{
-		Dir: filepath.Join(n.path, "index"), Logger: slog.New(slog.DiscardHandler), Now: time.Now, Registerer: prometheus.NewRegistry(),
-		Settings: func() indexer.Settings { return indexer.Settings{CPUPercent: 400} },
+	keeping := n.NewKeeper()
+	n.server = shard.New(shard.Options{
+		Keeper: n.Keeper, Quota: indexer.Unlimited{}, Stale: n.stale.Load, OnQueueFull: func() {}, Now: time.Now,
+		Settings: func() shard.Settings {
+			return shard.Settings{Request: dsl.DefaultLimits(), Chunk: n.w.limits, Queue: 128}
+		},
+		Logger: slog.New(slog.DiscardHandler),
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
 	n.searcher = New(Options{
-		Cluster: n, Keeper: n.keeper, Settings: func() Settings { return Settings{} }, Now: func() time.Time { return now },
-		Logger: slog.New(slog.DiscardHandler), Registerer: prometheus.NewRegistry(),
+		Cluster: n, Local: n.server, Quota: indexer.Unlimited{}, Now: func() time.Time { return now },
+		Settings: func() Settings {
+			return Settings{Request: dsl.DefaultLimits(), Chunk: n.w.limits, AnswerBytes: 32 << 20}
+		},
 	})
-	n.stop = run(func(ctx context.Context) { n.keeper.Run(ctx) }, func(ctx context.Context) { n.searcher.Run(ctx) })
+	n.searcher.client.MaxBytes = n.w.maxBytes
+	n.peerPort = &message.Server{Handle: n.server.Handle, MaxBytes: n.w.maxBytes}
+	keeper, sources := n.Keeper, n.searcher.CopySources
+	n.stop = indexnode.Run(keeping, func(ctx context.Context) { keeper.Copy(ctx, sources) }, n.server.Run, n.searcher.Run)
 	for _, topic := range n.w.topics {
 		for i := range topic.Partitions {
 			n.keep(topic, int32(i))
@@ -114,9 +104,7 @@ func (n *node) start() {
 // wipe stops a node, removes its indexes and starts it again.
 func (n *node) wipe() {
 	n.stop()
-	if err := os.RemoveAll(filepath.Join(n.path, "index")); err != nil {
-		n.w.t.Fatal(err)
-	}
+	n.RemoveIndexes()
 	n.start()
 }
 
@@ -124,8 +112,8 @@ func (n *node) keep(topic *Topic, p int32) { n.keepActive(topic, p, true) }
 
 func (n *node) keepActive(topic *Topic, p int32, active bool) {
 	id := indexer.ID{Topic: topic.ID, Partition: p}
-	if replica := n.replicas[id]; replica != nil {
-		n.keeper.Keep(indexer.Partition{ID: id, Topic: topic.Name, Replica: replica, Config: topic.Config, Active: active})
+	if replica := n.Replicas[id]; replica != nil {
+		n.Keeper.Keep(indexer.Partition{ID: id, Topic: topic.Name, Replica: replica, Config: topic.Config, Active: active})
 	}
 }
 
@@ -150,11 +138,11 @@ func (n *node) Call(ctx context.Context, to int32, body []byte) ([]byte, error) 
 			return nil, err
 		}
 	}
-	if len(body) > MaxMessage {
+	if len(body) > n.w.maxBytes {
 		return nil, errors.New("too large")
 	}
-	answer, err := n.w.nodes[to].searcher.Serve(ctx, slices.Clone(body))
-	if len(answer) > MaxMessage {
+	answer, err := n.w.nodes[to].peerPort.Serve(ctx, slices.Clone(body))
+	if len(answer) > n.w.maxBytes {
 		return nil, errors.New("too large")
 	}
 	return answer, err
@@ -179,7 +167,8 @@ func (w *world) topic(name, fields string, nodes ...[]int32) *Topic {
 	for i, isr := range nodes {
 		topic.Partitions = append(topic.Partitions, Replicas{Leader: isr[0], ISR: isr})
 		for _, node := range isr {
-			w.nodes[node].open(topic, int32(i))
+			w.nodes[node].Open(name, indexer.ID{Topic: topic.ID, Partition: int32(i)})
+			w.nodes[node].keep(topic, int32(i))
 		}
 	}
 	w.mu.Lock()
@@ -189,75 +178,24 @@ func (w *world) topic(name, fields string, nodes ...[]int32) *Topic {
 	return topic
 }
 
-func (n *node) open(topic *Topic, p int32) {
-	l, err := n.dir.Open(log.Ident{Topic: topic.Name, TopicID: topic.ID, Partition: p}, log.Config{FlushMode: log.OS, Retention: -1, RetentionBytes: -1})
-	if err != nil {
-		n.w.t.Fatal(err)
-	}
-	replica := partition.New(l)
-	if err := replica.Lead(n.id, core.View{Replicas: []int32{n.id}, ISR: []int32{n.id}, MinISR: 1}, time.Now()); err != nil {
-		n.w.t.Fatal(err)
-	}
-	n.replicas[indexer.ID{Topic: topic.ID, Partition: p}] = replica
-	n.keep(topic, p)
-}
-
 // append adds records to a partition on all its nodes. Their offsets are given by the log.
 func (w *world) append(topic *Topic, p int32, records ...mapping.Record) {
 	w.t.Helper()
 	for _, id := range topic.Partitions[p].ISR {
-		batch := record.NewBuilder(record.Spec{})
-		for i, r := range records {
-			if err := batch.Add(&record.Record{Offset: int64(i), Timestamp: r.Timestamp, Key: r.Key, Value: r.Value}); err != nil {
-				w.t.Fatal(err)
-			}
-		}
-		raw, err := batch.Build(nil)
-		if err != nil {
-			w.t.Fatal(err)
-		}
+		raw := indexnode.Batch(w.t, records...)
 		if w.pack != nil {
 			raw = w.pack(raw)
 		}
-		done := make(ack, 1)
-		if _, err := w.nodes[id].replicas[indexer.ID{Topic: topic.ID, Partition: p}].Append(raw, partition.AcksAll, done); err != nil {
-			w.t.Fatal(err)
-		}
-		if err := <-done; err != nil {
-			w.t.Fatal(err)
-		}
+		w.nodes[id].Append(indexer.ID{Topic: topic.ID, Partition: p}, raw)
 	}
 }
-
-type ack chan error
-
-func (a ack) Acked(_ log.Appended, err error) { a <- err }
 
 // indexed waits until all nodes have all records in their indexes.
 func (w *world) indexed() {
 	w.t.Helper()
-	ctx, cancel := context.WithTimeout(w.t.Context(), 20*time.Second)
-	defer cancel()
 	for _, n := range w.nodes {
-		for id, replica := range n.replicas {
-			shard := n.shard(ctx, id)
-			if err := shard.Wait(ctx, replica.Offsets().LastStable); err != nil {
-				w.t.Fatalf("node %d has not indexed partition %d: %v, %+v", n.id, id.Partition, err, shard.Status())
-			}
-		}
+		n.WaitIndexed()
 	}
-}
-
-// shard waits until the index of a partition is open.
-func (n *node) shard(ctx context.Context, id indexer.ID) *indexer.Shard {
-	for ctx.Err() == nil {
-		if shard := n.keeper.Shard(id); shard != nil {
-			return shard
-		}
-		time.Sleep(time.Millisecond) // no event says it
-	}
-	n.w.t.Fatalf("the index of partition %d is not open", id.Partition)
-	return nil
 }
 
 // request returns a search of topics with the given body.

@@ -101,8 +101,8 @@ func (b *clusterTools) everybody(ctx context.Context) error {
 // unknown one.
 func (b *clusterTools) features(ctx context.Context) error {
 	err := errors.Join(
-		b.expect(ctx, []string{featureLevel, "SupportedMinVersion: 1", "FinalizedVersionLevel: 7", "transaction.version"}, kafkaFeatures, "describe"),
-		b.expect(ctx, []string{featureLevel + " was upgraded to 7."}, kafkaFeatures, "upgrade", "--feature", featureLevel+"=7"),
+		b.expect(ctx, []string{featureLevel, "SupportedMinVersion: 1", "FinalizedVersionLevel: 8", "transaction.version"}, kafkaFeatures, "describe"),
+		b.expect(ctx, []string{featureLevel + " was upgraded to 8."}, kafkaFeatures, "upgrade", "--feature", featureLevel+"=8"),
 	)
 	out, failure := b.call(ctx, kafkaFeatures, "upgrade", "--feature", featureLevel+"=1000")
 	if want := "Could not upgrade " + featureLevel + " to 1000."; failure == nil || !strings.Contains(out, want) {

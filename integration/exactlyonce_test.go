@@ -120,7 +120,7 @@ type pipeline struct {
 }
 
 func startPipeline(t *testing.T) *pipeline {
-	testutil.SkipUnlessFull(t, "exactly-once")
+	testutil.SkipUnlessFull(t, "test-full")
 	f, file := startCluster(t, "default.replication.factor=3", "min.insync.replicas=2"), filepath.Join(repoRoot, "LICENSE")
 	text, err := os.ReadFile(file)
 	must(t, err)

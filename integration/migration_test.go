@@ -56,7 +56,7 @@ func TestMigrationPage(t *testing.T) {
 
 // TestMigrationWithMirrorMaker runs the page's last block: MirrorMaker 2 copies a topic and a group's offsets.
 func TestMigrationWithMirrorMaker(t *testing.T) {
-	testutil.SkipUnlessFull(t, "mirror-test")
+	testutil.SkipUnlessFull(t, "test-full")
 	m := startMigration(t)
 	const script = "#!/bin/sh\nexec java -Xmx512m -XX:TieredStopAtLevel=1 -Dorg.slf4j.simpleLogger.defaultLogLevel=warn" +
 		` -cp '.cache/integration/mirrormaker/*' org.apache.kafka.connect.mirror.MirrorMaker "$@"`

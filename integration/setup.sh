@@ -2,7 +2,7 @@
 # Installs what the slow suites need into .cache/integration of this repository. Each part leaves a stamp named after the
 # hash of what pins it, so a second run costs milliseconds and a changed pin installs again.
 # Usage: setup.sh [clients|schemas|search|console|monitoring|scripts|textlogs]...   The default is all of them.
-# The areas old-kafka, mirrormaker and postgresql are only installed on request.
+# The areas firewall, old-kafka, mirrormaker and postgresql are only installed on request.
 set -euo pipefail
 
 here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
@@ -58,6 +58,11 @@ apt_packages() {
   if wants 'postgresql|textlogs'; then
     compgen -G '/usr/lib/postgresql/*/bin/postgres' >/dev/null || missing+=(postgresql)
   fi
+  if wants firewall; then
+    command -v nft >/dev/null || missing+=(nftables)
+    command -v ip >/dev/null || missing+=(iproute2)
+    command -v mkfs.ext4 >/dev/null || missing+=(e2fsprogs)
+  fi
   if wants console; then
     command -v "${CHRONIK_CHROMIUM:-chromium}" >/dev/null || missing+=(chromium)
   fi
@@ -110,7 +115,7 @@ jars() {
   mvn -q -B -f "$here/clients/java/pom.xml" dependency:copy-dependencies -DincludeScope=runtime -DoutputDirectory="$cache/jars"
 }
 
-# other_jars are those that must not be on everybody's class path: older clients, and what only `make exactly-once` runs.
+# other_jars are those that must not be on everybody's class path: older clients, and what only `make test-full` runs.
 other_jars() {
   rm -rf "$cache/other-jars"
   mvn -q -B -f "$here/clients/java/pom.xml" dependency:copy@others -DoutputDirectory="$cache/other-jars"

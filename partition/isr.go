@@ -10,7 +10,7 @@ import (
 // ProposeISR returns the ISR change that is due, if this replica leads and no change is in flight. The caller must
 // resend it until the outcome is definite, and call ProposalRefused if it was rejected. The change takes effect only
 // through Lead, with the view from the resulting metadata (replication.md 9.4).
-func (r *Replica) ProposeISR(now time.Time, lag time.Duration, broker core.Broker) (core.Change, bool) {
+func (r *Replica) ProposeISR(now time.Time, lag func(follower int32) time.Duration, broker core.Broker) (core.Change, bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	leader := r.core.Leader()

@@ -393,7 +393,7 @@ func TestDeletedRecordsDoNotComeBack(t *testing.T) {
 		got.View.Release()
 	}
 	joins := func() bool {
-		change, due := w.r.ProposeISR(now, time.Minute, func(int32) (core.BrokerEpoch, bool) { return 0, true })
+		change, due := w.r.ProposeISR(now, func(int32) time.Duration { return time.Minute }, func(int32) (core.BrokerEpoch, bool) { return 0, true })
 		return due && len(change.ISR) == 3
 	}
 	deleted := func(id int32) bool {

@@ -51,7 +51,7 @@ func newClusterWith(t *testing.T, change func(*Options)) *cluster {
 
 func (c *cluster) start(t *testing.T, id string) {
 	t.Helper()
-	_, transport := raft.NewInmemTransport(raft.ServerAddress(id))
+	_, transport := raft.NewInmemTransportWithTimeout(raft.ServerAddress(id), transportTimeout)
 	transport.Connect(raft.ServerAddress(id), transport)
 	for other, peer := range c.transports {
 		if other != id {

@@ -96,7 +96,7 @@ const (
 // newestVersion returns the newest encoding of a kind that this release can read.
 func (k kind) newestVersion() byte {
 	switch k {
-	case kindRegisterBroker, kindSetConfig, kindAlterConsumerGroup, kindReportDamage, kindRaiseFeatureLevel:
+	case kindRegisterBroker, kindSetConfig, kindAlterConsumerGroup, kindReportDamage, kindRaiseFeatureLevel, kindAlterUser:
 		return 2
 	}
 	return 1
@@ -120,6 +120,10 @@ func versionOf(cmd Command) byte {
 		}
 	case *ReportDamage:
 		if x.Intact {
+			return 2
+		}
+	case *AlterUser:
+		if x.Intent != CreateOrChangeUser {
 			return 2
 		}
 	case *RaiseFeatureLevel:

@@ -158,7 +158,7 @@ func (x *SetConfig) fields(c *coder) {
 
 func (x *SetConfig) apply(e *edit) (Result, error) {
 	ofCluster := (x.Type == BrokerResource || x.Type == BackupResource) && x.Tenant == ""
-	if x.Type != GroupResource && x.Type != TemplateResource && !ofCluster {
+	if x.Type != GroupResource && x.Type != SearchResource && !ofCluster {
 		return Result{}, ErrInvalidRequest
 	}
 	if err := e.checkTenant(x.Tenant); err != nil {

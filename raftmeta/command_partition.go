@@ -208,13 +208,6 @@ type ReportDamage struct {
 
 func (*ReportDamage) kind() kind { return kindReportDamage }
 
-func (x *ReportDamage) level() uint16 {
-	if x.Intact {
-		return SafeDefaultsLevel
-	}
-	return FirstLevel
-}
-
 func (x *ReportDamage) fields(c *coder) {
 	c.id(&x.TopicID)
 	c.int32(&x.Partition)

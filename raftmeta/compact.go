@@ -1,12 +1,11 @@
 package raftmeta
 
 import (
-	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
 
-	"github.com/chronik-stream/chronik/internal/base/invariant"
+	"github.com/chronik-stream/chronik/raftmeta/raftstore"
 )
 
 const (
@@ -18,18 +17,16 @@ const (
 	snapshotRest = 2
 	// snapshotRetry is the minimum pause after a failed snapshot.
 	snapshotRetry = 5 * time.Second
-	// entryOverhead is what the store adds to an entry.
-	entryOverhead = 128
 )
 
 // compactor bounds the Raft log by bytes. The library counts entries only, and 26,000 entries of 1 MiB fill a disk. A
-// nil compactor does nothing. Except for due and raft, its fields belong to the goroutine that applies the log.
+// nil compactor does nothing. Except for due, its fields belong to the goroutine that applies the log.
 type compactor struct {
-	limit    int64 // the configured size; the effective limit is lower on a nearly full disk
-	disk     *diskSpace
-	trailing uint64
-	due      chan struct{}             // holds a token when a snapshot is due
-	raft     atomic.Pointer[raft.Raft] // nil while the library starts
+	limit       int64 // the configured size; the effective limit is lower on a nearly full disk
+	disk        *diskSpace
+	trailing    uint64
+	due         chan struct{}                             // holds a token when a snapshot is due
+	reconfigure func(change func(*raft.ReloadableConfig)) // see inbox.reconfigure
 
 	newBytes    int64 // applied since the last snapshot began
 	recent      []int // sizes of the entries that may stay after a snapshot, oldest first
@@ -51,7 +48,7 @@ func (c *compactor) applied(logs []*raft.Log) {
 	}
 	dueAt, kept, added := c.limit, c.limit, int64(0)
 	for _, log := range logs {
-		size := len(log.Data) + entryOverhead
+		size := len(log.Data) + raftstore.EntryOverhead
 		c.recent = append(c.recent, size)
 		c.recentBytes += int64(size)
 		added += int64(size)
@@ -91,12 +88,7 @@ func (c *compactor) snapshotBegins() {
 	case <-c.due:
 	default:
 	}
-	if r := c.raft.Load(); r != nil {
-		config := r.ReloadableConfig()
-		config.TrailingLogs = uint64(len(c.recent))
-		err := r.ReloadConfig(config)
-		invariant.Check(err == nil, "the Raft library rejects its own config: %v", err)
-	}
+	c.reconfigure(func(config *raft.ReloadableConfig) { config.TrailingLogs = uint64(len(c.recent)) })
 }
 
 // snapshotWhenDue writes the snapshots that the compactor asks for, until the node closes.

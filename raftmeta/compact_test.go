@@ -46,6 +46,8 @@ func TestLogIsCompactedByBytes(t *testing.T) {
 
 func TestCompactorKeepsEntriesByCountAndBytes(t *testing.T) {
 	c := newCompactor(100<<10, 3, nil)
+	var config raft.ReloadableConfig
+	c.reconfigure = func(change func(*raft.ReloadableConfig)) { change(&config) }
 	for _, step := range []struct {
 		size, kept int // KiB; entries
 		due        bool
@@ -56,6 +58,9 @@ func TestCompactorKeepsEntriesByCountAndBytes(t *testing.T) {
 		}
 		if step.due {
 			c.snapshotBegins()
+		}
+		if step.due && config.TrailingLogs != uint64(step.kept) {
+			t.Fatalf("%+v: the library keeps %d entries", step, config.TrailingLogs)
 		}
 	}
 }

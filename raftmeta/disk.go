@@ -10,6 +10,7 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/base/budget"
 	"github.com/chronik-stream/chronik/internal/base/vfs"
+	"github.com/chronik-stream/chronik/raftmeta/raftstore"
 )
 
 // The process ends if a write to the Raft log fails, so clients must not be able to fill the disk through it:
@@ -38,7 +39,7 @@ const (
 	// maxTextOnFullDisk limits the metadata of an offset commit once half of the disk reserve is used.
 	maxTextOnFullDisk = 4 << 10
 	// snapshotCopies is how many snapshots are on the disk while a new one is written.
-	snapshotCopies = snapshotsKept + 1
+	snapshotCopies = raftstore.SnapshotsKept + 1
 	// replicaDiskBytes is about what an empty partition takes, and replicaSnapshotBytes its part of a snapshot.
 	replicaDiskBytes, replicaSnapshotBytes = 16 << 10, 128
 	// replicaInodes is about what a partition with one segment and a search index takes.
@@ -172,7 +173,7 @@ func (d *diskSpace) queueLocked(tenant string, size, replicas int64) {
 // admitCatchUp is admit for an entry without commands. Any client can cause one by naming a missing topic. These entries
 // are charged to a separate account, whose name is not a valid tenant.
 func (d *diskSpace) admitCatchUp(ctx context.Context) (done func(), err error) {
-	return d.admit(ctx, "(catch-up)", nil, entryOverhead, usage{})
+	return d.admit(ctx, "(catch-up)", nil, raftstore.EntryOverhead, usage{})
 }
 
 // reserve makes one attempt for admit. If only the backlog prevents it, changed signals when to retry.
@@ -239,7 +240,7 @@ func (d *diskSpace) reserve(
 		return exceeded, nil, errTenantDiskShare
 	}
 	d.queueLocked(tenant, size, replicas)
-	d.added[tenant] += size + entryOverhead
+	d.added[tenant] += size + raftstore.EntryOverhead
 	return exceeded, nil, nil
 }
 

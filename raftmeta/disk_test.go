@@ -20,6 +20,7 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/base/budget"
 	"github.com/chronik-stream/chronik/internal/base/vfs"
+	"github.com/chronik-stream/chronik/raftmeta/raftstore"
 )
 
 const (
@@ -347,7 +348,7 @@ func TestLogStopsGrowingWhileNoSnapshotFits(t *testing.T) {
 func TestUnfinishedSnapshotsAreRemovedAtStart(t *testing.T) {
 	o := aloneOptions(t, t.TempDir())
 	o.Budget = budget.New(budget.Options{})
-	left := filepath.Join(o.Dir, "snapshots", "1-2-3"+unfinishedSuffix)
+	left := filepath.Join(o.Dir, "snapshots", "1-2-3"+raftstore.UnfinishedSuffix)
 	if err := os.MkdirAll(left, 0o750); err != nil {
 		t.Fatal(err)
 	}

@@ -75,6 +75,7 @@ const (
 	ErrGroupType                                 // GROUP_ID_NOT_FOUND
 	ErrShareEpoch                                // the leader loads the state again
 	ErrOwesDeadLetters                           // NON_EMPTY_GROUP
+	ErrUserExists                                // DUPLICATE_RESOURCE
 	rejectionEnd
 )
 
@@ -132,6 +133,7 @@ var rejectionText = [rejectionEnd]string{
 	ErrNotEnrolled:          "this is not part of an open transaction",
 	ErrTxnTooLarge:          fmt.Sprintf("a transaction has at most %d partitions, %d groups and %d MiB of offsets", maxTxnPartitions, maxTxnGroups, maxStagedBytes>>20),
 	ErrConfigChanged:        "the config was changed concurrently: try again",
+	ErrUserExists:           "the user exists already",
 	ErrSubjectChanged:       "the subject was changed concurrently: try again",
 	ErrSchemaConflict:       "the id, GUID or version belongs to another schema",
 	ErrSchemaReferenced:     "another schema references the version",

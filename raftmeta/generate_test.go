@@ -202,6 +202,7 @@ var commandGenerators = map[kind]func(t *rapid.T, im *Image) Command{
 			x.Put = append(x.Put, exampleCredential(m, byte(rapid.IntRange(1, 3).Draw(t, "secret"))))
 		}
 		x.Remove = append(x.Remove, []ScramMechanism{ScramSHA256, ScramSHA512}[:rapid.IntRange(0, 5).Draw(t, "remove")%3]...)
+		x.Intent = UserIntent(rapid.IntRange(0, 7).Draw(t, "intent") % 4)
 		x.EndLogins = rapid.Bool().Draw(t, "ends logins")
 		if rapid.Bool().Draw(t, "keeps the old") {
 			x.KeepOldUntil = 1000

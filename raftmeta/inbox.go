@@ -21,12 +21,17 @@ type transport interface {
 type inbox struct {
 	transport
 	base     *logBase
-	requests chan raft.RPC             // to the library's main loop
-	answered atomic.Pointer[time.Time] // time of the last heartbeat that the inbox handled without the library
-	term     atomic.Uint64             // the highest term of a heartbeat that had to wait for the main loop
-	seen     atomic.Uint64             // the highest term of another server's request or response
-	led      atomic.Uint64             // the last term in which this node was the leader
-	raft     atomic.Pointer[raft.Raft] // nil while the library starts
+	requests chan raft.RPC               // to the library's main loop
+	answered atomic.Pointer[time.Time]   // time of the last heartbeat that the inbox handled without the library
+	term     atomic.Uint64               // the highest term of a heartbeat that had to wait for the main loop
+	seen     atomic.Uint64               // the highest term of another server's request or response
+	led      atomic.Uint64               // the last term in which this node was the leader
+	resigned atomic.Pointer[resignation] // see Node.Resign; nil for never
+	raft     atomic.Pointer[raft.Raft]   // nil while the library starts
+
+	electionTimeout time.Duration // as configured; see RequestVote
+	lastWithLeader  atomic.Uint64 // the last term whose leader this node has known
+	reconfiguring   sync.Mutex
 
 	confirmed confirmations
 	announcer announcer
@@ -50,7 +55,10 @@ func (in *inbox) SetHeartbeatHandler(func(raft.RPC)) {}
 
 // start delivers requests to r until Close.
 func (in *inbox) start(r *raft.Raft, config *raft.Config) {
+	in.electionTimeout = config.ElectionTimeout
+	in.lastWithLeader.Store(r.CurrentTerm())
 	in.raft.Store(r)
+	r.RegisterObserver(raft.NewObserver(nil, false, in.noteLeader))
 	in.transport.SetHeartbeatHandler(in.heartbeat)
 	in.running.Go(func() { in.reelect(config) })
 	in.running.Go(func() {
@@ -149,6 +157,9 @@ func (in *inbox) AppendEntries(
 	if r := in.raft.Load(); r != nil && request.Term < r.CurrentTerm() {
 		*response = raft.AppendEntriesResponse{Term: r.CurrentTerm()} // which ends the replication
 		return nil
+	}
+	if in.hasResigned(request.Term) {
+		return errResigned
 	}
 	sent := time.Now()
 	if err := in.transport.AppendEntries(id, target, request, response); err != nil {

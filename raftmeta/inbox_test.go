@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/chronik-stream/chronik/raftmeta/raftstore"
 )
 
 type loopbackStream struct{ net.Listener }
@@ -100,19 +102,19 @@ func (f *follower) wantLog(want string) {
 
 // hookedStore calls a function before each append.
 type hookedStore struct {
-	store
+	raftstore.Store
 	before func()
 }
 
 func (s hookedStore) StoreLogs(logs []*raft.Log) error {
 	s.before()
-	return s.store.StoreLogs(logs)
+	return s.Store.StoreLogs(logs)
 }
 
 func TestHeartbeatsDuringASlowSync(t *testing.T) {
 	syncing, synced := make(chan struct{}), make(chan struct{})
 	o := aloneOptions(t, t.TempDir())
-	o.wrapStore = func(s store) store { return hookedStore{s, func() { close(syncing); <-synced }} }
+	o.wrapStore = func(s raftstore.Store) raftstore.Store { return hookedStore{s, func() { close(syncing); <-synced }} }
 	f := openFollower(t, o)
 	var requests sync.WaitGroup
 	requests.Go(func() { f.send(raft.AppendEntriesRequest{Term: 1}, 1) })
@@ -220,7 +222,7 @@ func TestLeaderWithAStalledDiskLearnsOfItsSuccessor(t *testing.T) {
 	var stall atomic.Bool
 	syncing, synced := make(chan struct{}), make(chan struct{})
 	o := aloneOptions(t, t.TempDir())
-	o.wrapStore = func(s store) store {
+	o.wrapStore = func(s raftstore.Store) raftstore.Store {
 		return hookedStore{s, func() {
 			if stall.Swap(false) {
 				close(syncing)

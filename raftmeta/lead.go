@@ -54,3 +54,6 @@ type Progress struct {
 func (n *Node) Progress() Progress {
 	return Progress{Term: n.raft.CurrentTerm(), LastIndex: n.raft.LastIndex(), AppliedIndex: n.raft.AppliedIndex()}
 }
+
+// Writing returns how long the current write of the metadata log has been running, or 0 if none is.
+func (n *Node) Writing() time.Duration { return n.store.Writing() }

@@ -26,7 +26,7 @@ const (
 	TransactionLevel = 3
 	// ComparisonLevel brought the comparison of logs after a crash (RegisterAfterCrash, ElectCompared), and followers
 	// that rebuild a replica which has missed a tombstone. From here on, admission alone limits ACLs, quotas
-	// and tokens. API keys can have a scope, and SetConfig a ConfigExpect or a TemplateResource. It also brought
+	// and tokens. API keys can have a scope, and SetConfig a ConfigExpect or a SearchResource. It also brought
 	// backups, the schema registry, tiered storage and ingest over HTTP.
 	ComparisonLevel = 4
 	// IntegrityLevel makes the deletion of offsets, a group or a topic also drop the offsets that open transactions have
@@ -36,14 +36,18 @@ const (
 	// and from completing with fewer replicas in sync than before. A broker with a full disk also hands over its partitions.
 	// It brought PatchShare and ShareLoss too.
 	AvailabilityLevel = 6
-	// SafeDefaultsLevel is the level of the release after 0.5. Everything in that release which 0.5 cannot follow needs it.
-	// It brought ReportDamage.Intact.
+	// SafeDefaultsLevel is the level of release 0.6. From here on, peers must prove the gossip key, and the index of tiered records
+	// has the present format. It brought ReportDamage.Intact, aliases, alerts with thresholds, the stored state of notifications,
+	// topics that follow their lifecycle policy, more mapping types, and the topic configs for parsing and for ids.
 	SafeDefaultsLevel = 7
+	// ResilienceLevel is the level of the release after 0.6. Everything in that release which 0.6 cannot follow needs it.
+	// It brought AlterUser.Intent and the topic config search.mapping.meta.
+	ResilienceLevel = 8
 
-	// MinLevel is the level of the previous release, and the lowest for which this one has a behavior.
-	MinLevel = AvailabilityLevel
+	// MinLevel is the lowest level for which this release has a behavior.
+	MinLevel = SafeDefaultsLevel
 	// newestLevel is the last that this release knows.
-	newestLevel = SafeDefaultsLevel
+	newestLevel = ResilienceLevel
 )
 
 // SupportedLevels are the feature levels at which this release can register. A broker must register before it can raise the level.
@@ -56,19 +60,6 @@ type Levels struct{ Min, Max uint16 }
 func (l Levels) Include(level uint16) bool { return l.Min <= level && level <= max(l.Max, FirstLevel) }
 
 func (l Levels) firstOnly() bool { return l.Max <= FirstLevel }
-
-// AllKnow reports whether the releases of all brokers that are up know a level, whether or not the cluster has reached it.
-func (im *Image) AllKnow(level uint16) bool {
-	if im.featureLevel >= level {
-		return true
-	}
-	for b := range im.Brokers() {
-		if b.State != Fenced && !b.Levels.Include(level) {
-			return false
-		}
-	}
-	return true
-}
 
 // leveled is a command that came after MinLevel.
 type leveled interface {
@@ -102,7 +93,7 @@ var commandBuffers = sync.Pool{New: func() any { return new([]byte) }}
 type RaiseFeatureLevel struct {
 	Level uint16
 	// IgnoreFenced exempts the fenced brokers, which then cannot register again until they are upgraded. It has no level,
-	// because it is for clusters below MinLevel, so the proposer must make sure that no node of release 0.5 applies it.
+	// because it is for clusters below MinLevel, and every node that may share a cluster with this release knows it.
 	IgnoreFenced bool
 }
 

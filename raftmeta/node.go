@@ -6,17 +6,14 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"log/slog"
-	"os"
-	"path/filepath"
-	"slices"
 	"sync"
 	"time"
 
 	"github.com/hashicorp/raft"
 
 	"github.com/chronik-stream/chronik/internal/base/budget"
+	"github.com/chronik-stream/chronik/raftmeta/raftstore"
 )
 
 // Node is one server of the metadata's Raft group. It holds the image and the log, and proposes changes. Its methods are
@@ -25,7 +22,7 @@ type Node struct {
 	id        raft.ServerID
 	raft      *raft.Raft
 	snapshots raft.SnapshotStore
-	store     store
+	store     *raftstore.Guarded
 	transport transport
 	inbox     *inbox
 	feed      *feed
@@ -51,9 +48,6 @@ type Node struct {
 	ending bool         // set by Close; rejects new callers
 }
 
-// snapshotsKept are the newest snapshots that stay on disk (replication.md 4.6).
-const snapshotsKept = 2
-
 // transportTimeout is the timeout of an RPC between servers. For a snapshot, it grows with the size.
 const transportTimeout = 5 * time.Second
 
@@ -71,9 +65,9 @@ func Open(o Options) (*Node, error) {
 	if o.Budget != nil {
 		ballast = o.Budget.Ballast
 	}
-	var inner store
+	var inner raftstore.Store
 	err := ballast.WriteMetadata(0, func() (err error) {
-		inner, err = openStore(o.Dir)
+		inner, err = raftstore.Open(o.Dir)
 		return err
 	})
 	if err != nil {
@@ -95,13 +89,13 @@ func Open(o Options) (*Node, error) {
 	}
 	disk := newDiskSpace(o.diskUsage, n.Image, o.Budget)
 	if disk != nil {
-		inner = newTrimmedStore(inner, o.Dir, disk.backlogLimit, o.Logger)
-		inner = ballastStore{inner, ballast}
+		inner = raftstore.Trim(inner, o.Dir, disk.backlogLimit, o.Logger)
+		inner = raftstore.WithBallast(inner, ballast)
 	}
 	if o.wrapStore != nil {
 		inner = o.wrapStore(inner)
 	}
-	n.store = &guardedStore{store: inner, fatal: o.Fatal}
+	n.store = raftstore.Guard(inner, o.Fatal)
 	if err := n.startRaft(&o, disk); err != nil {
 		n.end()
 		return nil, errors.Join(err, closeTransport(n.transport), inner.Close())
@@ -116,14 +110,14 @@ func Open(o Options) (*Node, error) {
 
 func (n *Node) startRaft(o *Options, disk *diskSpace) error {
 	config := o.raftConfig()
-	verified, err := openSnapshots(o.Dir, config.Logger)
+	verified, err := raftstore.OpenSnapshots(o.Dir, config.Logger)
 	if err != nil {
 		return err
 	}
-	if err := verified.repair(n.store, o.Logger); err != nil {
+	if err := verified.Repair(n.store, o.Logger); err != nil {
 		return err
 	}
-	verified.fatal = o.Fatal
+	verified.Fatal = o.Fatal
 	snapshots, err := meterSnapshots(verified, o.Dir, disk)
 	if err != nil {
 		return err
@@ -137,33 +131,19 @@ func (n *Node) startRaft(o *Options, disk *diskSpace) error {
 	base := &logBase{SnapshotStore: snapshots, log: n.store}
 	n.inbox = newInbox(n.transport, base)
 	n.inbox.announcer.after = o.announceAfter
+	compact.reconfigure = n.inbox.reconfigure
 	n.machine = &fsm{feed: n.feed, metrics: n.metrics, fatal: o.Fatal, recent: n.outcomes, compact: compact, base: base}
-	err = contained(func() (err error) {
+	err = raftstore.Contained(func() (err error) {
 		n.raft, err = raft.NewRaft(config, n.machine, n.store, n.store, base, n.inbox)
 		return err
 	})
 	if err != nil {
-		return cmp.Or(n.machine.newer, damaged(o.Dir, err))
+		return cmp.Or(n.machine.newer, raftstore.Damaged(o.Dir, err))
 	}
-	compact.raft.Store(n.raft)
 	n.inbox.start(n.raft, config)
 	n.waits.Go(func() { n.snapshotWhenDue(compact) })
 	n.standIfAlone(config)
 	return nil
-}
-
-// errPanicked is the error for a library's panic on a corrupt file.
-var errPanicked = errors.New("its content does not fit together")
-
-// contained runs do and converts a panic to an error. The libraries panic on a missing log entry, an unreadable
-// configuration or a corrupt store.
-func contained(do func() error) (err error) {
-	defer func() {
-		if cause := recover(); cause != nil {
-			err = fmt.Errorf("%w: %v", errPanicked, cause)
-		}
-	}()
-	return do()
 }
 
 // standIfAlone makes the only voter of a group start its election at once, instead of waiting for a heartbeat timeout.
@@ -209,35 +189,6 @@ func closeTransport(t raft.Transport) error {
 		return c.Close()
 	}
 	return nil
-}
-
-// HasState reports whether dir holds a metadata log. Such a directory is never bootstrapped again.
-func HasState(dir string) (bool, error) {
-	info, err := os.Stat(filepath.Join(dir, storeFile))
-	if errors.Is(err, fs.ErrNotExist) || err == nil && info.Size() == 0 && !info.IsDir() { // term and vote are gone, too
-		return false, nil
-	}
-	if err != nil {
-		return false, fmt.Errorf("look for Raft state: %w", err)
-	}
-	name := filepath.Join(dir, storeFile)
-	if err := checkStore(name); err != nil {
-		return false, damaged(name, err)
-	}
-	found, err := rewriteStore(name, nil)
-	if err != nil {
-		return false, err
-	}
-	snapshots, err := openSnapshots(dir, nil)
-	if err != nil {
-		return false, err
-	}
-	kept, err := snapshots.List()
-	if err != nil {
-		return false, fmt.Errorf("look for Raft state: %w", err)
-	}
-	hasTerm := slices.ContainsFunc(found.Values["CurrentTerm"], func(b byte) bool { return b != 0 })
-	return hasTerm || len(found.Entries) > 0 || len(kept) > 0, nil
 }
 
 // bootstrap writes the first configuration into an empty store.
@@ -370,11 +321,13 @@ func (n *Node) WatchLeader() (changed <-chan struct{}, stop func()) {
 }
 
 // IsLeader reports whether this node leads the Raft group, as far as it knows.
-func (n *Node) IsLeader() bool { return n.raft.State() == raft.Leader && !n.inbox.superseded() }
+func (n *Node) IsLeader() bool {
+	return n.raft.State() == raft.Leader && !n.inbox.superseded() && !n.inbox.hasResigned(n.raft.CurrentTerm())
+}
 
 // Leader is the server that leads the group, as far as this node knows; ok is false if there is none.
 func (n *Node) Leader() (s Server, ok bool) {
-	if n.inbox.superseded() {
+	if n.inbox.superseded() || n.inbox.hasResigned(n.raft.CurrentTerm()) {
 		return Server{}, false
 	}
 	address, id := n.raft.LeaderWithID()

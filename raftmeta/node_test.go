@@ -17,6 +17,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/chronik-stream/chronik/internal/base/uuid"
+	"github.com/chronik-stream/chronik/raftmeta/raftstore"
 )
 
 // testDeadline bounds every wait of these tests; none should come near it.
@@ -225,7 +226,7 @@ func TestNewerSnapshotIsNotCalledDamaged(t *testing.T) {
 	_, recovering := Recover(o.Dir, o.ServerID, nil)
 	_, salvaging := Salvage(o.Dir, o.ServerID, nil)
 	for _, err := range []error{opening, recovering, salvaging} {
-		if _, damaged := errors.AsType[*DamagedError](err); damaged || !errors.Is(err, ErrUnsupportedCommand) {
+		if _, damaged := errors.AsType[*raftstore.DamagedError](err); damaged || !errors.Is(err, ErrUnsupportedCommand) {
 			t.Error(err)
 		}
 	}
@@ -269,7 +270,7 @@ func TestManyProposersShareEntries(t *testing.T) {
 
 // failingStore fails appends on demand.
 type failingStore struct {
-	store
+	raftstore.Store
 	fail atomic.Bool
 }
 
@@ -279,7 +280,7 @@ func (s *failingStore) StoreLogs(logs []*raft.Log) error {
 	if s.fail.Load() {
 		return errDisk
 	}
-	return s.store.StoreLogs(logs)
+	return s.Store.StoreLogs(logs)
 }
 
 func TestStoreFailureIsFatal(t *testing.T) {
@@ -289,8 +290,8 @@ func TestStoreFailureIsFatal(t *testing.T) {
 	// Fatal blocks while the test checks the state. The next election, which would end the process, is far off.
 	o.Fatal = func(err error) { fatal <- err; <-release }
 	o.Timeouts = Timeouts{Heartbeat: 500 * time.Millisecond, Election: 500 * time.Millisecond, Lease: 500 * time.Millisecond}
-	o.wrapStore = func(s store) store {
-		broken = &failingStore{store: s}
+	o.wrapStore = func(s raftstore.Store) raftstore.Store {
+		broken = &failingStore{Store: s}
 		return broken
 	}
 	n := openReady(t, o)
@@ -321,13 +322,13 @@ func TestStoreFailureIsFatal(t *testing.T) {
 
 // After a failed write, no later write may reach the store, because it could appear to succeed.
 func TestGuardedStoreStaysShut(t *testing.T) {
-	inner, err := openStore(t.TempDir())
+	inner, err := raftstore.Open(t.TempDir())
 	if err != nil {
 		t.Fatal(err)
 	}
-	broken := &failingStore{store: inner}
+	broken := &failingStore{Store: inner}
 	var fatal []error
-	g := &guardedStore{store: broken, fatal: func(err error) { fatal = append(fatal, err) }}
+	g := raftstore.Guard(broken, func(err error) { fatal = append(fatal, err) })
 	entry := []*raft.Log{{Index: 1, Term: 1}}
 	if err := g.StoreLogs(entry); err != nil {
 		t.Fatal(err)

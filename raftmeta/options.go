@@ -12,6 +12,7 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/base/budget"
 	"github.com/chronik-stream/chronik/internal/base/vfs"
+	"github.com/chronik-stream/chronik/raftmeta/raftstore"
 )
 
 // Options configures a Node. A zero field means its default.
@@ -54,10 +55,10 @@ type Options struct {
 	// Registerer gets the metrics. Nil keeps them unregistered.
 	Registerer prometheus.Registerer
 
-	transport transport         // for tests: connects nodes within one process, instead of Stream
-	wrapStore func(store) store // for tests: injects store failures
-	logBytes  int64             // for tests; default defaultLogBytes
-	inFlight  int               // for benchmarks; default maxInFlight
+	transport transport                             // for tests: connects nodes within one process, instead of Stream
+	wrapStore func(raftstore.Store) raftstore.Store // for tests: injects store failures
+	logBytes  int64                                 // for tests; default defaultLogBytes
+	inFlight  int                                   // for benchmarks; default maxInFlight
 
 	diskUsage func() (vfs.Usage, error) // for tests; default is the usage of Dir
 

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/chronik-stream/chronik/raftmeta/raftstore"
 )
 
 // ErrNoState means that a directory holds no metadata log.
@@ -64,11 +66,11 @@ func recoverAlone(dir, serverID string, logger *slog.Logger, salvaged bool) (im 
 	machine := d.machine()
 	now := time.Now()
 	applied, snapshots := rolledBackFSM{machine, now}, jumpingSnapshots{d.snapshots, jumpAt(now)}
-	err = contained(func() error {
+	err = raftstore.Contained(func() error {
 		return raft.RecoverCluster(d.config, applied, d.store, d.store, snapshots, d.transport(), raft.Configuration{Servers: []raft.Server{self}})
 	})
 	if err != nil && !errors.Is(machine.halted, ErrUnsupportedCommand) {
-		err = damaged(dir, err)
+		err = raftstore.Damaged(dir, err)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("recover %s: %w", dir, err)
@@ -104,12 +106,12 @@ func (s jumpingSnapshots) Create(
 type remains struct {
 	dir       string
 	config    *raft.Config
-	store     store // its lock keeps a running server out
+	store     raftstore.Store // its lock keeps a running server out
 	snapshots raft.SnapshotStore
 }
 
 func openRemains(dir string, logger *slog.Logger) (*remains, error) {
-	exists, err := HasState(dir)
+	exists, err := raftstore.HasState(dir)
 	if err != nil {
 		return nil, err
 	}
@@ -119,11 +121,11 @@ func openRemains(dir string, logger *slog.Logger) (*remains, error) {
 	o := Options{Dir: dir, ServerID: "none", Logger: logger}
 	o = o.withDefaults()
 	d := &remains{dir: dir, config: o.raftConfig()}
-	d.store, err = openStore(dir)
+	d.store, err = raftstore.Open(dir)
 	if err != nil {
 		return nil, err
 	}
-	d.snapshots, err = openSnapshots(dir, d.config.Logger)
+	d.snapshots, err = raftstore.OpenSnapshots(dir, d.config.Logger)
 	if err != nil {
 		return nil, errors.Join(err, d.store.Close())
 	}
@@ -144,12 +146,12 @@ func (d *remains) transport() raft.Transport {
 func (d *remains) read() (r Remains, err error) {
 	var configuration raft.Configuration
 	machine := d.machine()
-	err = contained(func() (err error) {
+	err = raftstore.Contained(func() (err error) {
 		configuration, err = raft.GetConfiguration(d.config, machine, d.store, d.store, d.snapshots, d.transport())
 		return err
 	})
 	if err != nil {
-		return r, cmp.Or(machine.newer, damaged(d.dir, err))
+		return r, cmp.Or(machine.newer, raftstore.Damaged(d.dir, err))
 	}
 	for _, s := range configuration.Servers {
 		r.Members = append(r.Members, Member{Server{ID: string(s.ID), Address: string(s.Address)}, s.Suffrage == raft.Voter})

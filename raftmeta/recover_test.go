@@ -6,6 +6,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	"github.com/hashicorp/raft"
+
+	"github.com/chronik-stream/chronik/raftmeta/raftstore"
 )
 
 // TestRecoverAfterLosingTheMajority permanently loses two of three servers. The third cannot lead until Recover makes
@@ -101,7 +103,7 @@ func TestRecoverNothing(t *testing.T) {
 	if _, err := Recover(dir, "1-test", nil); !errors.Is(err, ErrNoState) {
 		t.Errorf("recover: %v", err)
 	}
-	if exists, err := HasState(dir); exists || err != nil {
+	if exists, err := raftstore.HasState(dir); exists || err != nil {
 		t.Errorf("state afterwards: %v, %v", exists, err)
 	}
 }
@@ -114,7 +116,7 @@ func TestRecoverRejectsWhatItCannotRead(t *testing.T) {
 	if err := n.Close(); err != nil {
 		t.Fatal(err)
 	}
-	s, err := openStore(dir)
+	s, err := raftstore.Open(dir)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -6,11 +6,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// A node starts at most maxReelections within reelectionWindow, so that another can replace a leader that keeps losing its lease.
-const (
-	maxReelections   = 3
-	reelectionWindow = 30 * time.Second
-)
+// A node starts at most one reelection within reelectionWindow, so that another soon replaces a leader that keeps losing its lease.
+const reelectionWindow = 5 * time.Second
 
 // reelect runs until Close. When this node has lost its lease but a quorum still follows it, it starts the next election
 // at once. The library would wait for a follower's timeout, so a pause of 300 ms would cost a second without a leader
@@ -26,8 +23,8 @@ func (in *inbox) reelect(config *raft.Config) {
 		return ok && state == raft.Follower
 	}))
 	header := raft.RPCHeader{ProtocolVersion: config.ProtocolVersion, ID: []byte(config.LocalID), Addr: in.EncodePeer(config.LocalID, in.LocalAddr())}
-	patience := 2 * config.HeartbeatTimeout     // by then this node's own timeout has started an election
-	recent := make([]time.Time, maxReelections) // oldest first
+	patience := 2 * config.HeartbeatTimeout // by then this node's own timeout has started an election
+	var last time.Time
 	for {
 		select {
 		case <-steppedDown:
@@ -35,11 +32,11 @@ func (in *inbox) reelect(config *raft.Config) {
 			return
 		}
 		term := r.CurrentTerm()
-		if time.Since(recent[0]) < reelectionWindow || !in.ledNewestTerm(term) {
+		if time.Since(last) < reelectionWindow || !in.ledNewestTerm(term) {
 			continue
 		}
 		if in.stillFollowed(raft.AppendEntriesRequest{RPCHeader: header, Term: term}, patience) && in.ledNewestTerm(term) {
-			recent = append(recent[1:], time.Now())
+			last = time.Now()
 			config.Logger.Warn("a quorum responds again after the lease expired, starting an election", "term", term+1)
 			in.deliver(raft.RPC{Command: &raft.TimeoutNowRequest{RPCHeader: header}, RespChan: make(chan raft.RPCResponse, 1)})
 		}

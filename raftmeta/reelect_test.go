@@ -35,7 +35,7 @@ func TestLeaderIsReelectedAtOnceAfterAShortPause(t *testing.T) {
 		for i, round := range []struct {
 			after     time.Duration
 			reelected bool
-		}{{0, true}, {reelectionWindow, true}, {time.Second, true}, {time.Second, true}, {time.Second, false}} {
+		}{{0, true}, {reelectionWindow, true}, {time.Second, false}} {
 			time.Sleep(round.after)
 			term := leader.Term()
 			loseLease(t, leader)()

@@ -12,6 +12,7 @@ import (
 
 	"github.com/chronik-stream/chronik/internal/base/config"
 	"github.com/chronik-stream/chronik/internal/base/uuid"
+	"github.com/chronik-stream/chronik/raftmeta/raftstore"
 )
 
 // Restoration describes a new cluster that starts from the image of a backup.
@@ -135,7 +136,7 @@ func (r *Restoration) Seed(dir string, im *Image) error {
 		members.Servers = append(members.Servers,
 			raft.Server{Suffrage: raft.Voter, ID: raft.ServerID(s.ID), Address: raft.ServerAddress(s.Address)})
 	}
-	snapshots, err := openSnapshots(dir, nil)
+	snapshots, err := raftstore.OpenSnapshots(dir, nil)
 	if err != nil {
 		return err
 	}

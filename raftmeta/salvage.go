@@ -12,7 +12,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/chronik-stream/chronik/internal/base/boltpages"
+	"github.com/chronik-stream/chronik/raftmeta/raftstore"
 )
 
 // damagedSuffix is appended to the name of a corrupt raft.db when it is replaced.
@@ -22,11 +22,11 @@ const damagedSuffix = ".damaged"
 // readable entries after it. Lost entries count as never committed, so commands that depended on them are rejected. It
 // keeps the corrupt file beside the new one.
 func Salvage(dir, serverID string, logger *slog.Logger) (*Image, error) {
-	name := filepath.Join(dir, storeFile)
+	name := filepath.Join(dir, raftstore.File)
 	if _, err := os.Stat(name + damagedSuffix); err == nil {
 		return nil, fmt.Errorf("%s%s is in the way: move it elsewhere", name, damagedSuffix)
 	}
-	found, err := readableEntries(name)
+	found, err := raftstore.Scavenge(name, isReadable)
 	if err != nil {
 		return nil, err
 	}
@@ -44,7 +44,7 @@ func Salvage(dir, serverID string, logger *slog.Logger) (*Image, error) {
 	if err := os.Rename(name, name+damagedSuffix); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
 	}
-	s, err := openStore(dir)
+	s, err := raftstore.Open(dir)
 	if err != nil {
 		return nil, err
 	}
@@ -73,10 +73,10 @@ const maxGap = 1 << 20
 
 // readableSnapshot returns the index and term of the newest snapshot that can be restored, or zeros.
 func readableSnapshot(dir string) (index, term uint64, err error) {
-	if _, err := os.Stat(filepath.Join(dir, snapshotsDir)); errors.Is(err, fs.ErrNotExist) {
+	if _, err := os.Stat(filepath.Join(dir, raftstore.SnapshotsDir)); errors.Is(err, fs.ErrNotExist) {
 		return 0, 0, nil // do not create the directory
 	}
-	snapshots, err := openSnapshots(dir, nil)
+	snapshots, err := raftstore.OpenSnapshots(dir, nil)
 	if err != nil {
 		return 0, 0, err
 	}
@@ -98,38 +98,11 @@ func readableSnapshot(dir string) (index, term uint64, err error) {
 	return 0, 0, nil
 }
 
-// readableEntries collects log entries from every page of the file, including free pages. bbolt never overwrites a page
-// in place, so a corrupt page may have an intact older version. If two entries have the same index, the later term wins.
-func readableEntries(name string) (map[uint64]*raft.Log, error) {
-	found := map[uint64]*raft.Log{}
-	f, err := os.Open(name)
-	if errors.Is(err, fs.ErrNotExist) {
-		return found, nil
+// isReadable reports whether an entry can be decoded. One of a newer release is checked when it is applied.
+func isReadable(entry *raft.Log) bool {
+	if entry.Type != raft.LogCommand {
+		return true
 	}
-	if err != nil {
-		return nil, err
-	}
-	defer func() { _ = f.Close() }() // it was only read
-	boltpages.Scavenge(f, func(key, value []byte) {
-		entry, err := decodeLog(key, value)
-		if err == nil && entry.Index != sealIndex && (found[entry.Index] == nil || found[entry.Index].Term <= entry.Term) {
-			found[entry.Index] = entry
-		}
-	})
-	return found, nil
-}
-
-// decodeLog reads an entry as the store writes it.
-func decodeLog(key, value []byte) (entry *raft.Log, err error) {
-	entry = new(raft.Log)
-	if _, err := decodeStored(key, value, entry); err != nil {
-		return nil, err
-	}
-	if entry.Type == raft.LogCommand {
-		_, _, err = decodeEntry(entry.Data)
-	}
-	if errors.Is(err, ErrUnsupportedCommand) {
-		err = nil // from a newer release: checked when it is applied
-	}
-	return entry, err
+	_, _, err := decodeEntry(entry.Data)
+	return err == nil || errors.Is(err, ErrUnsupportedCommand)
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/chronik-stream/chronik/internal/base/vfs"
+	"github.com/chronik-stream/chronik/raftmeta/raftstore"
 )
 
 // meteredSnapshots keeps a diskSpace informed of the snapshots that a node writes or receives, and keeps them from
@@ -21,10 +22,10 @@ type meteredSnapshots struct {
 }
 
 func meterSnapshots(inner raft.SnapshotStore, dir string, disk *diskSpace) (raft.SnapshotStore, error) {
-	s := &meteredSnapshots{inner, filepath.Join(dir, snapshotsDir), disk}
+	s := &meteredSnapshots{inner, filepath.Join(dir, raftstore.SnapshotsDir), disk}
 	entries, err := os.ReadDir(s.dir)
 	for _, e := range entries {
-		if strings.HasSuffix(e.Name(), unfinishedSuffix) { // left by a crash
+		if strings.HasSuffix(e.Name(), raftstore.UnfinishedSuffix) { // left by a crash
 			err = errors.Join(err, os.RemoveAll(filepath.Join(s.dir, e.Name())))
 		}
 	}
@@ -37,9 +38,6 @@ func meterSnapshots(inner raft.SnapshotStore, dir string, disk *diskSpace) (raft
 	s.measure()
 	return s, nil
 }
-
-// unfinishedSuffix ends the name of a snapshot's directory until the library has written it.
-const unfinishedSuffix = ".tmp"
 
 func (s *meteredSnapshots) measure() {
 	kept, err := s.List()
@@ -100,7 +98,7 @@ func (s *meteredSink) Write(p []byte) (int, error) {
 // startWriteback sends what is written so far to the disk. The final sync would otherwise queue the whole snapshot ahead
 // of the producers' syncs. The library does not share its descriptor, and a failure only loses this hint.
 func (s *meteredSink) startWriteback() {
-	name := filepath.Join(s.store.dir, s.ID()+unfinishedSuffix, "state.bin")
+	name := filepath.Join(s.store.dir, s.ID()+raftstore.UnfinishedSuffix, "state.bin")
 	if f, err := (vfs.OS{}).OpenFile(name, os.O_RDONLY); err == nil {
 		vfs.StartWriteback(f, 0, s.taken)
 		_ = f.Close()
@@ -128,5 +126,5 @@ func (s *meteredSink) Cancel() error { return errors.Join(s.SnapshotSink.Cancel(
 func (s *meteredSink) end() error {
 	s.ended = true
 	defer s.store.measure()
-	return os.RemoveAll(filepath.Join(s.store.dir, s.ID()+unfinishedSuffix))
+	return os.RemoveAll(filepath.Join(s.store.dir, s.ID()+raftstore.UnfinishedSuffix))
 }

@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/chronik-stream/chronik/raftmeta/raftstore"
 )
 
 // damageCase is one way to corrupt a raft.db.
@@ -48,7 +50,7 @@ func writtenStore(t *testing.T) (dir string, im *Image, last uint64) {
 func writeStore(t *testing.T, data []byte) (dir string) {
 	t.Helper()
 	dir = t.TempDir()
-	if err := os.WriteFile(filepath.Join(dir, storeFile), data, 0o600); err != nil {
+	if err := os.WriteFile(filepath.Join(dir, raftstore.File), data, 0o600); err != nil {
 		t.Fatal(err)
 	}
 	return dir
@@ -58,22 +60,22 @@ func writeStore(t *testing.T, data []byte) (dir string) {
 // names the file, or every entry must be readable without a panic.
 func TestCorruptStoreIsNotTrusted(t *testing.T) {
 	dir, _, _ := writtenStore(t)
-	data, err := os.ReadFile(filepath.Join(dir, storeFile))
+	data, err := os.ReadFile(filepath.Join(dir, raftstore.File))
 	if err != nil {
 		t.Fatal(err)
 	}
 	refused := 0
 	for _, c := range damagesOf(data, os.Getpagesize()) {
 		dir := writeStore(t, c.do(append([]byte(nil), data...)))
-		s, err := openStore(dir)
-		var damaged *DamagedError
+		s, err := raftstore.Open(dir)
+		var damaged *raftstore.DamagedError
 		switch {
 		case err == nil:
 			readAll(t, c.name, s)
 			if err := s.Close(); err != nil {
 				t.Errorf("%s: close: %v", c.name, err)
 			}
-		case errors.As(err, &damaged) && damaged.File == filepath.Join(dir, storeFile):
+		case errors.As(err, &damaged) && damaged.File == filepath.Join(dir, raftstore.File):
 			refused++
 		default:
 			t.Errorf("%s: %v", c.name, err)
@@ -84,7 +86,7 @@ func TestCorruptStoreIsNotTrusted(t *testing.T) {
 	}
 }
 
-func readAll(t *testing.T, name string, s store) {
+func readAll(t *testing.T, name string, s raftstore.Store) {
 	t.Helper()
 	first, err := s.FirstIndex()
 	last, lastErr := s.LastIndex()
@@ -100,7 +102,7 @@ func readAll(t *testing.T, name string, s store) {
 // pages are lost, that is the whole log.
 func TestSalvage(t *testing.T) {
 	dir, want, _ := writtenStore(t)
-	data, err := os.ReadFile(filepath.Join(dir, storeFile))
+	data, err := os.ReadFile(filepath.Join(dir, raftstore.File))
 	if err != nil {
 		t.Fatal(err)
 	}

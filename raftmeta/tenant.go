@@ -177,7 +177,7 @@ func (e *edit) removeSomeOf(tenant string) bool {
 
 func (e *edit) removeConfigsOf(tenant string) bool {
 	keys := configKeys(e.configs.root(), ConfigKey{Type: GroupResource, Tenant: tenant})
-	keys = append(keys, configKeys(e.configs.root(), ConfigKey{Type: TemplateResource, Tenant: tenant})...)
+	keys = append(keys, configKeys(e.configs.root(), ConfigKey{Type: SearchResource, Tenant: tenant})...)
 	keys = keys[:min(len(keys), tenantBatch)]
 	for _, key := range keys {
 		e.putConfig(key, nil)

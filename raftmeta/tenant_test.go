@@ -91,14 +91,14 @@ func TestDeletedTenant(t *testing.T) {
 
 func TestTemplatesGoWithTheirTenant(t *testing.T) {
 	template := func(tenant string) *SetConfig {
-		return &SetConfig{Type: TemplateResource, Tenant: tenant, Name: "a", Change: ConfigChange{Ops: []ConfigOp{{Key: "k"}}}}
+		return &SetConfig{Type: SearchResource, Tenant: tenant, Name: "a", Change: ConfigChange{Ops: []ConfigOp{{Key: "k"}}}}
 	}
 	im := applyAll(t, NewImage(), &PutTenant{Tenant{Name: "acme"}}, template("acme"), template(""))
 	acme, _ := im.Tenant("acme")
 	im = applyAll(t, im, &PutTenant{Tenant{Name: "acme", State: TenantDeleting, Revision: acme.Revision}},
 		&RemoveTenant{"acme"}, &RemoveTenant{"acme"})
 	_, exists := im.Tenant("acme")
-	if exists || im.ConfigNames("acme", TemplateResource) != nil || len(im.ConfigNames("", TemplateResource)) != 1 {
+	if exists || im.ConfigNames("acme", SearchResource) != nil || len(im.ConfigNames("", SearchResource)) != 1 {
 		t.Error("the tenant or its template is still there, or that of the default tenant is gone")
 	}
 }

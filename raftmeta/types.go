@@ -86,8 +86,8 @@ type ResourceType int8
 const (
 	BrokerResource ResourceType = 4 // Name "" holds the cluster-wide defaults
 	GroupResource  ResourceType = 32
-	// TemplateResource is an index template or a lifecycle policy of the ingest API. Kafka has no such type.
-	TemplateResource ResourceType = 100
+	// SearchResource is an index template, a lifecycle policy, an alias, a saved search or the queue of an alert. Kafka has no such type.
+	SearchResource ResourceType = 100
 	// BackupResource holds the state of backups. Clients cannot see or change it.
 	BackupResource ResourceType = 101
 )

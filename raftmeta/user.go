@@ -125,9 +125,40 @@ type AlterUser struct {
 	KeepOldUntil int64
 	// EndLogins revokes the connections, tokens and API keys that may have been obtained with the old password.
 	EndLogins bool
+	Intent    UserIntent
+}
+
+// UserIntent tells the creation of a user from a change. Kafka's API does not.
+type UserIntent byte
+
+// The intents.
+const (
+	CreateOrChangeUser UserIntent = iota
+	CreateUser                    // it fails with ErrUserExists
+	ChangeUser                    // it fails with ErrUnknownCredential
+)
+
+// Check returns the error of the intent for a user who exists or not.
+func (i UserIntent) Check(exists bool) error {
+	switch {
+	case i > ChangeUser:
+		return ErrInvalidRequest
+	case i == CreateUser && exists:
+		return ErrUserExists
+	case i == ChangeUser && !exists:
+		return ErrUnknownCredential
+	}
+	return nil
 }
 
 func (*AlterUser) kind() kind { return kindAlterUser }
+
+func (x *AlterUser) level() uint16 {
+	if x.Intent != CreateOrChangeUser {
+		return ResilienceLevel
+	}
+	return FirstLevel
+}
 
 func (x *AlterUser) fields(c *coder) {
 	c.string(&x.Tenant, maxTenant)
@@ -137,6 +168,12 @@ func (x *AlterUser) fields(c *coder) {
 	c.fixed(x.DecoyKey[:])
 	c.int64(&x.KeepOldUntil)
 	c.bool(&x.EndLogins)
+	if c.version >= 2 {
+		c.byte((*byte)(&x.Intent))
+		if c.decoding && c.err == nil && x.Intent == CreateOrChangeUser {
+			c.corrupt("version 2 without an intent")
+		}
+	}
 }
 
 func (x *AlterUser) apply(e *edit) (Result, error) {
@@ -148,6 +185,9 @@ func (x *AlterUser) apply(e *edit) (Result, error) {
 	}
 	next := &User{Tenant: x.Tenant, Name: x.Name}
 	old, exists := e.user(x.Tenant, x.Name)
+	if err := x.Intent.Check(exists); err != nil {
+		return Result{}, err
+	}
 	if exists {
 		next.Credentials, next.LoginsEnded = slices.Clone(old.Credentials), old.LoginsEnded
 	}

@@ -1,4 +1,4 @@
-# Tests every change, with one job for each area. Every night, and for a tag such as v1.2.3, it runs the targets of `make test-release`
+# Tests every change with `make test-all`. Every night, and for a tag such as v1.2.3, it runs the targets of `make test-release`
 # too. If all of them pass for a tag, it publishes a release: see docs/internals/testing-deployments.md.
 name: CI
 
@@ -33,7 +33,8 @@ jobs:
         env:
           ALL: ${{ (github.ref_type == 'tag' || github.event_name == 'schedule' || github.event_name == 'workflow_dispatch') && '1' || '' }}
         run: | # a change is tested with seed 1, so that only the change can turn its run red
-          echo "targets=$(make -s list-jobs | jq -Rc 'split(" ")')" | tee -a "$GITHUB_OUTPUT"
+          jobs=$(make -s --eval 'jobs: ; @echo test-all $(if $(ALL),$(RELEASE_TESTS))' jobs)
+          echo "targets=$(echo "$jobs" | jq -Rc 'split(" ")')" | tee -a "$GITHUB_OUTPUT"
           echo "seed=$((ALL ? GITHUB_RUN_ID : 1))" | tee -a "$GITHUB_OUTPUT"
 
   test:
@@ -65,13 +66,16 @@ jobs:
           node-version: "26"
       - uses: actions/setup-python@v6 # reads .python-version
       - uses: mamba-org/setup-micromamba@v2
-        if: contains(fromJSON('["differential", "bucket-test", "kube-test"]'), matrix.target)
+        if: contains(fromJSON('["test-all", "differential", "bucket-test", "kube-test"]'), matrix.target)
       - name: Install what the deployment tests need
         if: contains(fromJSON('["compose-test", "testcontainers", "dist-test", "kube-test"]'), matrix.target)
         run: |
           sudo apt-get update -q
           sudo apt-get install -y -q docker-compose containernetworking-plugins debootstrap debian-archive-keyring \
             systemd-container rpm umoci mandoc qemu-user-static
+      - name: Look up the dependencies in Go's vulnerability database
+        if: matrix.target == 'test-all'
+        run: for module in . deploy/operator; do go -C "$module" run golang.org/x/vuln/cmd/govulncheck@v1.11.0 ./...; done
       - name: Run the target as root, which makes namespaces and installs clients
         run: |
           sudo git config --system --add safe.directory "$PWD"

@@ -2,6 +2,7 @@
 package main
 
 import (
+	"context"
 	"encoding/csv"
 	"errors"
 	"fmt"
@@ -67,7 +68,8 @@ func accuracy(labels map[string][]string) float64 {
 			all++
 		}
 	}
-	for _, g := range category.Merge(slices.Collect(maps.Keys(labels))) {
+	groups, _ := category.Merge(context.Background(), slices.Collect(maps.Keys(labels))) // the context does not end
+	for _, g := range groups {
 		var found []string
 		for _, mask := range g.Members {
 			found = append(found, labels[mask]...)

@@ -8,7 +8,7 @@ import (
 	"github.com/chronik-stream/chronik/integration/fleet"
 )
 
-// TestTinyRun keeps the benchmark working. `make queue-test` runs it beside Kafka.
+// TestTinyRun keeps the benchmark working. `make test-full` runs it beside Kafka.
 func TestTinyRun(t *testing.T) {
 	binary, err := fleet.Build(t.Context(), "../..", t.TempDir())
 	if err != nil {

@@ -69,6 +69,7 @@ func routeExamples() map[string][]string {
 		"POST /{index}/_doc/{id}": {"PUT /scratch-ids/_doc/{n} " + document}, "POST /{index}/_create/{id}": {"PUT /scratch-ids/_create/{n} " + document},
 		"PUT /{index}": {create}, "DELETE /{index}": {create, "DELETE /scratch-{n}"},
 		"PUT /{index}/_mapping":         {create, `PUT /scratch-{n}/_mapping {"properties":{"a":{"type":"long"}}}`},
+		"PUT /{index}/_settings":        {`PUT /scratch/_settings {"refresh_interval":"5s"}`},
 		"POST /_aliases":                {`POST /_aliases {"actions":[{"add":{"index":"scratch","alias":"alias-{n}"}}]}`},
 		"POST /{index}/_alias/{name}":   {"PUT /scratch/_alias/alias-{n}"},
 		"POST /{index}/_aliases/{name}": {"PUT /scratch/_aliases/alias-{n}"},

@@ -1,4 +1,4 @@
-// Command tenants measures what one tenant notices while another pushes a small node to its limits. `make bench-tenants`
+// Command tenants measures what one tenant notices while another pushes a small node to its limits. `make build && go run ./bench/tenants`
 // runs it. It needs root, to mount the node's disk and to create a cgroup.
 //
 // The node has 512 MiB of memory, 1,024 file descriptors and an ext4 file system of 1 GiB. Neither tenant has a limit or

@@ -85,7 +85,8 @@ with ShareConsumer(config) as consumer:
 END
 fi
 
-if (($("$chronik" cluster features 2>/dev/null | awk '/^Feature level/ { print $3 }') + 0 >= 6)); then
+feature_level=$("$chronik" cluster features 2>/dev/null | awk '/^Feature level/ { print $3 }') || true
+if ((feature_level >= 6)); then
   put() { curl -fsS -o /dev/null -X PUT "$CHRONIK_HTTP/$1" -H 'Content-Type: application/json' -d "$2"; }
   policy() { put _ilm/policy/long '{"policy":{"phases":{"delete":{"min_age":"'"$1"'","actions":{"delete":{}}}}}}'; }
   policy 36500d
@@ -95,6 +96,31 @@ if (($("$chronik" cluster features 2>/dev/null | awk '/^Feature level/ { print $
   put wide/_doc/a '{"label600":"Two Words","client":"10.1.2.3","message":"Two Words"}'
   put wide/_doc/b '{"label600":"Two","client":"192.168.0.1","message":"One"}'
   policy 73000d
+fi
+
+if ((feature_level >= 7)); then
+  "$chronik" topic create docs --partitions 1 -c retention.ms=-1 -c search.enable=true
+  for id in kept replaced deleted; do put docs/_doc/$id '{"state":"open"}'; done
+  put docs/_doc/replaced '{"state":"paid"}'
+  curl -fsS -o /dev/null -X DELETE "$CHRONIK_HTTP/docs/_doc/deleted"
+  put docs/_alias/current '{}'
+
+  "$chronik" topic create lines --partitions 1 -c retention.ms=-1 -c search.enable=true -c search.parse=_value:logfmt
+  printf 'level=%s ms=%s\n' info 5 error 70 error 900 | produce -t lines
+
+  # An index chunk of a tiered topic ends at a third of the cache, and then follows its records into the object store.
+  "$chronik" cluster config set remote.cache.bytes=1048576
+  "$chronik" topic create archived --partitions 1 -c retention.ms=-1 -c search.enable=true -c remote.storage.enable=true \
+    -c segment.bytes=5000 -c local.retention.bytes=0 -c file.delete.delay.ms=0
+  for word in paid failed failed paid paid; do
+    seq -f '{"message":"payment '$word' for order %g","pad":"'"$(printf %0100d 0)"'"}' 1000 |
+      produce -t archived -z zstd -X batch.num.messages=250
+  done
+
+  # No record of the topic matches, so the alert fires whenever the fixture is opened.
+  "$chronik" saved-search save silent lines level:fatal --window 5m --below 1
+  for _ in $(seq 120); do "$chronik" saved-search describe silent | grep -q firing && break || sleep 1; done
+  "$chronik" saved-search describe silent | grep firing
 fi
 
 sleep 20 # for compaction, sealing and uploads

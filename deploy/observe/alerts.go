@@ -86,6 +86,8 @@ var Alerts = []Alert{
 
 	{"ChronikUnderReplicated", ticket, ofCluster("chronik_cluster_under_replicated_partitions") + ` > 0`, 15 * time.Minute,
 		"Replicas of JOB are not in sync"},
+	{"ChronikLinkBroken", ticket, `chronik_cluster_broken_links > 0`, 2 * time.Minute,
+		"INSTANCE cannot exchange data with another node, although a third node can with both"},
 	{"ChronikNodeNotSettled", ticket, `chronik_settled == 0 and chronik_ready == 1`, 15 * time.Minute,
 		"INSTANCE has not caught up after its start"},
 	{"ChronikSearchBehind", ticket, `max by (job, namespace, cluster, topic) (chronik_search_lag_seconds) > 15`, 10 * time.Minute,

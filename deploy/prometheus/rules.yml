@@ -92,6 +92,15 @@ groups:
         annotations:
           summary: "Replicas of {{ $labels.job }} are not in sync"
           runbook_url: https://github.com/chronik-stream/chronik/blob/main/docs/runbooks/ChronikUnderReplicated.md
+      - alert: ChronikLinkBroken
+        expr: >-
+          chronik_cluster_broken_links > 0
+        for: 2m
+        labels:
+          severity: ticket
+        annotations:
+          summary: "{{ $labels.instance }} cannot exchange data with another node, although a third node can with both"
+          runbook_url: https://github.com/chronik-stream/chronik/blob/main/docs/runbooks/ChronikLinkBroken.md
       - alert: ChronikNodeNotSettled
         expr: >-
           chronik_settled == 0 and chronik_ready == 1

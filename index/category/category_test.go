@@ -1,6 +1,7 @@
 package category
 
 import (
+	"context"
 	"maps"
 	"regexp"
 	"slices"
@@ -32,6 +33,14 @@ func TestMask(t *testing.T) {
 	}
 }
 
+func merge(t rapid.TB, masks []string) []Group {
+	groups, err := Merge(context.Background(), masks)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return groups
+}
+
 func TestMerge(t *testing.T) {
 	masks := []string{
 		"Invalid user admin from *", "Invalid user test from *", "Invalid user git from *", "Invalid user pi from *",
@@ -40,7 +49,7 @@ func TestMerge(t *testing.T) {
 		"job failed: IOException", "job failed: TypeError", "job failed: ENOENT", "job failed: OutOfMemoryError", "took * ()", "took * (*)",
 	}
 	var got []string
-	for _, g := range Merge(masks) {
+	for _, g := range merge(t, masks) {
 		got = append(got, g.Text)
 	}
 	slices.Sort(got)
@@ -60,7 +69,7 @@ func checkGroups(t rapid.TB, messages []string) {
 		masks = append(masks, string(Mask(nil, []byte(m))))
 	}
 	distinct := slices.Compact(slices.Sorted(slices.Values(masks)))
-	groups, members := Merge(distinct), 0
+	groups, members := merge(t, distinct), 0
 	for _, g := range groups {
 		members += len(g.Members)
 		expression := regexp.MustCompile("(?s)" + Parse(g.Text).Regexp())
@@ -73,7 +82,7 @@ func checkGroups(t rapid.TB, messages []string) {
 		}
 	}
 	slices.Reverse(distinct)
-	same := slices.EqualFunc(groups, Merge(distinct), func(a, b Group) bool { return a.Text == b.Text && slices.Equal(a.Members, b.Members) })
+	same := slices.EqualFunc(groups, merge(t, distinct), func(a, b Group) bool { return a.Text == b.Text && slices.Equal(a.Members, b.Members) })
 	if members != len(distinct) || !same {
 		t.Fatalf("%d of %d masks are in a group; the same in another order: %t", members, len(distinct), same)
 	}

@@ -2,6 +2,7 @@ package category
 
 import (
 	"cmp"
+	"context"
 	"hash/fnv"
 	"maps"
 	"regexp"
@@ -126,8 +127,8 @@ type Group struct {
 	Except  []string // the texts of other groups
 }
 
-// Merge groups patterns. The result does not depend on their order.
-func Merge(texts []string) []Group {
+// Merge groups patterns. The result does not depend on their order. The error is that of ctx.
+func Merge(ctx context.Context, texts []string) ([]Group, error) {
 	given := make([]Pattern, len(texts))
 	for i, text := range texts {
 		given[i] = Parse(text)
@@ -135,13 +136,16 @@ func Merge(texts []string) []Group {
 	slices.SortFunc(given, longestFirst)
 	patterns := distinct(given)
 	for range maxRounds {
+		if err := ctx.Err(); err != nil {
+			return nil, err
+		}
 		merged := distinct(mergeOnce(patterns))
 		if len(merged) == len(patterns) {
 			break
 		}
 		patterns = merged
 	}
-	return assign(given, patterns)
+	return assign(ctx, given, patterns)
 }
 
 // longestFirst prefers, among equal patterns, the text that shows the most variables.
@@ -258,7 +262,7 @@ func (t token) namesError() bool { return errorName.MatchString(t.text) }
 var errorName = regexp.MustCompile(`\w(Exception|Error)\.?$|^E[A-Z]{4,}\.?$`)
 
 // assign gives each of given to the first pattern that covers it. The widest patterns come first.
-func assign(given, patterns []Pattern) []Group {
+func assign(ctx context.Context, given, patterns []Pattern) ([]Group, error) {
 	wildcards := func(p Pattern) int { return strings.Count(p.text, anyWord) }
 	slices.SortFunc(patterns, func(a, b Pattern) int { return cmp.Or(wildcards(b)-wildcards(a), longestFirst(a, b)) })
 	exact, wide := map[string]int{}, map[int][]int{} // the others by their number of tokens
@@ -272,6 +276,9 @@ func assign(given, patterns []Pattern) []Group {
 	groups := make([]Group, len(patterns))
 	except := map[[2]int]bool{}
 	for _, member := range given {
+		if err := ctx.Err(); err != nil {
+			return nil, err
+		}
 		first := -1
 		for _, i := range wide[len(member.tokens)] {
 			switch {
@@ -291,7 +298,7 @@ func assign(given, patterns []Pattern) []Group {
 	for _, pair := range slices.SortedFunc(maps.Keys(except), func(a, b [2]int) int { return a[1] - b[1] }) {
 		groups[pair[0]].Except = append(groups[pair[0]].Except, patterns[pair[1]].text)
 	}
-	return slices.DeleteFunc(groups, func(g Group) bool { return len(g.Members) == 0 })
+	return slices.DeleteFunc(groups, func(g Group) bool { return len(g.Members) == 0 }), nil
 }
 
 func oneIf(condition bool) int {

@@ -62,7 +62,7 @@ func (c *chunk) gapLocked(r Range) Gap {
 	return c.kept.gap(r, c.set.opt.Config, c.decodedOtherwise(c.kept))
 }
 
-// gap describes a range within e. With staleSchemas, decoding may reveal other values of @timestamp.
+// gap describes a range within e. With staleSchemas or another config, its records may get any value of @timestamp.
 func (e *extent) gap(r Range, config mapping.Config, staleSchemas bool) Gap {
 	g := Gap{Range: r}
 	if e.Omitted.From < e.Omitted.End && e.Omission.Paths == nil { // the bounds lack the records without a document
@@ -71,11 +71,8 @@ func (e *extent) gap(r Range, config mapping.Config, staleSchemas bool) Gap {
 	if !e.Untimed {
 		g.Timestamps = mapping.TimeSpan{Known: true, Min: e.MinTimestamp, Max: e.MaxTimestamp}
 	}
-	if !staleSchemas {
+	if !staleSchemas && e.TimeForm == config.TimeForm() {
 		g.EventTimes = e.EventTimes
-	}
-	if e.TimeForm != config.TimeForm() {
-		g.EventTimes = g.EventTimes.Doubted(e.MaxTimestamp)
 	}
 	return g
 }

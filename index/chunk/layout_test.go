@@ -147,7 +147,7 @@ func TestGapHasOnlyReliableTimes(t *testing.T) {
 		"abridged record":   {func(e *extent) { *e = abridged }, false, Gap{r, span, span}},
 		"omitted record":    {func(e *extent) { e.Omitted = r }, false, Gap{Range: r}},
 		"untimed record":    {func(e *extent) { e.Untimed = true }, false, Gap{Range: r, EventTimes: span}},
-		"parsed otherwise":  {func(e *extent) { e.TimeForm = "other" }, false, Gap{r, span, span.Doubted(2)}},
+		"parsed otherwise":  {func(e *extent) { e.TimeForm = "other" }, false, Gap{Range: r, Timestamps: span}},
 		"decoded otherwise": {func(*extent) {}, true, Gap{Range: r, Timestamps: span}},
 	} {
 		e := extent{MinTimestamp: 1, MaxTimestamp: 2, EventTimes: span}

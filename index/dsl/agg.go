@@ -25,7 +25,6 @@ type (
 	TermsAgg struct {
 		Field             string
 		Size              int
-		ShardSize         int // terms requested from each part; 0 if not given
 		MinDocCount       int
 		Order             []BucketOrder // never empty; includes _key, so the order is total
 		Missing           Value         // the term for records without the field; with None they are in no bucket

@@ -19,7 +19,7 @@ func TestAggregations(t *testing.T) {
 	}{
 		{`{"terms":{"field":"f"}}`, TermsAgg{Field: "f", Size: 10, MinDocCount: 1, Order: []BucketOrder{byCount, byKey}}},
 		{`{"terms":{"field":"f","size":10000,"shard_size":20000,"show_term_doc_count_error":true,"execution_hint":"map","collect_mode":"breadth_first","shard_min_doc_count":0,"format":"yyyy","missing":true,"order":[{"_key":"desc"}]}}`,
-			TermsAgg{Field: "f", Size: 10_000, ShardSize: 20_000, MinDocCount: 1, ShowDocCountError: true, Format: "yyyy", Missing: yes, Order: []BucketOrder{{Path: []string{"_key"}, Desc: true}}}},
+			TermsAgg{Field: "f", Size: 10_000, MinDocCount: 1, ShowDocCountError: true, Format: "yyyy", Missing: yes, Order: []BucketOrder{{Path: []string{"_key"}, Desc: true}}}},
 		{`{"date_histogram":{"field":"f","calendar_interval":"1M","offset":"-6h","time_zone":"Europe/Berlin","hard_bounds":{"min":"2026-01","max":null},"keyed":true,"missing":"2026-01-01"}}`,
 			DateHistogramAgg{Field: "f", Calendar: Month, Offset: -6 * time.Hour, TimeZone: berlin, Keyed: true, Missing: str("2026-01-01"), Order: []BucketOrder{byKey},
 				HardBounds: &MillisBounds{Min: pointer(time.Date(2026, 1, 1, 0, 0, 0, 0, berlin).UnixMilli())}}},

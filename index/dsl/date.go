@@ -54,11 +54,11 @@ func ParseDate(v Value, format, zone string, up bool, now time.Time) (int64, err
 func ParseTime(v Value, format, zone string, up bool, now time.Time) (time.Time, error) {
 	location, ok := timetext.Zone(zone)
 	if !ok {
-		return time.Time{}, refusef(IllegalArgument, "unknown time zone [%s]", zone)
+		return time.Time{}, Errorf(IllegalArgument, "unknown time zone [%s]", zone)
 	}
 	t, err := parseDateMath(v.Text, format, location, up, now)
 	if year := t.Year(); err == nil && (year < -maxYear || year > maxYear) {
-		err = refusef(IllegalArgument, "date [%s] is out of range", v.Text)
+		err = Errorf(IllegalArgument, "date [%s] is out of range", v.Text)
 	}
 	return t, err
 }
@@ -96,7 +96,7 @@ func parseDateMath(text, format string, zone *time.Location, up bool, now time.T
 
 // dateSteps applies steps like +1M, -2h and /d, from left to right, in t's time zone.
 func dateSteps(text, steps string, t time.Time, up bool) (time.Time, error) {
-	wrong := refusef(ParsingException, "failed to parse date math [%s]: steps are like +1d, -2h and /M", text)
+	wrong := Errorf(ParsingException, "failed to parse date math [%s]: steps are like +1d, -2h and /M", text)
 	for steps != "" {
 		op := steps[0]
 		n, rest, given := leadingNumber(steps[1:])
@@ -117,7 +117,7 @@ func dateSteps(text, steps string, t time.Time, up bool) (time.Time, error) {
 			t = addDate(t, unit, n)
 		}
 		if year := t.Year(); year < -1_000_000 || year > 1_000_000 {
-			return t, refusef(IllegalArgument, "date math [%s] is out of range", text)
+			return t, Errorf(IllegalArgument, "date math [%s] is out of range", text)
 		}
 	}
 	return t, nil

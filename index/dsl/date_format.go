@@ -81,7 +81,7 @@ func parseFormats(text, format string, zone *time.Location, up bool) (time.Time,
 	if format == AnyUnit {
 		formats, format = []dateFormat{isoFormat{}, unixFormat{}}, ""
 	} else if !ok {
-		return time.Time{}, refusef(IllegalArgument, "unknown date format [%s]", format)
+		return time.Time{}, Errorf(IllegalArgument, "unknown date format [%s]", format)
 	}
 	for _, f := range formats {
 		if t, ok := f.parse(text, zone, up); ok {
@@ -91,7 +91,7 @@ func parseFormats(text, format string, zone *time.Location, up bool) (time.Time,
 	if format == "" {
 		format = DefaultDateFormat
 	}
-	return time.Time{}, refusef(ParsingException, "failed to parse date field [%s] with format [%s]", text, format)
+	return time.Time{}, Errorf(ParsingException, "failed to parse date field [%s] with format [%s]", text, format)
 }
 
 func (p *parser) dateFormat(o option) string {

@@ -25,7 +25,8 @@ func (e *Error) Error() string {
 	return e.Type + ": " + e.Reason
 }
 
-func refusef(kind, format string, args ...any) *Error {
+// Errorf returns an Error of a type, without a position.
+func Errorf(kind, format string, args ...any) *Error {
 	return &Error{Type: kind, Reason: fmt.Sprintf(format, args...)}
 }
 

@@ -33,7 +33,7 @@ func ResolveName(name string, now time.Time) (string, error) {
 		return formats[0].format(t.In(zone))
 	})
 	if !valid || strings.ContainsAny(inner, "{}") {
-		return "", refusef(IllegalArgument, "index name [%.300s] has invalid date math: write it like <logs-{now/d}> or "+
+		return "", Errorf(IllegalArgument, "index name [%.300s] has invalid date math: write it like <logs-{now/d}> or "+
 			"<logs-{now-1d/d{yyyy-MM-dd|+01:00}}>", name)
 	}
 	return sign + inner, nil

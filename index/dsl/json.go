@@ -38,7 +38,7 @@ type jsonReader struct {
 // readJSON reads a body that is one JSON value.
 func readJSON(body []byte) (node, *Error) {
 	if !utf8.Valid(body) {
-		return node{}, refusef(ParsingException, "the request body is not valid UTF-8")
+		return node{}, Errorf(ParsingException, "the request body is not valid UTF-8")
 	}
 	r := &jsonReader{lex: jsonlex.New(body), body: body}
 	n := r.value(0)
@@ -54,7 +54,7 @@ func readJSON(body []byte) (node, *Error) {
 }
 
 func (r *jsonReader) errorAt(at int, format string, args ...any) *Error {
-	err := refusef(ParsingException, format, args...)
+	err := Errorf(ParsingException, format, args...)
 	err.Line, err.Col = position(r.body, at)
 	return err
 }

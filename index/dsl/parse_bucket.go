@@ -16,8 +16,8 @@ func (p *parser) termsAgg(kind string, n node) Agg {
 		switch o.name {
 		case "size":
 			a.Size = p.bucketSize(o)
-		case "shard_size":
-			a.ShardSize = p.integer(o, 1, math.MaxInt32)
+		case "shard_size": // the counts are exact anyway
+			p.integer(o, 1, math.MaxInt32)
 		case "min_doc_count":
 			a.MinDocCount = p.integer(o, 0, math.MaxInt32)
 		case "include":
@@ -51,7 +51,7 @@ func (p *parser) bucketSize(o option) int {
 
 // rareTerms is a terms aggregation that drops no bucket before all parts are merged, so it is exact.
 func (p *parser) rareTerms(kind string, n node) Agg {
-	a := TermsAgg{Size: math.MaxInt32, ShardSize: math.MaxInt32, MinDocCount: 1, MaxDocCount: 1}
+	a := TermsAgg{Size: math.MaxInt32, MinDocCount: 1, MaxDocCount: 1}
 	for _, o := range p.options(kind, n) {
 		switch o.name {
 		case "max_doc_count":

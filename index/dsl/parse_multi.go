@@ -14,7 +14,7 @@ func ParseMultiSearch(values url.Values, body []byte, limits Limits, now time.Ti
 		return nil, err
 	}
 	if len(body) == 0 || body[len(body)-1] != '\n' {
-		return nil, refusef(IllegalArgument, "The msearch request must be terminated by a newline [\\n]")
+		return nil, Errorf(IllegalArgument, "The msearch request must be terminated by a newline [\\n]")
 	}
 	var searches []*Search
 	for line := 1; len(body) > 0; line += 2 {
@@ -28,7 +28,7 @@ func ParseMultiSearch(values url.Values, body []byte, limits Limits, now time.Ti
 		search, rest, _ := bytes.Cut(rest, []byte("\n"))
 		body = rest
 		if len(searches) == limits.MaxSearches {
-			return nil, refusef(IllegalArgument, "an _msearch may have %d searches at most [search.max.msearch]", limits.MaxSearches)
+			return nil, Errorf(IllegalArgument, "an _msearch may have %d searches at most [search.max.msearch]", limits.MaxSearches)
 		}
 		s, err := parsePair(header, search, shared, limits, now)
 		if err != nil {
@@ -37,7 +37,7 @@ func ParseMultiSearch(values url.Values, body []byte, limits Limits, now time.Ti
 		searches = append(searches, s)
 	}
 	if len(searches) == 0 {
-		return nil, refusef(IllegalArgument, "no requests added")
+		return nil, Errorf(IllegalArgument, "no requests added")
 	}
 	return searches, nil
 }

@@ -46,7 +46,7 @@ func (p *parser) searchBody(body []byte) *Search {
 func (p *parser) checkWhole(s *Search) (*Search, error) {
 	s.Reading = p.reading
 	if p.err == nil && s.From > p.limits.MaxResultWindow-s.Size {
-		p.err = refusef(IllegalArgument, "Result window is too large, from + size must be less than or equal to: [%d] but was [%d]: "+
+		p.err = Errorf(IllegalArgument, "Result window is too large, from + size must be less than or equal to: [%d] but was [%d]: "+
 			"use [search_after] to go further [search.max.result.window]", p.limits.MaxResultWindow, s.From+s.Size)
 	}
 	if s.Options.TotalHitsAsInt && s.TrackTotalHits == nil {
@@ -54,7 +54,7 @@ func (p *parser) checkWhole(s *Search) (*Search, error) {
 		s.TrackTotalHits = &all // a bare number cannot express a lower bound
 	}
 	if limit := s.TrackTotalHits; p.err == nil && s.Options.TotalHitsAsInt && *limit != 0 && *limit != TrackAll {
-		p.err = refusef(IllegalArgument,
+		p.err = Errorf(IllegalArgument,
 			"[rest_total_hits_as_int] cannot be used if the tracking of total hits is not accurate, got %d", *limit)
 	}
 	if p.err == nil && s.SearchAfter != nil {
@@ -75,13 +75,13 @@ func (p *parser) checkSearchAfter(s *Search) {
 	}
 	switch {
 	case s.Collapse != "":
-		p.err = refusef(IllegalArgument, "cannot use `collapse` in conjunction with `search_after`")
+		p.err = Errorf(IllegalArgument, "cannot use `collapse` in conjunction with `search_after`")
 	case s.From > 0:
-		p.err = refusef(IllegalArgument, "`from` parameter must be set to 0 when `search_after` is used")
+		p.err = Errorf(IllegalArgument, "`from` parameter must be set to 0 when `search_after` is used")
 	case len(s.Sort) == 0:
-		p.err = refusef(IllegalArgument, "Sort must contain at least one field when `search_after` is used")
+		p.err = Errorf(IllegalArgument, "Sort must contain at least one field when `search_after` is used")
 	case len(s.SearchAfter) != keys:
-		p.err = refusef(IllegalArgument, "search_after has %d value(s) but sort has %d", len(s.SearchAfter), keys)
+		p.err = Errorf(IllegalArgument, "search_after has %d value(s) but sort has %d", len(s.SearchAfter), keys)
 	}
 }
 

@@ -35,7 +35,7 @@ func (r Raw) Parse(limits Limits, now time.Time) (*Search, error) {
 			return nil, err
 		}
 		if len(searches) != 1 {
-			return nil, refusef(IllegalArgument, "[%d] searches where one is expected", len(searches))
+			return nil, Errorf(IllegalArgument, "[%d] searches where one is expected", len(searches))
 		}
 		return searches[0], nil
 	}

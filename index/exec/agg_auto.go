@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/chronik-stream/chronik/index/dsl"
+	"github.com/chronik-stream/chronik/index/stats"
 )
 
 // An auto_date_histogram counts in the smallest unit that has not produced too many buckets so far. state.unit is the
@@ -32,8 +33,8 @@ func autoHistogram(a dsl.AutoDateHistogramAgg, unit int) dsl.DateHistogramAgg {
 	return dsl.DateHistogramAgg{Calendar: autoUnits[unit].calendar, TimeZone: a.TimeZone}
 }
 
-func autoRounding(a dsl.AutoDateHistogramAgg, unit int) *rounding {
-	return newRounding(autoHistogram(a, unit))
+func autoRounding(a dsl.AutoDateHistogramAgg, unit int) *stats.Rounding {
+	return stats.NewRounding(autoHistogram(a, unit))
 }
 
 // isTooFine reports whether this many buckets of a unit require a larger unit.
@@ -49,7 +50,7 @@ func (s *state) coarsen(named dsl.NamedAgg, unit int) {
 	round, fine := autoRounding(named.Agg.(dsl.AutoDateHistogramAgg), unit), s.buckets
 	s.unit, s.buckets = unit, map[string]*bucket{}
 	for _, key := range sortedKeys(fine) {
-		s.add(named, string(intKey(round.down(keyInt(key)))), fine[key])
+		s.add(named, string(intKey(round.Down(keyInt(key)))), fine[key])
 	}
 }
 
@@ -74,7 +75,7 @@ func (r *run) autoCollector(b *bucketCollector, a dsl.AutoDateHistogramAgg, valu
 				c.first = ms
 			}
 			c.several = c.several || ms != c.first
-			to.addBits(uint64(round.down(ms)) ^ 1<<63)
+			to.addBits(uint64(round.Down(ms)) ^ 1<<63)
 		}}
 		c.units = append(c.units, &one)
 	}
@@ -85,7 +86,7 @@ func (c *autoCollector) collect(docs []uint32, s *state) error {
 	b := c.units[s.unit]
 	err := b.collect(docs, s)
 	if c.several { // the record would count twice when its buckets are joined
-		return refusef(dsl.IllegalArgument, "[auto_date_histogram] needs one date per record, but field [%s] "+
+		return dsl.Errorf(dsl.IllegalArgument, "[auto_date_histogram] needs one date per record, but field [%s] "+
 			"has several; use [date_histogram]", b.plan.field.Path)
 	}
 	for before := len(s.buckets); isTooFine(c.agg, s.unit, before); before = len(s.buckets) {
@@ -124,7 +125,7 @@ func (f *finisher) autoStarts(p part, a dsl.AutoDateHistogramAgg) (starts []int6
 			low, high = min(low, keyInt(key)), max(high, keyInt(key))
 		}
 		round := autoRounding(a, p.unit)
-		for starts = starts[:0]; low <= high && !isTooFine(a, p.unit, len(starts)); low = round.next(low) {
+		for starts = starts[:0]; low <= high && !isTooFine(a, p.unit, len(starts)); low = round.Next(low) {
 			starts = append(starts, low)
 			if len(starts) > liveBuckets*f.limits.MaxBuckets {
 				f.left = -1

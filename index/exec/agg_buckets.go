@@ -24,6 +24,7 @@ type bucketCollector struct {
 
 	list    keyList
 	of      []*bucket // the current document's
+	others  int64     // its keyList.others
 	classes []uint32  // of the current block
 	groups  []group   // of the current block; their buffers are reused
 }
@@ -33,7 +34,8 @@ type knownClass struct {
 	key     []byte // nil until the class is seen; empty if the keys of each of its documents are computed
 	state   *state // that has bucket
 	bucket  *bucket
-	ignored bool // its documents are in no bucket
+	ignored bool  // its documents are in no bucket
+	others  int32 // their keyList.others, if ignored
 }
 
 // group is the documents of a block that fall into one bucket.
@@ -49,6 +51,7 @@ func (c *bucketCollector) collect(docs []uint32, s *state) error {
 	}
 	if same || len(docs) == 1 {
 		err := c.find(docs[0], c.classes[0], s)
+		s.other += c.others * int64(len(docs))
 		for i := 0; i < len(c.of) && err == nil; i++ {
 			err = c.addAll(c.of[i], docs)
 		}
@@ -64,6 +67,7 @@ func (c *bucketCollector) collect(docs []uint32, s *state) error {
 		if err := c.find(docs[i], class, s); err != nil {
 			return err
 		}
+		s.other += c.others
 		for _, b := range c.of {
 			c.add(b, docs[i])
 		}
@@ -119,7 +123,7 @@ func (c *bucketCollector) passGroups() error {
 	return c.limits.Memory.Err()
 }
 
-// addAll adds documents to a bucket and to its sub-aggregations.
+// AddAll adds documents to a bucket and to its sub-aggregations.
 func (c *bucketCollector) addAll(b *bucket, docs []uint32) error {
 	b.docs += int64(len(docs))
 	return collectInto(c.inner, docs, b.subs)
@@ -127,11 +131,12 @@ func (c *bucketCollector) addAll(b *bucket, docs []uint32) error {
 
 // find lists the buckets of a document in c.of, each once.
 func (c *bucketCollector) find(doc, class uint32, s *state) error {
-	c.of, c.visit = c.of[:0], c.visit+1
+	c.of, c.others, c.visit = c.of[:0], 0, c.visit+1
 	if class != noClass {
 		k, err := c.learn(doc, class)
 		switch {
 		case err != nil || k.ignored:
+			c.others = int64(k.others)
 			return err
 		case len(k.key) > 0:
 			return c.findKnown(k, s)
@@ -140,6 +145,7 @@ func (c *bucketCollector) find(doc, class uint32, s *state) error {
 	if err := c.listKeys(doc); err != nil {
 		return err
 	}
+	c.others = c.list.others
 	for _, key := range c.list.keys {
 		b, err := c.bucketOf(s, key)
 		if err != nil {
@@ -183,8 +189,8 @@ func (c *bucketCollector) learn(doc, class uint32) (*knownClass, error) {
 	switch {
 	case slices.ContainsFunc(c.values, func(c *column) bool { return c != nil && c.asked }):
 	case len(c.list.keys) == 0:
-		k.ignored = true
-	case len(c.list.keys) == 1:
+		k.ignored, k.others = true, int32(c.list.others)
+	case len(c.list.keys) == 1 && c.list.others == 0:
 		k.key = bytes.Clone(c.list.keys[0])
 	}
 	return k, cmp.Or(err, c.limits.Memory.Add(int64(len(k.key))))

@@ -2,6 +2,7 @@ package exec
 
 import (
 	"github.com/chronik-stream/chronik/index/mapping"
+	"github.com/chronik-stream/chronik/index/stats"
 	"github.com/chronik-stream/chronik/internal/base/budget"
 )
 
@@ -27,7 +28,7 @@ const noHash = 1
 func (r *run) sketchCollector(p *aggPlan, values fieldValues) collector {
 	const hashBytes = 16
 	c := &sketchCollector{fieldValues: values, field: p.field, memory: r.limits.Memory}
-	c.table = make([]knownHash, r.tableSize(values.column, hashBytes, byBlock))
+	c.table = make([]knownHash, r.tableSize(values.column, hashBytes, r.tuning.byBlock))
 	if len(c.table) > 0 {
 		c.table[0].hash = noHash
 	}
@@ -51,10 +52,10 @@ func (c *sketchCollector) collect(docs []uint32, s *state) (err error) {
 			}
 		case c.table[ordinal].state != s:
 			c.table[ordinal].state = s
-			s.sketch.add(c.table[ordinal].hash)
+			s.sketch.Add(c.table[ordinal].hash)
 		}
 	}
-	return s.grown(s.sketch.bytes(), c.memory)
+	return s.grown(s.sketch.Bytes(), c.memory)
 }
 
 // learn reports whether the table has the hash of an ordinal. It reads the ordinal's block of the dictionary if need be.
@@ -73,13 +74,13 @@ func (c *sketchCollector) learn(ordinal uint32) bool {
 
 func (c *sketchCollector) hashOf(term []byte) uint64 {
 	c.key = c.field.AppendIdentity(c.key[:0], term)
-	return hashOf(c.key[0], c.key[1:])
+	return stats.Hash(c.key[0], c.key[1:])
 }
 
 func (c *sketchCollector) addTerms(doc uint64, s *state) error {
 	terms, err := c.terms(doc)
 	for _, term := range terms {
-		s.sketch.add(c.hashOf(term))
+		s.sketch.Add(c.hashOf(term))
 	}
 	return err
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/chronik-stream/chronik/index/dsl"
 	"github.com/chronik-stream/chronik/index/mapping"
+	"github.com/chronik-stream/chronik/index/stats"
 	"github.com/chronik-stream/chronik/internal/base/budget"
 )
 
@@ -98,7 +99,7 @@ func (r *run) collector(p *aggPlan) (collector, error) {
 		if a.Categorize {
 			return r.categoryCollector(b)
 		}
-		b.keys = termKeys{values, p.field, p.filter}
+		b.keys = termKeys{values, p.field, p.filter, p.candidates}
 	case dsl.HistogramAgg:
 		b.keys = numberKeys{values, p.field, histogramKeys(a)}
 	case dsl.DateHistogramAgg:
@@ -171,15 +172,16 @@ type keyer interface {
 
 // keyList holds keys in a buffer that is reused for each document.
 type keyList struct {
-	buf  []byte
-	keys [][]byte
+	buf    []byte
+	keys   [][]byte
+	others int64 // keys that were left out because they are no candidates
 
 	memory  *budget.Meter
 	room    int   // the number of keys that memory is reserved for
 	counted int64 // bytes of buf that addBytes has counted
 }
 
-func (l *keyList) reset() { l.buf, l.keys = l.buf[:0], l.keys[:0] }
+func (l *keyList) reset() { l.buf, l.keys, l.others = l.buf[:0], l.keys[:0], 0 }
 
 // fits reports whether there is memory for another key. A document has one for each value in each range.
 func (l *keyList) fits() bool {
@@ -269,14 +271,14 @@ func histogramKeys(a dsl.HistogramAgg) func(float64, int64, *keyList) {
 		if h := a.HardBounds; h != nil && (h.Min != nil && plain < *h.Min || h.Max != nil && plain > *h.Max) {
 			return
 		}
-		to.addBits(sortableBits(plain + a.Offset))
+		to.addBits(stats.SortableBits(plain + a.Offset))
 	}
 }
 
 func dateHistogramKeys(a dsl.DateHistogramAgg) func(float64, int64, *keyList) {
-	round, bounds := newRounding(a), hardBounds(a)
+	round, bounds := stats.NewRounding(a), hardBounds(a)
 	return func(_ float64, ms int64, to *keyList) {
-		if start := round.down(ms); !outside(bounds, start) {
+		if start := round.Down(ms); !outside(bounds, start) {
 			to.addBits(uint64(start) ^ 1<<63)
 		}
 	}
@@ -293,7 +295,7 @@ func hardBounds(a dsl.DateHistogramAgg) *dsl.MillisBounds {
 		if ms == nil {
 			return nil
 		}
-		return new(newRounding(a).down(*ms))
+		return new(stats.NewRounding(a).Down(*ms))
 	}
 	return &dsl.MillisBounds{Min: down(a.HardBounds.Min), Max: down(a.HardBounds.Max)}
 }

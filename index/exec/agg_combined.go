@@ -13,18 +13,15 @@ type combinedClasses struct {
 
 	// tables has an entry for each source after the first. It maps the class of the earlier sources and that of this one to
 	// one more than their combined class, or 0.
-	tables []classTable
-	cells  int
-	own    []uint32 // a buffer
+	tables          []classTable
+	cells, maxCells int
+	own             []uint32 // a buffer
 }
 
 type classTable struct {
 	rows  [][]uint32
 	count uint32
 }
-
-// maxClassCells bounds the tables of combinedClasses. Documents with further combinations have no class.
-const maxClassCells = 1 << 20
 
 func (c *combinedClasses) classify(docs, classes []uint32) (_ bool, err error) {
 	if len(c.sources) == 1 {
@@ -73,7 +70,7 @@ func (c *combinedClasses) add(t *classTable, row, own uint32) uint32 {
 		cells = max(0, cells-len(t.rows[row]))
 	}
 	more := rowCells*rows + cells + classCells
-	if c.cells+more > maxClassCells || int64(cellBytes*(c.cells+more)) > c.memory.Most()/16 || c.memory.Add(int64(cellBytes*more)) != nil {
+	if c.cells+more > c.maxCells || int64(cellBytes*(c.cells+more)) > c.memory.Most()/16 || c.memory.Add(int64(cellBytes*more)) != nil {
 		return noClass
 	}
 	c.cells += more

@@ -11,7 +11,7 @@ import (
 
 	"github.com/chronik-stream/chronik/index/dsl"
 	"github.com/chronik-stream/chronik/index/mapping"
-	"github.com/chronik-stream/chronik/index/segment"
+	"github.com/chronik-stream/chronik/index/stats"
 )
 
 // The key of a composite bucket is a sort key with one part for each source, so buckets are in the order of their bytes.
@@ -52,13 +52,14 @@ type compositeCollector struct {
 	*bucketCollector
 	keyer *compositeKeys
 	size  int
+	spare int    // see tuning.spareBuckets
 	step  int    // how many documents it takes before it drops buckets
 	state *state // of the last call
 }
 
 func (r *run) compositeCollector(b *bucketCollector, a dsl.CompositeAgg) (collector, error) {
-	k, combined := &compositeKeys{plan: b.plan}, &combinedClasses{memory: r.limits.Memory}
-	c := &compositeCollector{bucketCollector: b, keyer: k, size: a.Size, step: segment.ManyDocs}
+	k, combined := &compositeKeys{plan: b.plan}, &combinedClasses{memory: r.limits.Memory, maxCells: r.tuning.maxClassCells}
+	c := &compositeCollector{bucketCollector: b, keyer: k, size: a.Size, spare: r.tuning.spareBuckets, step: r.tuning.blockDocs}
 	for i := range b.plan.sources {
 		s := &b.plan.sources[i]
 		values, err := r.fieldValues(&s.aggPlan)
@@ -66,9 +67,9 @@ func (r *run) compositeCollector(b *bucketCollector, a dsl.CompositeAgg) (collec
 			return nil, err
 		}
 		k.values = append(k.values, values)
-		var round *rounding
+		var round *stats.Rounding
 		if h, is := s.agg.(dsl.DateHistogramAgg); is {
-			round = newRounding(h)
+			round = stats.NewRounding(h)
 		}
 		k.rounds = append(k.rounds, round)
 		b.values = append(b.values, values.column)
@@ -94,7 +95,7 @@ func (c *compositeCollector) collect(docs []uint32, s *state) error {
 		if err := c.bucketCollector.collect(some, s); err != nil {
 			return err
 		}
-		if before := len(s.buckets); before > 2*c.size+manyTerms {
+		if before := len(s.buckets); before > 2*c.size+c.spare {
 			bytes := statesBytes([]*state{s})
 			s.keepFirstKeys(c.size)
 			*c.left += before - len(s.buckets)
@@ -120,7 +121,7 @@ func (s *state) keepFirstKeys(n int) {
 type compositeKeys struct {
 	plan   *aggPlan
 	values []fieldValues // by source
-	rounds []*rounding
+	rounds []*stats.Rounding
 	last   []byte // later keys cannot be on the page; nil: any can
 	within keyRange
 	key    []byte
@@ -140,7 +141,7 @@ func (k *compositeKeys) extend(doc uint64, i int, to *keyList) error {
 	if i == len(k.values) {
 		k.left--
 		if k.left < 0 {
-			return refusef(dsl.IllegalArgument, "a record has more than %d combinations of values for a composite aggregation", maxCombinations)
+			return dsl.Errorf(dsl.IllegalArgument, "a record has more than %d combinations of values for a composite aggregation", maxCombinations)
 		}
 		if bytes.Compare(k.key, k.plan.after) > 0 && (k.last == nil || bytes.Compare(k.key, k.last) <= 0) && k.within.has(k.key) {
 			to.addBytes(k.key)
@@ -175,7 +176,7 @@ func (k *compositeKeys) appendPart(dst []byte, i int, term []byte) (_ []byte, ok
 	if h, is := s.agg.(dsl.HistogramAgg); is {
 		return s.key.appendNumber(dst, math.Floor(v/h.Interval)*h.Interval, 0, s.key.kind()), ok
 	}
-	return s.key.appendWhole(dst, k.rounds[i].down(timeOf(s.field.Kind, term, v)), s.key.kind()), ok
+	return s.key.appendWhole(dst, k.rounds[i].Down(timeOf(s.field.Kind, term, v)), s.key.kind()), ok
 }
 
 // NamedValue is one part of the key of a composite bucket.
@@ -203,7 +204,7 @@ func compositeKey(a dsl.CompositeAgg, key string) ([]NamedValue, error) {
 			parts[i].Value = text
 			read, unreadable := dsl.ParseDate(dsl.Value{Kind: dsl.String, Text: text}, h.Format, h.TimeZone.String(), false, time.Time{})
 			if unreadable != nil || read != ms { // the next page would start elsewhere, perhaps with this bucket again
-				return nil, refusef(dsl.IllegalArgument, "format [%s] of composite source [%s] does not identify a bucket: "+
+				return nil, dsl.Errorf(dsl.IllegalArgument, "format [%s] of composite source [%s] does not identify a bucket: "+
 					"use a more precise one", h.Format, a.Sources[i].Name)
 			}
 		}

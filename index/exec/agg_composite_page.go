@@ -15,9 +15,6 @@ import (
 //
 //	size=1000, after u4711:   [u4711, u5712)   then, if the query has excluded some, [u5712, u9999) ...
 
-// termGrowth is the factor by which the number of terms grows while a page is not full.
-const termGrowth = 8
-
 // keyRange is the keys [from, end). A nil end is unbounded.
 type keyRange struct{ from, end []byte }
 
@@ -27,7 +24,7 @@ func (r keyRange) has(key []byte) bool {
 
 // readsPage reports whether collectPage can do the work of c, and is likely to read fewer documents.
 func (r *run) readsPage(c *compositeCollector) bool {
-	if !c.values[0].hasOrdinals() || !r.allowsLaterPass() {
+	if !c.values[0].hasOrdinals() || !r.allowsLaterPass() || !r.tuning.compositePages {
 		return false
 	}
 	keys := 1.0 // at most
@@ -45,7 +42,7 @@ func (r *run) collectPage(p *aggPlan, s *state) error {
 	if len(p.sources) == 1 {
 		terms += size
 	}
-	for from := p.after; len(s.buckets) < size; terms *= termGrowth {
+	for from := p.after; len(s.buckets) < size; terms *= r.tuning.termGrowth {
 		if err := r.openQuery(false); err != nil {
 			return err
 		}

@@ -19,7 +19,7 @@ func CheckTypes(plans []*Plan) error {
 			same := false
 			for _, other := range seen[a.field.Path] {
 				if keysConflict(a, other.aggPlan) {
-					return refusef(dsl.IllegalArgument, "aggregation [%s]: field [%s] is of type [%s] in topic [%s] and of type [%s] in topic "+
+					return dsl.Errorf(dsl.IllegalArgument, "aggregation [%s]: field [%s] is of type [%s] in topic [%s] and of type [%s] in topic "+
 						"[%s]; map it in the same way in both, or search only one of them",
 						a.named.Name, a.field.Path, a.shown, p.topic, other.shown, other.topic)
 				}

@@ -6,12 +6,13 @@ import "github.com/chronik-stream/chronik/index/dsl"
 // documents only those at the ends of the dictionary.
 type extremeCollector struct {
 	*numberCollector
+	run    *run
 	ranker *ranker
 }
 
 func (r *run) extremeCollector(c *numberCollector) (collector, error) {
 	k, err := r.rankerOfBlocks([]sortKey{{field: c.field, desc: c.op == dsl.Max}}, []*column{c.column})
-	return &extremeCollector{c, k}, err
+	return &extremeCollector{c, r, k}, err
 }
 
 func (c *extremeCollector) collect(docs []uint32, s *state) error {
@@ -23,7 +24,7 @@ func (c *extremeCollector) collect(docs []uint32, s *state) error {
 }
 
 func (c *extremeCollector) collectWhole(s *state) (done bool, err error) {
-	if complete, err := c.ranker.run.dictionaryHasAll(c.field); err != nil || !complete || c.missing != nil {
+	if complete, err := c.run.dictionaryHasAll(c.field); err != nil || !complete || c.missing != nil {
 		return false, err
 	}
 	parts, err := c.column.parts()
@@ -57,7 +58,7 @@ func (c valueCounter) collect(docs []uint32, s *state) (err error) {
 				return err
 			}
 		case ordinal > 0 || c.missing != nil:
-			s.figures.count++
+			s.figures.Count++
 		}
 	}
 	return nil

@@ -42,9 +42,9 @@ func (r *run) metricCollector(p *aggPlan, values fieldValues, op dsl.MetricOp) (
 
 func (r *run) numberCollector(p *aggPlan, values fieldValues, op dsl.MetricOp) *numberCollector {
 	c := &numberCollector{fieldValues: values, field: p.field, op: op, memory: r.limits.Memory}
-	perMatch := float64(byBlock)
+	perMatch := r.tuning.byBlock
 	if op == dsl.Min || op == dsl.Max { // extremeCollector passes on few documents
-		perMatch = byOrdinal
+		perMatch = r.tuning.byOrdinal
 	}
 	if values.repeats == nil {
 		c.table = slices.Repeat([]float64{math.NaN()}, r.tableSize(values.column, 8, perMatch))
@@ -85,39 +85,19 @@ func (c *numberCollector) collect(docs []uint32, s *state) error {
 	if s.digest == nil {
 		return nil
 	}
-	return s.grown(s.digest.bytes(), c.memory)
-}
-
-// collectRows is like collect, but adds each document to the figures at its row.
-func (c *numberCollector) collectRows(docs, rows []uint32, to []figures) (err error) {
-	c.ordinals, err = resized(c.ordinals, len(docs), c.memory)
-	if len(c.table) > 0 {
-		c.column.indexed.OrdinalsOf(docs, c.ordinals)
-	}
-	for i := 0; i < len(docs) && err == nil; i++ {
-		ordinal, row := c.ordinals[i], &to[rows[i]]
-		switch {
-		case int(ordinal) >= len(c.table) || !c.learn(ordinal):
-			s := state{figures: *row}
-			err = c.addTerms(uint64(docs[i]), &s)
-			*row = s.figures
-		case ordinal > 0:
-			row.addAll(c.table[ordinal:ordinal+1], c.op == dsl.ExtendedStats)
-		}
-	}
-	return err
+	return s.grown(s.digest.Bytes(), c.memory)
 }
 
 func (c *numberCollector) add(numbers []float64, s *state) {
 	if s.digest != nil {
-		s.digest.addAll(numbers)
+		s.digest.AddAll(numbers)
 		return
 	}
 	if c.op == dsl.ValueCount {
-		s.figures.count += int64(len(numbers))
+		s.figures.Count += int64(len(numbers))
 		return
 	}
-	s.figures.addAll(numbers, c.op == dsl.ExtendedStats)
+	s.figures.AddAll(numbers, c.op == dsl.ExtendedStats)
 }
 
 // addTerms adds the numbers of a document that the table does not have.

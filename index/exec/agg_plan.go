@@ -23,12 +23,13 @@ type aggPlan struct {
 	filters []node       // of filter and filters
 	subs    []aggPlan
 
-	filter  termFilter   // of terms
-	untyped bool         // for terms: the keys depend on the field's kind, which only the records reveal
-	sorts   []sortKey    // of top_hits
-	metrics []aggPlan    // of top_metrics: they have the fields
-	sources []sourcePlan // of composite
-	after   []byte
+	filter     termFilter   // of terms
+	candidates candidateSet // of terms
+	untyped    bool         // for terms: the keys depend on the field's kind, which only the records reveal
+	sorts      []sortKey    // of top_hits
+	metrics    []aggPlan    // of top_metrics: they have the fields
+	sources    []sourcePlan // of composite
+	after      []byte
 
 	messages messageField // of categorize_text
 }
@@ -91,7 +92,7 @@ func (c *compiler) agg(n dsl.NamedAgg) (p aggPlan, err error) {
 	case dsl.FiltersAgg:
 		p.filters, err = c.aggFilters(a.Filters)
 	default:
-		err = refusef(dsl.ParsingException, "aggregation %T is not known", a)
+		err = dsl.Errorf(dsl.ParsingException, "aggregation %T is not known", a)
 	}
 	if err != nil {
 		return p, err
@@ -141,7 +142,7 @@ func (c *compiler) aggField(p *aggPlan, name, path string, missing dsl.Value, ta
 		return err
 	}
 	if of, is := strings.CutSuffix(path, patternSuffix); is {
-		return refusef(dsl.IllegalArgument, "field [%s] is only for queries: use the aggregation [categorize_text] on [%s]", path, of)
+		return dsl.Errorf(dsl.IllegalArgument, "field [%s] is only for queries: use the aggregation [categorize_text] on [%s]", path, of)
 	}
 	if value := c.mapping.mapping.Constant(path); value != "" {
 		missing = dsl.Value{Kind: dsl.String, Text: value}
@@ -161,9 +162,9 @@ func (c *compiler) aggField(p *aggPlan, name, path string, missing dsl.Value, ta
 			p.field.Kind = mapping.Double
 		}
 	case !p.field.DocValues():
-		return refusef(dsl.IllegalArgument, "field [%s] of kind [%s] cannot be aggregated by [%s]: map it as a keyword, number or date", path, p.field.Kind, name)
+		return dsl.Errorf(dsl.IllegalArgument, "field [%s] of kind [%s] cannot be aggregated by [%s]: map it as a keyword, number or date", path, p.field.Kind, name)
 	case !takes(p.field.Kind):
-		return refusef(dsl.IllegalArgument, "field [%s] of kind [%s] is not supported for aggregation [%s] of type [%s]", path, p.field.Kind, name, p.agg.Type())
+		return dsl.Errorf(dsl.IllegalArgument, "field [%s] of kind [%s] is not supported for aggregation [%s] of type [%s]", path, p.field.Kind, name, p.agg.Type())
 	}
 	if p.known {
 		p.shown = p.field.Kind
@@ -173,7 +174,7 @@ func (c *compiler) aggField(p *aggPlan, name, path string, missing dsl.Value, ta
 	}
 	term, some, err := p.field.Term(missing.Text)
 	if err != nil || !some {
-		return refusef(dsl.IllegalArgument, "[missing] of aggregation [%s]: [%s] is no value of field [%s]", name, missing.Text, path)
+		return dsl.Errorf(dsl.IllegalArgument, "[missing] of aggregation [%s]: [%s] is no value of field [%s]", name, missing.Text, path)
 	}
 	p.missing = []byte(term)
 	return nil
@@ -187,7 +188,7 @@ func (c *compiler) dynamicAggField(p *aggPlan, name string, missing dsl.Value, t
 		p.shown = summary.Kind
 	}
 	if learned && !summary.Mixed && !c.part && !takes(summary.Kind) && !(summary.Kind == mapping.Double && takes(mapping.Long)) {
-		return refusef(dsl.IllegalArgument, "field [%s] of kind [%s] is not supported for aggregation [%s] of type [%s]",
+		return dsl.Errorf(dsl.IllegalArgument, "field [%s] of kind [%s] is not supported for aggregation [%s] of type [%s]",
 			p.field.Path, summary.Kind, name, p.agg.Type())
 	}
 	if missing.Kind == dsl.None {
@@ -199,7 +200,7 @@ func (c *compiler) dynamicAggField(p *aggPlan, name string, missing dsl.Value, t
 	}
 	_, isNumber := p.field.Number(p.missing)
 	if !isNumber && !takes(mapping.Keyword) {
-		return refusef(dsl.IllegalArgument, "[missing] of aggregation [%s]: [%s] is no value of field [%s]", name, missing.Text, p.field.Path)
+		return dsl.Errorf(dsl.IllegalArgument, "[missing] of aggregation [%s]: [%s] is no value of field [%s]", name, missing.Text, p.field.Path)
 	}
 	if term, ok := mapping.ScalarTerm(missing.Text); ok && learned && summary.Kind != mapping.Keyword {
 		p.missing = []byte(term) // Grafana quotes every value
@@ -207,8 +208,8 @@ func (c *compiler) dynamicAggField(p *aggPlan, name string, missing dsl.Value, t
 	return nil
 }
 
-func unsureAggs(aggs []aggPlan) bool {
-	return slices.ContainsFunc(aggs, func(p aggPlan) bool { return slices.ContainsFunc(p.filters, unsure) || unsureAggs(p.subs) })
+func aggsNeedRecords(aggs []aggPlan) bool {
+	return slices.ContainsFunc(aggs, func(p aggPlan) bool { return slices.ContainsFunc(p.filters, needsRecords) || aggsNeedRecords(p.subs) })
 }
 
 func untypedAggs(aggs []aggPlan) bool {

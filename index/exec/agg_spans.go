@@ -8,6 +8,7 @@ import (
 	"github.com/chronik-stream/chronik/index/dsl"
 	"github.com/chronik-stream/chronik/index/internal/timetext"
 	"github.com/chronik-stream/chronik/index/mapping"
+	"github.com/chronik-stream/chronik/index/stats"
 )
 
 // number is a value, and the time in milliseconds that it stands for.
@@ -23,7 +24,7 @@ type neighbors func(number) func(other number) bool
 func neighborsIn(agg dsl.Agg) neighbors {
 	switch a := agg.(type) {
 	case dsl.DateHistogramAgg:
-		return newRounding(a).neighbors
+		return inSameBucket(stats.NewRounding(a))
 	case dsl.HistogramAgg:
 		return alike(func(x, y number) bool {
 			return math.Floor((x.value-a.Offset)/a.Interval) == math.Floor((y.value-a.Offset)/a.Interval)
@@ -50,14 +51,16 @@ func divides[T int64 | float64](bound *T, x, y T) bool {
 	return bound != nil && (x < *bound) != (y < *bound)
 }
 
-func (r *rounding) neighbors(n number) func(number) bool {
-	start := r.down(n.ms)
-	end := r.end + r.offset
-	return func(other number) bool { return other.ms >= start && other.ms < end }
+func inSameBucket(r *stats.Rounding) neighbors {
+	return func(n number) func(number) bool {
+		start, end := r.Bucket(n.ms)
+		return func(other number) bool { return other.ms >= start && other.ms < end }
+	}
 }
 
 // spanClasses has a class for each interval of numbers or times in each segment. Class 0 is for documents without a value.
 type spanClasses struct {
+	tuning *tuning
 	values *column
 	near   neighbors
 	spans  []classSpan // sorted
@@ -71,16 +74,6 @@ type classSpan struct {
 	ordinalSpan
 	class uint32
 }
-
-const (
-	// maxClassSpans bounds the cost of inserting one. Times mostly follow the log, so those that are dropped are rarely
-	// needed again.
-	maxClassSpans = 4096
-	// docsPerClassSpan is how many documents get their keys in the time that finding a span takes.
-	docsPerClassSpan = 32
-	// freeClassSpans are found before that ratio is known.
-	freeClassSpans = 16
-)
 
 func (c *spanClasses) classify(docs, classes []uint32) (bool, error) {
 	c.docs += len(docs)
@@ -141,14 +134,14 @@ func (c *spanClasses) spanOf(ordinal uint32) (classSpan, error) {
 	if at < len(c.spans) && c.spans[at].has(ordinal) {
 		return c.spans[at], nil
 	}
-	if c.count >= freeClassSpans && int(c.count) > c.docs/docsPerClassSpan {
+	if c.count >= c.tuning.freeClassSpans && int(c.count) > c.docs/c.tuning.docsPerClassSpan {
 		return classSpan{class: noClass}, nil
 	}
 	span, err := c.newSpan(ordinal)
 	if err != nil || span.class == noClass {
 		return span, err
 	}
-	if len(c.spans) == maxClassSpans {
+	if len(c.spans) >= c.tuning.maxClassSpans {
 		c.spans, at = c.spans[:0], 0
 	}
 	c.spans = slices.Insert(c.spans, at, span)

@@ -3,24 +3,27 @@ package exec
 import (
 	"cmp"
 	"encoding/binary"
+	"maps"
 	"math"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/chronik-stream/chronik/index/dsl"
 	"github.com/chronik-stream/chronik/index/mapping"
+	"github.com/chronik-stream/chronik/index/stats"
 )
 
 // state is the accumulated state of one aggregation. Which fields are used depends on the aggregation.
 type state struct {
-	buckets map[string]*bucket
-	other   int64 // documents in the buckets that were dropped
-	missed  int64 // an upper bound for the count of any dropped bucket
-	unsure  bool  // no bound is known for the dropped buckets
-	figures figures
-	sketch  *sketch
-	digest  *digest
-	counted int64 // bytes of sketch or digest that a run has counted
+	buckets   map[string]*bucket
+	other     int64 // documents in the buckets that were dropped
+	missed    int64 // an upper bound for the count of any dropped bucket
+	unbounded bool  // no bound is known for the dropped buckets
+	figures   stats.Figures
+	sketch    *stats.Sketch
+	digest    *stats.Digest
+	counted   int64 // bytes of sketch or digest that a run has counted
 
 	hits    []Hit  // of top_hits, in order
 	unit    int    // of auto_date_histogram: see autoUnits
@@ -102,9 +105,9 @@ func newState(agg dsl.Agg) *state {
 	s := &state{}
 	switch a := agg.(type) {
 	case dsl.CardinalityAgg:
-		s.sketch = newSketch(a.PrecisionThreshold)
+		s.sketch = stats.NewSketch(a.PrecisionThreshold)
 	case dsl.PercentilesAgg:
-		s.digest = newDigest(a.Compression)
+		s.digest = stats.NewDigest(a.Compression)
 	case dsl.MetricAgg, dsl.TopHitsAgg, dsl.PipelineAgg:
 	case dsl.AutoDateHistogramAgg:
 		s.buckets, s.unit = map[string]*bucket{}, slices.Index(dsl.AutoUnits, a.Minimum)
@@ -120,9 +123,11 @@ func intKey(v int64) []byte { return binary.BigEndian.AppendUint64(nil, uint64(v
 
 func keyInt(key string) int64 { return int64(binary.BigEndian.Uint64([]byte(key)) ^ 1<<63) }
 
-func floatKey(v float64) []byte { return binary.BigEndian.AppendUint64(nil, sortableBits(v)) }
+func floatKey(v float64) []byte { return binary.BigEndian.AppendUint64(nil, stats.SortableBits(v)) }
 
-func keyFloat(key string) float64 { return fromSortableBits(binary.BigEndian.Uint64([]byte(key))) }
+func keyFloat(key string) float64 {
+	return stats.FromSortableBits(binary.BigEndian.Uint64([]byte(key)))
+}
 
 func numberKey(n int) []byte { return binary.BigEndian.AppendUint16(nil, uint16(n)) }
 
@@ -154,29 +159,26 @@ func keyNumber(key string) int { return int(binary.BigEndian.Uint16([]byte(key))
 const liveBuckets = 25
 
 func tooManyBuckets(limits Limits) error {
-	return refusef(dsl.IllegalArgument, "the aggregations make too many buckets: a response may have %d [search.max.buckets]", limits.MaxBuckets)
+	return dsl.Errorf(dsl.IllegalArgument, "the aggregations make too many buckets: a response may have %d [search.max.buckets], "+
+		"and %d times as many may be counted to find those", limits.MaxBuckets, liveBuckets)
 }
 
 // mergeAggs merges the states of parts.
-func mergeAggs(s *dsl.Search, limits Limits, parts []*Partial) ([]*state, error) {
+func mergeAggs(s *dsl.Search, parts []*Partial) []*state {
 	if len(parts) == 0 {
 		states := make([]*state, len(s.Aggs))
 		for i, a := range s.Aggs {
 			states[i] = newState(a.Agg)
 		}
-		return states, nil
+		return states
 	}
 	states := parts[0].aggs
 	for _, p := range parts[1:] {
 		for i := range s.Aggs {
 			states[i].merge(s.Aggs[i], p.aggs[i])
 		}
-		trimAggs(s.Aggs, states)
-		if countBuckets(states) > liveBuckets*limits.MaxBuckets {
-			return nil, tooManyBuckets(limits)
-		}
 	}
-	return states, nil
+	return states
 }
 
 func countBuckets(states []*state) (n int) {
@@ -191,12 +193,12 @@ func countBuckets(states []*state) (n int) {
 
 // merge merges o into s. o must not be used afterward.
 func (s *state) merge(agg dsl.NamedAgg, o *state) {
-	s.figures.merge(o.figures)
+	s.figures.Merge(o.figures)
 	if s.sketch != nil {
-		s.sketch.merge(o.sketch)
+		s.sketch.Merge(o.sketch)
 	}
 	if s.digest != nil {
-		s.digest.merge(o.digest)
+		s.digest.Merge(o.digest)
 	}
 	switch a := agg.Agg.(type) {
 	case dsl.TopHitsAgg:
@@ -223,7 +225,7 @@ func (s *state) merge(agg dsl.NamedAgg, o *state) {
 	}
 	s.other += o.other
 	s.missed += o.missed
-	s.unsure = s.unsure || o.unsure
+	s.unbounded = s.unbounded || o.unbounded
 	if a, is := agg.Agg.(dsl.CompositeAgg); is {
 		s.keepFirstKeys(a.Size)
 	}
@@ -339,13 +341,24 @@ func (b *bucket) figure(aggs []dsl.NamedAgg, o dsl.BucketOrder) float64 {
 func (s *state) figure(agg dsl.Agg, metric string) float64 {
 	switch a := agg.(type) {
 	case dsl.MetricAgg:
-		return s.figures.figure(a, metric)
+		return s.figures.Figure(a, metric)
 	case dsl.CardinalityAgg:
-		return float64(s.sketch.estimate())
+		return float64(s.sketch.Estimate())
 	case dsl.PercentilesAgg:
-		return s.digest.figure(a, percentOf(a, metric))
+		return s.digest.Figure(a, percentOf(a, metric))
 	case dsl.TopHitsAgg:
 		return topMetric(a.Search, s.hits, metric)
 	}
 	return math.NaN()
+}
+
+func sortedKeys[V any](m map[string]V) []string { return slices.Sorted(maps.Keys(m)) }
+
+// percentOf returns the percentile that an order names, like 95 or 95.0.
+func percentOf(a dsl.PercentilesAgg, metric string) float64 {
+	percent, err := strconv.ParseFloat(metric, 64)
+	if err != nil && len(a.Percents) > 0 {
+		return a.Percents[0]
+	}
+	return percent
 }

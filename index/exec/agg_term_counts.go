@@ -17,12 +17,6 @@ type termCounter struct {
 	counts []uint32 // by ordinal; nil unless countFirst has chosen that
 }
 
-// manyTerms is how many extra buckets may accumulate before the last ones are dropped.
-const manyTerms = 1000
-
-// ordinalsPerMatch is the limit for counting by ordinal. With more, reading the table costs more than the buckets.
-const ordinalsPerMatch = 16
-
 // termCounts visits terms with their document counts. Without withTerms, it may leave the terms out.
 type termCounts func(withTerms bool, visit func(term []byte, docs uint64) error) error
 
@@ -50,7 +44,8 @@ func (c *termCounter) collectWhole(s *state) (done bool, err error) {
 func (c *termCounter) countFirst() error {
 	column, memory := c.values[0].indexed, c.limits.Memory
 	n := column.Ordinals()
-	if n < manyTerms || n > ordinalsPerMatch*c.run.query.cost() || column.Many() || 4*int64(n) > memory.Most()/16 {
+	paysOff := n >= c.run.tuning.countedTerms && float64(n) <= c.run.tuning.byCounter*float64(c.run.query.cost())
+	if !paysOff || column.Many() || 4*int64(n) > memory.Most()/16 {
 		return nil
 	}
 	if able, err := c.run.oneKeyPerTerm(c.plan.field); !able {
@@ -117,17 +112,17 @@ func (r *run) eachCounted(values *segment.Column, counts []uint32, visit func(or
 func (c *termCounter) addCounts(s *state, each termCounts) (err error) {
 	snapshot, field := c.run.snapshot, c.plan.field
 	var typed []byte
-	named, keep := dsl.NamedAgg{Agg: c.agg}, keptTerms(c.agg, exactTerms)
-	byCount := c.agg.Order[0].Path[0] == "_count" && c.agg.Order[0].Desc
+	named, keep := dsl.NamedAgg{Agg: c.agg}, keptTerms(c.agg, c.limits.termRoom())
+	byCount, selective := byCountDescending(c.agg), c.plan.filter.set() || c.plan.candidates != nil
 	ascending := len(c.agg.Order) > 1 && c.agg.Order[1].Path[0] == "_key" && !c.agg.Order[1].Desc // in the order of the dictionary
 	seen, counted, least := 0, 0, int64(0)
-	if byCount && snapshot.Segments() == 1 {
+	if byCount && keep < allTerms && snapshot.Segments() == 1 {
 		keep, least, err = c.threshold(each)
 		if err != nil {
 			return err
 		}
 	}
-	if len(s.buckets) == 0 && !c.plan.filter.set() {
+	if len(s.buckets) == 0 && !selective {
 		terms, err := snapshot.CountTerms(field.IndexName(), nil, nil)
 		if err != nil {
 			return err
@@ -150,6 +145,10 @@ func (c *termCounter) addCounts(s *state, each termCounts) (err error) {
 			s.other, s.missed = s.other+int64(docs), max(s.missed, int64(docs))
 			return nil
 		}
+		if !c.plan.candidates.has(typed) {
+			s.other += int64(docs)
+			return nil
+		}
 		key := string(typed)
 		if b := s.buckets[key]; b != nil {
 			b.docs += int64(docs)
@@ -168,7 +167,7 @@ func (c *termCounter) addCounts(s *state, each termCounts) (err error) {
 			if *c.left < 0 {
 				return tooManyBuckets(c.limits)
 			}
-		case len(s.buckets) > 2*keep+manyTerms:
+		case len(s.buckets) > 2*keep+c.run.tuning.spareBuckets:
 			s.truncate(named, c.agg, keep)
 			if byCount {
 				least = max(least, s.missed)
@@ -202,16 +201,17 @@ func (c *termCounter) threshold(each termCounts) (keep int, least int64, err err
 		taken++
 		return nil
 	})
-	keep = keptTerms(c.agg, exactTerms)
-	if taken > exactTerms {
-		keep = keptTerms(c.agg, exactTerms/trimFactor)
+	room := c.limits.termRoom()
+	keep = keptTerms(c.agg, room)
+	if taken > room {
+		keep = keptTerms(c.agg, room/trimFactor)
 	}
 	least = int64(len(terms) - 1)
 	above := 0 // terms with a count greater than least
 	for ; above+terms[least] <= keep && least > 0; least-- {
 		above += terms[least]
 	}
-	if least > 0 && above >= keptTerms(c.agg, keep/trimFactor) && taken > exactTerms {
+	if least > 0 && above >= keptTerms(c.agg, keep/trimFactor) && taken > room {
 		least++ // some terms with that count would be dropped, which sets the same error bound as dropping all
 	}
 	return keep, least, err

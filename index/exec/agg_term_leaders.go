@@ -2,7 +2,6 @@ package exec
 
 import (
 	"cmp"
-	"math"
 	"slices"
 
 	"github.com/chronik-stream/chronik/index/dsl"
@@ -10,25 +9,22 @@ import (
 )
 
 // A bucket costs twenty times what a row of a table does, and more with each sub-aggregation. A chunk with many terms drops
-// most of its buckets again (see trimAggs). So such a terms aggregation takes two passes. The first adds up only what the
-// terms are ordered by, in tables by ordinal. The second makes the buckets of the terms that lead.
+// most of its buckets again (see Partial.Trim). So a search for the most frequent terms takes two passes. The first only counts,
+// in a table by ordinal. The second makes the buckets of the terms that lead.
 
 // termRanking is the collector of the first pass.
 type termRanking struct {
 	run    *run
 	agg    dsl.TermsAgg
-	by     *aggPlan // the metric of the first order; nil if that is the count
 	values *segment.Column
-	metric *numberCollector // of by
 
 	// Of the second pass.
 	buckets *bucketCollector
 	matches *setCursor
 
-	// By ordinal. A term has one in each segment. After join, only the first of them has the term's count and figures.
-	counts  []uint32
-	figures []figures // nil without by
-	first   []uint32
+	// By ordinal. A term has one in each segment. After join, only the first of them has the term's count.
+	counts []uint32
+	first  []uint32
 
 	ordinals []uint32 // of the current block
 }
@@ -39,50 +35,29 @@ func (r *run) newTermRanking(of collector) (*termRanking, error) {
 	if counter, is := of.(*termCounter); is && r.snapshot.Segments() > 1 { // in one segment it ranks the terms itself
 		c = counter.bucketCollector
 	}
-	if c == nil || !r.allowsLaterPass() {
+	if c == nil || !r.allowsLaterPass() || r.limits.AllTerms {
 		return nil, nil
 	}
 	p := c.plan
 	a, is := p.agg.(dsl.TermsAgg)
-	if !is || a.Categorize || p.missing != nil || p.filter.set() || !c.values[0].hasOrdinals() {
+	if !is || !mayDrop(a) || !byCountDescending(a) || p.missing != nil || p.filter.set() || !c.values[0].hasOrdinals() {
 		return nil, nil
 	}
 	k := &termRanking{run: r, buckets: c, agg: a, values: c.values[0].indexed}
-	if k.values.Many() || min(k.values.Ordinals(), r.query.cost()) <= uint64(max(exactTerms, keptTerms(a, 0))) {
+	if k.values.Many() || min(k.values.Ordinals(), r.query.cost()) <= uint64(max(r.tuning.rankedTerms, keptTerms(a, 0))) {
 		return nil, nil
 	}
 	if able, err := r.oneKeyPerTerm(p.field); !able {
 		return nil, err
 	}
-	const countBytes, figuresBytes = 16, 56
-	rowBytes := int64(countBytes)
-	if name := a.Order[0].Path[0]; name != "_count" {
-		at := slices.IndexFunc(p.subs, func(sub aggPlan) bool {
-			_, plain := sub.agg.(dsl.MetricAgg)
-			return plain && sub.named.Name == name
-		})
-		if at < 0 || name == "_key" {
-			return nil, nil
-		}
-		k.by = &p.subs[at]
-		rowBytes += figuresBytes
-	}
-	k.counts = make([]uint32, r.tableSize(c.values[0], rowBytes, ordinalsPerMatch))
+	const rowBytes = 16
+	k.counts = make([]uint32, r.tableSize(c.values[0], rowBytes, r.tuning.byCounter))
 	if len(k.counts) == 0 {
 		return nil, nil
 	}
-	return k, k.open()
-}
-
-func (k *termRanking) open() (err error) {
-	k.matches, err = k.run.newSet()
-	if err != nil || k.by == nil {
-		return err
-	}
-	values, err := k.run.fieldValues(k.by)
-	k.metric = k.run.numberCollector(k.by, values, k.by.agg.(dsl.MetricAgg).Op)
-	k.figures = make([]figures, len(k.counts))
-	return err
+	var err error
+	k.matches, err = r.newSet()
+	return k, err
 }
 
 func (k *termRanking) collect(docs []uint32, _ *state) (err error) {
@@ -95,10 +70,7 @@ func (k *termRanking) collect(docs []uint32, _ *state) (err error) {
 		}
 		k.counts[ordinal]++
 	}
-	if err != nil || k.metric == nil {
-		return err
-	}
-	return k.metric.collectRows(docs, k.ordinals, k.figures)
+	return err
 }
 
 // collectLeaders is the second pass.
@@ -123,7 +95,7 @@ func (k *termRanking) collectLeaders(s *state) error {
 	return r.collectFrom(newAllOf([]cursor{k.matches}, []cursor{leaders}), k.buckets, s)
 }
 
-// join sets k.first, and moves what was added up for a term to its first ordinal.
+// join sets k.first, and moves the count of a term to its first ordinal.
 func (k *termRanking) join() (err error) {
 	k.first = make([]uint32, len(k.counts))
 	if k.run.snapshot.Segments() == 1 {
@@ -145,9 +117,6 @@ func (k *termRanking) join() (err error) {
 		k.first[ordinal] = first
 		k.counts[first] += k.counts[ordinal]
 		k.counts[ordinal] = 0
-		if k.by != nil {
-			k.figures[first].merge(k.figures[ordinal])
-		}
 		return nil
 	})
 }
@@ -155,44 +124,17 @@ func (k *termRanking) join() (err error) {
 // dropLosers clears the counts of the terms that the chunk would drop, and notes them in s as state.truncate does. It keeps
 // those that tie with the last leader, because further orders decide among them.
 func (k *termRanking) dropLosers(s *state) {
-	places := make([]float64, 0, len(k.counts))
-	for ordinal, docs := range k.counts {
-		if docs > 0 {
-			places = append(places, k.place(ordinal))
-		}
-	}
-	keep := keptTerms(k.agg, exactTerms/trimFactor)
-	if len(places) <= max(keep, exactTerms) {
+	counts := slices.DeleteFunc(slices.Clone(k.counts), func(docs uint32) bool { return docs == 0 })
+	room := k.run.limits.termRoom()
+	keep := keptTerms(k.agg, room/trimFactor)
+	if len(counts) <= max(keep, room) {
 		return
 	}
-	partitionAt(places, keep-1, cmp.Compare[float64])
-	bar := places[keep-1]
+	partitionAt(counts, keep-1, func(a, b uint32) int { return cmp.Compare(b, a) })
 	for ordinal, docs := range k.counts {
-		if docs > 0 && k.place(ordinal) > bar {
-			s.other += int64(docs)
+		if docs < counts[keep-1] {
+			s.other, s.missed = s.other+int64(docs), max(s.missed, int64(docs))
 			k.counts[ordinal] = 0
 		}
 	}
-	switch {
-	case s.other == 0:
-	case k.by == nil && k.agg.Order[0].Desc:
-		s.missed = int64(-bar)
-	default:
-		s.unsure = true
-	}
-}
-
-// place returns a number that is lower for the terms that come first.
-func (k *termRanking) place(ordinal int) float64 {
-	v, order := float64(k.counts[ordinal]), &k.agg.Order[0]
-	if k.by != nil {
-		v = k.figures[ordinal].figure(k.by.agg.(dsl.MetricAgg), order.Metric)
-	}
-	switch {
-	case math.IsNaN(v):
-		return math.Inf(1)
-	case order.Desc:
-		return -v
-	}
-	return v
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/chronik-stream/chronik/index/dsl"
 	"github.com/chronik-stream/chronik/index/mapping"
+	"github.com/chronik-stream/chronik/index/pattern"
 )
 
 // termFilter is the include and exclude options of a terms aggregation. The zero value takes every key.
@@ -28,8 +29,8 @@ func (c *compiler) keyMatcher(f mapping.Field, given *dsl.TermFilter) (func(key 
 		return nil, nil
 	}
 	if given.Values == nil {
-		p, err := newRegexp(given.Pattern, false, c.limits.Memory)
-		return func(key []byte) bool { return p.score(termText(string(key))) > 0 }, err
+		p, err := pattern.NewRegexp(given.Pattern, false, c.limits.Memory)
+		return func(key []byte) bool { return p.Score(termText(string(key))) > 0 }, err
 	}
 	keys := map[string]bool{}
 	for _, v := range given.Values {
@@ -83,18 +84,9 @@ func quotesMissing(a dsl.TermsAgg) bool {
 // joinEqualTerms merges buckets that represent the same number or boolean: "20" becomes 20, and so does the 20.0 from a
 // node of an earlier release. If all keys are strings they stay strings, unless typed is set.
 func (s *state) joinEqualTerms(named dsl.NamedAgg, typed bool) {
-	onlyText := !typed
-	for key := range s.buckets {
-		onlyText = onlyText && mapping.Kind(key[0]) == mapping.Keyword
-	}
-	if onlyText {
-		return
-	}
-	usualKeys := map[string]string{}
-	for key := range s.buckets {
-		if usual := usualKey(key); usual != key {
-			usualKeys[key] = usual
-		}
+	usualKeys := s.twins(typed)
+	if len(usualKeys) > 0 && s.other > 0 && !byCountDescending(named.Agg.(dsl.TermsAgg)) {
+		s.unbounded = true // the parts have dropped keys in another order than the one that they now get
 	}
 	for _, key := range sortedKeys(usualKeys) {
 		if b := s.buckets[key]; b.docs > 0 || s.buckets[usualKeys[key]] == nil {
@@ -102,6 +94,24 @@ func (s *state) joinEqualTerms(named dsl.NamedAgg, typed bool) {
 		}
 		delete(s.buckets, key)
 	}
+}
+
+// twins returns the keys that joinEqualTerms replaces, with their replacements.
+func (s *state) twins(typed bool) (usualKeys map[string]string) {
+	onlyText := !typed
+	for key := range s.buckets {
+		onlyText = onlyText && mapping.Kind(key[0]) == mapping.Keyword
+	}
+	if onlyText {
+		return nil
+	}
+	usualKeys = map[string]string{}
+	for key := range s.buckets {
+		if usual := usualKey(key); usual != key {
+			usualKeys[key] = usual
+		}
+	}
+	return usualKeys
 }
 
 // usualKey returns the key that joinEqualTerms moves a bucket to, which is mostly its own.
@@ -164,7 +174,7 @@ func (r *run) surveyTerms(plans []aggPlan, kinds []shown) error {
 			}
 		}
 		if wantsZeros(plans[i].agg) {
-			zeros := zeroSet{agg: plans[i].agg.(dsl.TermsAgg), keys: map[string]bool{}}
+			zeros := zeroSet{agg: plans[i].agg.(dsl.TermsAgg), spare: r.tuning.spareBuckets, keys: map[string]bool{}}
 			if err := r.eachTerm(&plans[i], func(term []byte) error { return zeros.add(&plans[i], term, r.limits) }); err != nil {
 				return err
 			}
@@ -279,10 +289,11 @@ func (o *opener) mayHaveTwins(f mapping.Field) (bool, error) {
 // zeroSet holds the keys that can get an empty bucket. Only the first keys matter, because empty buckets differ only in
 // their key.
 type zeroSet struct {
-	agg  dsl.TermsAgg
-	keys map[string]bool
-	last string // the last needed key, once there are enough
-	key  []byte
+	agg   dsl.TermsAgg
+	spare int // see tuning.spareBuckets
+	keys  map[string]bool
+	last  string // the last needed key, once there are enough
+	key   []byte
 }
 
 func (z *zeroSet) add(p *aggPlan, term []byte, limits Limits) error {
@@ -294,13 +305,13 @@ func (z *zeroSet) add(p *aggPlan, term []byte, limits Limits) error {
 	if len(z.keys) > liveBuckets*limits.MaxBuckets {
 		return tooManyBuckets(limits)
 	}
-	if z.bounded() && len(z.keys) > 2*z.agg.Size+manyTerms {
+	if z.bounded() && len(z.keys) > 2*z.agg.Size+z.spare {
 		first := z.first()
 		clear(z.keys)
 		for _, key := range first {
 			z.keys[key], z.last = true, key
 		}
-		limits.Memory.Sub(int64(z.agg.Size+manyTerms) * bucketCost)
+		limits.Memory.Sub(int64(z.agg.Size+z.spare) * bucketCost)
 	}
 	return limits.Memory.Add(bucketCost + int64(len(z.key))/8) // a long key is in the column's count, too
 }
@@ -339,8 +350,9 @@ func mergeZeros(a dsl.TermsAgg, ours, theirs []string) []string {
 // termKeys are the keys of a terms aggregation.
 type termKeys struct {
 	fieldValues
-	field  mapping.Field
-	filter termFilter
+	field      mapping.Field
+	filter     termFilter
+	candidates candidateSet
 }
 
 func (k termKeys) keys(doc uint64, to *keyList) error {
@@ -353,6 +365,11 @@ func (k termKeys) keys(doc uint64, to *keyList) error {
 	if k.filter.set() {
 		to.keys = slices.DeleteFunc(to.keys, func(key []byte) bool { return !k.filter.takes(key) })
 	}
+	if k.candidates != nil {
+		all := len(to.keys)
+		to.keys = slices.DeleteFunc(to.keys, func(key []byte) bool { return !k.candidates.has(key) })
+		to.others = int64(all - len(to.keys))
+	}
 	return err
 }
 
@@ -364,100 +381,4 @@ func (k termKeys) isQuotedTwin(term []byte, terms [][]byte) bool {
 	}
 	_, found := slices.BinarySearchFunc(terms, scalar, bytes.Compare)
 	return found
-}
-
-// A chunk and a node return all their terms buckets as long as those take at most exactBytes, so counts are exact and do
-// not depend on where chunks end. Beyond that they drop the last ones, and the result has an error bound. It stays well
-// below the size of a message between nodes.
-const (
-	exactBytes = 3 << 20
-	exactTerms = exactBytes / bucketCost
-	trimFactor = 4 // by which each attempt to fit lowers the number of buckets
-)
-
-// trimAggs drops buckets of terms from states until they fit into exactBytes, but keeps at least keptTerms of each.
-func trimAggs(aggs []dsl.NamedAgg, states []*state) {
-	if !anyAgg(aggs, func(a dsl.Agg) bool { _, is := a.(dsl.TermsAgg); return is }) {
-		return
-	}
-	if anyAgg(aggs, func(a dsl.Agg) bool { terms, _ := a.(dsl.TermsAgg); return terms.Categorize }) {
-		truncateAggs(aggs, states, exactTerms) // masks have their own limit
-		return
-	}
-	for keep, tooLarge := exactTerms, exceedExactBytes(states); keep > 0 && tooLarge; {
-		keep /= trimFactor
-		if truncateAggs(aggs, states, keep) {
-			tooLarge = exceedExactBytes(states)
-		}
-	}
-}
-
-// exceedExactBytes visits the buckets only if their number does not decide.
-func exceedExactBytes(states []*state) bool {
-	return slices.ContainsFunc(states, func(s *state) bool { return len(s.buckets) > exactTerms }) || statesBytes(states) > exactBytes
-}
-
-// truncateAggs keeps only the first keep buckets of a terms aggregation, or shard_size buckets if that is set. It also
-// drops the buckets of a composite aggregation that cannot be on its page. It reports whether it has dropped any.
-func truncateAggs(aggs []dsl.NamedAgg, states []*state, keep int) (dropped bool) {
-	for i, named := range aggs {
-		s := states[i]
-		before := len(s.buckets)
-		switch a := named.Agg.(type) {
-		case dsl.TermsAgg:
-			if a.Categorize {
-				s.limitMasks(named, a)
-			} else {
-				s.truncate(named, a, keptTerms(a, keep))
-			}
-		case dsl.CompositeAgg:
-			s.keepFirstKeys(a.Size)
-		}
-		dropped = dropped || len(s.buckets) < before
-		if anyAgg(named.Aggs, dropsBuckets) {
-			for _, b := range s.buckets {
-				dropped = truncateAggs(named.Aggs, b.subs, keep) || dropped
-			}
-		}
-	}
-	return dropped
-}
-
-func dropsBuckets(agg dsl.Agg) bool {
-	switch agg.(type) {
-	case dsl.TermsAgg, dsl.CompositeAgg:
-		return true
-	}
-	return false
-}
-
-// keptTerms returns how many buckets to keep if there is room for keep. It is at least 1.5 times the requested size, so
-// that the overall top terms are likely to be included.
-func keptTerms(a dsl.TermsAgg, keep int) int {
-	if a.ShardSize == 0 {
-		return max(keep, a.Size+a.Size/2+10)
-	}
-	return max(a.Size, a.ShardSize)
-}
-
-func (s *state) truncate(named dsl.NamedAgg, a dsl.TermsAgg, keep int) {
-	if len(s.buckets) <= keep {
-		return
-	}
-	order, compare := s.entries(named, a.Order)
-	partitionAt(order, keep-1, compare)
-	most := int64(0)
-	for _, e := range order[keep:] {
-		s.other, most = s.other+e.bucket.docs, max(most, e.bucket.docs+e.bucket.missed)
-	}
-	s.buckets = make(map[string]*bucket, keep) // most are dropped
-	for _, e := range order[:keep] {
-		s.buckets[e.key] = e.bucket
-	}
-	switch first := a.Order[0]; {
-	case first.Path[0] == "_count" && first.Desc:
-		s.missed = max(s.missed, most, order[keep-1].bucket.docs)
-	case first.Path[0] != "_key":
-		s.unsure = true
-	}
 }

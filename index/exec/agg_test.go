@@ -4,17 +4,11 @@ import (
 	"context"
 	"fmt"
 	"math"
-	"math/rand/v2"
-	"slices"
 	"strings"
 	"testing"
 	"time"
 
-	"pgregory.net/rapid"
-
-	"github.com/chronik-stream/chronik/index/dsl"
 	"github.com/chronik-stream/chronik/index/exec/brute"
-	"github.com/chronik-stream/chronik/index/internal/timetext"
 )
 
 // aggregate returns the results of a body's aggregations, as text.
@@ -22,7 +16,7 @@ func aggregate(t *testing.T, body string, chunks ...*Chunk) string {
 	t.Helper()
 	s := parse(t, body)
 	_, found := search(t, s, testMapping(t, brute.Fields), chunks...)
-	results, err := Aggregations(s, DefaultLimits(), found)
+	results, err := Aggregations(t.Context(), s, DefaultLimits(), found)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -105,137 +99,6 @@ func TestAggregationsAsShown(t *testing.T) {
 	}
 }
 
-// If some chunks dropped terms, the result has an error bound, and the bound holds.
-func TestTermsErrorBound(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
-		m := testMapping(t, brute.Fields)
-		counts := map[int64]int64{}
-		var chunks []*Chunk
-		for i := range 3 {
-			var lines []*brute.Record
-			for offset := int64(15 * i); offset < int64(15*i+15); offset++ {
-				n := rapid.Int64Range(0, 14).Draw(t, "n")
-				counts[n]++
-				lines = append(lines, &brute.Record{Offset: offset, Doc: brute.Doc{N: []int64{n}}})
-			}
-			chunks = append(chunks, openChunk(t, m, Info{Topic: "t", Base: int64(15 * i), End: int64(15*i + 15)}, lines, nil))
-		}
-		s := parse(t, `{"size":0,"aggs":{"a":{"terms":{"field":"n","size":4,"shard_size":5,"show_term_doc_count_error":true}}}}`)
-		_, found := search(t, s, m, chunks...)
-		results, err := Aggregations(s, DefaultLimits(), found)
-		if err != nil {
-			t.Fatal(err)
-		}
-		r, shown := results[0], int64(0)
-		for _, b := range r.Buckets {
-			n := b.Key.(int64)
-			if b.DocCount > counts[n] || b.DocCount+b.ErrorMax < counts[n] || b.ErrorMax > r.DocCountErrorUpperBound {
-				t.Fatalf("%d: %d documents and %d unknown, in truth %d, bound %d", n, b.DocCount, b.ErrorMax, counts[n], r.DocCountErrorUpperBound)
-			}
-			shown += b.DocCount
-		}
-		if shown+r.SumOtherDocCount != 45 || len(r.Buckets) > 4 {
-			t.Fatalf("%d shown in %d buckets, %d others", shown, len(r.Buckets), r.SumOtherDocCount)
-		}
-	})
-}
-
-func TestSketchEstimates(t *testing.T) {
-	for _, n := range []int{0, 1, 3000, 3001, 30_000, 150_000} {
-		a, b := newSketch(3000), newSketch(3000)
-		for i := range n {
-			hash := hashOf(1, fmt.Append(nil, i))
-			[]*sketch{a, b}[i%2].add(hash)
-			a.add(hash)
-		}
-		a.merge(b)
-		got := float64(a.estimate())
-		if exact := n <= 3000; exact && got != float64(n) || math.Abs(got-float64(n)) > 0.025*float64(n) {
-			t.Errorf("%d different values are estimated as %v", n, got)
-		}
-	}
-}
-
-func TestDigestEstimates(t *testing.T) {
-	random := rand.New(rand.NewPCG(1, 2))
-	parts := []*digest{newDigest(100), newDigest(100), newDigest(100)}
-	var values []float64
-	for i := range 60_000 {
-		v := math.Exp(2 * random.NormFloat64()) // a long tail, as latencies have
-		values = append(values, v)
-		parts[i%3].add(v)
-	}
-	parts[0].merge(parts[1])
-	parts[0].merge(parts[2])
-	slices.Sort(values)
-	for _, q := range []float64{0, 0.001, 0.01, 0.25, 0.5, 0.9, 0.99, 0.999, 1} {
-		estimate := parts[0].quantile(q)
-		at, _ := slices.BinarySearch(values, estimate)
-		if off := math.Abs(float64(at)/float64(len(values)) - q); off > 0.01*math.Sqrt(q*(1-q))+2e-4 {
-			t.Errorf("the estimate of quantile %v, %v, is at %v", q, estimate, float64(at)/float64(len(values)))
-		}
-	}
-	if n := len(parts[0].clusters); n > 200 {
-		t.Errorf("%d clusters", n)
-	}
-}
-
-// Every moment lies within its bucket, and the buckets are contiguous, even across clock changes.
-func TestRoundingCutsTime(t *testing.T) {
-	zones := []string{"", "+05:45", "Europe/Berlin", "America/Sao_Paulo", "Australia/Lord_Howe", "America/New_York"}
-	units := []dsl.CalendarUnit{dsl.Minute, dsl.Hour, dsl.Day, dsl.Week, dsl.Month, dsl.Quarter, dsl.Year, ""}
-	rapid.Check(t, func(t *rapid.T) {
-		zone, _ := timetext.Zone(rapid.SampledFrom(zones).Draw(t, "zone"))
-		a := dsl.DateHistogramAgg{TimeZone: zone, Calendar: rapid.SampledFrom(units).Draw(t, "unit"), Offset: time.Duration(rapid.IntRange(-5, 5).Draw(t, "offset")) * time.Hour}
-		if a.Calendar == "" {
-			a.Fixed = rapid.SampledFrom([]time.Duration{time.Millisecond, 7 * time.Second, time.Hour, 12 * time.Hour, 100 * time.Hour}).Draw(t, "fixed")
-		}
-		ms := rapid.Int64Range(1_500_000_000_000, 1_560_000_000_000).Draw(t, "ms")
-		start := newRounding(a).down(ms)
-		next := newRounding(a).next(start)
-		if start > ms || next <= ms {
-			t.Fatalf("%d lies in [%d, %d)", ms, start, next)
-		}
-		for _, at := range []int64{start, next - 1} {
-			if got := newRounding(a).down(at); got != start {
-				t.Fatalf("%d begins at %d and %d, of the same bucket, at %d", ms, start, at, got)
-			}
-		}
-		if got := newRounding(a).down(next); got != next {
-			t.Fatalf("the bucket behind [%d, %d) begins at %d", start, next, got)
-		}
-	})
-}
-
-// Random moments seldom hit a clock change, so this walks across the odd ones.
-func TestRoundingAcrossClockChanges(t *testing.T) {
-	intervals := []dsl.DateHistogramAgg{{Calendar: dsl.Hour}, {Calendar: dsl.Day}, {Calendar: dsl.Week}, {Calendar: dsl.Month}}
-	for _, minutes := range []time.Duration{45, 60, 90, 120, 180, 1440, 6000} {
-		intervals = append(intervals, dsl.DateHistogramAgg{Fixed: minutes * time.Minute})
-	}
-	for _, change := range [][2]string{
-		{"Europe/Berlin", "2024-03-31"}, {"Europe/Berlin", "2024-10-27"}, {"Europe/Berlin", "2048-12-31"},
-		{"America/Santiago", "2023-09-03"}, {"America/Havana", "2023-11-05"}, {"America/St_Johns", "2006-10-29"},
-		{"Australia/Lord_Howe", "2024-10-06"}, {"Australia/Lord_Howe", "2024-04-07"},
-		{"Pacific/Apia", "2011-12-30"}, {"Pacific/Kwajalein", "1969-09-30"},
-	} {
-		day, _ := time.Parse(time.DateOnly, change[1])
-		for _, a := range intervals {
-			a.TimeZone, _ = timetext.Zone(change[0])
-			start := newRounding(a).down(day.AddDate(0, 0, -2).UnixMilli())
-			for at := day.AddDate(0, 0, -2); at.Before(day.AddDate(0, 0, 2)); at = at.Add(15 * time.Minute) {
-				next := newRounding(a).next(start)
-				if next <= at.UnixMilli() {
-					start, next = next, newRounding(a).next(next)
-				}
-				if got := newRounding(a).down(at.UnixMilli()); got != start || next <= start {
-					t.Fatalf("%v, %s%v: %v is in the bucket at %d, want [%d, %d)", change, a.Calendar, a.Fixed, at, got, start, next)
-				}
-			}
-		}
-	}
-}
-
 func TestPercentilesOrderBuckets(t *testing.T) {
 	c := openChunk(t, testMapping(t, brute.Fields), Info{Topic: "t", Base: 0, End: 60}, logLines(0, 0, 60), nil)
 	s := parse(t, `{"size":0,"aggs":{"a":{"terms":{"field":"level","order":{"p.50":"desc"}},"aggs":{"p":{"percentiles":{"field":"n","percents":[50]}}}}}}`)
@@ -247,7 +110,7 @@ func TestPercentilesOrderBuckets(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	results, err := Aggregations(s, DefaultLimits(), found)
+	results, err := Aggregations(t.Context(), s, DefaultLimits(), found)
 	if err != nil {
 		t.Fatal(err)
 	}

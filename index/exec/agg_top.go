@@ -8,6 +8,7 @@ import (
 
 	"github.com/chronik-stream/chronik/index/dsl"
 	"github.com/chronik-stream/chronik/index/mapping"
+	"github.com/chronik-stream/chronik/index/stats"
 )
 
 // top plans top_hits or top_metrics.
@@ -50,7 +51,7 @@ func (c *compiler) checkTopOrders(n dsl.NamedAgg) error {
 		}
 		field := cmp.Or(order.Metric, top.Search.DocvalueFields[0].Field)
 		if c.aggField(&aggPlan{agg: top}, by.Name, field, dsl.Value{}, numberKind) != nil {
-			return refusef(dsl.IllegalArgument, "[%s] cannot be ordered by [%s] of [%s]: the field has no numbers or dates",
+			return dsl.Errorf(dsl.IllegalArgument, "[%s] cannot be ordered by [%s] of [%s]: the field has no numbers or dates",
 				n.Name, field, by.Name)
 		}
 	}
@@ -99,7 +100,7 @@ func (c *topCollector) metricsOf(doc uint64) (string, error) {
 				least = v
 			}
 		}
-		all = appendFloat(all, least)
+		all = binary.BigEndian.AppendUint64(all, math.Float64bits(least))
 	}
 	return string(all), nil
 }
@@ -118,7 +119,7 @@ func (c *topCollector) collect(docs []uint32, s *state) error {
 	if c.scored { // it is the same for all
 		score = c.run.score
 	}
-	s.figures.merge(figures{count: int64(len(docs)), min: score, max: score})
+	s.figures.Merge(stats.Figures{Count: int64(len(docs)), Min: score, Max: score})
 	docs, err := c.ranker.contenders(docs, c.size)
 	for i := 0; i < len(docs) && err == nil; i++ {
 		err = c.offer(uint64(docs[i]), score, s)
@@ -170,7 +171,7 @@ type TopHits struct {
 }
 
 func topHitsOf(s *state, a dsl.TopHitsAgg, sortedBy mapping.Kind) *TopHits {
-	top := &TopHits{Search: a.Search, Total: s.figures.count, MaxScore: s.figures.value(dsl.Max)}
+	top := &TopHits{Search: a.Search, Total: s.figures.Count, MaxScore: s.figures.Value(dsl.Max)}
 	top.SortedByDate = isDate(sortedBy)
 	top.Hits = s.hits[min(a.Search.From, len(s.hits)):]
 	return top

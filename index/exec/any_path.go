@@ -6,47 +6,45 @@ import (
 	"strings"
 
 	"github.com/chronik-stream/chronik/index/mapping"
+	"github.com/chronik-stream/chronik/index/pattern"
 )
 
 // A phrase or a pattern without a field asks whether any value of a record passes a test. mapping.ValueField has only the
 // words of those values, but the learned paths have most strings whole, so the index can usually decide without the
-// record. It takes a witness, which is a word that every passing value has:
+// record. It takes a pivot, which is a word that every passing value has:
 //
-//   - A document passes if a path has the witness and a string that passes.
-//   - It fails if no such string passes, and those paths have the witness as often as ValueField has it. Then the witness
+//   - A document passes if a path has the pivot and a string that passes.
+//   - It fails if no such string passes, and those paths have the pivot as often as ValueField has it. Then the pivot
 //     is in no other value: not in a mapped field, a number or a record that is not JSON.
 //
-// A mapped keyword has no words, so it cannot have the witness, but a document passes if one of its keywords does.
+// A mapped keyword has no words, so it cannot have the pivot, but a document passes if one of its keywords does.
 //
 // Only the other documents need their records, and those with a string that neither the index nor a template can decide.
 
-// maxWitnessLists bounds the paths that are asked, and the words that a witness with wildcards may stand for.
-const maxWitnessLists = 32
-
 // anyPath decides a test for documents that are asked in ascending order.
 type anyPath struct {
-	o       *opener
-	witness node // a termNode or a patternNode on ValueField
-	test    *textTest
+	o     *opener
+	pivot node // a termNode or a patternNode on ValueField
+	test  *textTest
 
-	opened bool           // the fields below are set; a chunk without candidates does not pay for them
-	lines  *templateJudge // of the records that are not JSON
-	isLine *column        // nil unless the topic parses its lines
-	paths  []witnessPath
-	words  []witnessWord
+	opened bool             // the fields below are set; a chunk without candidates does not pay for them
+	lines  *templateMatcher // of the records that are not JSON
+	isLine *column          // nil unless the topic parses its lines
+	paths  []pivotPath
+	words  []pivotWord
 	partly bool // words lacks some, so no document is known to fail
 
-	keywords []*valueJudge // of the mapped keywords, the last one that passed first; nil until a document needs them
+	keywords []*valueMatcher // of the mapped keywords, the last one that passed first; nil until a document needs them
 }
 
-// witnessPath is a learned path that has the witness in some documents.
-type witnessPath struct {
-	docs  cursor
-	judge *valueJudge
+// pivotPath is a learned path that has the pivot in some documents.
+type pivotPath struct {
+	docs    cursor
+	matcher *valueMatcher
 }
 
-// witnessWord is a word of the witness in ValueField, and in each of the paths.
-type witnessWord struct {
+// pivotWord is a word of the pivot in ValueField, and in each of the paths.
+type pivotWord struct {
 	term  string
 	all   *termCursor
 	paths []*termCursor
@@ -55,19 +53,19 @@ type witnessWord struct {
 // newAnyPath returns nil if the index cannot help with a test on the values of f. Every value that passes matches all
 // implied nodes.
 func (o *opener) newAnyPath(f mapping.Field, implied []node, test textTest) (*anyPath, error) {
-	if f.Path != mapping.ValueField || f.Analyzer != mapping.DefaultAnalyzer || !o.made.SharesIDs(f) {
+	if f.Path != mapping.ValueField || f.Analyzer != mapping.DefaultAnalyzer || !o.made.SharesIDs(f) || !o.tuning.anyPath {
 		return nil, nil
 	}
-	witness, err := o.witnessAmong(implied)
-	if witness == nil || err != nil {
+	pivot, err := o.pivotAmong(implied)
+	if pivot == nil || err != nil {
 		return nil, err
 	}
-	return &anyPath{o: o, witness: witness, test: &test}, nil
+	return &anyPath{o: o, pivot: pivot, test: &test}, nil
 }
 
-// witnessAmong returns the rarest word, and else a pattern, or nil. A word with a digit comes after the others, because it
+// pivotAmong returns the rarest word, and else a pattern, or nil. A word with a digit comes after the others, because it
 // may also be a number, or a part of a date.
-func (o *opener) witnessAmong(nodes []node) (best node, err error) {
+func (o *opener) pivotAmong(nodes []node) (best node, err error) {
 	const digitCost = 1 << 40
 	least := uint64(end)
 	for _, n := range nodes {
@@ -101,7 +99,7 @@ func (a *anyPath) decide(doc uint64) (verdict, error) {
 	if !a.opened {
 		a.opened = true
 		if err := a.open(); err != nil {
-			return notJudged, err
+			return untested, err
 		}
 	}
 	// The parsed fields of a line may have what it lacks, such as its text without escapes. And its variables may be only in them.
@@ -113,26 +111,26 @@ func (a *anyPath) decide(doc uint64) (verdict, error) {
 	if v, err := a.lines.decide(doc); err != nil || v == passes || v == fails && !parsed {
 		return v, err
 	}
-	unsure := a.partly || parsed
+	undecided := a.partly || parsed
 	for _, p := range a.paths {
 		at, err := p.docs.seek(doc)
 		v := fails
 		if at == doc {
-			v, err = p.judge.decide(doc)
+			v, err = p.matcher.decide(doc)
 		}
 		if err != nil || v == passes {
 			return v, err
 		}
-		unsure = unsure || v == inRecord
+		undecided = undecided || v == inRecord
 	}
-	for i := 0; i < len(a.words) && !unsure; i++ {
+	for i := 0; i < len(a.words) && !undecided; i++ {
 		elsewhere, err := a.words[i].isElsewhere(doc)
 		if err != nil {
-			return notJudged, err
+			return untested, err
 		}
-		unsure = elsewhere
+		undecided = elsewhere
 	}
-	if unsure {
+	if undecided {
 		return a.decideByKeywords(doc)
 	}
 	return fails, nil
@@ -141,7 +139,7 @@ func (a *anyPath) decide(doc uint64) (verdict, error) {
 // decideByKeywords returns passes or inRecord.
 func (a *anyPath) decideByKeywords(doc uint64) (verdict, error) {
 	if a.keywords == nil {
-		a.keywords = []*valueJudge{}
+		a.keywords = []*valueMatcher{}
 		for _, f := range a.o.made.Fields() {
 			if declared, is := f.Declared(); is {
 				f = declared
@@ -149,12 +147,12 @@ func (a *anyPath) decideByKeywords(doc uint64) (verdict, error) {
 			if f.Kind != mapping.Keyword || f.IsLearnedString() || !inValue(f) || a.o.chunk.Fields[f.Path].Docs == 0 {
 				continue
 			}
-			a.keywords = append(a.keywords, a.o.newValueJudge(f, &textTest{plainPhrase: &plainPhrase{}, test: a.test.test}))
+			a.keywords = append(a.keywords, a.o.newValueMatcher(f, &textTest{plainPhrase: &plainPhrase{}, test: a.test.test}))
 		}
 	}
-	for i, judge := range a.keywords {
-		if v, err := judge.decide(doc); err != nil || v == passes {
-			a.keywords[0], a.keywords[i] = judge, a.keywords[0]
+	for i, matcher := range a.keywords {
+		if v, err := matcher.decide(doc); err != nil || v == passes {
+			a.keywords[0], a.keywords[i] = matcher, a.keywords[0]
 			return v, err
 		}
 	}
@@ -176,7 +174,7 @@ func (a *anyPath) holds(doc uint64, records *decider, n node) (bool, error) {
 }
 
 // isElsewhere reports whether a document has the word outside the paths.
-func (w *witnessWord) isElsewhere(doc uint64) (bool, error) {
+func (w *pivotWord) isElsewhere(doc uint64) (bool, error) {
 	left, err := w.all.frequency(doc)
 	for i := 0; i < len(w.paths) && left > 0 && err == nil; i++ {
 		var times int
@@ -189,7 +187,7 @@ func (w *witnessWord) isElsewhere(doc uint64) (bool, error) {
 func (a *anyPath) open() error {
 	o := a.o
 	defer func(leaves int) { o.leaves = leaves }(o.leaves) // the search does not name these terms
-	a.lines = o.newTemplateJudge(mapping.Field{Path: mapping.ValueField}, a.test)
+	a.lines = o.newTemplateMatcher(mapping.Field{Path: mapping.ValueField}, a.test)
 	if o.made.Config().Parse != "" {
 		a.isLine = o.indexColumn(mapping.Line)
 	}
@@ -207,19 +205,19 @@ func (a *anyPath) open() error {
 	return nil
 }
 
-// openWords opens the words of the witness that ValueField has.
+// openWords opens the words of the pivot that ValueField has.
 func (a *anyPath) openWords() error {
 	var words []string
-	switch n := a.witness.(type) {
+	switch n := a.pivot.(type) {
 	case termNode:
 		words = []string{n.term}
 	case patternNode:
 		var err error
-		words, err = a.o.expand([]termSpan{{field: mapping.ValueField, Interval: beginningWith(n.pattern), accept: matcherOf(n.pattern)}})
+		words, err = a.o.expand([]termSpan{{field: mapping.ValueField, Interval: pattern.Candidates(n.pattern), accept: pattern.Matcher(n.pattern)}})
 		if err != nil && err != errTooMany {
 			return err
 		}
-		if err != nil || len(words) > maxWitnessLists {
+		if err != nil || len(words) > a.o.tuning.maxPivotLists {
 			words, a.partly = nil, true
 		}
 	}
@@ -228,23 +226,23 @@ func (a *anyPath) openWords() error {
 		if err != nil {
 			return err
 		}
-		a.words = append(a.words, witnessWord{term: word, all: all})
+		a.words = append(a.words, pivotWord{term: word, all: all})
 	}
 	return nil
 }
 
-// openPath adds a path if it has the witness. words is its WordField.
+// openPath adds a path if it has the pivot. words is its WordField.
 func (a *anyPath) openPath(words mapping.Field) error {
-	docs, err := a.witnessIn(words)
+	docs, err := a.pivotIn(words)
 	if err != nil || isEmpty(docs) {
 		return err
 	}
-	if len(a.paths) == maxWitnessLists {
+	if len(a.paths) == a.o.tuning.maxPivotLists {
 		a.partly = true
 		return nil
 	}
 	f, _ := words.ValuesField()
-	a.paths = append(a.paths, witnessPath{docs, a.o.newValueJudge(f, a.test)})
+	a.paths = append(a.paths, pivotPath{docs, a.o.newValueMatcher(f, a.test)})
 	for i := range a.words {
 		w := &a.words[i]
 		t := fieldTerm{words.IndexName(), w.term}
@@ -259,12 +257,12 @@ func (a *anyPath) openPath(words mapping.Field) error {
 	return err
 }
 
-// witnessIn opens the documents with the witness among the words of a path.
-func (a *anyPath) witnessIn(words mapping.Field) (cursor, error) {
-	if n, is := a.witness.(patternNode); is {
-		return a.o.termsIn(words, beginningWith(n.pattern), matcherOf(n.pattern), exactLiteral(n.pattern))
+// pivotIn opens the documents with the pivot among the words of a path.
+func (a *anyPath) pivotIn(words mapping.Field) (cursor, error) {
+	if n, is := a.pivot.(patternNode); is {
+		return a.o.termsIn(words, pattern.Candidates(n.pattern), pattern.Matcher(n.pattern), pattern.Contained(n.pattern))
 	}
-	term := a.witness.(termNode).term
+	term := a.pivot.(termNode).term
 	if count, err := a.o.estimate(fieldTerm{words.IndexName(), term}); err != nil || count == 0 && !a.o.isSharedID(words, term) {
 		return emptyCursor{}, err // an open list takes memory, and there may be hundreds of paths
 	}

@@ -110,7 +110,8 @@ func TestBucketsGetDocumentsInOrder(t *testing.T) {
 	_, blocks := search(t, s, m, c)
 	s.TrackScores = true
 	_, single := search(t, s, m, c)
-	if !bytes.Equal(appendStates(nil, s.Aggs, blocks.aggs), appendStates(nil, s.Aggs, single.aggs)) {
+	aggsOf := func(p *Partial) []byte { return (&Partial{aggs: p.aggs}).Append(nil, s) }
+	if !bytes.Equal(aggsOf(blocks), aggsOf(single)) {
 		t.Error("the digests differ")
 	}
 }

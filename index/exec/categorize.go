@@ -2,10 +2,12 @@ package exec
 
 import (
 	"cmp"
+	"context"
 
 	"github.com/chronik-stream/chronik/index/category"
 	"github.com/chronik-stream/chronik/index/dsl"
 	"github.com/chronik-stream/chronik/index/mapping"
+	"github.com/chronik-stream/chronik/internal/base/budget"
 )
 
 // categorize_text is a terms aggregation whose keys are the masks of messages (see package category). Similar masks are merged
@@ -18,8 +20,13 @@ import (
 const patternSuffix = "._pattern"
 
 // A chunk or a node returns every mask, unless it has more than this. Then it merges them early, and drops the last ones if that
-// is not enough. The bytes leave room in a message between nodes.
+// is not enough.
 const maxMasks, maxMaskBytes = 10_000, 2 << 20
+
+const (
+	maskByteCost = 48        // the memory of a merge: the tokens of a mask, and their variants
+	mergedAtOnce = 256 << 10 // bytes of masks in an early merge
+)
 
 // messageField is a field whose first value is a record's message.
 type messageField struct {
@@ -252,7 +259,7 @@ func (c *compiler) hasPattern(path string, q dsl.Leaf) (node, error) {
 	case dsl.Match:
 		text = q.Text
 	default:
-		return nil, refusef(dsl.IllegalArgument, "field [%s] takes a whole pattern, in quotes or in a term query", q.FieldName())
+		return nil, dsl.Errorf(dsl.IllegalArgument, "field [%s] takes a whole pattern, in quotes or in a term query", q.FieldName())
 	}
 	if err := c.limits.Memory.Add(nodeCost + 2*patternByteCost*int64(len(text))); err != nil {
 		return nil, err
@@ -279,7 +286,7 @@ func (o *opener) hasPattern(n hasPatternNode) (cursor, error) {
 	known := make(verdicts, m.classes()/4+1)
 	return scored{newChecked(all, func(doc uint64) (bool, error) {
 		class := m.classOf(doc)
-		if class != noClass && known.of(uint64(class)) != notJudged {
+		if class != noClass && known.of(uint64(class)) != untested {
 			return known.of(uint64(class)) == passes, nil
 		}
 		mask, ok, err := m.of(doc)
@@ -294,26 +301,41 @@ func (o *opener) hasPattern(n hasPatternNode) (cursor, error) {
 	}), 1}, nil
 }
 
-// mergeMasks replaces the buckets of masks by those of their patterns. It returns category.Group.Except by key.
-func (s *state) mergeMasks(named dsl.NamedAgg) (except map[string][]string) {
+// mergeMasks replaces the buckets of some masks by those of their patterns. It returns category.Group.Except by key. After an error s is
+// unchanged.
+func (s *state) mergeMasks(ctx context.Context, named dsl.NamedAgg, keys []string, memory *budget.Meter) (except map[string][]string, _ error) {
 	const kind = string(rune(mapping.Keyword))
 	var texts []string
-	for key := range s.buckets {
-		texts = append(texts, key[len(kind):])
+	cost := int64(0)
+	for _, key := range keys {
+		texts, cost = append(texts, key[len(kind):]), cost+maskByteCost*int64(len(key))
 	}
-	masks := s.buckets
-	s.buckets, except = map[string]*bucket{}, map[string][]string{}
-	for _, g := range category.Merge(texts) {
+	defer memory.Sub(cost)
+	if err := memory.Add(cost); err != nil {
+		return nil, err
+	}
+	groups, err := category.Merge(ctx, texts)
+	if err != nil {
+		return nil, err
+	}
+	masks := make(map[string]*bucket, len(keys))
+	for _, key := range keys {
+		masks[key] = s.buckets[key]
+		delete(s.buckets, key)
+	}
+	except = map[string][]string{}
+	for _, g := range groups {
 		for _, member := range g.Members {
 			s.add(named, kind+g.Text, masks[kind+member])
 		}
 		except[kind+g.Text] = g.Except
 	}
-	return except
+	return except, nil
 }
 
-// limitMasks keeps s within maxMasks and maxMaskBytes.
-func (s *state) limitMasks(named dsl.NamedAgg, a dsl.TermsAgg) {
+// limitMasks keeps s within maxMasks and maxMaskBytes. It merges neighbors in the order of the keys, which share their first words, so
+// that the time is linear and the memory bounded.
+func (s *state) limitMasks(ctx context.Context, named dsl.NamedAgg, memory *budget.Meter) error {
 	fits := func() bool {
 		bytes := 0
 		for key := range s.buckets {
@@ -321,22 +343,35 @@ func (s *state) limitMasks(named dsl.NamedAgg, a dsl.TermsAgg) {
 		}
 		return len(s.buckets) <= maxMasks && bytes <= maxMaskBytes
 	}
-	if !fits() {
-		s.mergeMasks(named)
+	if fits() {
+		return nil
+	}
+	for keys := sortedKeys(s.buckets); len(keys) > 0; {
+		n := 0
+		for bytes := 0; n < len(keys) && bytes < mergedAtOnce; n++ {
+			bytes += len(keys[n])
+		}
+		if _, err := s.mergeMasks(ctx, named, keys[:n], memory); err != nil {
+			return err
+		}
+		keys = keys[n:]
 	}
 	for keep := maxMasks; !fits(); keep /= 2 {
-		s.truncate(named, a, keep)
+		s.truncate(named, named.Agg.(dsl.TermsAgg), keep)
 	}
+	return nil
 }
 
 func (f *finisher) categories(r *AggResult, p part, a dsl.TermsAgg) {
-	const keyByteCost = 48 // the tokens of a mask, and their variants
-	for key := range p.buckets {
-		if !f.fits(keyByteCost * len(key)) {
-			return
-		}
+	var except map[string][]string
+	err := p.limitMasks(f.ctx, p.named, f.limits.Memory)
+	if err == nil {
+		except, err = p.mergeMasks(f.ctx, p.named, sortedKeys(p.buckets), f.limits.Memory)
 	}
-	except := p.mergeMasks(p.named)
+	if err != nil {
+		f.left = -1 // Aggregations finds the error in the context or the Meter
+		return
+	}
 	f.firstTerms(r, p, a)
 	if p.missed > 0 { // a pattern may lack any number of masks that were dropped
 		r.DocCountErrorUpperBound = -1

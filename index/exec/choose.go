@@ -7,6 +7,9 @@ import (
 
 // chooserOf returns c as a chooser, or nil if it cannot be one.
 func (r *run) chooserOf(c cursor) chooser {
+	if !r.tuning.skipByScore {
+		return nil
+	}
 	if isConstant(c) {
 		return constantChooser{c, r}
 	}
@@ -44,14 +47,14 @@ func (c constantChooser) choose(target uint64, least float64, left *leftOut) (ui
 		return end, nil
 	}
 	term, _ := documentsOf(c.cursor).(*termCursor)
-	if term != nil && term.postings.Exact && c.run.sure == nil {
+	if term != nil && term.postings.Exact && c.run.verifier == nil {
 		left.docs = int64(term.postings.Count) - c.run.found.Total
 		return end, nil
 	}
 	wide := term != nil && term.wide // the others are cheap to count in full
-	var buffer block
+	buffer := c.run.newBlock()
 	for target != end {
-		docs, next, err := c.fill(target, &buffer)
+		docs, next, err := c.fill(target, buffer)
 		if err := cmp.Or(err, c.run.ctx.Err()); err != nil {
 			return end, err
 		}
@@ -63,9 +66,6 @@ func (c constantChooser) choose(target uint64, least float64, left *leftOut) (ui
 	}
 	return end, nil
 }
-
-// shareEvery is the number of checked hits after which the count is shared with other chunks.
-const shareEvery = 256
 
 // shareWith makes the hits of other chunks count toward limit, too. all may be nil.
 func (l *leftOut) shareWith(all counter, limit int64) {

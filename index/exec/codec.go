@@ -1,12 +1,14 @@
 package exec
 
 import (
-	"encoding/binary"
+	"cmp"
 	"errors"
 	"math"
 	"slices"
+	"strings"
 
 	"github.com/chronik-stream/chronik/index/dsl"
+	"github.com/chronik-stream/chronik/index/internal/coder"
 	"github.com/chronik-stream/chronik/index/mapping"
 	"github.com/chronik-stream/chronik/internal/base/budget"
 )
@@ -16,205 +18,182 @@ const version = 2
 
 var errEncoding = errors.New("bytes of a peer are no part of a search's result")
 
-// Append appends the encoding of p, the result of s, to dst. Numbers are varints, and lengths come first:
-//
-//	version size total flags maxScore
-//	hits:  count, then per hit topic (empty: as before) partition offset score key
-//	kinds: per aggregation of the search, in its order, that of its field, and those inside
-//	aggs:  per aggregation, its state (appendState)
-//
-// Fields for features that release 0.2 rejects are written only for searches that use them, so the version is unchanged.
+// Append appends the encoding of p, the result of s, to dst. Some fields are written only for the searches that use them.
 func (p *Partial) Append(dst []byte, s *dsl.Search) []byte {
-	dst = append(dst, version)
-	dst = binary.AppendUvarint(dst, uint64(p.size))
-	dst = binary.AppendVarint(dst, p.Total)
-	dst = append(dst, byte(oneIf(p.AtLeast)))
-	dst = appendFloat(dst, p.MaxScore)
-	hits := slices.Clone(p.Hits)
-	for i := range hits {
-		hits[i].Key = retagged(hits[i].Key, s.Sort, 's')
-	}
-	dst = appendHits(dst, hits, s.Collapse != "")
-	return appendStates(appendKinds(dst, s.Aggs, p.kinds), s.Aggs, p.aggs)
+	sent := *p
+	sent.Hits = slices.Clone(p.Hits)
+	retag(sent.Hits, s.Sort, 's')
+	c := partialCoder{Coder: coder.NewEncoder(dst)}
+	c.partial(s, &sent)
+	return c.Buffer()
 }
 
-func appendHits(dst []byte, hits []Hit, groups bool) []byte {
-	dst = binary.AppendUvarint(dst, uint64(len(hits)))
-	topic := ""
-	for _, h := range hits {
-		if h.Topic == topic {
-			dst = appendString(dst, "")
-		} else {
-			topic = h.Topic
-			dst = appendString(dst, topic)
-		}
-		dst = binary.AppendVarint(dst, int64(h.Partition))
-		dst = binary.AppendVarint(dst, h.Offset)
-		dst = appendFloat(dst, h.Score)
-		dst = appendString(dst, string(h.Key))
-		if groups {
-			dst = appendString(dst, h.Group)
-		}
-	}
-	return dst
-}
-
-func appendFloat(dst []byte, v float64) []byte {
-	return binary.BigEndian.AppendUint64(dst, math.Float64bits(v))
-}
-
-func appendString(dst []byte, s string) []byte {
-	return append(binary.AppendUvarint(dst, uint64(len(s))), s...)
-}
-
-// DecodePartial decodes what Append wrote for the same search. Lengths in data are trusted only up to its actual size,
-// and it creates no more buckets than one result may hold.
+// DecodePartial decodes what Append wrote for the same search. It creates no more buckets than one result may hold.
 func DecodePartial(s *dsl.Search, limits Limits, data []byte) (*Partial, error) {
-	r := reader{rest: data, buckets: liveBuckets * limits.MaxBuckets, memory: limits.Memory}
-	if r.byte() != version {
-		return nil, errEncoding
-	}
-	p := &Partial{size: int(min(r.uvarint(), math.MaxInt32)), Total: r.varint(), AtLeast: r.byte() != 0, MaxScore: r.float()}
-	if err := limits.Memory.Add(int64(len(data))); err != nil { // all keys
-		return nil, err
-	}
-	p.Hits = r.hits(s.Collapse != "")
-	for i := range p.Hits {
-		p.Hits[i].Key = retagged(p.Hits[i].Key, s.Sort, 'm')
-	}
-	p.kinds = unknownKinds(s.Aggs)
-	r.kinds(s.Aggs, p.kinds)
-	p.aggs = r.states(s.Aggs)
+	c := partialCoder{Coder: coder.NewDecoder(data), bucketsLeft: liveBuckets * limits.MaxBuckets, memory: limits.Memory}
+	c.reserve(int64(len(data))) // all keys
+	p := &Partial{kinds: unknownKinds(s.Aggs)}
+	c.partial(s, p)
 	if err := limits.Memory.Err(); err != nil {
 		return nil, err
 	}
-	if r.failed || len(r.rest) > 0 {
+	if !c.Complete() {
 		return nil, errEncoding
 	}
+	retag(p.Hits, s.Sort, 'm')
 	return p, nil
 }
 
-func (r *reader) hits(groups bool) []Hit {
-	const leastHit = 1 + 1 + 1 + 8 + 1
-	count := r.count(leastHit)
-	if r.memory.Add(int64(hitCost*count)) != nil {
-		r.fail()
-		return nil
+func retag(hits []Hit, sorts []dsl.Sort, tag byte) {
+	for i := range hits {
+		hits[i].Key = retagged(hits[i].Key, sorts, tag)
 	}
-	hits, topic := make([]Hit, 0, count), ""
-	for range count {
-		if named := r.string(); named != "" {
-			topic = named
+}
+
+// partialCoder codes a Partial. Its limits apply only to decoding.
+type partialCoder struct {
+	*coder.Coder
+	bucketsLeft int
+	memory      *budget.Meter
+}
+
+// reserve ends decoding if the memory is not available.
+func (c *partialCoder) reserve(bytes int64) { c.Require(c.memory.Add(bytes) == nil) }
+
+func (c *partialCoder) partial(s *dsl.Search, p *Partial) {
+	c.Version(version)
+	size := uint64(p.size)
+	c.Uint64(&size)
+	p.size = int(min(size, math.MaxInt32))
+	c.Int64(&p.Total)
+	c.Bool(&p.AtLeast)
+	c.Float64(&p.MaxScore)
+	c.hits(&p.Hits, s.Collapse != "")
+	c.kinds(s.Aggs, p.kinds)
+	c.states(s.Aggs, &p.aggs)
+}
+
+// hits leaves out the topic of a hit if it is that of the previous one.
+func (c *partialCoder) hits(hits *[]Hit, groups bool) {
+	const leastHitBytes = 1 + 1 + 1 + 8 + 1
+	count := c.Length(len(*hits), leastHitBytes)
+	c.reserve(int64(hitCost * count))
+	if c.Decoding() && !c.Failed() {
+		*hits = make([]Hit, count)
+	}
+	previous := ""
+	for i := range *hits {
+		h, named := &(*hits)[i], ""
+		if h.Topic != previous {
+			named = h.Topic
 		}
-		h := Hit{Topic: topic, Partition: int32(r.varint()), Offset: r.varint(), Score: r.float()}
-		h.Key = []byte(r.string())
+		c.String(&named)
+		previous = cmp.Or(named, previous)
+		h.Topic = previous
+		coder.Int(c.Coder, &h.Partition)
+		c.Int64(&h.Offset)
+		c.Float64(&h.Score)
+		coder.Text(c.Coder, &h.Key)
 		if groups {
-			h.Group = r.string()
+			c.String(&h.Group)
 		}
-		hits = append(hits, h)
 	}
-	return hits
 }
 
-// reader decodes values from the front of a buffer. After an error it returns only zeros.
-type reader struct {
-	rest    []byte
-	buckets int // how many more may be created
-	memory  *budget.Meter
-	failed  bool
-}
-
-func (r *reader) fail() { r.failed, r.rest = true, nil }
-
-func (r *reader) take(n int) []byte {
-	if n > len(r.rest) {
-		r.fail()
-		return nil
+func (c *partialCoder) kinds(aggs []dsl.NamedAgg, kinds []shown) {
+	for i := range kinds {
+		c.Byte((*byte)(&kinds[i].kind))
+		if wantsZeros(aggs[i].Agg) {
+			coder.List(c.Coder, &kinds[i].zeros, func(key *string) {
+				c.String(key)
+				c.Require(*key != "")
+				c.reserve(bucketCost)
+			})
+		}
+		c.kinds(aggs[i].Aggs, kinds[i].inside)
 	}
-	taken := r.rest[:n]
-	r.rest = r.rest[n:]
-	return taken
 }
 
-func (r *reader) byte() byte {
-	if b := r.take(1); b != nil {
-		return b[0]
+func (c *partialCoder) states(aggs []dsl.NamedAgg, states *[]*state) {
+	for i, a := range aggs {
+		if !c.Decoding() {
+			c.state(a, (*states)[i])
+			continue
+		}
+		s := newState(a.Agg)
+		c.state(a, s)
+		c.reserve(s.ownBytes())
+		*states = append(*states, s)
 	}
-	return 0
 }
 
-func (r *reader) uvarint() uint64 {
-	v, n := binary.Uvarint(r.rest)
-	if n <= 0 {
-		r.fail()
-		return 0
+func (c *partialCoder) state(named dsl.NamedAgg, s *state) {
+	switch {
+	case s.sketch != nil:
+		s.sketch.Code(c.Coder)
+	case s.digest != nil:
+		s.digest.Code(c.Coder)
+	case s.buckets != nil:
+		c.buckets(named, s)
+	default:
+		s.figures.Code(c.Coder, named.Agg.Type() == string(dsl.ExtendedStats))
+		if a, is := named.Agg.(dsl.TopHitsAgg); is {
+			c.hits(&s.hits, a.Metrics)
+		}
 	}
-	r.rest = r.rest[n:]
-	return v
 }
 
-func (r *reader) varint() int64 {
-	v, n := binary.Varint(r.rest)
-	if n <= 0 {
-		r.fail()
-		return 0
+func (c *partialCoder) buckets(named dsl.NamedAgg, s *state) {
+	if _, is := named.Agg.(dsl.AutoDateHistogramAgg); is {
+		unit := byte(s.unit)
+		c.Byte(&unit)
+		s.unit = min(int(unit), len(autoUnits)-1)
 	}
-	r.rest = r.rest[n:]
-	return v
+	c.Int64(&s.other)
+	c.Int64(&s.missed)
+	c.Bool(&s.unbounded)
+	coder.Map(c.Coder, s.buckets, strings.Compare, func(key *string, b **bucket) {
+		c.String(key)
+		if c.Decoding() {
+			c.bucketsLeft--
+			c.Require(c.bucketsLeft >= 0 && validKey(named.Agg, *key))
+			c.reserve(bucketCost)
+			*b = &bucket{}
+		}
+		c.Int64(&(*b).docs)
+		c.Int64(&(*b).missed)
+		c.states(named.Aggs, &(*b).subs)
+	})
 }
 
-func (r *reader) float() float64 {
-	if b := r.take(8); b != nil {
-		return math.Float64frombits(binary.BigEndian.Uint64(b))
-	}
-	return 0
-}
-
-// count reads the length of a list whose elements take at least size bytes each.
-func (r *reader) count(size int) int {
-	n := r.uvarint()
-	if n > uint64(len(r.rest)/size) {
-		r.fail()
-		return 0
-	}
-	return int(n)
-}
-
-func (r *reader) string() string { return string(r.take(r.count(1))) }
-
-// Append appends the encoding of s to dst, with its fields and terms sorted.
+// Append appends the encoding of s to dst.
 func (s *Statistics) Append(dst []byte) []byte {
-	dst = append(dst, version)
-	dst = binary.AppendUvarint(dst, uint64(len(s.fields)))
-	for _, field := range sortedKeys(s.fields) {
-		dst = appendString(dst, field)
-		dst = binary.AppendVarint(dst, s.fields[field].Docs)
-		dst = binary.AppendVarint(dst, s.fields[field].Terms)
-	}
-	dst = binary.AppendUvarint(dst, uint64(len(s.terms)))
-	for _, t := range sortedTerms(s.terms) {
-		dst = appendString(dst, t.field)
-		dst = appendString(dst, t.term)
-		dst = binary.AppendUvarint(dst, s.terms[t])
-	}
-	return dst
+	c := coder.NewEncoder(dst)
+	s.code(c)
+	return c.Buffer()
 }
 
 // DecodeStatistics reads what Append wrote.
 func DecodeStatistics(data []byte) (*Statistics, error) {
-	r := reader{rest: data}
-	if r.byte() != version {
-		return nil, errEncoding
-	}
-	s := NewStatistics()
-	for range r.count(3) {
-		s.fields[r.string()] = mapping.FieldCount{Docs: r.varint(), Terms: r.varint()}
-	}
-	for range r.count(3) {
-		s.terms[fieldTerm{r.string(), r.string()}] = r.uvarint()
-	}
-	if r.failed || len(r.rest) > 0 {
+	c, s := coder.NewDecoder(data), NewStatistics()
+	s.code(c)
+	if !c.Complete() {
 		return nil, errEncoding
 	}
 	return s, nil
+}
+
+func (s *Statistics) code(c *coder.Coder) {
+	c.Version(version)
+	coder.Map(c, s.fields, strings.Compare, func(field *string, count *mapping.FieldCount) {
+		c.String(field)
+		c.Int64(&count.Docs)
+		c.Int64(&count.Terms)
+	})
+	byFieldAndTerm := func(a, b fieldTerm) int { return cmp.Or(cmp.Compare(a.field, b.field), cmp.Compare(a.term, b.term)) }
+	coder.Map(c, s.terms, byFieldAndTerm, func(t *fieldTerm, docs *uint64) {
+		c.String(&t.field)
+		c.String(&t.term)
+		c.Uint64(docs)
+	})
 }

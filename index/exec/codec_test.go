@@ -71,15 +71,9 @@ func TestMergingIsAssociative(t *testing.T) {
 			}
 			return p
 		}
-		merge := func(parts ...*Partial) *Partial {
-			p, err := Merge(s, DefaultLimits(), parts...)
-			if err != nil {
-				t.Fatal(err)
-			}
-			return p
-		}
+		merge := func(parts ...*Partial) *Partial { return Merge(s, parts...) }
 		result := func(p *Partial) string {
-			aggs, err := Aggregations(s, DefaultLimits(), p)
+			aggs, err := Aggregations(t.Context(), s, DefaultLimits(), p)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -123,9 +117,10 @@ func FuzzDecodePartial(f *testing.F) {
 		if err != nil {
 			t.Fatalf("what was read cannot be written: %v", err)
 		}
-		p, err = Merge(s, DefaultLimits(), p, again, plan.Nothing())
-		if err == nil {
-			_, _ = Aggregations(s, DefaultLimits(), p)
+		p = Merge(s, p, again, plan.Nothing())
+		if p.Trim(t.Context(), s, DefaultLimits()) == nil {
+			p.Doubt(s)
+			_, _ = Aggregations(t.Context(), s, DefaultLimits(), p)
 		}
 	})
 }

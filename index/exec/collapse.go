@@ -37,7 +37,7 @@ func (r *run) newCollapser() (*collapser, error) {
 	c.ranker, err = r.newRanker(r.program.sorts, r.sorts)
 	if c.ranker != nil && !r.inOrder {
 		const postponedBytes = 40
-		c.postponed = make([]postponedHit, r.tableSize(c.values, postponedBytes, byOrdinal))
+		c.postponed = make([]postponedHit, r.tableSize(c.values, postponedBytes, r.tuning.byOrdinal))
 	}
 	return c, err
 }
@@ -99,7 +99,7 @@ func (c *collapser) keep(r *run, doc uint64, h Hit) error {
 				continue
 			}
 			if !bytes.Equal(c.group[:first], c.group[first:]) {
-				return refusef(dsl.IllegalArgument, "failed to collapse on [%s]: record %d-%d has several values",
+				return dsl.Errorf(dsl.IllegalArgument, "failed to collapse on [%s]: record %d-%d has several values",
 					c.values.field.Path, h.Partition, h.Offset)
 			}
 			c.group = c.group[:first]
@@ -114,7 +114,7 @@ func (c *collapser) keep(r *run, doc uint64, h Hit) error {
 		h.Group = string(c.group)
 	}
 	c.groups[h.Group] = h
-	if len(c.groups) > 2*r.size+64 {
+	if len(c.groups) > 2*r.size+r.tuning.spareGroups {
 		first := c.first(r.size)
 		clear(c.groups)
 		for _, h := range first {

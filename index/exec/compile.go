@@ -10,6 +10,7 @@ import (
 
 	"github.com/chronik-stream/chronik/index/dsl"
 	"github.com/chronik-stream/chronik/index/mapping"
+	"github.com/chronik-stream/chronik/index/pattern"
 	"github.com/chronik-stream/chronik/internal/base/mutant"
 )
 
@@ -271,7 +272,7 @@ func mayBeUnindexed(f mapping.Field) bool {
 func (c *compiler) leaf(q dsl.Leaf) (node, error) {
 	path := q.FieldName()
 	if slices.Contains(notSearched, path) {
-		return nil, refusef(dsl.IllegalArgument, "field [%s] cannot be searched by a query", path)
+		return nil, dsl.Errorf(dsl.IllegalArgument, "field [%s] cannot be searched by a query", path)
 	}
 	if of, is := strings.CutSuffix(path, patternSuffix); is {
 		return c.hasPattern(of, q)
@@ -333,7 +334,7 @@ func (c *compiler) checkType(name string, ordered bool) error {
 	if kind == "" || kind == "version" && !ordered || c.mapping.expanded[name] || mutant.On(mutant.TypeUnchecked) {
 		return nil
 	}
-	return refusef(dsl.IllegalArgument, "field [%s] has the type [%s], which Chronik does not implement. To search its values as "+
+	return dsl.Errorf(dsl.IllegalArgument, "field [%s] has the type [%s], which Chronik does not implement. To search its values as "+
 		"what they are, remove the entry [%[1]s:unsupported(%[2]s)] from the config search.fields of topic [%[3]s]", path, kind, c.topic)
 }
 
@@ -358,13 +359,13 @@ func (c *compiler) on(f mapping.Field, q dsl.Query) (node, error) {
 		if q.Folded && f.Kind == mapping.Text {
 			return c.beginning(f, q)
 		}
-		p, err := newPrefix(folded(f, q.Value, q.Folded), q.CaseInsensitive)
+		p, err := pattern.NewPrefix(folded(f, q.Value, q.Folded), q.CaseInsensitive)
 		return spelled(f, p, err)
 	case dsl.Wildcard:
-		p, err := newWildcard(folded(f, q.Pattern, q.Folded), q.CaseInsensitive)
+		p, err := pattern.NewWildcard(folded(f, q.Pattern, q.Folded), q.CaseInsensitive)
 		return spelled(f, p, err)
 	case dsl.Regexp:
-		p, err := newRegexp(folded(f, q.Pattern, q.Folded), q.CaseInsensitive, c.limits.Memory)
+		p, err := pattern.NewRegexp(folded(f, q.Pattern, q.Folded), q.CaseInsensitive, c.limits.Memory)
 		return spelled(f, p, err)
 	case dsl.Fuzzy:
 		if q.Folded && f.Kind == mapping.Text && len(f.Analyze([]byte(q.Value))) > 1 { // so it finds what the term finds exactly
@@ -382,10 +383,10 @@ func (c *compiler) on(f mapping.Field, q dsl.Query) (node, error) {
 }
 
 // notKnown rejects a query type that is not handled here, so that it does not silently match nothing.
-func notKnown(q dsl.Query) error { return refusef(dsl.ParsingException, "query %T is not known", q) }
+func notKnown(q dsl.Query) error { return dsl.Errorf(dsl.ParsingException, "query %T is not known", q) }
 
 // spelled compiles a pattern on the terms of f. Patterns apply only to terms that are text.
-func spelled(f mapping.Field, p pattern, err error) (node, error) {
+func spelled(f mapping.Field, p pattern.Pattern, err error) (node, error) {
 	if err == nil && !hasSpelling(f) {
 		err = unanswerable("field [%s] of kind [%s] has no text for a pattern to match", f.Path, f.Kind)
 	}
@@ -403,7 +404,7 @@ func folded(f mapping.Field, text string, fold bool) string {
 
 func (c *compiler) term(f mapping.Field, q dsl.Term) (node, error) {
 	if q.CaseInsensitive && hasSpelling(f) {
-		p, err := newFoldedTerm(q.Value.Text)
+		p, err := pattern.NewFoldedTerm(q.Value.Text)
 		return spelled(f, p, err)
 	}
 	return c.exact(f, q.Value.Text)

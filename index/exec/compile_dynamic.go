@@ -10,6 +10,7 @@ import (
 
 	"github.com/chronik-stream/chronik/index/dsl"
 	"github.com/chronik-stream/chronik/index/mapping"
+	"github.com/chronik-stream/chronik/index/pattern"
 )
 
 // A query on a Dynamic field compares each value by its own type: a number as a number, a date as a date, and a string
@@ -43,7 +44,7 @@ func (d *dynamicCompiler) leaf(q dsl.Query) (node, error) {
 		return d.rangeOf(q)
 	case dsl.Term:
 		if q.CaseInsensitive {
-			p, err := newFoldedTerm(q.Value.Text)
+			p, err := pattern.NewFoldedTerm(q.Value.Text)
 			return d.spelled(q, p, false, err)
 		}
 		return d.equal(q.Value)
@@ -58,15 +59,15 @@ func (d *dynamicCompiler) leaf(q dsl.Query) (node, error) {
 		if d.words {
 			return d.onWords(q)
 		}
-		return textNode{field: d.field, pattern: prefixPattern(q.Text)}, nil
+		return textNode{field: d.field, pattern: pattern.Prefix(q.Text)}, nil
 	case dsl.Prefix:
-		p, err := newPrefix(q.Value, q.CaseInsensitive)
+		p, err := pattern.NewPrefix(q.Value, q.CaseInsensitive)
 		return d.spelled(q, p, q.Folded, err)
 	case dsl.Wildcard:
-		p, err := newWildcard(q.Pattern, q.CaseInsensitive)
+		p, err := pattern.NewWildcard(q.Pattern, q.CaseInsensitive)
 		return d.spelled(q, p, q.Folded, err)
 	case dsl.Regexp:
-		p, err := newRegexp(q.Pattern, q.CaseInsensitive, d.limits.Memory)
+		p, err := pattern.NewRegexp(q.Pattern, q.CaseInsensitive, d.limits.Memory)
 		return d.spelled(q, p, q.Folded, err)
 	case dsl.Fuzzy:
 		return d.near(q, q.Value, q.Fuzziness, q.PrefixLength, q.Folded)
@@ -144,7 +145,7 @@ func (d *dynamicCompiler) equal(values ...dsl.Value) (node, error) {
 		whole, words = append(whole, term), append(words, mapping.KeyTerm([]byte(v.Text)))
 		others = append(others, d.network(v.Text))
 		if d.field.MayBeInRecord(v.Text) {
-			others = append(others, textNode{field: d.field, pattern: equalPattern(mapping.KeyTerm([]byte(v.Text))), equal: v.Text})
+			others = append(others, textNode{field: d.field, pattern: pattern.Equal(mapping.KeyTerm([]byte(v.Text))), equal: v.Text})
 		}
 	}
 	others = append(others, anyTermOf(d.field, whole))
@@ -173,7 +174,7 @@ func (d *dynamicCompiler) network(text string) node {
 func (d *dynamicCompiler) analyzed(q dsl.Query, text string, each bool) (node, error) {
 	if !d.words || d.isPunctuation(d.field, q) {
 		if m, is := q.(dsl.Match); is && m.LastPrefix {
-			return textNode{field: d.field, pattern: prefixPattern(text)}, nil
+			return textNode{field: d.field, pattern: pattern.Prefix(text)}, nil
 		} else if is {
 			return d.near(q, text, m.Fuzziness, m.PrefixLength, false)
 		}
@@ -212,13 +213,13 @@ func (d *dynamicCompiler) near(q dsl.Query, text string, fuzziness dsl.Fuzziness
 		}
 		return d.equal(dsl.Value{Kind: dsl.String, Text: text})
 	}
-	p, err := newFuzzy(text, edits, prefix)
+	p, err := pattern.NewFuzzy(text, edits, prefix)
 	return d.spelled(q, p, folded, err)
 }
 
 // spelled is the documents with a word that q matches, or a whole value that p matches. A query string, which is
 // folded, looks at the words of strings only, unless its pattern spans words.
-func (d *dynamicCompiler) spelled(q dsl.Query, p pattern, folded bool, err error) (node, error) {
+func (d *dynamicCompiler) spelled(q dsl.Query, p pattern.Pattern, folded bool, err error) (node, error) {
 	if err != nil {
 		return nil, err
 	}
@@ -226,7 +227,7 @@ func (d *dynamicCompiler) spelled(q dsl.Query, p pattern, folded bool, err error
 	if !d.words {
 		return whole, nil
 	}
-	whole.noStrings, whole.noLong = folded, matchesInOneWord(p)
+	whole.noStrings, whole.noLong = folded, pattern.MatchesInOneWord(p)
 	if spansWords(q) {
 		whole.noStrings = false
 		whole.pattern, err = d.valuePattern(q)
@@ -243,25 +244,6 @@ func (d *dynamicCompiler) spelled(q dsl.Query, p pattern, folded bool, err error
 	return anyOf(words, whole, pasted), err
 }
 
-// matchesInOneWord reports whether a value that p matches always has a word that p matches: p is a part of a word with
-// no more than a star at each end. Long values need not be read from their records then.
-func matchesInOneWord(p pattern) bool {
-	var literal string
-	switch p := p.(type) {
-	case prefixPattern:
-		literal = string(p)
-	case wildcard:
-		for i, r := range p.runes {
-			if r >= 0 || r == anyRune || i > 0 && i < len(p.runes)-1 {
-				literal += string(r)
-			}
-		}
-	case fuzzyPattern:
-		return len(p.text) < 32 && !strings.Contains(p.text, " ") // no long value and no message is within two edits
-	}
-	return literal != "" && len(literal) < 32 && strings.Trim(literal, "abcdefghijklmnopqrstuvwxyz0123456789_") == ""
-}
-
 // rangeOf compares times if the range has a date format or its bounds are dates, numbers if they are numbers, and else whole
 // values as text.
 func (d *dynamicCompiler) rangeOf(q dsl.Range) (node, error) {
@@ -271,7 +253,7 @@ func (d *dynamicCompiler) rangeOf(q dsl.Range) (node, error) {
 	numbers, quoted, numeric := mapping.NumberRanges(low, high)
 	asText := func() node {
 		interval, _ := mapping.Field{Kind: mapping.Keyword}.Range(low, high)
-		return textNode{field: f, pattern: intervalPattern(interval), noNumbers: numeric}
+		return textNode{field: f, pattern: pattern.Interval(interval), noNumbers: numeric}
 	}
 	addresses, notAddresses := mapping.Field{Kind: mapping.IP}.Range(low, high)
 	var nodes []node

@@ -6,6 +6,7 @@ import (
 
 	"github.com/chronik-stream/chronik/index/dsl"
 	"github.com/chronik-stream/chronik/index/mapping"
+	"github.com/chronik-stream/chronik/index/pattern"
 	"github.com/chronik-stream/chronik/internal/base/mutant"
 )
 
@@ -21,13 +22,13 @@ func (c *compiler) named(q dsl.Named) (node, error) {
 	}
 	_, own := ownFields[q.Name]
 	f, known := c.mapping.mapping.Resolve(q.Name)
-	if err != nil || own || strings.HasSuffix(q.Name, patternSuffix) || known && f.Kind != mapping.Dynamic || len(q.Pattern) > maxPattern {
+	if err != nil || own || strings.HasSuffix(q.Name, patternSuffix) || known && f.Kind != mapping.Dynamic || len(q.Pattern) > pattern.MaxBytes {
 		return n, err
 	}
 	if _, seen := c.mapping.mapping.Field(q.Name); mutant.On(mutant.TextOnlyWithoutField) && seen {
 		return n, nil
 	}
-	run, err := newRun(q.Pattern, false)
+	run, err := pattern.NewRun(q.Pattern, false)
 	if err != nil {
 		return nil, err
 	}
@@ -48,14 +49,14 @@ func (c *compiler) named(q dsl.Named) (node, error) {
 }
 
 // containing matches the documents with a value of a Text that has a run.
-func containing(f mapping.Field, run runPattern) valueNode {
+func containing(f mapping.Field, run pattern.Run) valueNode {
 	n := valueNode{field: f, pattern: run, candidates: allNode{}}
 	switch {
 	case f.Analyzer != mapping.DefaultAnalyzer:
-	case slices.Contains(run.runes, anyText) || slices.Contains(run.runes, anyRune):
-		n.candidates = wordsOfWildcard(f, run.runes)
+	case slices.Contains(run.Runes, pattern.AnyText) || slices.Contains(run.Runes, pattern.AnyRune):
+		n.candidates = wordsOfWildcard(f, run.Runes)
 	default:
-		if words := allWords(string(run.runes), f); words != nil {
+		if words := allWords(string(run.Runes), f); words != nil {
 			n.candidates = words
 		}
 	}

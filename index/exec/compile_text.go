@@ -9,12 +9,13 @@ import (
 
 	"github.com/chronik-stream/chronik/index/dsl"
 	"github.com/chronik-stream/chronik/index/mapping"
+	"github.com/chronik-stream/chronik/index/pattern"
 )
 
 func (c *compiler) match(f mapping.Field, q dsl.Match) (node, error) {
 	if f.Kind != mapping.Text {
 		if q.LastPrefix {
-			return spelled(f, prefixPattern(q.Text), nil)
+			return spelled(f, pattern.Prefix(q.Text), nil)
 		}
 		if q.Fuzziness != (dsl.Fuzziness{}) && f.Kind == mapping.Keyword {
 			return c.fuzzy(f, q.Text, q.Fuzziness, q.PrefixLength)
@@ -88,7 +89,7 @@ func analyse(f mapping.Field, analyzer, text string) (analysis.TokenStream, erro
 		return f.Analyze([]byte(text)), nil
 	}
 	if !mapping.IsAnalyzer(analyzer) {
-		return nil, refusef(dsl.IllegalArgument, "analyzer [%s] not found", analyzer)
+		return nil, dsl.Errorf(dsl.IllegalArgument, "analyzer [%s] not found", analyzer)
 	}
 	return mapping.Analyze(analyzer, []byte(text)), nil
 }
@@ -113,7 +114,7 @@ func (c *compiler) fuzzy(f mapping.Field, text string, fuzziness dsl.Fuzziness, 
 	if edits == 0 {
 		return c.exact(f, text)
 	}
-	p, err := newFuzzy(text, edits, prefix)
+	p, err := pattern.NewFuzzy(text, edits, prefix)
 	return patternNode{f, p}, err
 }
 
@@ -144,7 +145,7 @@ func (c *compiler) beginningOf(f mapping.Field, q dsl.Prefix, tokens analysis.To
 	if len(tokens) == 1 {
 		start = tokens[0].Start
 	}
-	p, err := newPrefix(f.Fold(q.Value[start:]), q.CaseInsensitive)
+	p, err := pattern.NewPrefix(f.Fold(q.Value[start:]), q.CaseInsensitive)
 	return spelled(f, p, err)
 }
 
@@ -152,7 +153,7 @@ func (c *compiler) beginningOf(f mapping.Field, q dsl.Prefix, tokens analysis.To
 func (c *compiler) phrase(f mapping.Field, q dsl.MatchPhrase, prefix bool) (node, error) {
 	if f.Kind != mapping.Text {
 		if prefix {
-			return spelled(f, prefixPattern(q.Text), nil)
+			return spelled(f, pattern.Prefix(q.Text), nil)
 		}
 		return c.exact(f, q.Text)
 	}
@@ -178,7 +179,7 @@ func (c *compiler) phrase(f mapping.Field, q dsl.MatchPhrase, prefix bool) (node
 // endingInPrefix returns n with its last term treated as a prefix.
 func endingInPrefix(n phraseNode) node {
 	last := n.terms[len(n.terms)-1]
-	n.terms, n.last, n.at = n.terms[:len(n.terms)-1], prefixPattern(last.term), last.at
+	n.terms, n.last, n.at = n.terms[:len(n.terms)-1], pattern.Prefix(last.term), last.at
 	if len(n.terms) == 0 {
 		return patternNode{n.field, n.last}
 	}

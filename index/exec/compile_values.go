@@ -12,6 +12,7 @@ import (
 
 	"github.com/chronik-stream/chronik/index/dsl"
 	"github.com/chronik-stream/chronik/index/mapping"
+	"github.com/chronik-stream/chronik/index/pattern"
 	"github.com/chronik-stream/chronik/internal/base/mutant"
 )
 
@@ -22,12 +23,12 @@ import (
 // valueNode is the documents with a value of a Text field that a pattern matches as a whole.
 type valueNode struct {
 	field      mapping.Field
-	pattern    pattern
+	pattern    pattern.Pattern
 	candidates node // every match is among them
 }
 
 func (n valueNode) matchedBy(x *recordReader) bool {
-	return slices.ContainsFunc(x.of(n.field), func(v recordValue) bool { return n.pattern.score(v.text) > 0 })
+	return slices.ContainsFunc(x.of(n.field), func(v recordValue) bool { return n.pattern.Score(v.text) > 0 })
 }
 
 func (o *opener) values(n valueNode) (cursor, error) {
@@ -105,10 +106,10 @@ func (c *compiler) wholeValue(f mapping.Field, q dsl.Query, words node) (node, e
 			return addressWords(f, text), nil
 		}
 	case c.isPunctuation(f, q) && (text == "" || f.Path != mapping.ValueField):
-		n.pattern = equalPattern(text)
+		n.pattern = pattern.Equal(text)
 	case c.isPunctuation(f, q):
-		run, err := newRun(quoteWildcards(text), false)
-		run.spaced = true
+		run, err := pattern.NewRun(quoteWildcards(text), false)
+		run.Spaced = true
 		return containing(f, run), err
 	case isPasted(q):
 		n.pattern, n.candidates = pastedRun(f, q.(dsl.Wildcard))
@@ -174,24 +175,24 @@ func spansWords(q dsl.Query) bool {
 }
 
 // valuePattern compiles a query for which spansWords is true. It ignores case, like the rest of a query string.
-func (c *compiler) valuePattern(q dsl.Query) (pattern, error) {
+func (c *compiler) valuePattern(q dsl.Query) (pattern.Pattern, error) {
 	if r, is := q.(dsl.Regexp); is {
-		return newRegexp(r.Pattern, true, c.limits.Memory)
+		return pattern.NewRegexp(r.Pattern, true, c.limits.Memory)
 	}
-	return newRun(q.(dsl.Wildcard).Pattern, true)
+	return pattern.NewRun(q.(dsl.Wildcard).Pattern, true)
+}
+
+// pastedRun returns the run for a pattern for which isPasted is true, and a query on the words of f that all its matches have.
+func pastedRun(f mapping.Field, q dsl.Wildcard) (pattern.Run, node) {
+	if f.Analyzer != mapping.DefaultAnalyzer {
+		return pattern.NewPasted(q.Pattern), allNode{}
+	}
+	return pattern.NewPasted(q.Pattern), wordsOfWildcard(f, []rune(q.Pattern))
 }
 
 // wordsOfPattern returns a query on the words of f. Any value that matches p also matches that query.
-func wordsOfPattern(f mapping.Field, p pattern) node {
-	switch p := p.(type) {
-	case runPattern:
-		return wordsOfWildcard(f, p.runes)
-	case wildcard:
-		return wordsOfWildcard(f, p.runes)
-	case expression:
-		return wordsOfWildcard(f, slices.Concat([]rune{anyText}, []rune(p.literal.text), []rune{anyText}))
-	}
-	return wordsOfWildcard(f, append([]rune(p.start()), anyText))
+func wordsOfPattern(f mapping.Field, p pattern.Pattern) node {
+	return wordsOfWildcard(f, pattern.Runes(p))
 }
 
 // wordsOfWildcard returns a query on the words of f. Any value that matches the runes of a wildcard also matches that
@@ -204,7 +205,7 @@ func wordsOfWildcard(f mapping.Field, runes []rune) node {
 		}
 		text.WriteRune(unicode.ToLower(r))
 	}
-	inWord := func(r rune) bool { return isLetter(r) || unicode.IsDigit(r) || r == '_' }
+	inWord := func(r rune) bool { return pattern.IsLetter(r) || unicode.IsDigit(r) || r == '_' }
 	var whole []node
 	for piece := range strings.FieldsFuncSeq(text.String(), func(r rune) bool { return r != 0 && r != '.' && !inWord(r) }) {
 		if !strings.Contains(piece, "\x00") {
@@ -223,7 +224,7 @@ func wordsOfWildcard(f mapping.Field, runes []rune) node {
 	if longest == "" {
 		return allNode{}
 	}
-	return patternNode{f, newWildcardOf(slices.Concat([]rune{anyText}, []rune(longest), []rune{anyText}), false)}
+	return patternNode{f, pattern.FromRunes(slices.Concat([]rune{pattern.AnyText}, []rune(longest), []rune{pattern.AnyText}), false)}
 }
 
 // typedValues returns the queries for the dates, addresses and numbers that text stands for, where the words of value differ
@@ -265,10 +266,10 @@ func (c *compiler) typedValues(value mapping.Field, text string) (nodes []node, 
 // datePattern is the strings that are dates from first to last.
 type datePattern struct{ first, last int64 }
 
-func (datePattern) anchored() bool { return false }
-func (datePattern) start() string  { return "" }
+func (datePattern) Anchored() bool { return false }
+func (datePattern) Start() string  { return "" }
 
-func (p datePattern) score(text string) float64 {
+func (p datePattern) Score(text string) float64 {
 	ms, isDate := mapping.ParseTime(text)
 	return oneIf(isDate && p.first <= ms && ms <= p.last)
 }
@@ -335,11 +336,11 @@ func networkOf(text string) (p addressPattern, ok bool) {
 	return p, ok
 }
 
-func (p addressPattern) score(term string) float64 {
+func (p addressPattern) Score(term string) float64 {
 	if p.inText && strings.Count(term, ":") > 1 {
 		p.inText = false
-		for run := range strings.FieldsFuncSeq(term, func(r rune) bool { return r != ':' && r != '.' && !isLetter(r) && !unicode.IsDigit(r) }) {
-			if p.score(strings.TrimRight(run, ".")) > 0 {
+		for run := range strings.FieldsFuncSeq(term, func(r rune) bool { return r != ':' && r != '.' && !pattern.IsLetter(r) && !unicode.IsDigit(r) }) {
+			if p.Score(strings.TrimRight(run, ".")) > 0 {
 				return 1
 			}
 		}
@@ -353,5 +354,5 @@ func (p addressPattern) score(term string) float64 {
 	return oneIf(err == nil && p.interval.Contains([]byte(mapping.IPTerm(a))))
 }
 
-func (addressPattern) anchored() bool  { return false }
-func (p addressPattern) start() string { return p.prefix }
+func (addressPattern) Anchored() bool  { return false }
+func (p addressPattern) Start() string { return p.prefix }

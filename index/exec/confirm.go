@@ -13,7 +13,7 @@ import (
 
 // room returns how many candidates are collected.
 func (r *run) room() int {
-	if r.late {
+	if r.deferred {
 		return 2 * r.size
 	}
 	return r.size
@@ -22,29 +22,29 @@ func (r *run) room() int {
 // confirm keeps the first hits that their records confirm. enough means that all wanted hits were collected. confirm
 // returns false if wanted hits may now be missing.
 func (r *run) confirm(enough bool) (bool, error) {
-	full, sure := len(r.top) == r.room(), 0
+	full, confirmed := len(r.top) == r.room(), 0
 	slices.SortFunc(r.top, func(a, b Hit) int { return compareHits(&a, &b) })
 	left := r.top
-	for sure < r.size && len(left) > 0 {
-		some := left[:min(r.size-sure, len(left))]
+	for confirmed < r.size && len(left) > 0 {
+		some := left[:min(r.size-confirmed, len(left))]
 		left = left[len(some):]
 		slices.SortFunc(some, func(a, b Hit) int { return cmp.Compare(a.Offset, b.Offset) })
 		for _, h := range some {
-			ok, err := r.sure.holdsAt(h.Offset, r.wanted...)
+			ok, err := r.verifier.holdsAt(h.Offset, r.wanted...)
 			if err != nil {
 				return false, err
 			}
 			if ok {
 				r.count(h.Score)
-				r.top[sure] = h
-				sure++
+				r.top[confirmed] = h
+				confirmed++
 			}
 		}
 	}
-	r.top = r.top[:sure]
+	r.top = r.top[:confirmed]
 	r.passed = r.passed || full || len(left) > 0
-	if full && sure < r.size {
-		r.late = false
+	if full && confirmed < r.size {
+		r.deferred = false
 		return false, nil
 	}
 	return enough, nil

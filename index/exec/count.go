@@ -51,7 +51,7 @@ func (r *run) aggregate(wantsHits bool) error {
 			remember = true
 		}
 	}
-	err = r.countAll(aggs, remember && !r.plan.scores())
+	err = r.countAll(aggs, remember && !r.plan.scores() && r.tuning.remember)
 	r.noteDates(r.program.aggs, r.found.kinds)
 	for i := 0; i < len(later) && err == nil; i++ {
 		err = later[i]()
@@ -65,9 +65,9 @@ func (r *run) allowsLaterPass() bool { return !r.countsScores() && !r.inOrder &&
 
 // collectFrom gives the documents of a cursor to one collector.
 func (r *run) collectFrom(docs cursor, c collector, s *state) (err error) {
-	var buffer block
+	buffer := r.newBlock()
 	for from := uint64(0); from != end && err == nil; {
-		r.block, from, err = docs.fill(from, &buffer)
+		r.block, from, err = docs.fill(from, buffer)
 		r.blocks++
 		if err == nil && len(r.block) > 0 {
 			err = c.collect(r.block, s)
@@ -82,7 +82,7 @@ func (r *run) collectFrom(docs cursor, c collector, s *state) (err error) {
 func (r *run) countAll(aggs []collector, remember bool) (err error) {
 	scores := r.countsScores()
 	_, all := r.program.query.(allNode)
-	whole := r.whole(r.query) && r.plan.search.MinScore == nil
+	whole := r.tuning.knownCounts && r.whole(r.query) && r.plan.search.MinScore == nil
 	if whole {
 		_, err = collectWhole(aggs, r.states)
 	}
@@ -93,27 +93,28 @@ func (r *run) countAll(aggs []collector, remember bool) (err error) {
 		}
 	}
 	all = whole || all && !r.bounded()
-	if err != nil || done && all && r.post == nil && !scores {
+	mayKnow := done && r.post == nil && !scores && r.tuning.knownCounts
+	if err != nil || mayKnow && all {
 		r.found.Total = int64(r.docs)
 		return err
 	}
-	if term, is := documentsOf(r.query).(*termCursor); is && term.postings.Exact && done && r.post == nil && !scores {
+	if term, is := documentsOf(r.query).(*termCursor); is && term.postings.Exact && mayKnow {
 		r.found.Total = int64(term.postings.Count)
 		return nil
 	}
 	if remember && !all {
 		r.matches, err = r.newSet()
 	}
-	var buffer block
+	buffer := r.newBlock()
 	for from := uint64(0); from != end && err == nil; {
 		if done && r.plan.search.TrackTotalHits != nil && r.plan.counted(r.found.Total) {
 			r.found.AtLeast, r.matches = true, nil
 			return nil
 		}
-		if scores && !isConstant(r.query) || r.inOrder {
+		if scores && !isConstant(r.query) || r.inOrder || !r.tuning.fillBlocks {
 			r.block, from, err = fillBySeek(r.query, from, buffer[:1])
 		} else {
-			r.block, from, err = r.query.fill(from, &buffer)
+			r.block, from, err = r.query.fill(from, buffer)
 		}
 		if err == nil {
 			err = r.countBlock(aggs, scores)

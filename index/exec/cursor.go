@@ -14,9 +14,9 @@ type cursor interface {
 	// seek moves to the first document at or after target, and returns it, or end. It never moves backward.
 	seek(target uint64) (uint64, error)
 
-	// fill writes all documents in [from, next) to a block, and returns them, which may be none. next is end after the
-	// last ones. Later calls of any method must ask only for documents from next on.
-	fill(from uint64, to *block) (docs []uint32, next uint64, err error)
+	// fill writes all documents in [from, next) to a block of newBlock, and returns them, which may be none. next is end
+	// after the last ones. Later calls of any method must ask only for documents from next on.
+	fill(from uint64, to []uint32) (docs []uint32, next uint64, err error)
 
 	// keep filters at most a block of ascending documents in place to those that the cursor has. Later calls must ask
 	// only for later documents. Neither fill nor keep leaves a current document.
@@ -48,6 +48,7 @@ type leftOut struct {
 
 	all           counter // Chunk.Counted, or nil
 	shared, limit int64   // how many of docs were added to all, and the count that all must reach
+	shareEvery    int64   // see tuning
 }
 
 func (l *leftOut) add(score float64) {
@@ -176,7 +177,7 @@ type someOf struct {
 	tie     float64
 }
 
-func newSomeOf(cursors []cursor, atLeast int) cursor {
+func (o *opener) newSomeOf(cursors []cursor, atLeast int) cursor {
 	cursors = slices.DeleteFunc(cursors, isEmpty)
 	switch {
 	case len(cursors) < atLeast || len(cursors) == 0:
@@ -185,18 +186,18 @@ func newSomeOf(cursors []cursor, atLeast int) cursor {
 		return cursors[0]
 	case len(cursors) == atLeast:
 		return newAllOf(cursors, nil)
-	case atLeast == 1:
+	case atLeast == 1 && o.tuning.unions:
 		if members := membersOf(cursors); members != nil {
-			return newUnion(members)
+			return newUnion(members, o.tuning.windowDocs)
 		}
 	}
 	return &someOf{cursors: cursors, docs: make([]uint64, len(cursors)), atLeast: atLeast}
 }
 
-func newBestOf(cursors []cursor, tie float64) cursor {
+func (o *opener) newBestOf(cursors []cursor, tie float64) cursor {
 	cursors = slices.DeleteFunc(cursors, isEmpty)
 	if len(cursors) < 2 {
-		return newSomeOf(cursors, 1)
+		return o.newSomeOf(cursors, 1)
 	}
 	return &someOf{cursors: cursors, docs: make([]uint64, len(cursors)), atLeast: 1, best: true, tie: tie}
 }
@@ -305,8 +306,8 @@ type checked struct {
 	cursor
 	accept func(doc uint64) (bool, error)
 
-	judge *valueJudge // the judge behind accept, if any; it can check any document
-	lead  *lead       // used by choose; nil before that, or if there is none
+	matcher *valueMatcher // the matcher behind accept, if any; it can check any document
+	lead    *lead         // used by choose; nil before that, or if there is none
 }
 
 func newChecked(c cursor, accept func(doc uint64) (bool, error)) cursor {

@@ -10,8 +10,8 @@ import (
 // a call through each layer for each one would be most of its cost. This file has the methods fill and keep of the
 // cursors. A conjunction fills a block from its rarest part, and lets the others keep what they have of it.
 
-// block is a buffer for ascending documents.
-type block = [segment.ManyDocs]uint32
+// newBlock returns a buffer for fill.
+func (o *opener) newBlock() []uint32 { return make([]uint32, o.tuning.blockDocs) }
 
 // documentsOf returns c without the layers that only change scores.
 func documentsOf(c cursor) cursor {
@@ -74,21 +74,21 @@ func subtract(docs, others []uint32) []uint32 {
 	return docs[:kept+copy(docs[kept:], docs[at:])]
 }
 
-func (emptyCursor) fill(uint64, *block) ([]uint32, uint64, error) { return nil, end, nil }
-func (emptyCursor) keep([]uint32) ([]uint32, error)               { return nil, nil }
+func (emptyCursor) fill(uint64, []uint32) ([]uint32, uint64, error) { return nil, end, nil }
+func (emptyCursor) keep([]uint32) ([]uint32, error)                 { return nil, nil }
 
-func (c *someOf) fill(from uint64, to *block) ([]uint32, uint64, error) {
-	return fillBySeek(c, from, to[:])
+func (c *someOf) fill(from uint64, to []uint32) ([]uint32, uint64, error) {
+	return fillBySeek(c, from, to)
 }
 
-func (u *union) fill(from uint64, to *block) ([]uint32, uint64, error) {
-	return fillBySeek(u, from, to[:])
+func (u *union) fill(from uint64, to []uint32) ([]uint32, uint64, error) {
+	return fillBySeek(u, from, to)
 }
 
 func (c *someOf) keep(docs []uint32) ([]uint32, error) { return keepBySeek(c, docs) }
 func (u *union) keep(docs []uint32) ([]uint32, error)  { return keepBySeek(u, docs) }
 
-func (c *wholeCursor) fill(from uint64, to *block) ([]uint32, uint64, error) {
+func (c *wholeCursor) fill(from uint64, to []uint32) ([]uint32, uint64, error) {
 	if from >= c.count {
 		return nil, end, nil
 	}
@@ -101,7 +101,7 @@ func (c *wholeCursor) fill(from uint64, to *block) ([]uint32, uint64, error) {
 
 func (c *wholeCursor) keep(docs []uint32) ([]uint32, error) { return docs, nil }
 
-func (c *setCursor) fill(from uint64, to *block) ([]uint32, uint64, error) {
+func (c *setCursor) fill(from uint64, to []uint32) ([]uint32, uint64, error) {
 	n := 0
 	for at, mask := from/64, ^uint64(0)<<(from%64); at < uint64(len(c.marks)); at, mask = at+1, ^uint64(0) {
 		if n > len(to)-64 {
@@ -124,7 +124,7 @@ func (c *setCursor) keep(docs []uint32) ([]uint32, error) {
 	return docs[:n], nil
 }
 
-func (c *termCursor) fill(from uint64, to *block) ([]uint32, uint64, error) {
+func (c *termCursor) fill(from uint64, to []uint32) ([]uint32, uint64, error) {
 	n := 0
 	for n <= len(to)-segment.BlockDocs {
 		if doc, err := c.seek(from); err != nil || doc == end {
@@ -143,9 +143,11 @@ func (c *termCursor) keep(docs []uint32) ([]uint32, error) {
 		if doc, err := c.seek(uint64(docs[i])); err != nil || doc == end {
 			return docs[:kept], err
 		}
-		if found, decided := c.postings.Keep(docs[i:]); decided > 0 {
-			kept, i = kept+copy(docs[kept:], docs[i:i+found]), i+decided
-			continue
+		if c.tuning.keepByColumn {
+			if found, decided := c.postings.Keep(docs[i:]); decided > 0 {
+				kept, i = kept+copy(docs[kept:], docs[i:i+found]), i+decided
+				continue
+			}
 		}
 		own, at := c.postings.Docs[:c.n], c.at
 		for i < len(docs) && at < len(own) { // without branches, which could not be predicted
@@ -160,7 +162,7 @@ func (c *termCursor) keep(docs []uint32) ([]uint32, error) {
 	return docs[:kept], nil
 }
 
-func (c *allOf) fill(from uint64, to *block) (docs []uint32, next uint64, err error) {
+func (c *allOf) fill(from uint64, to []uint32) (docs []uint32, next uint64, err error) {
 	docs, next, err = c.order[0].fill(from, to)
 	if err == nil {
 		docs, err = keepAll(c.order[1:], docs)
@@ -177,12 +179,12 @@ func keepAll(cursors []cursor, docs []uint32) (_ []uint32, err error) {
 	return docs, err
 }
 
-func (c *perhaps) fill(from uint64, to *block) ([]uint32, uint64, error) {
+func (c *perhaps) fill(from uint64, to []uint32) ([]uint32, uint64, error) {
 	return c.must.fill(from, to)
 }
 func (c *perhaps) keep(docs []uint32) ([]uint32, error) { return c.must.keep(docs) }
 
-func (c *without) fill(from uint64, to *block) (docs []uint32, next uint64, err error) {
+func (c *without) fill(from uint64, to []uint32) (docs []uint32, next uint64, err error) {
 	docs, next, err = c.cursor.fill(from, to)
 	if err == nil {
 		docs, err = c.drop(docs)
@@ -204,7 +206,7 @@ func (c *without) drop(docs []uint32) ([]uint32, error) {
 	return subtract(docs, unwanted), err
 }
 
-func (c *checked) fill(from uint64, to *block) (docs []uint32, next uint64, err error) {
+func (c *checked) fill(from uint64, to []uint32) (docs []uint32, next uint64, err error) {
 	docs, next, err = c.cursor.fill(from, to)
 	if err == nil {
 		docs, err = keepIf(docs, c.accept)

@@ -47,7 +47,7 @@ func (c *spanCursor) seek(target uint64) (uint64, error) {
 	return c.stand(end), nil
 }
 
-func (c *spanCursor) fill(from uint64, to *block) ([]uint32, uint64, error) {
+func (c *spanCursor) fill(from uint64, to []uint32) ([]uint32, uint64, error) {
 	from, _ = c.seek(from)
 	if from == end {
 		return nil, end, nil

@@ -8,6 +8,7 @@ import (
 	"github.com/chronik-stream/chronik/index/dsl"
 	"github.com/chronik-stream/chronik/index/internal/timetext"
 	"github.com/chronik-stream/chronik/index/mapping"
+	"github.com/chronik-stream/chronik/internal/testkit/testutil"
 )
 
 // Each result is the same however the records are indexed.
@@ -107,7 +108,7 @@ func TestMostFrequentOfVeryManyTerms(t *testing.T) {
 			records = append(records, mapping.Record{Offset: int64(len(records)), Value: fmt.Appendf(nil, `{"k":"k%v"}`, key)})
 		}
 	}
-	for i := range exactTerms + 1 {
+	for i := range defaultTerms + 1 {
 		add(i, 1+int(oneIf(i%10 == 0)))
 	}
 	add("most", 300)
@@ -115,9 +116,9 @@ func TestMostFrequentOfVeryManyTerms(t *testing.T) {
 	m := testMapping(t, "k:keyword")
 	chunks := []*Chunk{openRecords(t, m, Info{Topic: "t", End: int64(len(records))}, records, nil, sealed)}
 	for options, want := range map[string]string{
-		`"size":3`:                     `[kmost "" 300] [ksecond "" 3] [k0 "" 2] error 1 other %d`,
-		`"size":3,"shard_size":3`:      `[kmost "" 300] [ksecond "" 3] [k0 "" 2] error 2 other %d`,
-		`"size":3,"exclude":["kmost"]`: `[ksecond "" 3] [k0 "" 2] [k10 "" 2] error 1 other %d`,
+		`"size":3`:                     `[kmost "" 300] [ksecond "" 3] [k0 "" 2] error 0 other %d`,
+		`"size":3,"shard_size":3`:      `[kmost "" 300] [ksecond "" 3] [k0 "" 2] error 0 other %d`,
+		`"size":3,"exclude":["kmost"]`: `[ksecond "" 3] [k0 "" 2] [k10 "" 2] error 0 other %d`,
 	} {
 		want = "sterms#a " + fmt.Sprintf(want, len(records)-305-2*int(oneIf(strings.Contains(options, "exclude"))))
 		if got := outcomeOf(t, `{"size":0,"aggs":{"a":{"terms":{"field":"k",`+options+`}}}}`, m, chunks); got != want {
@@ -129,11 +130,11 @@ func TestMostFrequentOfVeryManyTerms(t *testing.T) {
 func TestTrimmedTermsStateTheirError(t *testing.T) {
 	s := parse(t, `{"size":0,"aggs":{"a":{"terms":{"field":"k"}}}}`)
 	all := newState(s.Aggs[0].Agg)
-	for i := range 2 * exactTerms {
+	for i := range 2 * defaultTerms {
 		all.buckets[fmt.Sprint("\x01", strings.Repeat("k", 100), i)] = &bucket{docs: int64(1 + i%3)}
 	}
-	trimAggs(s.Aggs, []*state{all})
-	if bytes := statesBytes([]*state{all}); bytes > exactBytes || all.missed != 3 || all.other == 0 {
+	testutil.Must(t, (&Partial{aggs: []*state{all}}).Trim(t.Context(), s, DefaultLimits()))
+	if bytes := statesBytes([]*state{all}); bytes > defaultTermBytes || all.missed != 3 || all.other == 0 {
 		t.Errorf("%d buckets take %d bytes, with an error of %d and %d other records", len(all.buckets), bytes, all.missed, all.other)
 	}
 }

@@ -313,7 +313,7 @@ func TestQuotedMissingInAFieldThatIsNotIndexed(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		aggs, err := Aggregations(s, DefaultLimits(), found)
+		aggs, err := Aggregations(t.Context(), s, DefaultLimits(), found)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -2,7 +2,7 @@
 // their results. It has no access to the disk, the network or logs. Invariants:
 //
 //   - A Plan is built once per topic and search, and is safe for concurrent use. A Partial is the result of one chunk,
-//     or of several merged. Merging is associative, and its order never affects a result.
+//     or of several merged. Merging is associative, and its order never affects a result. Nor does Trim, unless Doubt says so.
 //   - Hits have a total order: their sort key, then topic, partition and offset. A sort key's byte order matches its value order, so merging needs no mapping.
 //   - Scores are comparable across chunks once their Statistics are merged: BM25 from the counts of all of
 //     them, with nothing that depends on a chunk's own size.

@@ -83,7 +83,7 @@ func outcomeOf(t rapid.TB, body string, m *mapping.Mapping, chunks []*Chunk) str
 	} else if err != nil {
 		t.Fatalf("%s: %v", body, err)
 	}
-	aggs, err := Aggregations(s, DefaultLimits(), found)
+	aggs, err := Aggregations(context.Background(), s, DefaultLimits(), found)
 	if err != nil {
 		return "rejected: " + err.Error()
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/chronik-stream/chronik/index/dsl"
 	"github.com/chronik-stream/chronik/index/mapping"
+	"github.com/chronik-stream/chronik/index/pattern"
 	"github.com/chronik-stream/chronik/index/segment"
 )
 
@@ -39,46 +40,41 @@ func (o *opener) expand(spans []termSpan) ([]string, error) {
 
 func (o *opener) tooMany(err error, f mapping.Field, what string) error {
 	if err == errTooMany {
-		return refusef(dsl.TooManyClauses, "%s on field [%s] matches more than %d terms of one index chunk [search.max.expansions]", what, f.Path, o.limits.MaxExpansions)
+		return dsl.Errorf(dsl.TooManyClauses, "%s on field [%s] matches more than %d terms of one index chunk [search.max.expansions]", what, f.Path, o.limits.MaxExpansions)
 	}
 	return err
 }
 
 // matching returns the terms that match a pattern, or errTooMany.
-func (o *opener) matching(f mapping.Field, p pattern) ([]string, error) {
+func (o *opener) matching(f mapping.Field, p pattern.Pattern) ([]string, error) {
 	if err := o.checkDictionary(f, p); err != nil {
 		return nil, err
 	}
-	return o.expand(o.termSpans(f, beginningWith(p), matcherOf(p)))
+	return o.expand(o.termSpans(f, pattern.Candidates(p), pattern.Matcher(p)))
 }
 
-func (o *opener) checkDictionary(f mapping.Field, p pattern) error {
-	if p.anchored() {
+func (o *opener) checkDictionary(f mapping.Field, p pattern.Pattern) error {
+	if p.Anchored() {
 		return nil
 	}
 	terms, err := o.snapshot.CountTerms(f.IndexName(), nil, nil)
 	if err == nil && terms >= uint64(o.limits.MaxDictionary) {
-		return refusef(dsl.TooManyClauses, "a pattern on field [%s] without a fixed beginning would look at more than "+
+		return dsl.Errorf(dsl.TooManyClauses, "a pattern on field [%s] without a fixed beginning would look at more than "+
 			"%d terms [search.max.leading.wildcard.terms]", f.Path, o.limits.MaxDictionary)
 	}
 	return err
 }
 
 // anyMatching opens the documents with a term that matches, which score 1.
-func (o *opener) anyMatching(f mapping.Field, p pattern) (cursor, error) {
+func (o *opener) anyMatching(f mapping.Field, p pattern.Pattern) (cursor, error) {
 	if err := o.checkDictionary(f, p); err != nil {
 		return nil, err
 	}
-	accept := matcherOf(p)
-	if _, is := p.(prefixPattern); is {
+	accept := pattern.Matcher(p)
+	if _, is := p.(pattern.Prefix); is {
 		accept = nil
 	}
-	return o.termsIn(f, beginningWith(p), accept, exactLiteral(p))
-}
-
-// beginningWith returns the terms that begin as all matches of p do.
-func beginningWith(p pattern) mapping.Interval {
-	return mapping.Interval{Lo: p.start(), End: p.start() + "\xff"}
+	return o.termsIn(f, pattern.Candidates(p), accept, pattern.Contained(p))
 }
 
 // termsIn opens the documents with a term in an interval that passes accept, which may be nil. They score 1.
@@ -120,12 +116,12 @@ func (o *opener) selection(s termSpan, text segment.Contained) segment.Selection
 
 // pattern opens the documents with a matching term. Each scores as its best term.
 func (o *opener) pattern(n patternNode, scores bool) (cursor, error) {
-	fuzzy, is := n.pattern.(fuzzyPattern)
+	fuzzy, is := n.pattern.(pattern.Fuzzy)
 	if !is || !scores {
 		return o.anyMatching(n.field, n.pattern)
 	}
 	var cursors []cursor
-	for ; fuzzy.edits >= 0; fuzzy.edits-- {
+	for ; fuzzy.Edits >= 0; fuzzy.Edits-- {
 		within, err := o.anyMatching(n.field, fuzzy)
 		if err != nil {
 			return nil, err
@@ -133,13 +129,10 @@ func (o *opener) pattern(n patternNode, scores bool) (cursor, error) {
 		if isEmpty(within) {
 			break
 		}
-		cursors = append(cursors, scored{within, 1 / float64(1+fuzzy.edits)})
+		cursors = append(cursors, scored{within, 1 / float64(1+fuzzy.Edits)})
 	}
-	return newBestOf(cursors, 0), nil
+	return o.newBestOf(cursors, 0), nil
 }
-
-// manyRangeTerms is the number of terms above which a search by score does not count all documents of a range.
-const manyRangeTerms = 1024
 
 // rangeOf opens the documents with a value in an interval.
 func (o *opener) rangeOf(n rangeNode) (cursor, error) {
@@ -156,6 +149,6 @@ func (o *opener) rangeOf(n rangeNode) (cursor, error) {
 		return nil, err
 	}
 	c, err := o.newTermCursor(postings, nil)
-	c.wide = terms > manyRangeTerms
+	c.wide = terms > o.tuning.manyRangeTerms
 	return c, err
 }

@@ -220,7 +220,7 @@ func wantedTerms(n node) func(term string) bool {
 	case anyTermNode:
 		return func(term string) bool { _, found := slices.BinarySearch(n.terms, term); return found }
 	case patternNode:
-		return func(term string) bool { return n.pattern.score(term) > 0 }
+		return func(term string) bool { return n.pattern.Score(term) > 0 }
 	}
 	return func(string) bool { return false }
 }

@@ -5,8 +5,6 @@ import (
 	"container/heap"
 	"math"
 	"slices"
-
-	"github.com/chronik-stream/chronik/index/segment"
 )
 
 // findHits is the second pass (see count.go). Hits that sort after last are not needed; it may be nil.
@@ -19,7 +17,7 @@ func (r *run) findHits(last []byte) (err error) {
 		}
 	}
 	first := r.found
-	for wide, enough := 1, false; !enough && err == nil; wide *= stretchGrowth {
+	for wide, enough := 1, false; !enough && err == nil; wide *= r.tuning.rangeGrowth {
 		enough, err = r.search(wide)
 	}
 	if r.counted {
@@ -29,7 +27,7 @@ func (r *run) findHits(last []byte) (err error) {
 	return err
 }
 
-// search collects the hits in a stretch of the given width, and discards those of a previous search. enough reports that
+// search collects the hits in a scanRange of the given width, and discards those of a previous search. enough reports that
 // no others are needed.
 func (r *run) search(wide int) (enough bool, err error) {
 	r.found.Total, r.found.AtLeast, r.found.MaxScore = 0, false, math.NaN()
@@ -37,7 +35,7 @@ func (r *run) search(wide int) (enough bool, err error) {
 	if err := r.openQuery(r.plan.scores()); err != nil {
 		return false, err
 	}
-	s, err := r.stretch(r.query.cost(), wide)
+	s, err := r.nextRange(r.query.cost(), wide)
 	if err != nil {
 		return false, err
 	}
@@ -51,7 +49,7 @@ func (r *run) search(wide int) (enough bool, err error) {
 	if err == nil && r.groups != nil {
 		err = r.groups.keepPostponed(r)
 	}
-	if err == nil && r.late {
+	if err == nil && r.deferred {
 		s.enough, err = r.confirm(s.enough)
 	}
 	r.found.AtLeast = r.found.AtLeast || s.inside != nil || r.passed
@@ -64,7 +62,9 @@ func (r *run) openOrder() (err error) {
 	if err != nil {
 		return err
 	}
-	r.cutoffs = cutoffs{key: &r.program.sorts[0], values: r.sorts[0]}
+	if r.tuning.cutoffs {
+		r.cutoffs = cutoffs{key: &r.program.sorts[0], values: r.sorts[0]}
+	}
 	if r.program.group == nil {
 		return nil
 	}
@@ -117,9 +117,8 @@ func (r *run) collectHits() error {
 
 // rankerOfHits returns nil unless any match can be a hit, and there are enough matches for ranks to save many keys.
 func (r *run) rankerOfHits() (*ranker, error) {
-	const matchesPerHit = 4
-	anyMatch := !r.plan.scores() && r.program.after == nil && r.sure == nil && r.groups == nil
-	if !anyMatch || r.inOrder || r.query.cost() <= uint64(matchesPerHit*r.size) {
+	anyMatch := !r.plan.scores() && r.program.after == nil && r.verifier == nil && r.groups == nil
+	if !anyMatch || r.inOrder || r.query.cost() <= uint64(r.tuning.matchesPerHit*r.size) {
 		return nil, nil
 	}
 	return r.rankerOfBlocks(r.program.sorts, r.sorts)
@@ -128,13 +127,13 @@ func (r *run) rankerOfHits() (*ranker, error) {
 // collectContenders offers only the matches that k cannot rule out. They wait for later rivals as long as there is room,
 // because in a log each record is newer than all before it.
 func (r *run) collectContenders(k *ranker) error {
-	room := int(min(r.query.cost(), uint64(16*r.size+16*segment.ManyDocs)))
-	waiting, err := resized([]uint32(nil), room+segment.ManyDocs, r.limits.Memory)
+	room := int(min(r.query.cost(), uint64(r.tuning.waitingPerHit*(r.size+r.tuning.blockDocs))))
+	waiting, err := resized([]uint32(nil), room+r.tuning.blockDocs, r.limits.Memory)
 	waiting = waiting[:0]
-	var buffer block
+	buffer := r.newBlock()
 	for from := uint64(0); from != end && err == nil; {
 		var docs []uint32
-		docs, from, err = r.query.fill(from, &buffer)
+		docs, from, err = r.query.fill(from, buffer)
 		if err == nil && r.post != nil {
 			docs, err = r.post.keep(docs)
 		}
@@ -163,14 +162,14 @@ func (r *run) offerAll(docs []uint32) (err error) {
 
 // next returns the next matching document. It only counts the documents whose scores are too low.
 func (r *run) next(query chooser, doc uint64) (uint64, error) {
-	if query == nil || math.IsInf(r.least, -1) || r.post != nil || r.sure != nil && !r.late || r.plan.search.MinScore != nil {
+	if query == nil || math.IsInf(r.least, -1) || r.post != nil || r.verifier != nil && !r.deferred || r.plan.search.MinScore != nil {
 		return r.query.seek(doc)
 	}
 	left := &r.left
-	*left = leftOut{}
+	*left = leftOut{shareEvery: r.tuning.shareEvery}
 	if r.counted {
 		left.exactly = -1
-	} else if !r.late {
+	} else if !r.deferred {
 		left.exactly = r.plan.exactly() - r.found.Total
 		left.shareWith(r.chunk.Counted, r.plan.exactly())
 	}
@@ -179,7 +178,7 @@ func (r *run) next(query chooser, doc uint64) (uint64, error) {
 	r.found.AtLeast = r.found.AtLeast || left.more
 	switch {
 	case left.docs == 0:
-	case r.late:
+	case r.deferred:
 		r.passed = true
 	default:
 		r.found.Total += left.docs
@@ -196,7 +195,7 @@ func (r *run) hit(doc uint64, score float64) error {
 			return err
 		}
 	}
-	if r.sure == nil {
+	if r.verifier == nil {
 		r.count(score)
 	}
 	if r.groups != nil {
@@ -214,10 +213,10 @@ func (r *run) offer(doc uint64, score float64) error {
 	case err != nil:
 		return err
 	case !wanted:
-		r.passed = r.passed || r.sure != nil
+		r.passed = r.passed || r.verifier != nil
 		return nil
-	case r.sure != nil && !r.late:
-		if ok, err := r.sure.holds(doc, r.wanted...); err != nil || !ok {
+	case r.verifier != nil && !r.deferred:
+		if ok, err := r.verifier.holds(doc, r.wanted...); err != nil || !ok {
 			return err
 		}
 		r.count(score)

@@ -49,9 +49,9 @@ func (o *opener) sharedID(n termNode, weigh *bm25) (cursor, error) {
 		}
 	}
 	if weigh == nil {
-		return scored{newSomeOf(cursors, 1), 1}, nil
+		return scored{o.newSomeOf(cursors, 1), 1}, nil
 	}
-	return scored{newSomeOf(cursors, 1), weigh.score(1, 0)}, nil
+	return scored{o.newSomeOf(cursors, 1), weigh.score(1, 0)}, nil
 }
 
 // anyTermIn opens the documents that have any of the terms of a field, which score 1.

@@ -73,7 +73,7 @@ func (o *opener) ids(n idsNode) (cursor, error) {
 	if !n.allKeys {
 		byKey = having(byKey, true)
 	}
-	return scored{newSomeOf([]cursor{having(byPosition, false), byKey}, 1), 1}, nil
+	return scored{o.newSomeOf([]cursor{having(byPosition, false), byKey}, 1), 1}, nil
 }
 
 func (n idsNode) matchedBy(x *recordReader) bool {

@@ -14,6 +14,7 @@ import (
 
 	"github.com/chronik-stream/chronik/index/dsl"
 	"github.com/chronik-stream/chronik/index/mapping"
+	"github.com/chronik-stream/chronik/index/pattern"
 )
 
 // The laws of docs/reference/queries.md, as properties of text that looks like logs. They need no model. `make mutants` checks that
@@ -191,12 +192,12 @@ func TestLawAWiderQueryNeverFindsLess(t *testing.T) {
 		field := rapid.SampledFrom([]string{"", "message:"}).Draw(t, "field")
 		at := rapid.IntRange(0, len(word)-1).Draw(t, "at")
 		wider := []string{word + "*", "*" + word, "*" + word + "*"}
-		if isLetter(rune(word[at])) {
+		if pattern.IsLetter(rune(word[at])) {
 			wider = append(wider, word[:at+1]+"*", word[:at]+"*"+word[at+1:])
 		}
 		if !strings.ContainsAny(word, ":(") { // where ? and ~ are text
 			wider = append(wider, word+"~1", word+"~2", word[:at+1]+"*", word[:at]+"?"+word[at+1:], word[:at]+"*"+word[at+1:])
-			if isLetter(rune(word[at])) {
+			if pattern.IsLetter(rune(word[at])) {
 				wider = append(wider, word[:at]+"q"+word[at+1:]+"~1")
 			}
 		}

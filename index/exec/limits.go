@@ -1,10 +1,8 @@
 package exec
 
 import (
-	"fmt"
 	"math"
 
-	"github.com/chronik-stream/chronik/index/dsl"
 	"github.com/chronik-stream/chronik/internal/base/budget"
 )
 
@@ -15,6 +13,12 @@ type Limits struct {
 	MaxDictionary int // search.max.leading.wildcard.terms: terms that a pattern without a fixed prefix may scan
 	MaxBuckets    int // search.max.buckets: per response
 
+	// A part drops buckets of terms beyond TermBytes, or beyond 3 MiB if that is 0; see Partial.Trim. With AllTerms it drops none.
+	// Candidates then restricts it to those of a Doubt.
+	TermBytes  int64
+	AllTerms   bool
+	Candidates map[string][]string
+
 	// Memory accounts for what a plan, a decoded Partial, a highlight or a result allocates; nil means no limit. A run
 	// uses Chunk.Memory instead. Its error is returned unchanged.
 	Memory *budget.Meter
@@ -23,8 +27,4 @@ type Limits struct {
 // DefaultLimits returns the documented defaults.
 func DefaultLimits() Limits {
 	return Limits{MaxExpansions: 1024, MaxLeaves: 8192, MaxDictionary: math.MaxInt32, MaxBuckets: 65_535}
-}
-
-func refusef(kind, format string, args ...any) error {
-	return &dsl.Error{Type: kind, Reason: fmt.Sprintf(format, args...)}
 }

@@ -2,7 +2,6 @@ package exec
 
 import (
 	"cmp"
-	"regexp/syntax"
 
 	"github.com/chronik-stream/chronik/index/dsl"
 	"github.com/chronik-stream/chronik/index/mapping"
@@ -15,11 +14,10 @@ import (
 const (
 	nodeCost        = 320 // a node of a plan, which holds a mapping.Field, and its name in lookup
 	patternByteCost = 16
-	regexpInstCost  = 256  // an instruction in two programs, and in the machine that runs them
 	cursorCost      = 256  // of a node
 	leafCost        = 4608 // the postings of a term, with a block of documents and one of counts, and its bm25
 	blockCost       = 4 * segment.ManyDocs
-	unionCost       = 10 * windowDocs
+	unionCost       = 10 * maxWindowDocs
 	hitCost         = 160
 	stateCost       = 208
 	bucketCost      = 200 // with its place in the map, and its entry while buckets are ordered
@@ -64,9 +62,9 @@ func statesBytes(states []*state) (bytes int64) {
 func (s *state) ownBytes() int64 {
 	switch {
 	case s.sketch != nil:
-		return stateCost + mapCost + s.sketch.bytes()
+		return stateCost + mapCost + s.sketch.Bytes()
 	case s.digest != nil:
-		return 2*stateCost + s.digest.bytes()
+		return 2*stateCost + s.digest.Bytes()
 	case s.buckets != nil:
 		return stateCost + mapCost
 	}
@@ -82,17 +80,6 @@ func (s *state) grown(bytes int64, memory *budget.Meter) error {
 	s.counted = bytes
 	return memory.Add(more)
 }
-
-// bytes spreads the registers over the hashes that lead to them. So merging two sketches never takes more than both
-// were counted for, however low the precision threshold is.
-func (s *sketch) bytes() int64 {
-	if s.hashes == nil {
-		return registers
-	}
-	return int64(len(s.hashes) * max(hashCost, registers/(s.exactly+1)))
-}
-
-func (d *digest) bytes() int64 { return int64(16*cap(d.clusters) + 8*cap(d.pending)) }
 
 // newBucketBytes returns what a new bucket of p costs, apart from its key.
 func (p *aggPlan) newBucketBytes() int64 {
@@ -135,24 +122,4 @@ func textBytes(f mapping.Field, analyzer, text string) int64 {
 		bytes += 2 * mapping.TextCost(cmp.Or(analyzer, f.Analyzer), text)
 	}
 	return bytes
-}
-
-// regexpBytes returns what a regular expression costs once it is compiled: a{1000} has a thousand instructions.
-func regexpBytes(text string) int64 {
-	re, err := syntax.Parse(text, syntax.Perl)
-	if err != nil {
-		return 0 // compiling it fails, too
-	}
-	return regexpInstCost * instructions(re)
-}
-
-func instructions(re *syntax.Regexp) int64 {
-	n := int64(1 + len(re.Rune))
-	for _, sub := range re.Sub {
-		n += instructions(sub)
-	}
-	if re.Op == syntax.OpRepeat {
-		n *= int64(max(re.Min, re.Max, 1))
-	}
-	return n
 }

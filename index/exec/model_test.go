@@ -3,6 +3,7 @@ package exec
 import (
 	"fmt"
 	"math"
+	"math/rand/v2"
 	"slices"
 	"testing"
 
@@ -18,6 +19,8 @@ type world struct {
 	brute.Model
 	mapping *mapping.Mapping
 	chunks  []*Chunk
+
+	maxExpansions int // 0: the default. Beyond it, records decide the end of a phrase prefix
 }
 
 // drawWorld generates three chunks of up to size records, which is at most 10.
@@ -55,69 +58,130 @@ func drawWorld(t *rapid.T, size int64) *world {
 
 // show is the parts of a search that matter here.
 func show(s *dsl.Search) string {
-	return fmt.Sprintf("query %+v post %+v from %d size %d sort %+v offsets %v partitions %v", s.Query, s.PostFilter, s.From, s.Size, s.Sort, s.MaxOffset, s.Partitions)
+	return fmt.Sprintf("query %#v post %+v from %d size %d sort %+v after %v collapse %q offsets %v partitions %v",
+		s.Query, s.PostFilter, s.From, s.Size, s.Sort, s.SearchAfter, s.Collapse, s.MaxOffset, s.Partitions)
 }
 
 func near(a, b float64) bool { return math.Abs(a-b) <= 1e-9*math.Max(1, math.Abs(b)) }
 
-// TestAgreesWithBruteForce generates records, chunks and searches, and compares ids, totals, scores, order, sort values
-// and aggregations with a scan of the records.
+// TestAgreesWithBruteForce generates records, chunks, a tuning and searches, and compares ids, totals, scores, order and
+// aggregations with a scan of the records.
 func TestAgreesWithBruteForce(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		w := drawWorld(t, 10)
-		d := brute.Drawer{T: t}
+		d, rng := brute.Drawer{T: t}, drawRand(t)
+		w.maxExpansions = d.N(0, 1)
 		for range 10 {
 			s := d.Search()
-			_, found, err := trySearch(s, w.mapping, w.chunks...)
-			if err != nil {
-				t.Fatalf("%v: %s", err, show(s))
-			}
-			want, forAggs := w.Hits(s)
-			checkHits(t, s, found, want)
-			w.checkAggs(t, s, found, forAggs)
+			w.scan(s).check(t, s, w.search(t, s, randomTuning(rng)))
 		}
 	})
 }
 
-func checkHits(t *rapid.T, s *dsl.Search, found *Partial, want []brute.Hit) {
-	t.Helper()
-	got := found.Hits
-	size := s.From + s.Size
+// TestRunsAgreeWithBruteForce repeats a few generated records in runs, until the columns and lists have several blocks.
+func TestRunsAgreeWithBruteForce(t *testing.T) {
+	eachSeed(t, 12, func(t *testing.T, rng *rand.Rand) {
+		w := &world{mapping: testMapping(t, brute.Fields)}
+		kinds := rapid.Custom(func(t *rapid.T) *brute.Record { return brute.Drawer{T: t}.Record(0, 0) })
+		different := rapid.SliceOfN(kinds, 12, 12).Example(rng.Int())
+		var records []*brute.Record
+		for offset, kind := range brute.Runs(rng, 2500, len(different), 1200) {
+			r := *different[kind]
+			r.Offset = int64(offset)
+			records = append(records, &r)
+		}
+		w.store(t, rng, records)
+		searches := rapid.Custom(func(t *rapid.T) *dsl.Search { return brute.Drawer{T: t}.Search() })
+		for range 60 {
+			s := searches.Example(rng.Int())
+			if !anyAgg(s.Aggs, isEstimate) {
+				w.scan(s).check(t, s, w.search(t, s, randomTuning(rng)))
+			}
+		}
+	})
+}
+
+// isEstimate reports whether the result for many values depends on their order, and on where chunks end.
+func isEstimate(agg dsl.Agg) bool {
+	_, is := agg.(dsl.PercentilesAgg)
+	return is
+}
+
+// scanned is what the model finds.
+type scanned struct {
+	total int64
+	hits  []brute.Hit // all of them, in order
+	aggs  string
+
+	// roughScores means that the search has an optional phrase which only records can decide, and reads only those of its hits.
+	// A hit then scores for the words of that phrase even if they are apart.
+	roughScores bool
+}
+
+func (w *world) scan(s *dsl.Search) scanned {
+	hits, forAggs := w.Hits(s)
+	want := scanned{total: int64(len(hits)), hits: hits, aggs: w.AggsOf(s.Aggs, forAggs, "")}
+	if plan, err := NewPlan(s, "t", w.mapping, DefaultLimits()); err == nil { // the search itself reports an error
+		want.roughScores = plan.program.needsRecords && !plan.program.all && hasOptions(plan.program.query)
+	}
 	if s.Size == 0 {
-		size = 0
-	}
-	if !found.AtLeast && found.Total != int64(len(want)) || found.Total > int64(len(want)) {
-		t.Fatalf("%d hits, not %d: %s", found.Total, len(want), show(s))
-	}
-	for i := range want { // round to our precision, so that equal scores compare equal
-		at := slices.IndexFunc(got, func(h Hit) bool { return h.Partition == want[i].Partition && h.Offset == want[i].Offset })
-		if at < 0 || math.IsNaN(got[at].Score) {
-			continue
-		}
-		if !near(got[at].Score, want[i].Score) {
-			t.Fatalf("%s scores %v, not %v: %s", want[i].ID(), got[at].Score, want[i].Score, show(s))
-		}
-		want[i].Score = got[at].Score
-	}
-	if found.AtLeast && (s.TrackTotalHits != nil || len(got) < size) {
-		t.Fatalf("%d hits are not all though all are asked for: %s", found.Total, show(s))
-	}
-	got = got[:min(len(got), size)]
-	if len(got) != min(size, len(want)) {
-		t.Fatalf("%d hits shown of %d, size %d: %s", len(got), len(want), size, show(s))
+		return want
 	}
 	sorts := s.Sort
 	if len(sorts) == 0 {
 		sorts = []dsl.Sort{{Field: "_score", Desc: true}}
 	}
-	slices.SortFunc(want, func(a, b brute.Hit) int { return brute.Compare(sorts, a, b) })
-	for i, h := range got {
-		same := h.Partition == want[i].Partition && h.Offset == want[i].Offset
-		if !same && len(s.Sort) == 0 && near(h.Score, want[i].Score) {
-			return // a tie, apart from rounding
+	slices.SortFunc(hits, func(a, b brute.Hit) int { return brute.Compare(sorts, a, b) })
+	if s.Collapse != "" {
+		want.hits = brute.Collapse(hits, s.Collapse)
+	}
+	return want
+}
+
+func (want scanned) check(t rapid.TB, s *dsl.Search, found *Partial) {
+	t.Helper()
+	checkTotal(t, s, found, want.total)
+	size := 0
+	if s.Size > 0 {
+		size = min(s.From+s.Size, len(want.hits))
+	}
+	if len(found.Hits) != size {
+		t.Fatalf("%d hits are shown, want %d: %s", len(found.Hits), size, show(s))
+	}
+	for i, h := range found.Hits {
+		at := slices.IndexFunc(want.hits, func(w brute.Hit) bool { return w.Partition == h.Partition && w.Offset == h.Offset })
+		if at < 0 {
+			t.Fatalf("%d-%d is no hit: %s", h.Partition, h.Offset, show(s))
 		}
-		if !same {
-			t.Fatalf("hit %d is %d-%d, not %s: %s", i, h.Partition, h.Offset, want[i].ID(), show(s))
+		if !math.IsNaN(h.Score) && !want.roughScores && !near(h.Score, want.hits[at].Score) {
+			t.Fatalf("%s scores %v, want %v: %s", want.hits[at].ID(), h.Score, want.hits[at].Score, show(s))
 		}
+		mayMove := len(s.Sort) == 0 && (want.roughScores || near(h.Score, want.hits[i].Score)) // rounding may decide a tie
+		if at != i && !mayMove {
+			t.Fatalf("hit %d is %s, want %s: %s", i, want.hits[at].ID(), want.hits[i].ID(), show(s))
+		}
+	}
+	checkAggs(t, s, found, want.aggs)
+}
+
+// checkTotal allows a lower bound only where the request does.
+func checkTotal(t rapid.TB, s *dsl.Search, found *Partial, want int64) {
+	t.Helper()
+	least := int64(len(found.Hits))
+	switch limit := s.TrackTotalHits; {
+	case !found.AtLeast || limit != nil && *limit == dsl.TrackAll:
+		least = want
+	case limit != nil:
+		least = min(want, int64(*limit))
+	}
+	if found.Total < least || found.Total > want {
+		t.Fatalf("the total is %d, a lower bound: %t, want %d: %s", found.Total, found.AtLeast, want, show(s))
+	}
+	if limit := s.TrackTotalHits; limit != nil && *limit != dsl.TrackAll {
+		least = min(least, int64(*limit))
+	}
+	shown, atLeast, counted := found.Tracked(s)
+	if counted && (shown < least || shown > want || shown < want && !atLeast) {
+		t.Fatalf("the client gets the total %d, a lower bound: %t, want %d: %s", shown, atLeast, want, show(s))
 	}
 }

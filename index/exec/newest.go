@@ -9,36 +9,30 @@ import (
 	"github.com/chronik-stream/chronik/index/mapping"
 )
 
-// stretchGrowth is the factor by which a stretch grows after it had too few hits.
-const stretchGrowth = 16
-
-// fewMatches cost so little that a search by offset reads all, and has their exact number.
-const fewMatches = 1024
-
-// stretch is a part of a chunk whose hits all sort before the hits outside it.
-type stretch struct {
+// scanRange is a part of a chunk whose hits all sort before the hits outside it.
+type scanRange struct {
 	inside cursor // nil: the whole chunk
 	enough bool   // no hit outside is wanted
 }
 
-// stretch returns the part of a chunk to search first, given its number of matches. A search that wants only the first
+// nextRange returns the part of a chunk to search first, given its number of matches. A search that wants only the first
 // hits by time or offset need not see all documents. If other chunks have filled the page, only documents that sort
-// before its last hit matter. Otherwise the stretch is sized to hold two pages of evenly spread hits, multiplied by
+// before its last hit matter. Otherwise the range is sized to hold two pages of evenly spread hits, multiplied by
 // wide.
 //
 //	size=10, newest first, 64k records in an hour of which 2,000 match:   the last 36 s, 10 min, all
-func (r *run) stretch(matches uint64, wide int) (stretch, error) {
-	whole := stretch{enough: true}
+func (r *run) nextRange(matches uint64, wide int) (scanRange, error) {
+	whole := scanRange{enough: true}
 	first, last, ok := r.extent()
-	if !ok || matches == 0 {
+	if !ok || matches == 0 || !r.tuning.scanRanges {
 		return whole, nil
 	}
 	k, prefix := r.program.leading(&r.chunk.Info)
-	if k.offset && matches <= fewMatches && r.plan.search.TrackTotalHits == nil {
+	if k.offset && matches <= r.tuning.fewMatches && r.plan.search.TrackTotalHits == nil {
 		return whole, nil
 	}
 	if r.plan.passed(r.chunk.Info) || r.last != nil && r.plan.sortsAfter(r.chunk.Info, r.last) {
-		return stretch{emptyCursor{}, true}, nil
+		return scanRange{emptyCursor{}, true}, nil
 	}
 	after, filledTo := withoutPrefix(r.program.after, prefix), withoutPrefix(r.last, prefix)
 	length := float64(wide*2*r.size) / max(1, r.expected(r.query)) * float64(last-first)
@@ -58,14 +52,14 @@ func (r *run) stretch(matches uint64, wide int) (stretch, error) {
 	case all && !filled && (after == nil || !k.offset && r.chunk.Untimed):
 		return whole, nil // it may have records without a timestamp
 	case first > last:
-		return stretch{emptyCursor{}, true}, nil
+		return scanRange{emptyCursor{}, true}, nil
 	case !all && k.desc:
 		first = last - int64(length)
 	case !all:
 		last = first + int64(length)
 	}
 	inside, err := r.between(k, first, last)
-	return stretch{inside, all}, err
+	return scanRange{inside, all}, err
 }
 
 // leading returns the first sort key that can differ among the records of a chunk, and the parts of their keys before it.

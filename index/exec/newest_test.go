@@ -1,7 +1,6 @@
 package exec
 
 import (
-	"context"
 	"math/rand/v2"
 	"slices"
 	"testing"
@@ -13,7 +12,7 @@ import (
 	"github.com/chronik-stream/chronik/index/mapping"
 )
 
-// drawTimeline generates three chunks, each long enough to be searched in stretches. Timestamps may be all equal, out of
+// drawTimeline generates three chunks, each long enough to be searched in ranges. Timestamps may be all equal, out of
 // order or missing.
 func drawTimeline(t *rapid.T) *world {
 	step := rapid.SampledFrom([]int64{0, 1, 700, 60_000, 3_600_000}).Draw(t, "step")
@@ -47,7 +46,7 @@ func drawTimeline(t *rapid.T) *world {
 	return w
 }
 
-// The first hits by time or offset are the same whether all of every chunk is searched or only stretches, in whatever
+// The first hits by time or offset are the same whether all of every chunk is searched or only ranges, in whatever
 // order the chunks are visited, and on later pages too.
 func TestFirstHitsOfLongChunks(t *testing.T) {
 	level := func(name string) dsl.Query { return dsl.Term{Field: "level", Value: brute.Str(name)} }
@@ -74,8 +73,8 @@ func TestFirstHitsOfLongChunks(t *testing.T) {
 				at := d.N(0, total-1)
 				s.SearchAfter, want = w.valuesOf(t, s, want[at]), want[at+1:]
 			}
-			chunks := rapid.Permutation(w.chunks).Draw(t, "visited")
-			checkFirst(t, s, visitInTurn(t, s, w.mapping, chunks), want, total)
+			w.chunks = rapid.Permutation(w.chunks).Draw(t, "visited")
+			checkFirst(t, s, w.search(t, s, randomTuning(drawRand(t))), want, total)
 		}
 	})
 }
@@ -93,34 +92,6 @@ func (w *world) valuesOf(t *rapid.T, s *dsl.Search, h brute.Hit) (values []dsl.V
 		values = append(values, asValue(v))
 	}
 	return values
-}
-
-// visitInTurn searches the chunks one at a time, passing each the results so far.
-func visitInTurn(t rapid.TB, s *dsl.Search, m *mapping.Mapping, chunks []*Chunk) *Partial {
-	t.Helper()
-	plan, err := NewPlan(s, "t", m, DefaultLimits())
-	if err != nil {
-		t.Fatal(err)
-	}
-	found := plan.Nothing()
-	for _, c := range chunks {
-		if plan.Prune(c.Info) {
-			continue
-		}
-		if plan.Done(found, c.Info) {
-			found.Stop()
-			continue
-		}
-		part, err := plan.Run(context.Background(), c, nil, found.Last())
-		if err != nil {
-			t.Fatal(err)
-		}
-		found, err = Merge(s, DefaultLimits(), found, part)
-		if err != nil {
-			t.Fatal(err)
-		}
-	}
-	return found
 }
 
 func checkFirst(t *rapid.T, s *dsl.Search, found *Partial, want []brute.Hit, total int) {

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/chronik-stream/chronik/index/mapping"
+	"github.com/chronik-stream/chronik/index/pattern"
 )
 
 // node is a query compiled for the fields and values of one topic. Nodes are used to open cursors, to check records
@@ -33,7 +34,7 @@ type (
 
 	patternNode struct {
 		field   mapping.Field
-		pattern pattern
+		pattern pattern.Pattern
 	}
 
 	rangeNode struct {
@@ -48,9 +49,9 @@ type (
 	phraseNode struct {
 		field mapping.Field
 		terms []phraseTerm
-		last  pattern // the pattern for one more term after them; may be nil
-		at    int     // the position of that term
-		slop  int     // see dsl.MatchPhrase. With a slop, field has no Positions, and the values are checked
+		last  pattern.Pattern // the pattern for one more term after them; may be nil
+		at    int             // the position of that term
+		slop  int             // see dsl.MatchPhrase. With a slop, field has no Positions, and the values are checked
 		// isDate means that the phrase is a date. It matches no value that is a date too, because those compare as times.
 		isDate bool
 	}
@@ -65,7 +66,7 @@ type (
 	// textNode matches the documents with a value of a Dynamic field whose whole text matches.
 	textNode struct {
 		field   mapping.Field
-		pattern pattern
+		pattern pattern.Pattern
 		equal   string // the only text that matches, if the pattern is a literal
 
 		// Values that other nodes of the query cover.
@@ -125,8 +126,8 @@ func visit(n node, positive bool, do func(node)) {
 	}
 }
 
-// unsure reports whether the index alone cannot decide n, because it has a phrase on a text field without positions.
-func unsure(n node) bool {
+// needsRecords reports whether the index alone cannot decide n, because it has a phrase on a text field without positions.
+func needsRecords(n node) bool {
 	found := false
 	visit(n, false, func(n node) {
 		phrase, is := n.(phraseNode)
@@ -152,7 +153,7 @@ func hasOptions(n node) (found bool) {
 // takes reports whether a value matches, given its term and its text.
 func (n textNode) takes(term []byte, text string) bool {
 	_, isString := mapping.StringOf(term)
-	return !(n.noStrings && isString) && !(n.noNumbers && mapping.IsNumber(term)) && n.pattern.score(text) > 0
+	return !(n.noStrings && isString) && !(n.noNumbers && mapping.IsNumber(term)) && n.pattern.Score(text) > 0
 }
 
 // anyTermOf matches the documents with any of the terms.

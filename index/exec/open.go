@@ -16,6 +16,7 @@ type opener struct {
 	chunk    *Chunk
 	snapshot *segment.Snapshot // of chunk
 	limits   Limits
+	tuning   *tuning
 	stats    *Statistics
 	docs     uint64 // in the chunk
 	leaves   int    // opened so far
@@ -40,8 +41,8 @@ type opener struct {
 type certainty bool
 
 const (
-	maybe  certainty = false
-	surely certainty = true
+	maybe     certainty = false
+	certainly certainty = true
 )
 
 // open opens a cursor over the documents of n. Unless scores is set, the cursor's scores are meaningless.
@@ -82,7 +83,7 @@ func (o *opener) open(n node, scores bool, how certainty) (cursor, error) {
 		return o.boolean(n, scores, how)
 	case disMaxNode:
 		cursors, err := o.all(n.nodes, scores, how)
-		return newBestOf(cursors, n.tie), err
+		return o.newBestOf(cursors, n.tie), err
 	case constantNode:
 		inner, err := o.open(n.node, false, how)
 		return scored{inner, 1}, err
@@ -90,7 +91,7 @@ func (o *opener) open(n node, scores bool, how certainty) (cursor, error) {
 		inner, err := o.open(n.node, scores, how)
 		return boosted{inner, n.boost}, err
 	}
-	return nil, refusef(dsl.ParsingException, "query %T is not known", n)
+	return nil, dsl.Errorf(dsl.ParsingException, "query %T is not known", n)
 }
 
 func (o *opener) all(nodes []node, scores bool, how certainty) ([]cursor, error) {
@@ -129,7 +130,7 @@ func (o *opener) live() (cursor, error) {
 func (o *opener) leaf() error {
 	o.leaves++
 	if o.leaves > o.limits.MaxLeaves {
-		return refusef(dsl.TooManyClauses, "the search reads more than %d terms of one index chunk [search.max.leaf.terms]", o.limits.MaxLeaves)
+		return dsl.Errorf(dsl.TooManyClauses, "the search reads more than %d terms of one index chunk [search.max.leaf.terms]", o.limits.MaxLeaves)
 	}
 	return o.ctx.Err()
 }
@@ -181,7 +182,10 @@ func (o *opener) exists(n existsNode) (cursor, error) {
 		cursors = append(cursors, some)
 	}
 	named, err := o.having(names...)
-	return scored{newSomeOf(append(cursors, named), 1), 1}, err
+	if err != nil {
+		return nil, err
+	}
+	return scored{o.newSomeOf(append(cursors, named), 1), 1}, nil
 }
 
 // having opens the documents that have one of the fields.
@@ -256,7 +260,7 @@ func (o *opener) should(n boolNode, scores bool, how certainty) (cursor, error) 
 		return emptyCursor{}, nil
 	}
 	cursors, err := o.all(n.should, scores, how)
-	return newSomeOf(cursors, max(1, n.atLeast)), err
+	return o.newSomeOf(cursors, max(1, n.atLeast)), err
 }
 
 // not returns c without the documents of nodes. If c holds all possible matches, only certain matches of nodes are
@@ -269,7 +273,7 @@ func (o *opener) not(c cursor, nodes []node, how certainty) (cursor, error) {
 	if err := cmp.Or(err, o.limits.Memory.Add(blockCost)); err != nil {
 		return nil, err
 	}
-	return &without{cursor: c, not: newSomeOf(cursors, 1)}, nil
+	return &without{cursor: c, not: o.newSomeOf(cursors, 1)}, nil
 }
 
 // offset returns a document's offset.

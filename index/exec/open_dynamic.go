@@ -7,6 +7,7 @@ import (
 
 	"github.com/chronik-stream/chronik/index/dsl"
 	"github.com/chronik-stream/chronik/index/mapping"
+	"github.com/chronik-stream/chronik/index/pattern"
 	"github.com/chronik-stream/chronik/index/segment"
 )
 
@@ -66,7 +67,7 @@ func (o *opener) checkPatterns(patterns []string) error {
 	if err != nil || isEmpty(docs) {
 		return err
 	}
-	return refusef(dsl.IllegalArgument, "the field pattern [%s] cannot be expanded, because topic [%s] has fields that "+
+	return dsl.Errorf(dsl.IllegalArgument, "the field pattern [%s] cannot be expanded, because topic [%s] has fields that "+
 		"are not indexed; name the fields, or raise [search.max.fields]", patterns[at], o.chunk.Topic)
 }
 
@@ -164,7 +165,7 @@ func (o *opener) text(n textNode) (cursor, error) {
 		inRecords, err := o.textInRecords(n, anyTermOf(n.field, terms))
 		return scored{inRecords, 1}, err
 	}
-	ranges, dates := mapping.TextRanges(n.pattern.start())
+	ranges, dates := mapping.TextRanges(n.pattern.Start())
 	unspelled := []node{rangeNode{n.field, dates}}
 	var cursors []cursor
 	for _, r := range ranges {
@@ -177,11 +178,11 @@ func (o *opener) text(n textNode) (cursor, error) {
 		}
 		var contained segment.Contained
 		if mapping.IsStrings(r) { // the terms of numbers are not their text
-			contained = exactLiteral(n.pattern)
+			contained = pattern.Contained(n.pattern)
 		}
 		c, err := o.termsIn(n.field, r, func(term []byte) bool {
 			if text, is := mapping.StringOf(term); is {
-				return n.takes(term, borrowed(text))
+				return n.takes(term, pattern.Borrowed(text))
 			}
 			text, ok := mapping.Spelling(term)
 			return ok && n.takes(term, text)
@@ -192,7 +193,10 @@ func (o *opener) text(n textNode) (cursor, error) {
 		cursors = append(cursors, c)
 	}
 	inRecords, err := o.textInRecords(n, anyOf(unspelled...))
-	return scored{newSomeOf(append(cursors, inRecords), 1), 1}, err
+	if err != nil {
+		return nil, err
+	}
+	return scored{o.newSomeOf(append(cursors, inRecords), 1), 1}, nil
 }
 
 // textInRecords checks the records that unspelled matches, and those with a long string.
@@ -211,12 +215,12 @@ func (o *opener) textInRecords(n textNode, unspelled node) (cursor, error) {
 			return nil, err
 		}
 	}
-	candidates := newSomeOf([]cursor{short, long}, 1)
+	candidates := o.newSomeOf([]cursor{short, long}, 1)
 	if isEmpty(candidates) {
 		return candidates, nil
 	}
 	test := patternTest(n.pattern)
-	templates, records := o.newTemplateJudge(n.field, &test), o.newDecider(n)
+	templates, records := o.newTemplateMatcher(n.field, &test), o.newDecider(n)
 	return newChecked(candidates, func(doc uint64) (bool, error) {
 		if v, err := templates.decide(doc); err != nil || v == passes && !n.noStrings && n.equal == "" {
 			return true, err
@@ -228,7 +232,7 @@ func (o *opener) textInRecords(n textNode, unspelled node) (cursor, error) {
 // longCandidates opens the documents with a string that the index lacks, and that has the words of all matches.
 func (o *opener) longCandidates(n textNode) (cursor, error) {
 	f, whole := n.field.WordField(), n.equal
-	if start := n.pattern.start(); whole == "" {
+	if start := n.pattern.Start(); whole == "" {
 		whole = start[:max(0, strings.LastIndexAny(start, " /-=\"[("))] // the rest may be a part of a word
 	}
 	words := allWords(whole, f)
@@ -240,7 +244,10 @@ func (o *opener) longCandidates(n textNode) (cursor, error) {
 		words = wordsOfPattern(f, n.pattern)
 	}
 	plain, err := o.narrowed(termNode{n.field, mapping.PlainValue}, words)
-	return newSomeOf([]cursor{long, plain}, 1), err
+	if err != nil {
+		return nil, err
+	}
+	return o.newSomeOf([]cursor{long, plain}, 1), nil
 }
 
 // narrowed opens the documents of a term, without those that words does not match. words may be nil.
@@ -253,7 +260,10 @@ func (o *opener) narrowed(n termNode, words node) (cursor, error) {
 	if _, tooMany := errors.AsType[*dsl.Error](err); tooMany {
 		return all, nil
 	}
-	return newAllOf([]cursor{all}, []cursor{narrow}), err
+	if err != nil {
+		return nil, err
+	}
+	return newAllOf([]cursor{all}, []cursor{narrow}), nil
 }
 
 // phraseInValues opens the candidates that have a phrase in a value of f, which is Dynamic.
@@ -263,9 +273,9 @@ func (o *opener) phraseInValues(candidates cursor, n phraseNode, f mapping.Field
 	}
 	test := phraseTest(n)
 	test.noDates = n.isDate
-	judge, records := o.newValueJudge(f, &test), o.newDecider(n)
+	matcher, records := o.newValueMatcher(f, &test), o.newDecider(n)
 	c := &checked{cursor: candidates, accept: func(doc uint64) (bool, error) {
-		v, err := judge.decide(doc)
+		v, err := matcher.decide(doc)
 		if err != nil || v != inRecord || o.chunk.Record == nil {
 			return v != fails, err
 		}
@@ -276,8 +286,8 @@ func (o *opener) phraseInValues(candidates cursor, n phraseNode, f mapping.Field
 		}
 		return found, err
 	}}
-	if judge.wanted != nil {
-		c.judge = judge
+	if matcher.wanted != nil {
+		c.matcher = matcher
 	}
 	return c, nil
 }

@@ -65,8 +65,8 @@ func orderOf(f mapping.Field, term []byte) int {
 
 // cutoff holds what a search for hits has learned about one part of a dictionary (see orderOf).
 type cutoff struct {
-	part ordinalSpan
-	late ordinalSpan // these sort after all wanted hits
+	part       ordinalSpan
+	beyondPage ordinalSpan // these sort after all wanted hits
 }
 
 // cutoffs spare a search for hits the sort keys of most documents. The last wanted hit only moves forward, so a value
@@ -95,7 +95,7 @@ func (c *cutoffs) excludes(doc uint64) bool {
 	}
 	ordinal, _ := c.values.indexed.Ordinal(doc)
 	known := c.find(uint32(ordinal))
-	return known != nil && known.late.has(uint32(ordinal))
+	return known != nil && known.beyondPage.has(uint32(ordinal))
 }
 
 // learn notes a document that sorts after last, the key of the last wanted hit.
@@ -122,9 +122,9 @@ func (c *cutoffs) learn(doc uint64, last []byte) error {
 		c.all = append(c.all, cutoff{part: part})
 		known = &c.all[len(c.all)-1]
 	}
-	known.late = ordinalSpan{uint32(ordinal), known.part.end}
+	known.beyondPage = ordinalSpan{uint32(ordinal), known.part.end}
 	if c.key.desc {
-		known.late = ordinalSpan{known.part.from, uint32(ordinal) + 1}
+		known.beyondPage = ordinalSpan{known.part.from, uint32(ordinal) + 1}
 	}
 	return nil
 }
@@ -146,25 +146,21 @@ func (r *run) classifierOf(values *column, agg dsl.Agg) classifier {
 	_, histogram := agg.(dsl.DateHistogramAgg)
 	_, ranges := agg.(dsl.DateRangeAgg)
 	switch near := neighborsIn(agg); {
+	case !r.tuning.classes:
+		return nil
 	case values == nil || values.constant:
 		return oneClass{}
 	case !values.hasOrdinals():
 		return nil
 	case histogram || ranges: // times follow the log, so the next document is mostly in the same span
-		return &spanClasses{values: values, near: near}
+		return &spanClasses{tuning: r.tuning, values: values, near: near}
 	case near != nil:
-		return &spanClasses{values: values, near: near, table: make([]uint32, r.tableSize(values, 4, byBlock))}
-	case r.tableSize(values, classBytes, byOrdinal) > 0:
+		return &spanClasses{tuning: r.tuning, values: values, near: near, table: make([]uint32, r.tableSize(values, 4, r.tuning.byBlock))}
+	case r.tableSize(values, classBytes, r.tuning.byOrdinal) > 0:
 		return valueClasses{values.indexed}
 	}
 	return nil
 }
-
-// A table for the ordinals of a column pays off up to so many of them for each matching document.
-const (
-	byOrdinal = 0.5 // if each entry costs as much as a document would without it
-	byBlock   = 2   // if it is filled a block of the dictionary at a time
-)
 
 // tableSize returns the length of a table with an entry for each ordinal of a column, and counts its memory. It is 0 if
 // there are more than perMatch ordinals for each match, or if the table would take much of the memory that is left.
@@ -174,7 +170,7 @@ func (r *run) tableSize(c *column, entryBytes int64, perMatch float64) int {
 	}
 	n := c.indexed.Ordinals()
 	bytes := int64(n) * entryBytes
-	if float64(n) > perMatch*float64(r.query.cost())+64 || bytes > r.limits.Memory.Most()/16 || r.limits.Memory.Add(bytes) != nil {
+	if float64(n) > perMatch*float64(r.query.cost())+r.tuning.freeOrdinals || bytes > r.limits.Memory.Most()/16 || r.limits.Memory.Add(bytes) != nil {
 		return 0
 	}
 	return int(n)

@@ -84,7 +84,7 @@ func (n ownNode) takes(term string) bool {
 	case anyTermNode:
 		return slices.Contains(leaf.terms, term)
 	case patternNode:
-		return leaf.pattern.score(term) > 0
+		return leaf.pattern.Score(term) > 0
 	case rangeNode:
 		return leaf.interval.Contains([]byte(term))
 	}

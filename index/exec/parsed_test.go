@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"maps"
+	"math/rand/v2"
 	"slices"
 	"strings"
 	"testing"
@@ -12,6 +13,7 @@ import (
 
 	"github.com/chronik-stream/chronik/index/category"
 	"github.com/chronik-stream/chronik/index/mapping"
+	"github.com/chronik-stream/chronik/internal/testkit/testutil"
 )
 
 // parseRule finds fields in most of the lines that the tests of the laws draw.
@@ -105,8 +107,8 @@ func TestPatternsAreThoseOfTheMessages(t *testing.T) {
 		m, chunks := l.open(t, records)
 		s := parse(t, fmt.Sprintf(`{"size":0,"aggs":{"a":{"categorize_text":{"field":%q,"size":99},"aggs":{"first":{"min":{"field":"_offset"}}}}}}`, field))
 		_, found := search(t, s, m, chunks...)
-		aggs, err := Aggregations(s, DefaultLimits(), found)
-		groups := category.Merge(slices.Collect(maps.Keys(offsets)))
+		aggs, err := Aggregations(t.Context(), s, DefaultLimits(), found)
+		groups, _ := category.Merge(t.Context(), slices.Collect(maps.Keys(offsets))) // the context does not end
 		if err != nil || len(aggs[0].Buckets) != len(groups) {
 			t.Fatalf("%s, %v; want %v", showFull(aggs), err, groups)
 		}
@@ -134,6 +136,30 @@ func TestPatternsAreThoseOfTheMessages(t *testing.T) {
 	})
 }
 
+// Masks that are too many are merged early, in batches. The patterns are still the kinds that the messages were made from.
+func TestEarlyMergesAgreeWithTheKindsOfMessages(t *testing.T) {
+	rng := rand.New(rand.NewPCG(testutil.Seed(t), 0))
+	kinds := []string{"Invalid user %s from the gateway", "queue %s has been drained completely", "closed the session of the guest %s"}
+	var records []string
+	want := map[any]int64{}
+	for i := range 2 * maxMasks {
+		kind := pick(rng, kinds...)
+		word := strings.Map(func(r rune) rune { return r - '0' + 'g' }, fmt.Sprint(100_000+i))
+		records = append(records, inJSON("message", fmt.Sprintf(kind, word)))
+		want[fmt.Sprintf(kind, "**")]++
+	}
+	m, chunks := layouts[0].open(t, records)
+	s := parse(t, `{"size":0,"aggs":{"a":{"categorize_text":{"field":"message"}}}}`)
+	_, found := search(t, s, m, chunks...)
+	got, result := map[any]int64{}, aggsOf(t, s, found)[0]
+	for _, b := range result.Buckets {
+		got[b.Key] = b.DocCount
+	}
+	if !maps.Equal(got, want) || result.DocCountErrorUpperBound != 0 {
+		t.Errorf("%v with an error of %d, want %v", got, result.DocCountErrorUpperBound, want)
+	}
+}
+
 func TestTooManyPatternsAreReported(t *testing.T) {
 	word := func(n int) string { return strings.Map(func(r rune) rune { return r - '0' + 'g' }, fmt.Sprint(n)) }
 	for form, wantBound := range map[string]int64{"Invalid user %s": 0, "%s went": -1} {
@@ -144,7 +170,7 @@ func TestTooManyPatternsAreReported(t *testing.T) {
 		m, chunks := layouts[0].open(t, records)
 		s := parse(t, `{"size":0,"aggs":{"a":{"categorize_text":{"field":"message","size":1}}}}`)
 		_, found := search(t, s, m, chunks...)
-		aggs, err := Aggregations(s, DefaultLimits(), found)
+		aggs, err := Aggregations(t.Context(), s, DefaultLimits(), found)
 		if err != nil {
 			t.Fatal(err)
 		}

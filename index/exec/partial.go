@@ -61,7 +61,7 @@ func (p *Partial) WinsTies(chunk Info) bool {
 
 // Merge combines the results of several parts, which may come from different topics and chunks of one search. The parts
 // must not be used afterward.
-func Merge(s *dsl.Search, limits Limits, parts ...*Partial) (*Partial, error) {
+func Merge(s *dsl.Search, parts ...*Partial) *Partial {
 	all := &Partial{MaxScore: math.NaN(), kinds: unknownKinds(s.Aggs)}
 	for _, p := range parts {
 		all.Total += p.Total
@@ -75,9 +75,8 @@ func Merge(s *dsl.Search, limits Limits, parts ...*Partial) (*Partial, error) {
 		all.Hits = collapse(all.Hits)
 	}
 	all.Hits = all.Hits[:min(len(all.Hits), all.size)]
-	var err error
-	all.aggs, err = mergeAggs(s, limits, parts)
-	return all, err
+	all.aggs = mergeAggs(s, parts)
+	return all
 }
 
 // mergeHits merges two sorted lists. It may change or return either.

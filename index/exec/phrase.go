@@ -12,7 +12,7 @@ import (
 func (o *opener) phrase(n phraseNode, scores bool, how certainty) (cursor, error) {
 	positions := n.field.Positions
 	values, hasValues := n.field.ValuesField()
-	if !positions && !hasValues && how == surely && o.decide == nil {
+	if !positions && !hasValues && how == certainly && o.decide == nil {
 		return emptyCursor{}, nil
 	}
 	p := &phraseCheck{phrase: n}
@@ -110,7 +110,7 @@ func (o *opener) lastOf(n phraseNode, p *phraseCheck) (cursor, error) {
 		p.last = append(p.last, c)
 		cursors = append(cursors, placesCursor{c})
 	}
-	return newSomeOf(cursors, 1), nil
+	return o.newSomeOf(cursors, 1), nil
 }
 
 // placesCursor hides the type of a termCursor whose places are read, so that no other cursor takes whole blocks from it.
@@ -120,8 +120,8 @@ type placesCursor struct{ cursor }
 // so the terms must not run ahead by a block.
 type positioned struct{ *checked }
 
-func (c positioned) fill(from uint64, to *block) ([]uint32, uint64, error) {
-	return fillBySeek(c, from, to[:])
+func (c positioned) fill(from uint64, to []uint32) ([]uint32, uint64, error) {
+	return fillBySeek(c, from, to)
 }
 
 func (c positioned) keep(docs []uint32) ([]uint32, error) { return keepBySeek(c, docs) }

@@ -36,7 +36,7 @@ func (c *checked) choose(target uint64, least float64, left *leftOut) (_ uint64,
 			return c.stand(target), err
 		case ok:
 			left.add(score)
-			if left.docs%shareEvery == 0 {
+			if left.docs%left.shareEvery == 0 {
 				left.share()
 			}
 		}
@@ -157,7 +157,7 @@ func (l *lead) passBlock(left *leftOut) error {
 // countAll counts the matches among documents with the lead. If nearly all of those have had the phrase so far, it is
 // cheaper to check each than to read the lists of the other words first.
 func (l *lead) countAll(docs []uint32, left *leftOut) (err error) {
-	precise := l.of.judge != nil && l.found > l.seen-l.seen/8
+	precise := l.of.matcher != nil && l.found > l.seen-l.seen/8
 	before := left.docs
 	l.seen += int64(len(docs))
 	for _, word := range l.all.order {
@@ -168,8 +168,8 @@ func (l *lead) countAll(docs []uint32, left *leftOut) (err error) {
 			}
 		}
 	}
-	if l.of.judge != nil {
-		l.of.judge.prefetch(docs)
+	if l.of.matcher != nil {
+		l.of.matcher.prefetch(docs)
 	}
 	for _, doc := range docs {
 		if left.docs > left.exactly {

@@ -28,7 +28,7 @@ func newPlainPhrase(n phraseNode) *plainPhrase {
 	return &plainPhrase{wanted: wanted}
 }
 
-// occursIn is phraseNode.occursIn, if known is true.
+// OccursIn is phraseNode.OccursIn, if known is true.
 func (p *plainPhrase) occursIn(text []byte) (has, known bool) {
 	if p.wanted == nil {
 		return false, false

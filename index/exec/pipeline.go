@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/chronik-stream/chronik/index/dsl"
+	"github.com/chronik-stream/chronik/index/stats"
 )
 
 // Pipeline aggregations are computed from finished results. Until then each has an AggResult that is Absent.
@@ -145,7 +146,7 @@ func (r *AggResult) figure(metric string) float64 {
 	case r.Top != nil:
 		return topMetric(r.Top.Search, r.Top.Hits, metric)
 	case r.Stats != nil:
-		return r.Stats.figures.extended(metric, r.Stats.sigma)
+		return r.Stats.figures.Extended(metric, r.Stats.sigma)
 	case r.Percentiles != nil:
 		percent, _ := strconv.ParseFloat(metric, 64)
 		return r.Percentiles[slices.IndexFunc(r.Percentiles, func(p Percentile) bool { return p.Percent == percent })].Value
@@ -190,21 +191,21 @@ func series(a dsl.PipelineAgg, i int, buckets []Bucket) {
 
 // summarize computes a pipeline aggregation over the buckets of its sibling aggregation.
 func summarize(r *AggResult, a dsl.PipelineAgg, buckets []Bucket) {
-	var all figures
+	var all stats.Figures
 	var values []float64
 	var keys []string
 	for i := range buckets {
 		if v, _ := valueAt(&buckets[i], a.Path[1:], a); !math.IsNaN(v) {
-			all.addAll([]float64{v}, true)
+			all.AddAll([]float64{v}, true)
 			values, keys = append(values, v), append(keys, keyName(&buckets[i]))
 		}
 	}
 	r.Absent = false
 	switch a.Op {
 	case dsl.AvgBucket, dsl.SumBucket:
-		r.Type, r.Value = "simple_value", numberOf(all.value(dsl.MetricOp(a.Op[:len("avg")])), 0, a.Format)
+		r.Type, r.Value = "simple_value", numberOf(all.Value(dsl.MetricOp(a.Op[:len("avg")])), 0, a.Format)
 	case dsl.MinBucket, dsl.MaxBucket:
-		r.Type, r.Value = "bucket_metric_value", numberOf(all.value(dsl.MetricOp(a.Op[:len("min")])), 0, a.Format)
+		r.Type, r.Value = "bucket_metric_value", numberOf(all.Value(dsl.MetricOp(a.Op[:len("min")])), 0, a.Format)
 		for i, v := range values {
 			if v == r.Value.Value {
 				r.Keys = append(r.Keys, keys[i])

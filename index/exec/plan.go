@@ -17,6 +17,7 @@ type Plan struct {
 	mapping *mapping.Mapping
 	topic   string
 	limits  Limits
+	tuning  tuning
 	part    bool     // see compiler
 	program *program // for chunks that have the topic's mapping
 	marks   []marking
@@ -34,9 +35,9 @@ type program struct {
 	aggs    []aggPlan
 	group   *aggPlan // has the field of collapse; nil: none
 
-	// unsure means that the index alone cannot decide all documents, because there is a phrase on a text field without
+	// needsRecords means that the index alone cannot decide all documents, because there is a phrase on a text field without
 	// positions. all means that every such document must be decided, not only those that may be shown.
-	unsure, all bool
+	needsRecords, all bool
 }
 
 // oneGroup reports whether collapse leaves at most one hit of a chunk.
@@ -55,6 +56,7 @@ func NewPartPlan(search *dsl.Search, topic string, m *mapping.Mapping, limits Li
 }
 
 func newPlan(p *Plan) (*Plan, error) {
+	p.tuning = defaultTuning()
 	err := p.resolve()
 	if refusal, ok := errors.AsType[*dsl.Error](err); ok {
 		return nil, refusal
@@ -112,9 +114,12 @@ func (p *Plan) compile(c *compiler) (*program, error) {
 		}
 	}
 	g.aggs, err = c.aggs(p.search.Aggs)
-	g.unsure = unsure(g.query) || g.post != nil && unsure(g.post) || unsureAggs(g.aggs)
+	if len(p.limits.Candidates) > 0 {
+		restrict(g.aggs, p.limits.Candidates, "")
+	}
+	g.needsRecords = needsRecords(g.query) || g.post != nil && needsRecords(g.post) || aggsNeedRecords(g.aggs)
 	s := p.search
-	g.all = g.unsure && (len(s.Aggs) > 0 || s.MinScore != nil || s.Size == 0 || s.Collapse != "" || !p.counted(0))
+	g.all = g.needsRecords && (len(s.Aggs) > 0 || s.MinScore != nil || s.Size == 0 || s.Collapse != "" || !p.counted(0))
 	return g, cmp.Or(c.limits.Memory.Err(), err)
 }
 

@@ -11,9 +11,10 @@ import (
 type termCursor struct {
 	place
 	postings *segment.Postings
+	tuning   *tuning
 	at, n    int   // in its block
 	weigh    *bm25 // nil: every document scores 1
-	wide     bool  // it is a range of more than manyRangeTerms
+	wide     bool  // it is a range of more than tuning.manyRangeTerms
 
 	counts  *segment.Counts // for the current block, if they have been read
 	counted bool
@@ -21,7 +22,7 @@ type termCursor struct {
 }
 
 func (o *opener) newTermCursor(postings *segment.Postings, weigh *bm25) (*termCursor, error) {
-	return &termCursor{postings: postings, weigh: weigh}, o.limits.Memory.Add(leafCost + postings.Bytes)
+	return &termCursor{postings: postings, tuning: o.tuning, weigh: weigh}, o.limits.Memory.Add(leafCost + postings.Bytes)
 }
 
 func (c *termCursor) cost() uint64 { return c.postings.Count }
@@ -31,7 +32,7 @@ func (c *termCursor) score() float64 {
 		return 1
 	}
 	c.scored++
-	if c.scored == manyScored {
+	if c.scored == c.tuning.manyScored {
 		c.count()
 	}
 	if c.counted {
@@ -47,9 +48,6 @@ func (c *termCursor) frequency(doc uint64) (int, error) {
 	}
 	return int(c.postings.Freq(c.at)), nil
 }
-
-// manyScored is the number of individual scores after which scoring the whole block pays off.
-const manyScored = 8
 
 // count reads what the scores of the block need.
 func (c *termCursor) count() {

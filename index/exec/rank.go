@@ -6,6 +6,7 @@ import (
 
 	"github.com/chronik-stream/chronik/index/mapping"
 	"github.com/chronik-stream/chronik/index/segment"
+	"github.com/chronik-stream/chronik/index/stats"
 	"github.com/chronik-stream/chronik/internal/base/budget"
 )
 
@@ -77,6 +78,9 @@ type ranker struct {
 
 // newRanker returns nil if the index cannot rank by the first of keys. values are their columns.
 func (r *run) newRanker(keys []sortKey, values []*column) (*ranker, error) {
+	if !r.tuning.ranks {
+		return nil, nil
+	}
 	k := &ranker{run: r, key: &keys[0], values: values[0], decisive: len(keys) == 1, memory: r.limits.Memory}
 	if k.key.score || k.key.offset {
 		return k, nil
@@ -108,7 +112,7 @@ func (k *ranker) of(doc uint64, score float64) rank {
 	r := rank{scale: 1}
 	switch {
 	case k.key.score:
-		r.place = sortableBits(score)
+		r.place = stats.SortableBits(score)
 	case k.key.offset:
 		r.place = uint64(k.run.offset(doc))
 	default:

@@ -28,7 +28,7 @@ func eachStorage(t *testing.T, count int64, check func(m *mapping.Mapping, index
 
 func aggsOf(t *testing.T, s *dsl.Search, found *Partial) []AggResult {
 	t.Helper()
-	results, err := Aggregations(s, DefaultLimits(), found)
+	results, err := Aggregations(t.Context(), s, DefaultLimits(), found)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -74,17 +74,17 @@ func TestRanksChangeNoResult(t *testing.T) {
 	})
 }
 
-// A chunk with more terms than it returns shows the same buckets whether or not it ranks the terms first, and its error bound
-// holds. It also has more hits than wait for their rivals at once.
+// A chunk with more terms than it returns shows the same buckets whether or not it ranks the terms first.
+// It also has more hits than wait for their rivals at once.
 func TestRanksOfManyDocumentsChangeNoResult(t *testing.T) {
 	const (
-		count   = 3 * exactTerms
+		count   = 3 * defaultTerms
 		metrics = `"sum":{"sum":{"field":"amount"}},"stats":{"stats":{"field":"amount"}},"some":{"filter":{"term":{"kind":2}}}`
 	)
 	chance := rand.New(rand.NewPCG(7, 8))
 	var records []mapping.Record
 	for i := range int64(count) {
-		user := int(math.Pow(chance.Float64(), 3) * 4 * exactTerms)
+		user := int(math.Pow(chance.Float64(), 3) * 4 * defaultTerms)
 		amount := []string{"null", "[3,3]", `"7"`, fmt.Sprint(chance.IntN(1e6))}[min(3, chance.IntN(20))]
 		value := fmt.Appendf(nil, `{"user":%s,"amount":%s,"kind":%d}`, []string{"null", fmt.Sprint(user)}[min(1, i%50)], amount, i%3)
 		records = append(records, mapping.Record{Offset: i, Timestamp: i, Value: value})
@@ -93,20 +93,21 @@ func TestRanksOfManyDocumentsChangeNoResult(t *testing.T) {
 	for how, deleted := range map[storage][]int64{sealed: nil, interleaved: {0, 7, count - 1}} {
 		c := openRecords(t, m, Info{Topic: "t", End: count}, records, deleted, how)
 		// A post filter keeps an aggregation to one pass, and search_after makes a search build keys for its hits.
-		for _, order := range []string{
-			`{"_count":"desc"}`, `{"_count":"asc"}`, `{"sum":"desc"}`, `{"sum":"asc"}`, `{"stats.avg":"desc"}`, `[{"stats.min":"asc"},{"_key":"desc"}]`,
-		} {
+		for _, order := range []string{`{"_count":"desc"}`, `[{"_count":"desc"},{"stats.min":"asc"},{"_key":"desc"}]`} {
 			for _, inner := range []string{metrics, ""} {
-				if inner == "" && !strings.Contains(order, "_count") {
+				if inner == "" && strings.Contains(order, "stats") {
 					continue
 				}
 				terms := func(postFilter string) AggResult {
 					s := parse(t, `{"size":0,`+postFilter+`"aggs":{"a":{"terms":{"field":"user","size":20,"order":`+order+`},"aggs":{`+inner+`}}}}`)
 					_, found := search(t, s, m.With(c.Learned), c)
+					if found.aggs[0].other == 0 {
+						t.Errorf("order %s with %s drops no term", order, inner)
+					}
 					return aggsOf(t, s, found)[0]
 				}
 				got, want := terms(""), terms(`"post_filter":{"term":{"kind":1}},`)
-				if want.DocCountErrorUpperBound == 0 || describe(got) != describe(want) {
+				if want.DocCountErrorUpperBound != 0 || describe(got) != describe(want) {
 					t.Errorf("order %s with %s:\n%s, want\n%s", order, inner, describe(got), describe(want))
 				}
 			}
@@ -124,7 +125,7 @@ func TestRanksOfManyDocumentsChangeNoResult(t *testing.T) {
 
 // The terms of a date_nanos share the bucket of their millisecond, so none may be dropped for its own count.
 func TestTermsOfNanosecondsAreCountedByBucket(t *testing.T) {
-	const repeated, crowded = 2000, exactTerms // milliseconds with two equal values; different values in one more
+	const repeated, crowded = 2000, defaultTerms // milliseconds with two equal values; different values in one more
 	var records []mapping.Record
 	add := func(ms, nanos int) {
 		at := time.UnixMilli(int64(ms)).Add(time.Duration(nanos)).UTC().Format(time.RFC3339Nano)

@@ -43,7 +43,7 @@ func bucketsOf(t *testing.T, agg string, values []string) string {
 	if err != nil {
 		return err.Error()
 	}
-	aggs, err := Aggregations(s, DefaultLimits(), found)
+	aggs, err := Aggregations(t.Context(), s, DefaultLimits(), found)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,14 +1,16 @@
 package exec
 
 import (
+	"cmp"
+	"context"
 	"encoding/json"
 	"math"
-	"slices"
 	"strconv"
 	"time"
 
 	"github.com/chronik-stream/chronik/index/dsl"
 	"github.com/chronik-stream/chronik/index/mapping"
+	"github.com/chronik-stream/chronik/index/stats"
 )
 
 // AggResult is the result of an aggregation. Its Type determines which fields are used.
@@ -63,15 +65,15 @@ type Bucket struct {
 	Aggs     []AggResult
 }
 
-// Aggregations returns the results of a search's aggregations. The error is a *dsl.Error.
-func Aggregations(s *dsl.Search, limits Limits, p *Partial) ([]AggResult, error) {
-	f := finisher{limits: limits, left: limits.MaxBuckets}
+// Aggregations returns the results of a search's aggregations. The error is a *dsl.Error, or that of ctx or the memory budget.
+func Aggregations(ctx context.Context, s *dsl.Search, limits Limits, p *Partial) ([]AggResult, error) {
+	f := finisher{ctx: ctx, limits: limits, left: limits.MaxBuckets}
 	results := f.all(s.Aggs, p.aggs, p.kinds)
 	if err := limits.Memory.Err(); err != nil {
 		return nil, err
 	}
 	if f.left < 0 {
-		return nil, tooManyBuckets(limits)
+		return nil, cmp.Or(ctx.Err(), tooManyBuckets(limits))
 	}
 	pipelines(s.Aggs, []Bucket{{Aggs: results}})
 	return results, f.err
@@ -79,6 +81,7 @@ func Aggregations(s *dsl.Search, limits Limits, p *Partial) ([]AggResult, error)
 
 // finisher builds results within the limit on buckets.
 type finisher struct {
+	ctx    context.Context
 	limits Limits
 	left   int
 	err    error
@@ -105,7 +108,7 @@ func (f *finisher) all(aggs []dsl.NamedAgg, states []*state, kinds []shown) []Ag
 
 // fits accounts for memory, and reports whether the search can still succeed.
 func (f *finisher) fits(bytes int) bool {
-	if f.limits.Memory.Add(int64(bytes)) != nil {
+	if f.limits.Memory.Add(int64(bytes)) != nil || f.ctx.Err() != nil {
 		f.left = -1
 	}
 	return f.left >= 0
@@ -140,14 +143,14 @@ func (f *finisher) one(p part) AggResult {
 	case dsl.MetricAgg:
 		f.metric(&r, p, a)
 	case dsl.CardinalityAgg:
-		r.Value = Number{Value: float64(s.sketch.estimate())}
+		r.Value = Number{Value: float64(s.sketch.Estimate())}
 	case dsl.PercentilesAgg:
 		r.Keyed, r.Type = a.Keyed, "tdigest_"+a.Type()
 		if a.Ranks {
 			p.kind, a.Format = 0, "" // a rank is not a value of the field
 		}
 		for _, percent := range a.Percents {
-			r.Percentiles = append(r.Percentiles, Percentile{percent, numberOf(s.digest.figure(a, percent), p.kind, a.Format)})
+			r.Percentiles = append(r.Percentiles, Percentile{percent, numberOf(s.digest.Figure(a, percent), p.kind, a.Format)})
 		}
 	case dsl.FilterAgg:
 		b := s.buckets[string(numberKey(0))]
@@ -196,7 +199,7 @@ func (f *finisher) metric(r *AggResult, p part, a dsl.MetricAgg) {
 		if a.Op == dsl.ValueCount {
 			kind = 0
 		}
-		r.Value = numberOf(s.figures.value(a.Op), kind, a.Format)
+		r.Value = numberOf(s.figures.Value(a.Op), kind, a.Format)
 		return
 	}
 	r.Stats = statsOf(s.figures, p.kind, a.Format, a.Op == dsl.ExtendedStats, a.Sigma)
@@ -259,26 +262,18 @@ func (f *finisher) terms(r *AggResult, p part, a dsl.TermsAgg) {
 
 // firstTerms builds the buckets that the size and the order of a select.
 func (f *finisher) firstTerms(r *AggResult, p part, a dsl.TermsAgg) {
-	r.SumOtherDocCount, r.DocCountErrorUpperBound = p.other, p.missed
-	if p.unsure {
-		r.DocCountErrorUpperBound = -1
-	}
-	entries, compare := p.entries(p.named, a.Order)
-	entries = slices.DeleteFunc(entries, func(e entry) bool {
-		return e.bucket.docs < int64(a.MinDocCount) || a.MaxDocCount > 0 && e.bucket.docs > int64(a.MaxDocCount)
-	})
-	if a.Size < len(entries) {
-		partitionAt(entries, a.Size, compare)
-	}
-	slices.SortFunc(entries[:min(a.Size, len(entries))], compare)
-	for _, e := range entries {
-		if len(r.Buckets) == a.Size {
-			r.SumOtherDocCount += e.bucket.docs
-			continue
+	first, bound := p.firstEntries(p.named, a)
+	r.SumOtherDocCount, r.DocCountErrorUpperBound = p.other, bound
+	for _, b := range p.buckets {
+		if wantsCount(a, b.docs) {
+			r.SumOtherDocCount += b.docs
 		}
+	}
+	for _, e := range first {
+		r.SumOtherDocCount -= e.bucket.docs
 		b := f.bucket(p, e.bucket)
 		b.ErrorMax, b.ShowErr = e.bucket.missed, a.ShowDocCountError
-		if p.unsure {
+		if p.unbounded {
 			b.ErrorMax = -1
 		}
 		b.Key, b.KeyText = termOf(e.key, a.Format)
@@ -321,4 +316,22 @@ func (f *finisher) filters(r *AggResult, p part, a dsl.FiltersAgg) {
 		}
 		r.Buckets = append(r.Buckets, b)
 	}
+}
+
+// StatsResult is the result of stats. All values except Count and Sum may be absent.
+type StatsResult struct {
+	Count              int64
+	Min, Max, Avg, Sum Number
+	Extended           bool // it is extended_stats; see Figure
+
+	figures stats.Figures
+	sigma   float64
+}
+
+// Figure returns one of dsl.ExtendedFigures. It is NaN if there is none.
+func (s *StatsResult) Figure(name string) float64 { return s.figures.Extended(name, s.sigma) }
+
+func statsOf(f stats.Figures, kind mapping.Kind, format string, extended bool, sigma float64) *StatsResult {
+	number := func(op dsl.MetricOp) Number { return numberOf(f.Value(op), kind, format) }
+	return &StatsResult{f.Count, number(dsl.Min), number(dsl.Max), number(dsl.Avg), number(dsl.Sum), extended, f, sigma}
 }

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/chronik-stream/chronik/index/dsl"
+	"github.com/chronik-stream/chronik/index/stats"
 )
 
 func (f *finisher) ranges(r *AggResult, p part, a dsl.RangeAgg) {
@@ -145,16 +146,16 @@ func extend[T int64 | float64](low, high T, least, most *T, down func(T) T) (T, 
 func (f *finisher) dateHistogram(r *AggResult, p part, a dsl.DateHistogramAgg) {
 	r.Keyed = a.Keyed
 	if a.MinDocCount == 0 {
-		round := newRounding(a)
+		round := stats.NewRounding(a)
 		low, high := int64(math.MaxInt64), int64(math.MinInt64)
 		for key := range p.buckets {
 			low, high = min(low, keyInt(key)), max(high, keyInt(key))
 		}
 		if e := a.ExtendedBounds; e != nil {
 			// As in Elasticsearch, the offset is added to the rounded bounds.
-			low, high = extend(low, high, e.Min, e.Max, func(ms int64) int64 { return round.down(ms + round.offset) })
+			low, high = extend(low, high, e.Min, e.Max, func(ms int64) int64 { return round.Down(ms + a.Offset.Milliseconds()) })
 		}
-		for at := low; at <= high; at = round.next(at) {
+		for at := low; at <= high; at = round.Next(at) {
 			if len(p.buckets) > f.limits.MaxBuckets {
 				f.left = -1
 				return

@@ -142,7 +142,7 @@ func TestEveryValueCounts(t *testing.T) {
 	s := parse(t, `{"size":0,"aggs":{"sum":{"sum":{"field":"key"}},"avg":{"avg":{"field":"key"}},"count":{"value_count":{"field":"key"}},"d":{"sum":{"field":"d"}},
 		"max":{"max":{"field":"n"}},"terms":{"terms":{"field":"key"}},"median":{"percentiles":{"field":"key","percents":[50]}},"inside":{"filter":{"term":{"key":5}},"aggs":{"s":{"stats":{"field":"key"}}}}}}`)
 	_, found := search(t, s, m, c)
-	results, err := Aggregations(s, DefaultLimits(), found)
+	results, err := Aggregations(t.Context(), s, DefaultLimits(), found)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -165,7 +165,7 @@ func TestOwnFields(t *testing.T) {
 	})
 	s := parse(t, `{"sort":[{"_id":"desc"}],"aggs":{"i":{"terms":{"field":"_index"}},"p":{"terms":{"field":"_partition"}},"o":{"max":{"field":"_offset"}},"d":{"cardinality":{"field":"_id"}}}}`)
 	_, found := search(t, s, m, c)
-	results, err := Aggregations(s, DefaultLimits(), found)
+	results, err := Aggregations(t.Context(), s, DefaultLimits(), found)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -129,10 +129,10 @@ type run struct {
 	left    leftOut    // the documents that the last call of next skipped
 	groups  *collapser // has the hits instead of top; nil without collapse
 
-	sure   *decider // checks hits that the index cannot decide, if only the returned ones need it; may be nil
-	late   bool     // sure checks only the best hits, after all are collected; see confirm
-	wanted []node   // the nodes that sure checks: the query and the post filter
-	passed bool     // some hits were not checked
+	verifier *decider // checks hits that the index cannot decide, if only the returned ones need it; may be nil
+	deferred bool     // the verifier checks only the best hits, after all are collected; see confirm
+	wanted   []node   // the nodes that the verifier checks: the query and the post filter
+	passed   bool     // some hits were not checked
 }
 
 func (p *Plan) newRun(ctx context.Context, c *Chunk) (*run, error) {
@@ -143,6 +143,7 @@ func (p *Plan) newRun(ctx context.Context, c *Chunk) (*run, error) {
 	}
 	r := &run{plan: p, program: program, size: p.window(), bucketsLeft: liveBuckets * p.limits.MaxBuckets}
 	r.opener = opener{ctx: ctx, chunk: c, snapshot: c.Snapshot, limits: p.limits, docs: c.Snapshot.Live(), mapping: program.mapping, made: made}
+	r.tuning = &p.tuning
 	r.optional = hasOptions(program.query)
 	r.limits.Memory = c.Memory
 	r.found = Partial{MaxScore: math.NaN(), size: r.size, kinds: shownKinds(program.aggs)}
@@ -150,26 +151,22 @@ func (p *Plan) newRun(ctx context.Context, c *Chunk) (*run, error) {
 		r.size = min(r.size, 1)
 	}
 	r.states = newStates(program.aggs)
-	if program.unsure && c.Record != nil {
+	if program.needsRecords && c.Record != nil {
 		r.wanted = []node{program.query}
 		if program.post != nil {
 			r.wanted = append(r.wanted, program.post)
 		}
-		r.sure = r.newDecider(append(filtersOf(program.aggs), r.wanted...)...)
+		r.verifier = r.newDecider(append(filtersOf(program.aggs), r.wanted...)...)
 		if program.all {
-			r.sure, r.decide = nil, r.sure
+			r.verifier, r.decide = nil, r.verifier
 		}
-		r.late = r.sure != nil
+		r.deferred = r.verifier != nil && r.tuning.deferVerify
 	}
 	if err := r.checkPatterns(program.asked.patterns); err != nil {
 		return nil, err
 	}
 	return r, nil
 }
-
-// fewLive is the ratio of all documents to those that are not deleted or replaced, from which a query looks up the latter instead of
-// scanning all.
-const fewLive = 4
 
 // openQuery opens the query and the post filter for a pass.
 func (r *run) openQuery(scores bool) (err error) {
@@ -183,7 +180,7 @@ func (r *run) openQuery(scores bool) (err error) {
 	if err != nil {
 		return err
 	}
-	if r.docs < r.snapshot.Docs()/fewLive && !isEmpty(r.query) && r.query.cost() > r.docs {
+	if r.docs < r.snapshot.Docs()/r.tuning.fewLive && !isEmpty(r.query) && r.query.cost() > r.docs {
 		live, err := r.live()
 		if err != nil {
 			return err
@@ -219,7 +216,8 @@ func (r *run) finish() (*Partial, error) {
 		err = r.surveyTerms(r.program.aggs, r.found.kinds)
 	}
 	r.found.aggs = r.states
-	truncateAggs(r.plan.search.Aggs, r.states, math.MaxInt) // only to the sizes that the request specifies
-	trimAggs(r.plan.search.Aggs, r.states)
+	if err == nil {
+		err = r.found.Trim(r.ctx, r.plan.search, r.limits)
+	}
 	return &r.found, cmp.Or(r.limits.Memory.Err(), err)
 }

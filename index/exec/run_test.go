@@ -117,10 +117,7 @@ func TestNewestFirstStopsEarly(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			found, err = Merge(s, DefaultLimits(), found, part)
-			if err != nil {
-				t.Fatal(err)
-			}
+			found = Merge(s, found, part)
 		}
 		_, all := search(t, s, m, chunks...)
 		if visited != want || fmt.Sprint(offsets(found)) != fmt.Sprint(offsets(all)) {
@@ -319,7 +316,7 @@ func TestRejections(t *testing.T) {
 			if err != nil {
 				return err
 			}
-			_, err = Aggregations(s, tight, part)
+			_, err = Aggregations(t.Context(), s, tight, part)
 			return err
 		}()
 		var refusal *dsl.Error

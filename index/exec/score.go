@@ -152,3 +152,10 @@ func (o *opener) statistics(n node, fields map[string]mapping.FieldCount) (*Stat
 	}
 	return s, nil
 }
+
+func oneIf(b bool) float64 {
+	if b {
+		return 1
+	}
+	return 0
+}

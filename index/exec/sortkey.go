@@ -11,6 +11,7 @@ import (
 	"github.com/chronik-stream/chronik/index/dsl"
 	"github.com/chronik-stream/chronik/index/internal/timetext"
 	"github.com/chronik-stream/chronik/index/mapping"
+	"github.com/chronik-stream/chronik/index/stats"
 )
 
 // The sort keys that are not fields.
@@ -90,15 +91,15 @@ func (c *compiler) sort(s dsl.Sort) (sortKey, error) {
 	unheard := k.field.Kind == mapping.Dynamic && !learned && c.mapping.mapping.ListsAll()
 	switch {
 	case (!k.known || unheard) && s.UnmappedType == "" && !c.part:
-		return k, refusef(dsl.IllegalArgument, "No mapping found for [%s] in order to sort on", s.Field)
+		return k, dsl.Errorf(dsl.IllegalArgument, "No mapping found for [%s] in order to sort on", s.Field)
 	case !k.known:
 		return k, nil
 	case !k.field.DocValues() && c.part:
-		c.mapping.leaveOut(refusef(dsl.IllegalArgument, "field [%s] of kind [%s] cannot be sorted by", s.Field, k.field.Kind))
+		c.mapping.leaveOut(dsl.Errorf(dsl.IllegalArgument, "field [%s] of kind [%s] cannot be sorted by", s.Field, k.field.Kind))
 		k.known = false
 		return k, nil
 	case !k.field.DocValues():
-		return k, refusef(dsl.IllegalArgument, "field [%s] of kind [%s] cannot be sorted by: map it as a keyword, number or date", s.Field, k.field.Kind)
+		return k, dsl.Errorf(dsl.IllegalArgument, "field [%s] of kind [%s] cannot be sorted by: map it as a keyword, number or date", s.Field, k.field.Kind)
 	}
 	if s.Missing.Kind != dsl.None {
 		part, err := k.appendValue(nil, s.Missing, c.search.Now)
@@ -160,7 +161,7 @@ func (k *sortKey) appendOffset(dst []byte, offset int64) []byte {
 func (k *sortKey) appendNumber(dst []byte, v float64, rest int, kind byte) []byte {
 	start := len(dst)
 	dst = append(dst, present, 'n')
-	dst = binary.BigEndian.AppendUint64(dst, sortableBits(v))
+	dst = binary.BigEndian.AppendUint64(dst, stats.SortableBits(v))
 	dst = binary.BigEndian.AppendUint16(dst, uint16(rest+1<<15))
 	return k.finish(append(dst, kind), start)
 }
@@ -344,7 +345,7 @@ func (k *sortKey) appendDate(dst []byte, v dsl.Value, now time.Time) ([]byte, er
 }
 
 func (k *sortKey) misfit(v dsl.Value) error {
-	return refusef(dsl.IllegalArgument, "[%s] is no value to sort by field [%s]", v.Text, k.field.Path)
+	return dsl.Errorf(dsl.IllegalArgument, "[%s] is no value to sort by field [%s]", v.Text, k.field.Path)
 }
 
 // afterKey is the key that search_after names.
@@ -390,27 +391,11 @@ func (k *sortKey) number(key []byte) (v float64, ok bool) {
 		return 0, false
 	}
 	part := k.finish(slices.Clone(key[:head]), 0)
-	return fromSortableBits(binary.BigEndian.Uint64(part[2:])), part[1] == 'n'
+	return stats.FromSortableBits(binary.BigEndian.Uint64(part[2:])), part[1] == 'n'
 }
 
 // wholeNumber is like number, but returns an integer, and only if that is exact.
 func (k *sortKey) wholeNumber(key []byte) (v int64, ok bool) {
 	near, ok := k.number(key)
 	return int64(math.Floor(near)), ok && math.Abs(near) < 1<<53
-}
-
-// sortableBits returns bits that sort in the same order as v.
-func sortableBits(v float64) uint64 {
-	u := math.Float64bits(v + 0)
-	if u>>63 != 0 {
-		return ^u
-	}
-	return u | 1<<63
-}
-
-func fromSortableBits(u uint64) float64 {
-	if u>>63 != 0 {
-		return math.Float64frombits(u &^ (1 << 63))
-	}
-	return math.Float64frombits(^u)
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/chronik-stream/chronik/index/dsl"
 	"github.com/chronik-stream/chronik/index/mapping"
+	"github.com/chronik-stream/chronik/index/stats"
 )
 
 var errKey = errors.New("a hit's sort key is damaged")
@@ -51,7 +52,7 @@ func sortValue(part []byte, s dsl.Sort) (v any, n int, err error) {
 	const number = 1 + 8 + 2 + 1
 	switch {
 	case len(part) >= number && part[0] == 'n':
-		value := fromSortableBits(binary.BigEndian.Uint64(part[1:]))
+		value := stats.FromSortableBits(binary.BigEndian.Uint64(part[1:]))
 		rest := int64(binary.BigEndian.Uint16(part[9:])) - 1<<15
 		return numberValue(value, rest, part[number-1], s), number, nil
 	case len(part) > 0 && (part[0] == 's' || part[0] == 'm'):

@@ -6,8 +6,8 @@ import (
 	"slices"
 )
 
-// windowDocs is how many documents a union processes together. Their scores fit into a core's L1 cache.
-const windowDocs = 2048
+// maxWindowDocs bounds the documents that a union processes together. Their scores fit into a core's L1 cache.
+const maxWindowDocs = 2048
 
 // union iterates over the documents of any of several cursors, and adds their scores. It processes a window of documents
 // at a time, one cursor after another, which avoids comparing the cursors for each document.
@@ -19,8 +19,9 @@ type union struct {
 
 	first  uint64 // the first document of the window
 	width  uint64 // of the window; it stays small for a union that is mostly seeked
-	found  [windowDocs / 64]uint64
-	scores [windowDocs]float64
+	widest uint64
+	found  [maxWindowDocs / 64]uint64
+	scores [maxWindowDocs]float64
 }
 
 type member struct {
@@ -81,9 +82,9 @@ func mostOf(c cursor) (most float64, ok bool) {
 	return 0, false
 }
 
-func newUnion(members []member) *union {
+func newUnion(members []member, widest uint64) *union {
 	slices.SortStableFunc(members, func(a, b member) int { return cmp.Compare(a.most, b.most) })
-	return &union{members: members}
+	return &union{members: members, widest: widest}
 }
 
 // leave determines which members need not be iterated, because a document that has only those scores below least (Turtle
@@ -199,7 +200,7 @@ func (u *union) inside(target uint64) uint64 {
 
 // move starts the window at the first document at or after target, and returns that document.
 func (u *union) move(target uint64) (first uint64, err error) {
-	next := min(max(2*u.width, 64), windowDocs)
+	next := min(max(2*u.width, 64), u.widest)
 	if target > u.first+u.width {
 		next = 64
 	}
@@ -278,7 +279,7 @@ func (c *termCursor) addBlock(u *union, docs []uint32) int {
 		if at >= width {
 			return i
 		}
-		at %= windowDocs // avoids the bounds checks
+		at %= maxWindowDocs // avoids the bounds checks
 		u.found[at/64] |= 1 << (at % 64)
 		switch {
 		case weigh == nil:

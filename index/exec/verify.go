@@ -11,6 +11,7 @@ import (
 
 	"github.com/chronik-stream/chronik/index/dsl"
 	"github.com/chronik-stream/chronik/index/mapping"
+	"github.com/chronik-stream/chronik/index/pattern"
 	"github.com/chronik-stream/chronik/internal/base/budget"
 	"github.com/chronik-stream/chronik/internal/base/invariant"
 )
@@ -187,7 +188,7 @@ func (n anyTermNode) matchedBy(x *recordReader) bool {
 }
 
 func (n patternNode) matchedBy(x *recordReader) bool {
-	return x.any(n.field, func(term string) bool { return n.pattern.score(term) > 0 })
+	return x.any(n.field, func(term string) bool { return n.pattern.Score(term) > 0 })
 }
 
 func (n rangeNode) matchedBy(x *recordReader) bool {
@@ -222,7 +223,7 @@ func (n textNode) matchedBy(x *recordReader) bool {
 // matches is like takes, for a value of a record. A number has the text of its term, however it was written.
 func (n textNode) matches(v recordValue) bool {
 	term := []byte(v.term)
-	_, isRange := n.pattern.(intervalPattern)
+	_, isRange := n.pattern.(pattern.Interval)
 	if len(v.text) > mapping.MaxKeyword && !mapping.IsNumber(term) && n.equal == "" && !isRange {
 		return n.takes(term, v.text) // the term ends in a hash, which a pattern must not see
 	}
@@ -286,7 +287,7 @@ func (n phraseNode) occurs(tokens analysis.TokenStream) bool {
 	return false
 }
 
-// occursIn is like occurs, for a text.
+// OccursIn is like occurs, for a text.
 func (n phraseNode) occursIn(text []byte) bool { return n.occurs(n.field.AnalyzeValue(text)) }
 
 // from returns the tokens of the phrase that begins at a position, or nil if none does.
@@ -304,7 +305,7 @@ func (n phraseNode) from(start int, at map[int][]*analysis.Token) (phrase []*ana
 			return nil
 		}
 	}
-	if n.last != nil && !take(start+n.at, func(t string) bool { return n.last.score(t) > 0 }) {
+	if n.last != nil && !take(start+n.at, func(t string) bool { return n.last.Score(t) > 0 }) {
 		return nil
 	}
 	return phrase
@@ -336,7 +337,7 @@ func (n phraseNode) sloppyOccurrences(tokens analysis.TokenStream) iter.Seq[[]*a
 		slots = append(slots, slot{t.at, byTerm[t.term]})
 	}
 	if n.last != nil {
-		slots = append(slots, slot{n.at, fitting(func(term string) bool { return n.last.score(term) > 0 })})
+		slots = append(slots, slot{n.at, fitting(func(term string) bool { return n.last.Score(term) > 0 })})
 	}
 	return func(yield func([]*analysis.Token) bool) {
 		for start := math.MinInt32; ; { // the least start that is allowed; it only rises

@@ -31,7 +31,7 @@ func TestPhrasesWithoutPositions(t *testing.T) {
 	} {
 		s := parse(t, `{"sort":["_offset"],"query":`+query+`}`)
 		plan, found := search(t, s, m, c)
-		if !plan.program.unsure {
+		if !plan.program.needsRecords {
 			t.Errorf("%s: the index is believed", query)
 		}
 		var got []int64
@@ -43,12 +43,12 @@ func TestPhrasesWithoutPositions(t *testing.T) {
 		}
 	}
 	plan, err := NewPlan(parse(t, `{"query":{"match_phrase":{"said":"is full"}}}`), "t", m, DefaultLimits())
-	if err != nil || plan.program.unsure {
+	if err != nil || plan.program.needsRecords {
 		t.Error("positions decide a phrase", err)
 	}
 }
 
-// recordMatches judges a record by the query alone, as a decider does where the index cannot.
+// recordMatches tests a record by the query alone, as a decider does where the index cannot.
 func recordMatches(p *Plan, r *brute.Record) bool {
 	reader := newRecordReader(p.topic, p.mapping, fieldsOf([]node{p.program.query}), p.limits.Memory)
 	reader.read(r.Partition, new(r.Schema()))

@@ -63,32 +63,34 @@ func openStored(t cleanTB, m *mapping.Mapping, info Info, records []*brute.Recor
 
 func openRecords(t cleanTB, m *mapping.Mapping, info Info, records []mapping.Record, deleted []int64, how storage) *Chunk {
 	t.Helper()
-	c := &Chunk{Info: info, Fields: map[string]mapping.FieldCount{}}
+	b := buildChunk(t, m, info, slices.Collect(slices.Chunk(records, max(5, len(records)/8))), len(records)%4 >= 2)
+	switch {
+	case how == interleaved && len(b.segments) > 2:
+		b.merge(t, 0, 2)
+	case how == sealed || how == sparse:
+		b.seal(t)
+	}
+	return b.open(t, deleted, how == sparse)
+}
+
+// builtChunk is a chunk whose segments can still be merged.
+type builtChunk struct {
+	Chunk
+	segments []*segment.Segment
+}
+
+// buildChunk makes a segment of each batch. eager is mapping.Builder.Eager.
+func buildChunk(t cleanTB, m *mapping.Mapping, info Info, batches [][]mapping.Record, eager bool) *builtChunk {
+	t.Helper()
+	c := &builtChunk{Chunk: Chunk{Info: info, Fields: map[string]mapping.FieldCount{}}}
 	c.MinTimestamp, c.MaxTimestamp = 1<<62, -1
 	builder := m.NewBuilder()
-	builder.Eager = len(records)%4 >= 2
-	var segments []*segment.Segment
-	for piece := range slices.Chunk(records, max(5, len(records)/8)) {
-		segments = append(segments, indextest.Segment(t, func(b *writer.Batch) { addRecords(t, b, builder, c, piece) }).Segment)
+	builder.Eager = eager
+	for _, batch := range batches {
+		c.segments = append(c.segments, indextest.Segment(t, func(b *writer.Batch) { addRecords(t, b, builder, &c.Chunk, batch) }).Segment)
 	}
-	switch {
-	case how == interleaved && len(segments) > 2:
-		segments[0] = indextest.Merge(t, []*segment.Segment{segments[0], segments[2]}, nil)
-		segments = slices.Delete(segments, 2, 3)
-	case (how == sealed || how == sparse) && len(segments) > 1:
-		segments = []*segment.Segment{indextest.Merge(t, segments, nil)}
-	}
-	var gone []*roaring.Bitmap
-	for i, s := range segments {
-		gone = append(gone, roaring.New())
-		for _, offset := range deleted {
-			if doc, ok := s.Find(offset); ok {
-				gone[i].Add(doc)
-			}
-		}
-	}
-	c.Snapshot = indextest.Snapshot(t, segments, gone)
 	c.Learned = builder.Learned()
+	records := slices.Concat(batches...)
 	c.Record = func(_ context.Context, offset int64) (*mapping.Record, error) {
 		i, found := slices.BinarySearchFunc(records, offset, func(r mapping.Record, o int64) int { return cmp.Compare(r.Offset, o) })
 		if !found {
@@ -96,10 +98,39 @@ func openRecords(t cleanTB, m *mapping.Mapping, info Info, records []mapping.Rec
 		}
 		return new(records[i]), nil
 	}
-	if how == sparse {
-		makeSparse(t, c)
-	}
 	return c
+}
+
+// merge merges a later segment into an earlier one.
+func (c *builtChunk) merge(t cleanTB, into, from int) {
+	c.segments[into] = indextest.Merge(t, []*segment.Segment{c.segments[into], c.segments[from]}, nil)
+	c.segments = slices.Delete(c.segments, from, from+1)
+}
+
+func (c *builtChunk) seal(t cleanTB) {
+	if len(c.segments) > 1 {
+		c.segments = []*segment.Segment{indextest.Merge(t, c.segments, nil)}
+	}
+}
+
+// open returns the chunk with its present segments. Only a sealed one can be tiered.
+func (c *builtChunk) open(t cleanTB, deleted []int64, tiered bool) *Chunk {
+	t.Helper()
+	var gone []*roaring.Bitmap
+	for i, s := range c.segments {
+		gone = append(gone, roaring.New())
+		for _, offset := range deleted {
+			if doc, ok := s.Find(offset); ok {
+				gone[i].Add(doc)
+			}
+		}
+	}
+	opened := c.Chunk
+	opened.Snapshot = indextest.Snapshot(t, c.segments, gone)
+	if tiered {
+		makeSparse(t, &opened)
+	}
+	return &opened
 }
 
 // addRecords builds the documents of records as package chunk does, and adds their times and fields to c.
@@ -147,19 +178,9 @@ func trySearch(s *dsl.Search, m *mapping.Mapping, chunks ...*Chunk) (*Plan, *Par
 		return nil, nil, err
 	}
 	ctx := context.Background()
-	stats := NewStatistics()
-	if plan.NeedsStatistics() {
-		for _, c := range chunks {
-			one, err := plan.Statistics(ctx, cold(c))
-			if err != nil {
-				return nil, nil, err
-			}
-			sent, err := DecodeStatistics(one.Append(nil))
-			if err != nil || !sent.Equal(one) {
-				return nil, nil, fmt.Errorf("statistics over the wire: %v", err)
-			}
-			stats.Merge(sent)
-		}
+	stats, err := gatherStatistics(ctx, plan, chunks)
+	if err != nil {
+		return nil, nil, err
 	}
 	parts := []*Partial{plan.Nothing()}
 	for _, c := range chunks {
@@ -176,6 +197,76 @@ func trySearch(s *dsl.Search, m *mapping.Mapping, chunks ...*Chunk) (*Plan, *Par
 		}
 		parts = append(parts, part)
 	}
-	found, err := Merge(s, DefaultLimits(), parts...)
-	return plan, found, err
+	return plan, Merge(s, parts...), nil
+}
+
+func gatherStatistics(ctx context.Context, plan *Plan, chunks []*Chunk) (*Statistics, error) {
+	stats := NewStatistics()
+	for i := 0; i < len(chunks) && plan.NeedsStatistics(); i++ {
+		one, err := plan.Statistics(ctx, cold(chunks[i]))
+		if err != nil {
+			return nil, err
+		}
+		sent, err := DecodeStatistics(one.Append(nil))
+		if err != nil || !sent.Equal(one) {
+			return nil, fmt.Errorf("statistics over the wire: %v", err)
+		}
+		stats.Merge(sent)
+	}
+	return stats, nil
+}
+
+// searchAsNode searches the chunks one after the other, as a node does. Each is skipped or narrowed by the result so far.
+// Like a coordinator, it searches again if the terms are in doubt.
+func (w *world) searchAsNode(ctx context.Context, s *dsl.Search, how tuning) (*Partial, error) {
+	limits := DefaultLimits()
+	limits.MaxExpansions = cmp.Or(w.maxExpansions, limits.MaxExpansions)
+	found, err := w.round(ctx, s, how, limits)
+	if err != nil || found.Doubt(s) == nil {
+		return found, err
+	}
+	limits.AllTerms = true
+	return w.round(ctx, s, how, limits)
+}
+
+func (w *world) round(ctx context.Context, s *dsl.Search, how tuning, limits Limits) (*Partial, error) {
+	chunks := w.chunks
+	plan, err := NewPlan(s, "t", w.mapping, limits)
+	if err != nil {
+		return nil, err
+	}
+	plan.tuning = how
+	stats, err := gatherStatistics(ctx, plan, chunks)
+	if err != nil {
+		return nil, err
+	}
+	found, counted := plan.Nothing(), new(plainCounter)
+	for _, c := range chunks {
+		if plan.Prune(c.Info) {
+			continue
+		}
+		if plan.Done(found, c.Info) {
+			found.Stop()
+			continue
+		}
+		own := *cold(c)
+		own.LosesTies, own.Counted = found.WinsTies(c.Info), counted
+		part, err := plan.Run(ctx, &own, stats, found.Last())
+		if err != nil {
+			return nil, err
+		}
+		found = Merge(s, found, part)
+		if err := found.Trim(ctx, s, limits); err != nil {
+			return nil, err
+		}
+	}
+	return DecodePartial(s, DefaultLimits(), found.Append(nil, s))
+}
+
+// plainCounter is a counter for chunks that are searched one after the other.
+type plainCounter int64
+
+func (c *plainCounter) Add(delta int64) int64 {
+	*c += plainCounter(delta)
+	return int64(*c)
 }

@@ -18,6 +18,7 @@ func (s *Shard) purge(set *chunk.Set, l *log.Log) error {
 		return nil
 	}
 	swaps, _ := l.Cleaned()
+	_, removals := l.Purged()
 	// A time slice that began before the swap may have read removed records. Once busy is acquired, it has ended, below
 	// next.
 	s.busy.Lock()
@@ -43,12 +44,20 @@ func (s *Shard) purge(set *chunk.Set, l *log.Log) error {
 		at = end
 	}
 	s.purged = swaps
+	s.removals.Store(removals)
 	return nil
 }
 
 func (s *Shard) needsPurge(l *log.Log) bool {
 	swaps, compacts := l.Cleaned()
-	return swaps != s.purged && (swaps > 0 || compacts)
+	return swaps != s.purged && (swaps > 0 || compacts) || s.mayMissTombstone(l, 0)
+}
+
+// mayMissTombstone reports whether compaction may have removed a tombstone from an offset on, while the index still has the documents
+// that it deleted. Indexing waits there for a purge. Until then the index is visibly behind, so no search takes those for current.
+func (s *Shard) mayMissTombstone(l *log.Log, from int64) bool {
+	below, removals := l.Purged()
+	return from < below && removals != s.removals.Load()
 }
 
 // left lists the offsets that the log has in [from, end), at most about purgeRecords of them.

@@ -54,6 +54,23 @@ func (s *Shard) Cover(view *chunk.View) *Cover {
 	return c
 }
 
+// awaitsUpgrade reports whether searches lack records in tiered storage until the feature level is raised.
+func (s *Shard) awaitsUpgrade() bool {
+	p, ok := s.tiered()
+	if !ok || s.keeper.opt.Upgraded() {
+		return false
+	}
+	a, _ := s.refresh(p) // a later call has the list that this one has to download
+	return a.unreadableIn(chunk.Range{From: p.Head().Start, End: s.index().Start()})
+}
+
+// unreadableIn reports whether a stored chunk of another layout has some of the offsets.
+func (a *archive) unreadableIn(offsets chunk.Range) bool {
+	return slices.ContainsFunc(a.chunks, func(c StoredChunk) bool {
+		return !c.Summary.Readable() && max(c.Summary.Base, offsets.From) < min(c.Summary.End, offsets.End)
+	})
+}
+
 // Downloading returns a channel that is closed once Cover has the newest list of stored chunks, or has failed to get
 // it. It is nil if there is nothing to wait for.
 func (s *Shard) Downloading() <-chan struct{} {

@@ -86,6 +86,11 @@ func TestStoredChunkOfAnotherLayoutStaysUntilTheUpgrade(t *testing.T) {
 	theirs := StoredChunk{chunk.Summary{End: 50, Fingerprint: set.Fingerprint(), Layout: otherLayout}, tier.Chunk{End: 50}}
 	ours := StoredChunk{chunk.Summary{End: 60, Fingerprint: set.Fingerprint(), Layout: ownLayout}, tier.Chunk{End: 60}}
 	a := &archive{chunks: []StoredChunk{theirs}}
+	for onlyTiered, want := range map[chunk.Range]bool{{End: 10}: true, {From: 49, End: 60}: true, {From: 50, End: 60}: false, {}: false} {
+		if a.unreadableIn(onlyTiered) != want || (&archive{chunks: []StoredChunk{ours}}).unreadableIn(onlyTiered) {
+			t.Errorf("whether searches lack some of %v should be %t", onlyTiered, want)
+		}
+	}
 	for _, upgraded := range []bool{false, true} {
 		k := &Keeper{opt: Options{Upgraded: func() bool { return upgraded }}}
 		if rebuilt := a.reach(0, k.stays(set)) == 0; rebuilt != upgraded {

@@ -39,7 +39,7 @@ type feed struct {
 	borders  []int64
 	docs     int
 	bytes    int   // of the documents
-	early    bool  // nothing was indexed, because the last batch must reach the disk first or a download is running
+	early    bool  // nothing was indexed, because the last batch must reach the disk first, or a download or a purge must end
 	newest   int64 // timestamp of the last batch of the log, in ms
 }
 
@@ -66,7 +66,8 @@ func (f *feed) run(s *Shard, set *chunk.Set, p Partition, r chunk.Range, visible
 	}
 	next, err := f.read(p.Replica.Log())
 	s.reads.leave()
-	_, f.early = errors.AsType[*tier.Pending](err)
+	_, downloading := errors.AsType[*tier.Pending](err)
+	f.early = downloading || f.from > set.Start() && s.mayMissTombstone(p.Replica.Log(), f.from) // after the read, which may follow a removal
 	if f.early {
 		return nil
 	} else if err != nil {

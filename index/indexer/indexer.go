@@ -51,8 +51,8 @@ type Options struct {
 	// Waiting returns how long the broker's requests recently waited before being served. It is called once a second.
 	// nil means that they never wait.
 	Waiting func() time.Duration
-	// Allowance is for indexing: the indexes of a tenant in debt fall behind. nil is Unlimited.
-	Allowance Allowance
+	// Quota is for indexing: the indexes of a tenant in debt fall behind. nil is Unlimited.
+	Quota Quota
 	// Budget bounds the memory of indexing, and stops it at the disk reserve. nil means no limit.
 	Budget *budget.Node
 	// MaxUnsealed is the most unsealed chunks that the process has descriptors for. 0 means no limit.
@@ -148,8 +148,8 @@ func New(o Options) (*Keeper, error) {
 	if o.Upgraded == nil {
 		o.Upgraded = func() bool { return true }
 	}
-	if o.Allowance == nil {
-		o.Allowance = Unlimited{}
+	if o.Quota == nil {
+		o.Quota = Unlimited{}
 	}
 	if o.upkeepEvery == 0 {
 		o.upkeepEvery = time.Second

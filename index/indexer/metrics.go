@@ -165,5 +165,8 @@ func (k *Keeper) Inspect(report finding.Report) {
 		if p := s.Partition(); p.Active && (s.Status().Degraded || len(s.index().Missing()) > 0) {
 			report.Add(finding.SearchIncomplete, p.Tenant, p.Topic, "")
 		}
+		if p := s.Partition(); p.Active && s.awaitsUpgrade() {
+			report.Add(finding.SearchNeedsUpgrade, p.Tenant, p.Topic, "")
+		}
 	}
 }

@@ -31,6 +31,7 @@ type Shard struct {
 	archive   atomic.Pointer[archive]         // the newest that was read; nil if the partition is not tiered
 
 	truncations atomic.Int64  // see Truncations
+	removals    atomic.Int64  // the count of log.Purged when the index was last compared with the log, or -1
 	passTurn    chan struct{} // see TakeTurn
 
 	scrubAt time.Time // used only by Keeper.scrub: when the next one is due
@@ -67,6 +68,7 @@ type Shard struct {
 
 func newShard(k *Keeper, p Partition) *Shard {
 	s := &Shard{keeper: k, id: p.ID, partition: p, purged: -1, serial: k.serials.Add(1), passTurn: make(chan struct{}, 1)}
+	s.removals.Store(-1)
 	if o := p.Replica.Offsets(); o.HighWatermark < o.End {
 		s.recovered = o.End
 	}

@@ -77,12 +77,12 @@ func (k *Keeper) takeTurns(ctx context.Context) {
 			continue
 		}
 		used, tenant := k.batchMeter(f), s.Partition().Tenant
-		inDebt := k.opt.Allowance.Debt(tenant) > 0
+		inDebt := k.opt.Quota.Debt(tenant) > 0
 		s.turn(f, used, inDebt)
 		cost := time.Duration(float64(used()) * (1 + background))
 		k.metrics.cpu.Add(cost.Seconds())
 		if !inDebt {
-			k.opt.Allowance.Spend(tenant, cost)
+			k.opt.Quota.Spend(tenant, cost)
 		}
 		k.queue.Charge(tenant, cost, k.opt.Now(), k.cpu.cores())
 	}

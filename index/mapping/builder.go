@@ -442,3 +442,13 @@ func (b *Builder) addDigits(plan int, u uint64, digits int) {
 	b.buf = appendHex(b.buf, u, digits)
 	b.addRange(plan, start)
 }
+
+// Clone returns a copy of r that shares no memory with it.
+func (r *Record) Clone() Record {
+	c := *r
+	c.Key, c.Value, c.Headers = bytes.Clone(r.Key), bytes.Clone(r.Value), slices.Clone(r.Headers)
+	for i, h := range c.Headers {
+		c.Headers[i] = Header{Name: bytes.Clone(h.Name), Value: bytes.Clone(h.Value)}
+	}
+	return c
+}

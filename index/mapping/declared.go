@@ -85,10 +85,27 @@ func (f Field) Declared() (_ Field, ok bool) {
 // declares it so, or it is PATH.text. Only an Extractor can read that Text.
 func (m *Mapping) ResolveText(name string) (Field, bool) {
 	f, ok := m.Resolve(name)
-	if _, isSubfield := m.wordsOf(m.unaliased(name)); f.Words() && (isSubfield || m.config.declarations.kind(f.Path) == Text) {
+	if _, isSubfield := m.wordsOf(m.Unaliased(name)); f.Words() && (isSubfield || m.config.declarations.kind(f.Path) == Text) {
 		f = Field{Path: f.Path, Kind: Text, Analyzer: DefaultAnalyzer, View: declaredView}
 	}
 	return f, ok
+}
+
+// DeclaredTexts returns the texts of a small search.mapping as they are listed once a record has them. A large one declares far more
+// fields than a topic uses, so it has none.
+func (m *Mapping) DeclaredTexts() (texts []Field) {
+	const small = 500
+	d := m.config.declarations
+	if d == nil || len(d.kinds) > small {
+		return nil
+	}
+	for path, kind := range d.kinds {
+		if _, isSubfield := m.wordsOf(path); kind == Text && !isSubfield {
+			f, _ := m.Summary(Field{Path: path, Kind: Dynamic})
+			texts = append(texts, f)
+		}
+	}
+	return texts
 }
 
 // asLearned is how a chunk lists a declared field.

@@ -151,7 +151,7 @@ const keywordSuffix = ".keyword"
 // Field returns the field of that name if it is mapped, learned or built in. level.keyword is the same as level, unless
 // that is a Text. With search.headers, every _header.NAME is a field, even one that was never seen.
 func (m *Mapping) Field(path string) (Field, bool) {
-	path = m.unaliased(path)
+	path = m.Unaliased(path)
 	if f, ok := m.wordsOf(path); ok {
 		return f, true
 	}
@@ -176,7 +176,7 @@ func (m *Mapping) field(path string) (Field, bool) {
 // Resolve returns the field that a search of that name reads. Unlike Field, it does not depend on what was learned:
 // any JSON path that is not mapped is a Dynamic field.
 func (m *Mapping) Resolve(name string) (Field, bool) {
-	name = m.unaliased(name)
+	name = m.Unaliased(name)
 	if f, ok := m.wordsOf(name); ok {
 		return Field{Path: f.Path, Kind: Dynamic}, m.config.hasFields()
 	}

@@ -59,8 +59,8 @@ func parseRule(entry string) (r rule, isRule bool, err error) {
 	return r, true, err
 }
 
-// unaliased returns the name of the field that a name stands for.
-func (m *Mapping) unaliased(name string) string {
+// Unaliased returns the name of the field that a name stands for.
+func (m *Mapping) Unaliased(name string) string {
 	for _, r := range m.config.rules {
 		if r.target != "" && r.name == name {
 			return r.target
@@ -103,7 +103,7 @@ func (c Config) ForTopic(name string) Config {
 // Unsupported returns the path and the type of the field that a name stands for or lies in, if Chronik does not implement
 // that type. kind is empty otherwise.
 func (m *Mapping) Unsupported(name string) (path, kind string) {
-	name = m.unaliased(name)
+	name = m.Unaliased(name)
 	for _, r := range m.config.rules {
 		if r.foreign != "" && (name == r.name || r.foreign == "nested" && isBelow(name, r.name)) {
 			return r.name, r.foreign
@@ -113,7 +113,7 @@ func (m *Mapping) Unsupported(name string) (path, kind string) {
 }
 
 // Constant returns the value that a field has in the records that lack it, or "".
-func (m *Mapping) Constant(name string) string { return m.ruleFor(m.unaliased(name)).constant }
+func (m *Mapping) Constant(name string) string { return m.ruleFor(m.Unaliased(name)).constant }
 
 func isBelow(path, object string) bool {
 	return len(path) > len(object) && path[len(object)] == '.' && path[:len(object)] == object
@@ -127,7 +127,7 @@ func (c *Config) isDisabled(path string) bool {
 // IsKeyword reports whether a pattern in search.fields makes searches compare the strings of an unmapped field as a
 // whole.
 func (m *Mapping) IsKeyword(name string) bool {
-	name = m.unaliased(name)
+	name = m.Unaliased(name)
 	_, words := m.wordsOf(name)
 	return !words && m.matchesKeyword(name)
 }

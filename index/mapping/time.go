@@ -1,7 +1,6 @@
 package mapping
 
 import (
-	"math"
 	"strconv"
 	"strings"
 	"time"
@@ -73,14 +72,6 @@ type TimeSpan struct {
 	Known bool  `json:"known"`
 	Min   int64 `json:"min"`
 	Max   int64 `json:"max"`
-}
-
-// Doubted returns what is left of the span of @timestamp if its records are read with another Config.TimeForm. An event comes
-// before its record, apart from a missing time zone. So alerts do not wait until old records are indexed again.
-func (s TimeSpan) Doubted(maxTimestamp int64) TimeSpan {
-	const zones = 24 * time.Hour
-	latest := min(max(s.Max, maxTimestamp), math.MaxInt64-zones.Milliseconds())
-	return TimeSpan{s.Known, math.MinInt64, latest + zones.Milliseconds()}
 }
 
 // Add widens s to include a time.

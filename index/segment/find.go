@@ -58,7 +58,8 @@ func (r *packedRun) findAny(set []uint8) (matches uint64) {
 	set = set[r.least:][:1<<r.width]
 	data, width, mask := r.data, r.width%64, uint64(len(set)-1)
 	_ = set[mask] // the only bounds check
-	if 4*width > maxWidth {
+	// The loop below counts bits, and equal numbers have none.
+	if width == 0 || 4*width > maxWidth {
 		for i := range r.length {
 			matches |= uint64(set[r.word(i)&mask]) << (i % 64)
 		}

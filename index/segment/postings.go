@@ -294,7 +294,8 @@ func (p *Postings) ReadCounts(n int, to *Counts) {
 	l.lengths.numbers.gather(p.Docs[:n], l.part.first, to.Lengths[:n])
 }
 
-// Skip lets Next skip documents below target, though possibly not all of them.
+// Skip lets Next skip documents below target, though possibly not all of them. The caller must ignore those that
+// remain, because their frequencies may be incomplete.
 func (p *Postings) Skip(target uint64) error {
 	for len(p.lists) > 0 && uint64(p.lists[0].part.first)+uint64(p.lists[0].part.docs) <= target {
 		p.lists = p.lists[1:]

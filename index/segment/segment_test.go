@@ -2,12 +2,9 @@ package segment_test
 
 import (
 	"encoding/json"
-	"fmt"
-	"slices"
 	"strings"
 	"testing"
 
-	"github.com/RoaringBitmap/roaring/v2"
 	"pgregory.net/rapid"
 
 	"github.com/chronik-stream/chronik/index/mapping"
@@ -37,22 +34,6 @@ func written(t rapid.TB, first int, values []map[string]any) *segment.Memory {
 	})
 }
 
-// long is enough documents for lists of several blocks, with frequencies of many sizes.
-func long(t rapid.TB, first int) *segment.Segment {
-	var values []map[string]any
-	for i := range 6000 {
-		v := map[string]any{"text": fmt.Sprintf("all %d", i%1500), "said": "all of them " + strings.Repeat("again ", i%3+i%100/99*200)}
-		if i < 1000 || i > 3500 {
-			v["tag"], v["n"] = fmt.Sprint(i%3), i%700
-		}
-		if i%2 == 0 {
-			v["text"] = fmt.Sprintf("all even %d", i%1500)
-		}
-		values = append(values, v)
-	}
-	return written(t, first, values).Segment
-}
-
 // Walk takes a shorter way through the dictionary than Terms, for entries of every form.
 func TestWalkFindsWhatTermsFinds(t *testing.T) {
 	part := rapid.SampledFrom([]string{
@@ -80,61 +61,4 @@ func TestWalkFindsWhatTermsFinds(t *testing.T) {
 			}
 		}
 	})
-}
-
-// Skip never skips a document at or after its target, and each document keeps its own frequency.
-func TestSkip(t *testing.T) {
-	s := indextest.Snapshot(t, []*segment.Segment{long(t, 0), long(t, 6000)}, []*roaring.Bitmap{nil, roaring.BitmapOf(5, 4000)})
-	type posting struct{ doc, freq, length uint32 }
-	open := func(t rapid.TB, term string) *segment.Postings {
-		p, err := s.Postings("said", []byte(term))
-		if err != nil {
-			t.Fatal(err)
-		}
-		return p
-	}
-	read := func(t rapid.TB, p *segment.Postings) (found []posting) {
-		n, err := p.Next()
-		if err != nil {
-			t.Fatal(err)
-		}
-		for i := range n {
-			found = append(found, posting{p.Docs[i], p.Freq(i), p.Length(i)})
-		}
-		return found
-	}
-	for _, term := range []string{"all", "again", "nowhere"} {
-		var want []posting
-		for p := open(t, term); ; {
-			block := read(t, p)
-			if len(block) == 0 {
-				break
-			}
-			want = append(want, block...)
-		}
-		rapid.Check(t, func(t *rapid.T) {
-			p, rest := open(t, term), want
-			for target := uint32(0); len(rest) > 0; {
-				target += uint32(rapid.SampledFrom([]int{1, 3, 100, 2000, 7000}).Draw(t, "step"))
-				if err := p.Skip(uint64(target)); err != nil {
-					t.Fatal(err)
-				}
-				block := read(t, p)
-				for len(rest) > 0 && (len(block) == 0 || rest[0].doc < block[0].doc) {
-					if rest[0].doc >= target {
-						t.Fatalf("skipping to %d left out %d", target, rest[0].doc)
-					}
-					rest = rest[1:]
-				}
-				if len(block) == 0 {
-					return
-				}
-				if !slices.Equal(block, rest[:len(block)]) {
-					t.Fatalf("after skipping to %d there is %v, not %v", target, block, rest[:len(block)])
-				}
-				target = max(target, block[len(block)-1].doc)
-				rest = rest[len(block):]
-			}
-		})
-	}
 }

@@ -1,10 +1,8 @@
 package backup
 
 import (
-	"fmt"
 	"os"
 	"path/filepath"
-	"strings"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -17,7 +15,7 @@ import (
 func TestStoreOfThePreviousRelease(t *testing.T) {
 	previous, current := os.Getenv("CHRONIK_PREVIOUS"), binary
 	if previous == "" {
-		t.Skip("run `make store-upgrade-test`")
+		t.Skip("run `make upgrade-test`")
 	}
 	defer func() { binary = current }()
 	store, dir := t.TempDir(), filepath.Join(t.TempDir(), "data")
@@ -36,16 +34,7 @@ func TestStoreOfThePreviousRelease(t *testing.T) {
 		written += each
 		s.awaitTiered(client, "logs", int64(written))
 		s.expectLines("logs", written)
-		if binary == previous {
-			s.awaitCount(1, "logs", written)
-		} else { // the stored index chunks have another layout, and the previous release still needs them
-			s.eventually(func() error {
-				if _, err := s.search(1, "logs", `{}`); !strings.Contains(fmt.Sprint(err), "chronik cluster upgrade") {
-					return fmt.Errorf("the search does not say what it lacks: %v", err)
-				}
-				return nil
-			})
-		}
+		s.awaitCount(1, "logs", written)
 		s.run("chronik backup now", "chronik backup verify")
 	}
 	restore := func(release string) {

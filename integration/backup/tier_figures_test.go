@@ -84,7 +84,7 @@ func (b *slowBucket) serve(t *testing.T, address string) (location string) {
 
 // TestTieredFigures prints what docs/operate/tiered-storage.md reports. It fails only if a result is wrong.
 func TestTieredFigures(t *testing.T) {
-	testutil.SkipUnlessFull(t, "bench-tier")
+	testutil.SkipUnlessFull(t, "test-full")
 	t.Setenv("AWS_ACCESS_KEY_ID", accessKey)
 	t.Setenv("AWS_SECRET_ACCESS_KEY", secretKey)
 	for name, measure := range map[string]func(*site, *kgo.Client, *slowBucket){

@@ -27,17 +27,21 @@ func TestTieredOffsetsOfManyPartitions(t *testing.T) {
 		records = append(records, &kgo.Record{Topic: "wide", Partition: int32(p), Timestamp: firstTime.Add(time.Duration(offset-p) * time.Second)})
 	}
 	testutil.Must(t, client.ProduceSync(s.bounded(), records...).FirstErr())
-	expect := func(ts int64, want func(partition int32) int64) error {
-		listed, err := kadm.NewClient(client).ListOffsetsAfterMilli(s.bounded(), ts, "wide")
+	adm := kadm.NewClient(client)
+	expect := func(listed kadm.ListedOffsets, err error, want func(partition int32) int64) error {
 		for p := range int32(partitions) {
 			if got := listed["wide"][p]; err != nil || got.Err != nil || got.Offset != want(p) {
-				return fmt.Errorf("partition %d at %d: %+v, %v; want offset %d", p, ts, got, err, want(p))
+				return fmt.Errorf("partition %d: %+v, %v; want offset %d", p, got, err, want(p))
 			}
 		}
 		return nil
 	}
-	s.eventually(func() error { return expect(-4, func(int32) int64 { return each }) }) // nothing is local
-	testutil.Must(t, expect(firstTime.UnixMilli(), func(p int32) int64 { return int64(p) }))
+	s.eventually(func() error { // nothing is local
+		starts, err := adm.ListLocalLogStartOffsets(s.bounded(), "wide")
+		return expect(starts, err, func(int32) int64 { return each })
+	})
+	listed, err := adm.ListOffsetsAfterMilli(s.bounded(), firstTime.UnixMilli(), "wide")
+	testutil.Must(t, expect(listed, err, func(p int32) int64 { return int64(p) }))
 }
 
 func TestTieredDocumentCountAfterDeleteRecords(t *testing.T) {

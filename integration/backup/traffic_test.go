@@ -32,7 +32,7 @@ func (s *site) fillTiered(topic string, partitions, each, recordBytes int) {
 	s.run("chronik topic alter " + topic + " --set remote.storage.enable=true --set local.retention.bytes=0 --set file.delete.delay.ms=0")
 	testutil.Eventually(s.t, 10*time.Minute, "not everything is tiered", func() bool {
 		time.Sleep(time.Second)
-		starts, err := kadm.NewClient(client).ListOffsetsAfterMilli(s.bounded(), -4, topic)
+		starts, err := kadm.NewClient(client).ListLocalLogStartOffsets(s.bounded(), topic)
 		left := partitions
 		starts.Each(func(o kadm.ListedOffset) {
 			if o.Offset == int64(each) {

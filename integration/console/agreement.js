@@ -4,12 +4,15 @@ const { readFileSync } = require("node:fs");
 const { setTimeout: sleep } = require("node:timers/promises");
 const { eventually, press, produce, submit } = require("./helpers");
 
-/** Sends about 40 lines a second while run runs. A line that a failover rejects is left out. */
+/**
+ * Sends about 40 lines a second while run runs. A line that a failover rejects is left out. Every ninth is an error, so a
+ * tail of those that begins within 45 s of its search skips none.
+ */
 async function withLinesArriving(topic, partitions, run) {
   let running = true;
   const sending = (async () => {
     for (let n = 0; running; n++) {
-      const value = JSON.stringify({ level: n % 3 ? "info" : "error", message: `line ${n}` });
+      const value = JSON.stringify({ level: n % 9 ? "info" : "error", message: `line ${n}` });
       await Promise.all([produce(topic, n % partitions, [{ value }]).catch(() => {}), sleep(25)]);
     }
   })();

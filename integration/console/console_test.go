@@ -232,7 +232,7 @@ func failThreeJobs(c *cluster, client *kgo.Client, root []kgo.Opt) {
 
 func TestPictures(t *testing.T) {
 	if os.Getenv("CHRONIK_PICTURES") == "" {
-		t.Skip("make console-pictures runs it")
+		t.Skip("set CHRONIK_PICTURES to a directory")
 	}
 	c := start(t)
 	c.enforce()
@@ -241,7 +241,7 @@ func TestPictures(t *testing.T) {
 
 // startTimed returns a cluster for a measurement, and a client of it.
 func startTimed(t *testing.T) (*cluster, *kgo.Client) {
-	testutil.SkipUnlessFull(t, "bench-console")
+	testutil.SkipUnlessFull(t, "test-full")
 	c := start(t)
 	client, err := kgo.NewClient(kgo.SeedBrokers(c.Bootstrap()...))
 	must(t, err)

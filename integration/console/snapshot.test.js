@@ -65,16 +65,17 @@ browserTest("the count, the rows, the export and a link agree while lines arrive
 });
 
 browserTest("a time range does not move on after the search, in the query either", "root", async (page) => {
+  const began = Date.now();
   await load(
     "aging",
-    lines(41, (n) => at(Date.now() - (n === 0 ? 0 : 290_000))),
+    lines(41, (n) => at(began - (n === 0 ? 0 : 290_000))),
   );
   await page.clock.install();
   for (const params of ["from=-5m", "q=@timestamp:>now-5m+"]) {
-    await page.clock.setSystemTime(Date.now());
+    await page.clock.setSystemTime(began + 1);
     await page.goto(`search?topic=aging&${params}`);
     await counts(page, 41);
-    await page.clock.setSystemTime(Date.now() + 17_000);
+    await page.clock.setSystemTime(began + 17_000);
     assert.equal(await agreedCount(page), 41);
   }
 });

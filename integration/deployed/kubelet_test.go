@@ -200,10 +200,10 @@ exec nsenter --net=$ns/net --mount=$ns/mnt --pid=$ns/pid_for_children \
 	}
 }
 
-// TestLab is `make kube-lab`: a cluster for manual use.
-func TestLab(t *testing.T) {
+// TestKubeLab keeps a cluster up for manual use.
+func TestKubeLab(t *testing.T) {
 	if *keep == 0 {
-		t.Skip("make kube-lab runs it")
+		t.Skip("run `make kube-test ONLY=Lab KEEP=30m`")
 	}
 	onKubernetes(t, *labHosts, func(k *kube) { k.stayUp(t) })
 }

@@ -24,7 +24,7 @@ import (
 // whether a higher one is pending.
 type origin struct{ commit, level string }
 
-var previous = origin{"48af009f", "6 True"} // 0.5
+var previous = origin{"959efd17", "7 True"} // 0.6
 
 func scenario(t *testing.T, hosts int, run func(*operated, *testing.T)) {
 	withOperator(t, hosts, func(o *operated) {
@@ -240,7 +240,7 @@ func (o *operated) upgrade(t *testing.T, from origin) {
 		same(t, "version", sh(t, versions), sh(t, `chronik version`))
 		same(t, "feature level, and whether an upgrade is pending", status(t, ".featureLevel")+" "+status(t, pending), from.level)
 		change(t, `{upgrade: auto}`)
-		same(t, "the same with upgrade: auto", status(t, ".featureLevel")+" "+status(t, pending), "7 False")
+		same(t, "the same with upgrade: auto", status(t, ".featureLevel")+" "+status(t, pending), "8 False")
 		healthy(t, 3)
 	}, o.login...)
 	same(t, "containers that stopped", fmt.Sprint(o.cleanExits(t)), "3")

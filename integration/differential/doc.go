@@ -8,7 +8,7 @@
 // Where docs/migrate/elasticsearch.md lists a difference, OpenSearch gets the search that has Chronik's meaning, or the generator
 // avoids the case. Percentiles are estimates on both sides, so Chronik's are checked against the exact values. Each search
 // must also give the same result with five partitions and shuffled records, with search.max.fields=2, and with
-// search.fields=_value:text. make test-search runs a short version of that part.
+// search.fields=_value:text. make integration runs a short version of that part.
 //
 //	CHRONIK_SEED                               the seed of the first data set; a failure prints it
 //	DIFFERENTIALFLAGS='-sets 1 -searches 200'  a shorter run

@@ -31,6 +31,7 @@ var drills = map[string]drill{
 	"ChronikBelowMinISR":          {fault: killWith("1,3"), shows: `(?s)1 under min.insync.replicas.*"orders"`},
 	"ChronikNoController":         {fault: loseMajority, shows: `"controller":-1`},
 	"ChronikUnderReplicated":      {fault: cutOff, shows: `(?s)1 under-replicated.*"orders"`, byHand: func(s *site) { s.Links().Heal() }},
+	"ChronikLinkBroken":           {fault: cutLink, shows: `the link between nodes \d and \d is broken`, byHand: func(s *site) { s.Links().Heal() }},
 	"ChronikDirectoryFailed":      {fault: turnReadOnly, shows: `read-only file system`, byHand: func(s *site) { must(s.t, fleet.Unmount(s.replica())) }},
 	"ChronikDiskFull":             {diskBytes: smallDisk, fault: fillDisk, shows: `(?s) (9\d|100)%.*orders-0`},
 	"ChronikDiskFillsUp":          {diskBytes: smallDisk, warns: true, fault: fillSlowly, shows: `(?s) [6-9]\d%.*orders-0`},
@@ -78,6 +79,8 @@ func cutOff(s *site) {
 		s.Links().SetBoth(n.ID, s.victim.ID, fleet.Condition{Cut: true})
 	}
 }
+
+func cutLink(s *site) { s.Links().SetBoth(2, s.victim.ID, fleet.Condition{Cut: true}) }
 
 // turnReadOnly makes one directory read-only, as Linux does to a file system with errors. The next segment cannot be
 // created.

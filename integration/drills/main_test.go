@@ -1,5 +1,5 @@
 // Package drills tests the alerts, dashboards and runbooks of deploy/observe with a real Prometheus on live clusters.
-// The drills need root and a few minutes: `make drills`. The other tests are part of `make test-deploy`.
+// The drills need root and a few minutes: `make drills`. The other tests are part of `make integration`.
 package drills
 
 import (

@@ -72,6 +72,7 @@ var ruleCases = map[string][]ruleCase{
 	"ChronikPartitionsOffline": ofCluster("chronik_cluster_offline_partitions", 1),
 	"ChronikBelowMinISR":       ofCluster("chronik_cluster_under_min_isr_partitions", 2),
 	"ChronikUnderReplicated":   ofCluster("chronik_cluster_under_replicated_partitions", 15),
+	"ChronikLinkBroken":        above0("chronik_cluster_broken_links", 2),
 	"ChronikDirectoryFailed":   above0("chronik_log_dir_failed", 0),
 	"ChronikDiskFull":          above0("chronik_log_disk_full", 0),
 	"ChronikRecordsMissing":    above0("chronik_broker_incomplete_partitions", 0),

@@ -80,7 +80,17 @@ func differs[T any](what string, want, got T) error {
 	if reflect.DeepEqual(want, got) {
 		return nil
 	}
-	return fmt.Errorf("%s (-want +got):\n%.3000s", what, cmp.Diff(want, got))
+	return difference{what, want, got}
+}
+
+// difference is an error that compares only when it is shown. For whole topics that takes longer than a test waits for the copy.
+type difference struct {
+	what      string
+	want, got any
+}
+
+func (d difference) Error() string {
+	return fmt.Sprintf("%s (-want +got):\n%.3000s", d.what, cmp.Diff(d.want, d.got))
 }
 
 // writeFile replaces a file in the directory of sources atomically.

@@ -70,7 +70,7 @@ func atExit(stop func() error) {
 
 func onlyInFullRun(t *testing.T) {
 	t.Helper()
-	testutil.SkipUnlessFull(t, "mirror-test")
+	testutil.SkipUnlessFull(t, "test-full")
 }
 
 // target is the cluster with the mirror topics.

@@ -229,7 +229,7 @@ func TestClientsSurviveAKilledNode(t *testing.T) {
 
 // TestKafkaTools runs each command of kafka-share-groups.sh, and the performance tool.
 func TestKafkaTools(t *testing.T) {
-	testutil.SkipUnlessFull(t, "queue-test")
+	testutil.SkipUnlessFull(t, "test-full")
 	s := startSecured(t)
 	s.configure("work-tools")
 	expect := func(user, class, args, pattern string) {

@@ -53,11 +53,7 @@ func rollBackDuringRebuild(t *testing.T, previous, current string) {
 	s.await(func() error { return s.findsAll(n, lines) })
 	must(t, s.try(n, "", "topic", "alter", "logs", "--set", "search.start=latest")) // a new index would be empty
 
-	crash := func() error { // the previous release opens the metadata only after a graceful shutdown
-		restart(n.Kill, current)
-		return graceful()
-	}
-	for _, stop := range []func() error{graceful, crash} {
+	for _, stop := range []func() error{graceful, n.Kill} {
 		indexWith(1)
 		must(t, graceful())
 		indextest.Relabel(t, filepath.Join(n.DataDir, "index"))

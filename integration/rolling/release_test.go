@@ -20,6 +20,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
 	"github.com/chronik-stream/chronik/integration/fleet"
+	"github.com/chronik-stream/chronik/internal/testkit/testutil"
 )
 
 const gossipKey = "--gossip-key=YWFhYWFhYWFhYWFhYWFhYQ=="
@@ -101,27 +102,27 @@ func TestUpgradeAndRollback(t *testing.T) {
 			replace(n, binary, false)
 		}
 	}
-	expectKeyless := func(want bool) {
+	expectKeyRequired := func() {
 		for _, n := range s.Nodes() {
 			s.await(func() error {
 				admits, err := fleet.AdmitsPeerWithoutKey(n.Peer)
-				if err == nil && admits != want {
-					err = fmt.Errorf("node %d admits a peer without the key: %v", n.ID, admits)
+				if err == nil && admits {
+					err = fmt.Errorf("node %d admits a peer without the key", n.ID)
 				}
 				return err
 			})
 		}
 	}
 	steps := []func(){
-		func() { replace(s.Node(2), current, true) }, // a new directory among nodes that prove no key
+		func() { replace(s.Node(2), current, true) }, // a new directory among nodes of the previous release
 		func() { roll(current) },
-		func() { expectKeyless(true) },
+		expectKeyRequired,
 		func() { roll(previous) },
 		func() { roll(current) },
 		func() { must(t, s.try(s.Node(1), "", "cluster", "upgrade", "--yes")) },
-		func() { expectKeyless(false) },
+		expectKeyRequired,
 		func() { roll(current) },
-		func() { expectKeyless(false) },
+		expectKeyRequired,
 	}
 	r, err := Measure(s.ctx, s.Bootstrap(), len(steps), func(step int) error {
 		steps[step]()
@@ -136,9 +137,7 @@ func TestUpgradeAndRollback(t *testing.T) {
 
 // TestFifteenNodes kills the controller and another voter under load. The topic has the replicas with which it survives any two.
 func TestFifteenNodes(t *testing.T) {
-	if os.Getenv("CHRONIK_FULL") == "" {
-		t.Skip("run `make scale-test`")
-	}
+	testutil.SkipUnlessFull(t, "test-full")
 	const size, founders, perPhase = 15, 5, 20_000
 	binary, err := fleet.Build(t.Context(), "../..", t.TempDir())
 	must(t, err)

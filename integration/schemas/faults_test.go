@@ -143,7 +143,7 @@ func (c *cluster) fault(kill, controller bool) {
 
 // TestTimings measures registration and lookups. The clients share the machine with the three nodes.
 func TestTimings(t *testing.T) {
-	testutil.SkipUnlessFull(t, "schema-test")
+	testutil.SkipUnlessFull(t, "test-full")
 	c := start(t, true)
 	client, fields := c.registry(2), `{"name":"a","type":"string"}`
 	must(t, client.SetCompatibility(c.ctx, sr.SetCompatibility{Level: sr.CompatFullTransitive})[0].Err)

@@ -83,7 +83,7 @@ func sales(t *testing.T, count int) map[string][][]byte {
 // TestTimingsOfIndexing compares the CPU time that a new node takes to store and index the same records as plain JSON,
 // as Avro and as Protobuf. The formats take turns, and the median of each counts.
 func TestTimingsOfIndexing(t *testing.T) {
-	testutil.SkipUnlessFull(t, "schema-test")
+	testutil.SkipUnlessFull(t, "test-full")
 	const count, rounds, bar = 100_000, 7, 1.15
 	binary := build(t)
 	payloads, seconds := sales(t, count), map[string][]float64{}

@@ -1,5 +1,5 @@
 // Package schemaregistry tests the schema registry on three real nodes: with Confluent's serializers, against a scan through
-// the reference libraries, and under faults. Run it with make schema-test.
+// the reference libraries, and under faults. make test-full adds the slow tests.
 package schemas
 
 import (

@@ -45,6 +45,7 @@ var javaCalls = []javaCall{
 	{"GET /_cat/templates/l?format=json", "", "cat.TemplatesResponse", ""},
 	{"PUT /t", "", "indices.CreateIndexResponse", ""},
 	{"PUT /t/_mapping", `{"properties":{"n":{"type":"long"}}}`, "indices.PutMappingResponse", ""},
+	{"PUT /t/_settings", `{"refresh_interval":"5s"}`, "indices.PutIndicesSettingsResponse", ""},
 	{"PUT /_data_stream/s", "", "indices.CreateDataStreamResponse", ""},
 	{"GET /_data_stream/s", "", "indices.GetDataStreamResponse", ""},
 	{"POST /t/_bulk?refresh", ndjson(`{"index":{}}`, `{"host":"a","n":1,"x":"y"}`, `{"index":{}}`, `{`, `{"delete":{"_id":"1"}}`), "core.BulkResponse", ""},

@@ -194,11 +194,11 @@ func (l *Leader) counts(id int32) bool {
 // Broker returns a broker's epoch, and whether it is active in the metadata and may therefore be in the ISR.
 type Broker func(id int32) (epoch BrokerEpoch, active bool)
 
-// Propose returns the ISR change that is due, if any. It removes followers that have lagged for longer than lag, and
-// adds those that may join (mayJoin). From this point, before anything is sent, the high watermark waits for both the
+// Propose returns the ISR change that is due, if any. It removes followers that have lagged for longer than their lag
+// allows, and adds those that may join (mayJoin). From this point, before anything is sent, the high watermark waits for both the
 // old and the new members. At most one proposal is in flight, until Adopt ends it. A rejected proposal is followed by
 // its withdrawal.
-func (l *Leader) Propose(end int64, now time.Time, lag time.Duration, broker Broker) (Change, bool) {
+func (l *Leader) Propose(end int64, now time.Time, lag func(follower int32) time.Duration, broker Broker) (Change, bool) {
 	switch {
 	case l.refused:
 		return l.withdraw(broker)
@@ -216,7 +216,7 @@ func (l *Leader) Propose(end int64, now time.Time, lag time.Duration, broker Bro
 			continue
 		case member && !active:
 			return Change{}, false // it is about to be fenced out of the ISR, which changes the epoch
-		case l.followers[id].lags(end, now, lag): // also if it reaches the high watermark, which does not advance below min
+		case l.followers[id].lags(end, now, lag(id)): // also if it reaches the high watermark, which does not advance below min
 			continue
 		case !member && !l.mayJoin(id, epoch, active):
 			continue

@@ -68,7 +68,7 @@ func TestARejectedProposalCounts(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	change, due := l.Propose(0, now, time.Second, active)
+	change, due := l.Propose(0, now, always(time.Second), active)
 	if !due || len(change.ISR) != 3 {
 		t.Fatalf("proposed %+v, %v", change, due)
 	}
@@ -79,7 +79,7 @@ func TestARejectedProposalCounts(t *testing.T) {
 	if l.Advance(7) {
 		t.Errorf("the high watermark rose to %d, and 3 may be in sync any moment", l.HighWatermark())
 	}
-	withdrawal, due := l.Propose(7, now, time.Second, active)
+	withdrawal, due := l.Propose(7, now, always(time.Second), active)
 	if !due || len(withdrawal.ISR) != 2 || withdrawal.PartitionEpoch != 5 {
 		t.Fatalf("withdrawn with %+v, %v", withdrawal, due)
 	}
@@ -102,8 +102,12 @@ func TestStuckFollowerStaysOut(t *testing.T) {
 		if err := l.Fetched(&Fetch{Replica: 2, From: from, Now: now}, 9); err != nil {
 			t.Fatal(err)
 		}
-		if _, joins := l.Propose(9, now, lag, active); joins != (from == 9) {
+		if _, joins := l.Propose(9, now, always(lag), active); joins != (from == 9) {
 			t.Errorf("at offset %d of 9 it joins: %v", from, joins)
 		}
 	}
+}
+
+func always(lag time.Duration) func(int32) time.Duration {
+	return func(int32) time.Duration { return lag }
 }

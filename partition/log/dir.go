@@ -107,6 +107,7 @@ type Dir struct {
 	options  DirOptions
 	path     string
 	fs       vfs.FS
+	freeing  vfs.FS // fs for the changes that lead to more free space, which may use the ballast
 	now      func() time.Time
 	logger   *slog.Logger
 	metrics  *metrics
@@ -268,7 +269,8 @@ func (d *Dir) Close() error {
 	var unfinished atomic.Bool // some log is synced, but will need recovery at the next start
 	for _, l := range d.openLogs() {
 		work.Go(func() error {
-			if l.Failed() == nil && l.recovery.Load() < l.end.Load() && !d.maySnapshot() {
+			ragged := l.cutFailedWrite() != nil
+			if l.Failed() == nil && (ragged || l.recovery.Load() < l.end.Load() && !d.maySnapshot()) {
 				unfinished.Store(true)
 				return errors.Join(l.Sync(), l.close(false))
 			}

@@ -157,10 +157,12 @@ func (d *Dir) writeCheckpoints(names ...string) error {
 		if !c.added.exists && maps.Equal(offsets, c.written) {
 			continue
 		}
+		fsys := d.fs
 		if name == logStartFile {
 			d.options.Ballast.ReleaseForDeletion(0)
+			fsys = d.freeing
 		}
-		err := writeCheckpoint(d.fs, c.path, offsets)
+		err := writeCheckpoint(fsys, c.path, offsets)
 		if err == nil {
 			err = d.removeNew(c)
 		}

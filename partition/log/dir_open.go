@@ -49,6 +49,7 @@ func OpenDir(o DirOptions) (*Dir, error) {
 		damaged:    map[string]Ident{},
 	}
 	d.fs = vfs.Patient{FS: o.FS, Relieve: d.files.relieve}
+	d.freeing = o.Ballast.Freeing(d.fs)
 	d.files.fs, d.files.most = d.fs, o.MaxUsedFiles
 	d.journal = newJournal(d, o.JournalBytes)
 	d.elapsed = func() time.Duration { return d.now().Sub(d.started) }

@@ -157,7 +157,7 @@ func (d *Dir) moveAway(path, kind string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	if err := d.fs.Rename(path, to); err != nil {
+	if err := d.freeing.Rename(path, to); err != nil {
 		if errors.Is(err, fs.ErrNotExist) {
 			return "", err
 		}

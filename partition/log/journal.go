@@ -75,7 +75,7 @@ func newJournal(d *Dir, size int64) *journal {
 }
 
 // run creates the files when they are first needed, and frees the inactive one while the other fills, until ctx ends.
-// Every minute it frees both, which keeps replays short and releases the space of deleted segments.
+// Every minute it frees both, which keeps replays short.
 func (j *journal) run(ctx context.Context) {
 	minute := time.NewTicker(time.Minute)
 	defer minute.Stop()
@@ -192,10 +192,7 @@ func (l *Log) takeTail(most int64) (t logTail, ok bool) {
 	if err != nil {
 		return t, false
 	}
-	if s.pinned {
-		s.pinned = false
-		s.file.release()
-	}
+	s.unpin()
 	l.unflushed = 0
 	return t, true
 }
@@ -340,10 +337,22 @@ func (j *journal) forget(l *Log, segments []*segment) error {
 	if err := j.writeLocked(); err != nil {
 		return err
 	}
+	j.releaseAllLocked(segments)
+	return nil
+}
+
+// release closes the files of segments that retention has deleted, whose space is free only then. A replay skips them anyway.
+func (j *journal) release(deleted []*segment) {
+	held := j.heldOf(deleted)
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	j.releaseAllLocked(held)
+}
+
+func (j *journal) releaseAllLocked(segments []*segment) {
 	for file := range j.files {
 		j.releaseLocked(file, func(s *segment) bool { return slices.Contains(segments, s) })
 	}
-	return nil
 }
 
 func (j *journal) heldOf(segments []*segment) []*segment {

@@ -308,8 +308,10 @@ func (w *rewriter) write(e journalEntry) error {
 		w.order = append(w.order, h)
 	}
 	w.bytes += int64(len(e.data))
-	_, err = f.WriteAt(e.data, e.pos)
-	return err
+	return w.dir.options.Ballast.Insist(func() error { // on btrfs, even overwriting needs space
+		_, err := f.WriteAt(e.data, e.pos)
+		return err
+	})
 }
 
 func (w *rewriter) sync() error {

@@ -252,6 +252,31 @@ func TestJournalLeavesCompactedSegmentsAlone(t *testing.T) {
 	}
 }
 
+// TestJournalKeepsNoDeletedSegmentOpen: the space of a file is free only once it is closed.
+func TestJournalKeepsNoDeletedSegmentOpen(t *testing.T) {
+	c := openCompacted(t, testMem(t))
+	must(t, c.dir.journal.create())
+	c.commit = func() {
+		if c.dir.journal.commit([]*Log{c.log}) == 0 {
+			must(t, c.log.Sync()) // a segment was begun
+		}
+	}
+	c.write(t, c.log, rand.New(rand.NewPCG(1, 1)), 60)
+	must(t, c.log.Roll())
+	old := c.log.list()
+	old = old[:len(old)-1]
+	if len(c.dir.journal.heldOf(old)) == 0 {
+		t.Fatal("nothing went through the journal")
+	}
+	must(t, c.log.DeleteBefore(c.log.EndOffset()))
+	must(t, c.log.removeBelowStart())
+	for _, s := range old {
+		if s.file.isOpen.Load() {
+			t.Errorf("segment %d is deleted, and still open", s.base)
+		}
+	}
+}
+
 // TestCorruptJournal checks that corrupt bytes between valid records count as data loss, but at the end as a torn write.
 func TestCorruptJournal(t *testing.T) {
 	for _, c := range []struct {

@@ -1,12 +1,14 @@
 package log
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"math"
 	"time"
 
 	"github.com/chronik-stream/chronik/internal/base/invariant"
+	"github.com/chronik-stream/chronik/internal/base/vfs"
 	"github.com/chronik-stream/chronik/wire/record"
 )
 
@@ -269,8 +271,11 @@ func (l *Log) checkProducerLocked(b record.Batch, before []byte, o AppendOptions
 	return nil, nil
 }
 
-// writeLocked puts bytes at the end of the active segment. After an error the file ends where it did.
+// writeLocked puts bytes at the end of the active segment. After an error the log ends where it did.
 func (l *Log) writeLocked(data []byte) error {
+	if err := l.cutFailedWriteLocked(); err != nil {
+		return err
+	}
 	s := l.activeLocked()
 	f, err := s.file.acquire()
 	if err != nil {
@@ -282,10 +287,9 @@ func (l *Log) writeLocked(data []byte) error {
 			s.file.release()
 		}
 	}()
-	size := s.size.Load()
-	if _, err := f.WriteAt(data, size); err != nil {
+	if _, err := f.WriteAt(data, s.size.Load()); err != nil {
 		keep = false
-		return l.undoWrite(f.Truncate(size), err)
+		return l.undoWriteLocked(f, err)
 	}
 	if keep {
 		s.pinned = true
@@ -293,12 +297,40 @@ func (l *Log) writeLocked(data []byte) error {
 	return nil
 }
 
-// undoWrite classifies a failed write. undone is the result of truncating the partial data.
-func (l *Log) undoWrite(undone, cause error) error {
-	if undone != nil {
-		return l.dir.fail(errors.Join(cause, undone))
+// undoWriteLocked truncates what a failed write has left in f, the active segment, and classifies the cause. If there is no space even
+// for that, the bytes stay for now. Readers stop before them, recovery takes them for a torn write, and the segment is neither
+// written nor closed until they are gone.
+func (l *Log) undoWriteLocked(f vfs.File, cause error) error {
+	s := l.activeLocked()
+	err := l.dir.truncate(f, s.size.Load())
+	s.ragged = err != nil
+	if err != nil && !vfs.NoSpace(err) {
+		return l.dir.fail(errors.Join(cause, err))
 	}
-	return l.dir.stateError(cause)
+	return l.dir.stateError(cmp.Or(cause, err))
+}
+
+// cutFailedWrite repeats a truncation that undoWriteLocked had no space for, if there is one.
+func (l *Log) cutFailedWrite() error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.closed || l.truncating || l.Failed() != nil {
+		return nil
+	}
+	return l.cutFailedWriteLocked()
+}
+
+func (l *Log) cutFailedWriteLocked() error {
+	s := l.activeLocked()
+	if !s.ragged {
+		return nil
+	}
+	f, err := s.file.acquire()
+	if err != nil {
+		return err
+	}
+	defer s.file.release()
+	return l.undoWriteLocked(f, nil)
 }
 
 // addWrittenLocked makes the written batches part of the log.
@@ -407,6 +439,9 @@ func (l *Log) Roll() error {
 // name before any new record becomes durable. Maintenance later syncs the indexes and the producer snapshot, and
 // advances the recovery point.
 func (l *Log) rollLocked(base int64) error {
+	if err := l.cutFailedWriteLocked(); err != nil {
+		return err
+	}
 	old := l.activeLocked()
 	s, err := createSegment(l, base)
 	if err != nil {

@@ -114,7 +114,7 @@ func (l *Log) replaceSegments(group []sealedSegment, cleanedTo, purgedBelow int6
 	if err := l.dir.journal.forget(l, list[at:at+len(group)]); err != nil {
 		return err
 	}
-	if err := writeManifest(l.dir.fs, l.path, bases); err != nil {
+	if err := writeManifest(l.dir.freeing, l.path, bases); err != nil {
 		return l.dir.stateError(err)
 	}
 	if err := l.swapIn(at, bases, cleanedTo, purgedBelow > 0); err != nil {
@@ -143,7 +143,7 @@ func (l *Log) swapIn(at int, bases []int64, cleanedTo int64, purges bool) error 
 			return err
 		}
 	}
-	if err := finishSwap(l.dir.fs, l.path, bases); err != nil {
+	if err := finishSwap(l.dir.freeing, l.path, bases); err != nil {
 		return err
 	}
 	s, err := openSegment(l, bases[0])

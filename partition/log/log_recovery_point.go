@@ -145,10 +145,7 @@ func (l *Log) close(clean bool) error {
 	l.countSegmentsLocked()
 	list := l.list()
 	for _, s := range list {
-		if s.pinned {
-			s.pinned = false
-			s.file.release()
-		}
+		s.unpin()
 	}
 	l.mu.Unlock()
 	l.layout.Lock()

@@ -183,10 +183,7 @@ func (l *Log) applyCut(cut logCut) error {
 	gone, s := list[cut.keep:], list[cut.keep-1]
 	l.mu.Lock()
 	for _, old := range list[cut.keep-1:] {
-		if old.pinned {
-			old.pinned = false
-			old.file.release()
-		}
+		old.unpin()
 	}
 	l.setSegmentsLocked(list[:cut.keep:cut.keep])
 	s.size.Store(cut.pos)
@@ -236,7 +233,7 @@ func (l *Log) cutFiles(s *segment, cut logCut, gone []*segment) error {
 		return err
 	}
 	defer s.file.release()
-	if err := f.Truncate(cut.pos); err != nil {
+	if err := l.dir.truncate(f, cut.pos); err != nil {
 		return err
 	}
 	// Sync the truncated indexes, or a crash could bring back entries that point at overwritten batches.
@@ -320,10 +317,7 @@ func (l *Log) restartAt(offset int64) error {
 	l.mu.Lock()
 	old := l.list()
 	for _, s := range old {
-		if s.pinned {
-			s.pinned = false
-			s.file.release()
-		}
+		s.unpin()
 	}
 	l.mu.Unlock()
 	l.layout.Lock()

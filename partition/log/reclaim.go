@@ -53,6 +53,7 @@ func (d *Dir) reclaim(ctx context.Context) error {
 	errs := []error{d.retain()}
 	d.unlinkDue()
 	for _, l := range d.openLogs() {
+		_ = l.cutFailedWrite() // the next append reports an error
 		cfg := l.config()
 		if !cfg.Delete && cfg.RetentionBytes >= 0 && l.Size() > cfg.RetentionBytes {
 			stuck = max(stuck, fmt.Sprintf("retention does not apply to %s, which is only compacted; see the runbook", l.id))

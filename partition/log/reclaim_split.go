@@ -90,7 +90,7 @@ func (l *Log) commitSplit(ctx context.Context, s sealedSegment, cut boundary) er
 			return errHeld
 		}
 	}
-	fsys, name := l.dir.fs, segmentPath(l.path, cut.offset, splitSuffix)
+	fsys, name := l.dir.freeing, segmentPath(l.path, cut.offset, splitSuffix)
 	err := fsys.SyncDir(l.path)
 	if err == nil {
 		err = vfs.WriteFileAtomic(fsys, name, trailer.Comment.Append(fmt.Appendf(nil, "%d %d\n", s.base, cut.pos)))
@@ -114,7 +114,7 @@ func (l *Log) splitIn(old *segment, cut boundary) (*segment, error) {
 	if err := old.close(); err != nil {
 		return nil, err
 	}
-	if err := finishSplit(l.dir.fs, l.path, old.base, cut); err != nil {
+	if err := finishSplit(l.dir.freeing, l.path, old.base, cut); err != nil {
 		return nil, err
 	}
 	var parts []*segment

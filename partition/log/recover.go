@@ -189,7 +189,7 @@ func (l *Log) listFiles() ([]string, error) {
 	if slices.ContainsFunc(entries, func(e fs.DirEntry) bool {
 		return strings.HasSuffix(e.Name(), swapSuffix) || strings.HasSuffix(e.Name(), splitSuffix) || strings.HasSuffix(e.Name(), cleanedSuffix)
 	}) {
-		err := recoverSwaps(l.dir.fs, l.path)
+		err := recoverSwaps(l.dir.freeing, l.path)
 		if errors.Is(err, errStateFile) {
 			return nil, &CorruptError{File: l.path, Err: err}
 		}

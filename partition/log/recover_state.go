@@ -200,7 +200,7 @@ func (r *recovery) cut(last *segment, gone []*segment) error {
 	if r.corruptTail != nil {
 		l.saveAside("corrupt records at the end of a log", r.end, func(path string) error { return l.copyFrom(path, f, last.size.Load()) })
 	}
-	if err := f.Truncate(last.size.Load()); err != nil {
+	if err := l.dir.truncate(f, last.size.Load()); err != nil {
 		return err
 	}
 	if err := f.Sync(); err != nil {

@@ -181,7 +181,8 @@ func (l *Log) rollExpired(s *segment, end int64) (int64, error) {
 		return s.base, nil
 	}
 	l.dir.options.Ballast.ReleaseForDeletion(0)
-	if rolled, err := l.rollIfInodesAllowLocked(expiryHeadroom, func() error { return l.rollLocked(end) }); !rolled {
+	roll := func() error { return l.dir.options.Ballast.Insist(func() error { return l.rollLocked(end) }) }
+	if rolled, err := l.rollIfInodesAllowLocked(expiryHeadroom, roll); !rolled {
 		return s.base, err
 	}
 	return end, nil
@@ -207,10 +208,7 @@ func (l *Log) removeBelowStart() error {
 	gone := list[:n]
 	l.setSegmentsLocked(list[n:])
 	for _, s := range gone {
-		if s.pinned {
-			s.pinned = false
-			s.file.release()
-		}
+		s.unpin()
 	}
 	l.mu.Unlock()
 	return l.deleteSegments(gone, list[n].base)
@@ -230,6 +228,9 @@ func (l *Log) deleteSegments(gone []*segment, border int64) error {
 		}
 	}
 	l.layout.Unlock()
+	if len(gone) > 0 {
+		l.dir.journal.release(gone)
+	}
 	l.dir.unlinkLater(l.config().FileDeleteDelay, names...)
 	l.dir.metrics.deleted.Add(float64(len(gone)))
 	l.mu.Lock()

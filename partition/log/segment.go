@@ -69,6 +69,7 @@ type segment struct {
 	created     time.Time // when it was created or opened
 	jitter      time.Duration
 	pinned      bool  // the file is kept open for a pending sync
+	ragged      bool  // the file has bytes of a failed write after size; see Log.undoWriteLocked
 	syncedSize  int64 // bytes that are durable, either in the file or in the journal
 	writtenBack int64 // see writeback
 	sinceEntry  int64 // bytes since the last index entry
@@ -137,6 +138,14 @@ func createSegment(l *Log, base int64) (*segment, error) {
 func (s *segment) unsynced() bool { return s.size.Load() > s.syncedSize }
 
 func (s *segment) path(suffix string) string { return segmentPath(s.dir, s.base, suffix) }
+
+// unpin releases the file if it was kept open for a pending sync. The caller holds Log.mu.
+func (s *segment) unpin() {
+	if s.pinned {
+		s.pinned = false
+		s.file.release()
+	}
+}
 
 // releaseIndexes gives back the handles of the indexes. What it fails to write is rebuilt by recovery.
 func (s *segment) releaseIndexes() { _ = errors.Join(s.offsets.release(), s.times.release()) }
@@ -239,6 +248,8 @@ func (s *segment) markDeleted() (names []string, err error) {
 		switch err := s.fs.Rename(name, name+deletedSuffix); {
 		case err == nil:
 			names = append(names, name+deletedSuffix)
+		case vfs.NoSpace(err): // unlinking needs none, and a full disk would not wait for readers anyway
+			errs = append(errs, removeIfThere(s.fs, name))
 		case !errors.Is(err, fs.ErrNotExist):
 			errs = append(errs, err)
 		}

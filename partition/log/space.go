@@ -157,6 +157,11 @@ func (d *Dir) preallocate(s *segment, f vfs.File, n int64) error {
 	return f.Preallocate(n)
 }
 
+// truncate shortens a file, which can need space too.
+func (d *Dir) truncate(f vfs.File, size int64) error {
+	return d.options.Ballast.Insist(func() error { return f.Truncate(size) })
+}
+
 // newLogBytes is what the directory and the first files of a partition take.
 const newLogBytes = 32 << 10
 

@@ -164,8 +164,9 @@ func (d *Dir) untold() bool { return d.options.Witness != "" && !d.told.Load() }
 type Lack struct {
 	What string // a description for the operator
 	// Hole means that the missing records are not at the end of the log, so fetching from the leader does not restore
-	// them.
-	Hole bool
+	// them. It is then at the offsets [From, To).
+	Hole     bool
+	From, To int64
 	// Elsewhere means that the whole directory was empty, so the records may be on a volume that is not mounted.
 	Elsewhere bool
 }
@@ -204,11 +205,11 @@ func (r *recovery) missing() (*Lack, error) {
 		case end > next:
 			l.dir.metrics.damaged.Inc()
 			what := fmt.Sprintf("%s is corrupt: it ends at offset %d, but the next segment begins at %d", s.path(logSuffix), end, next)
-			return &Lack{What: what, Hole: true}, nil
+			return &Lack{What: what, Hole: true, From: next, To: end}, nil
 		case err != nil: // a file that is cut off looks the same as one with a corrupt length
 			l.dir.metrics.damaged.Inc()
 			what := fmt.Sprintf("some of the records from offset %d to %d are missing or unreadable: %v", end, next-1, err)
-			return &Lack{What: what, Hole: true}, nil
+			return &Lack{What: what, Hole: true, From: end, To: next}, nil
 		default:
 			return gap(end, next), nil
 		}
@@ -228,7 +229,7 @@ func (r *recovery) missing() (*Lack, error) {
 }
 
 func gap(from, to int64) *Lack {
-	return &Lack{What: fmt.Sprintf("the records from offset %d to %d are missing", from, to-1), Hole: true}
+	return &Lack{What: fmt.Sprintf("the records from offset %d to %d are missing", from, to-1), Hole: true, From: from, To: to}
 }
 
 // passGap reports whether recovery continues at s although the records before it are missing. A power loss can leave

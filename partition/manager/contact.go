@@ -3,6 +3,8 @@ package manager
 import (
 	"context"
 	"time"
+
+	"github.com/chronik-stream/chronik/internal/base/deadline"
 )
 
 // touchCheck is how often a node checks that it still has contact with the controller.
@@ -26,14 +28,7 @@ func (h *Host) Contact() context.Context { return h.contact.Load().ctx }
 // watchTouch ends Contact, fails the writes that wait for followers, and wakes parked fetches. Their clients then look for the
 // new leader at once, instead of after a request timeout of 10 s or more. It runs until ctx ends.
 func (h *Host) watchTouch(ctx context.Context) error {
-	tick := time.NewTicker(touchCheck)
-	defer tick.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-tick.C:
-		}
+	for range deadline.Ticks(ctx, touchCheck) {
 		switch current := h.contact.Load(); {
 		case h.outOfTouch():
 			current.lose()
@@ -44,4 +39,5 @@ func (h *Host) watchTouch(ctx context.Context) error {
 			h.contact.Store(newContact())
 		}
 	}
+	return nil
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/chronik-stream/chronik/internal/base/deadline"
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
@@ -16,14 +17,7 @@ const damageCheck = time.Second
 // Until the metadata shows the takeover, the corrupt replica keeps serving its other batches; then the reconciler
 // rebuilds it. watchDamage also rebuilds outdated replicas. It runs until ctx ends.
 func (r *reconciler) watchDamage(ctx context.Context) error {
-	tick := time.NewTicker(damageCheck)
-	defer tick.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-tick.C:
-		}
+	for range deadline.Ticks(ctx, damageCheck) {
 		r.losses.look()
 		for _, h := range r.replicas.all() {
 			if h.Replica.Log().Damaged() != nil && !r.repair(ctx, h) {
@@ -34,6 +28,7 @@ func (r *reconciler) watchDamage(ctx context.Context) error {
 			}
 		}
 	}
+	return nil
 }
 
 // reportDamage removes a replica from the ISR, and from leadership, if another replica is in sync. Otherwise the next

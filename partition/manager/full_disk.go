@@ -9,6 +9,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/chronik-stream/chronik/cluster/placement"
+	"github.com/chronik-stream/chronik/internal/base/deadline"
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
@@ -23,19 +24,13 @@ const spaceCheck = 250 * time.Millisecond
 
 // watchSpace runs until ctx ends.
 func (r *reconciler) watchSpace(ctx context.Context) error {
-	tick := time.NewTicker(spaceCheck)
-	defer tick.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-tick.C:
-		}
+	for range deadline.Ticks(ctx, spaceCheck) {
 		full, _ := r.logs.Full()
 		if err := r.followSpace(ctx, full); err != nil && ctx.Err() == nil {
 			r.logger.Warn("failed to report the state of the disk to the cluster; will retry", "full", full, "err", err)
 		}
 	}
+	return nil
 }
 
 // followSpace proposes what the state of the disk calls for.
@@ -62,7 +57,7 @@ func (r *reconciler) followSpace(ctx context.Context, full bool) error {
 				work.Go(func() error {
 					_, err := r.meta.Propose(ctx, &raftmeta.ReportDamage{
 						TopicID: t.ID, Partition: int32(i), Broker: r.id, BrokerEpoch: r.epoch(), LeaderEpoch: p.LeaderEpoch,
-						Intact: img.FeatureLevel() >= raftmeta.SafeDefaultsLevel,
+						Intact: true,
 					})
 					if errors.As(err, new(raftmeta.Rejection)) {
 						return nil // the partition has changed, and the next check decides again

@@ -3,6 +3,7 @@ package manager
 import (
 	"context"
 	"errors"
+	"slices"
 	"sync"
 	"time"
 
@@ -18,6 +19,7 @@ type isrKeeper struct {
 	self
 	replicas    *replicaSet
 	sharesStore func(*raftmeta.Broker) bool // see Options
+	brokenLinks func() []int32              // see Options
 	slots       *semaphore.Weighted         // proposals in flight
 
 	mu   sync.Mutex // guards due
@@ -29,7 +31,9 @@ type isrKeeper struct {
 
 const (
 	// isrChecks is how many times per replica.lag.time.max.ms the followers' lag is checked.
-	isrChecks       = 5
+	isrChecks = 5
+	// brokenLinkLag is how long a follower may lag if the link to it is known to be broken.
+	brokenLinkLag   = time.Second
 	maxISRProposals = 256
 	retryISR        = 100 * time.Millisecond
 )
@@ -80,7 +84,17 @@ func (k *isrKeeper) take() []*Partition {
 }
 
 func (k *isrKeeper) propose(ctx context.Context, list []*Partition) {
-	img := k.meta.Image()
+	img, limit := k.meta.Image(), k.settings.Broker().ReplicaLagTimeMax
+	var broken []int32
+	if k.brokenLinks != nil {
+		broken = k.brokenLinks()
+	}
+	lag := func(follower int32) time.Duration {
+		if slices.Contains(broken, follower) {
+			return min(limit, brokenLinkLag)
+		}
+		return limit
+	}
 	for _, h := range list {
 		broker := func(id int32) (core.BrokerEpoch, bool) {
 			known, ok := img.Broker(id)
@@ -89,7 +103,7 @@ func (k *isrKeeper) propose(ctx context.Context, list []*Partition) {
 			}
 			return core.BrokerEpoch(known.Epoch), known.State == raftmeta.Active && k.mayJoin(img, h, known) && !staysOutOfISR(img, h.Key, id)
 		}
-		change, due := h.Replica.ProposeISR(k.now(), k.settings.Broker().ReplicaLagTimeMax, broker)
+		change, due := h.Replica.ProposeISR(k.now(), lag, broker)
 		if !due {
 			continue
 		}

@@ -42,7 +42,7 @@ func (r *reconciler) lackOf(l *log.Log, t *raftmeta.Topic, key Key) *log.Lack {
 		return nil
 	}
 	switch {
-	case lack != nil && lack.Hole && losses.accepted(key, lack.What):
+	case lack != nil && lack.Hole && losses.accepted(key, lack):
 		return nil // it has already led without these records
 	case lack == nil && r.suspectReason != "":
 		lack = &log.Lack{What: "the directory of the logs lacked records: " + r.suspectReason, Elsewhere: r.emptyDirectory}
@@ -56,6 +56,9 @@ func (r *reconciler) lackOf(l *log.Log, t *raftmeta.Topic, key Key) *log.Lack {
 		r.logger.Error("a replica lacks records that it had", "log", l.Ident().String(), "missing", lack.What)
 	}
 	loss := Loss{Topic: t.Name, TopicID: t.ID.String(), Partition: key.Number, Missing: lack.What, Hole: lack.Hole, Since: r.now().UTC()}
+	if lack.From < lack.To {
+		loss.Holes = []offsetRange{{lack.From, lack.To}}
+	}
 	if lack.Elsewhere {
 		loss.Reason = EmptyDirectory
 	}

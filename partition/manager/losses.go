@@ -10,7 +10,9 @@ import (
 	"log/slog"
 	"maps"
 	"path/filepath"
+	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"time"
@@ -47,15 +49,37 @@ func reasonIn(missing string) Reason {
 	return OtherReason
 }
 
+// holeText matches the descriptions of holes that releases up to 0.6 have stored without their offsets.
+var holeText = regexp.MustCompile(`offset (\d+) to (\d+) are missing(?:$|;| or )|ends at offset (\d+), but the next segment begins at (\d+)`)
+
+func holesIn(missing string) (holes []offsetRange) {
+	for _, m := range holeText.FindAllStringSubmatch(missing, -1) {
+		from, _ := strconv.ParseInt(m[1]+m[4], 10, 64) // the pattern admits only digits
+		to, _ := strconv.ParseInt(m[2]+m[3], 10, 64)
+		if m[2] != "" {
+			to++ // the text names the last offset
+		}
+		holes = append(holes, offsetRange{from, to})
+	}
+	return holes
+}
+
+// offsetRange is the offsets [From, To).
+type offsetRange struct {
+	From int64 `json:"from"`
+	To   int64 `json:"to"`
+}
+
 // Loss is a replica that was found to lack records.
 type Loss struct {
-	Topic     string    `json:"topic"`
-	TopicID   string    `json:"topic_id"`
-	Partition int32     `json:"partition"`
-	Missing   string    `json:"missing"`
-	Reason    Reason    `json:"reason"`
-	Hole      bool      `json:"hole"` // see log.Lack
-	Since     time.Time `json:"since"`
+	Topic     string        `json:"topic"`
+	TopicID   string        `json:"topic_id"`
+	Partition int32         `json:"partition"`
+	Missing   string        `json:"missing"`
+	Reason    Reason        `json:"reason"`
+	Hole      bool          `json:"hole"` // see log.Lack
+	Holes     []offsetRange `json:"holes,omitempty"`
+	Since     time.Time     `json:"since"`
 	// Served means that the replica has since led, because no other replica had more. The records are lost.
 	Served bool `json:"served"`
 }
@@ -95,6 +119,9 @@ func OpenLosses(fsys vfs.FS, dataDir string, logger *slog.Logger) (*Losses, erro
 		if list[i].Reason == "" {
 			list[i].Reason = reasonIn(list[i].Missing)
 		}
+		if list[i].Holes == nil {
+			list[i].Holes = holesIn(list[i].Missing)
+		}
 		s.of[Key{topic, list[i].Partition}] = list[i]
 	}
 	if err != nil {
@@ -117,11 +144,11 @@ func (s *Losses) pending(key Key) *log.Lack {
 	return nil
 }
 
-// accepted reports whether a replica has led without these records.
-func (s *Losses) accepted(key Key, missing string) bool {
+// accepted reports whether a replica has led without the records of a hole.
+func (s *Losses) accepted(key Key, hole *log.Lack) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.of[key].Served && strings.Contains(s.of[key].Missing, missing)
+	return s.of[key].Served && slices.ContainsFunc(s.of[key].Holes, func(r offsetRange) bool { return r.From <= hole.From && hole.To <= r.To })
 }
 
 // note adds or updates a replica's loss. Call save to persist it.
@@ -130,6 +157,11 @@ func (s *Losses) note(key Key, l Loss) {
 	defer s.mu.Unlock()
 	if old, ok := s.of[key]; ok && !strings.Contains(l.Missing, old.Missing) {
 		l.Missing = old.Missing + "; " + l.Missing
+	}
+	for _, hole := range s.of[key].Holes {
+		if !slices.Contains(l.Holes, hole) {
+			l.Holes = append(l.Holes, hole)
+		}
 	}
 	if s.of[key].Reason == EmptyDirectory {
 		l.Reason = EmptyDirectory

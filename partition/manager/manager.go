@@ -47,6 +47,8 @@ type Options struct {
 	Losses     *Losses
 	Link       func(address string) *cluster.Link // to the peer port of another broker
 	OutOfTouch func() bool                        // whether other brokers may have taken over this node's partitions; see cluster.Node
+	// BrokenLinks is cluster.Node.BrokenLinks. It may be nil.
+	BrokenLinks func() []int32
 	// SharesStore reports whether a broker has proved that it sees this node's object store. nil assumes that all do.
 	SharesStore func(*raftmeta.Broker) bool
 	Deadlines   *deadline.Queue
@@ -105,7 +107,7 @@ func New(life context.Context, o Options) *Host {
 		self: self, replicas: replicas, losses: o.Losses, logs: o.Logs, outOfTouch: o.OutOfTouch,
 		fetchers: newFetchers(life, self, replicas, o.Link), isr: newISRKeeper(self, replicas),
 	}
-	h.isr.sharesStore = o.SharesStore
+	h.isr.sharesStore, h.isr.brokenLinks = o.SharesStore, o.BrokenLinks
 	h.fetchers.logs = o.Logs
 	h.reconciler = &reconciler{
 		self: self, logs: o.Logs, replicas: replicas, losses: o.Losses, fetchers: h.fetchers, isr: h.isr,

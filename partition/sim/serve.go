@@ -231,7 +231,8 @@ func (r *replica) proposeISR() {
 		return
 	}
 	im := r.b.image()
-	change, due := l.Propose(r.log.EndOffset(), w.clock(), w.plan.lag, func(id int32) (core.BrokerEpoch, bool) {
+	lag := func(int32) time.Duration { return w.plan.lag }
+	change, due := l.Propose(r.log.EndOffset(), w.clock(), lag, func(id int32) (core.BrokerEpoch, bool) {
 		other, ok := im.Broker(id)
 		if !ok {
 			return 0, false

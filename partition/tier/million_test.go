@@ -29,7 +29,7 @@ func (s listsOnly) List(context.Context, string) iter.Seq2[objstore.Object, erro
 // TestMillionObjects measures the live heap for one partition of 128 TiB: after lookups all over it, and with all that a
 // sweep holds at once.
 func TestMillionObjects(t *testing.T) {
-	testutil.SkipUnlessFull(t, "bench-tier")
+	testutil.SkipUnlessFull(t, "test-full")
 	const objects, each, bar = 1_000_000, 1000, 256 << 20
 	n, err := New(Options{CacheDir: t.TempDir(), MemoryBytes: 8 << 30, Now: time.Now, Logger: slog.New(slog.DiscardHandler)})
 	testutil.Must(t, err)

@@ -144,7 +144,7 @@ func (v *variation) avro(depth int) string {
 
 // TestAvroAgreesWithJava compares texts and verdicts with those of org.apache.avro.
 func TestAvroAgreesWithJava(t *testing.T) {
-	testutil.SkipUnlessFull(t, "schema-test")
+	testutil.SkipUnlessFull(t, "test-full")
 	const jars = "../../.cache/schemas/jars"
 	var input strings.Builder
 	var want []string

@@ -132,15 +132,16 @@ func (s *searcher) search(body string) (int64, error) {
 			return nil
 		}
 		one, err := plan.Run(context.Background(), c, shared, found.Last())
-		if err == nil {
-			found, err = exec.Merge(search, exec.DefaultLimits(), found, one)
+		if err != nil {
+			return err
 		}
-		return err
+		found = exec.Merge(search, found, one)
+		return found.Trim(context.Background(), search, exec.DefaultLimits())
 	})
 	if err != nil {
 		return 0, err
 	}
-	_, err = exec.Aggregations(search, exec.DefaultLimits(), found)
+	_, err = exec.Aggregations(context.Background(), search, exec.DefaultLimits(), found)
 	return found.Total, err
 }
 

@@ -5,8 +5,8 @@ go 1.27.0
 require (
 	github.com/testcontainers/testcontainers-go v0.45.0
 	github.com/twmb/franz-go v1.22.6
-	github.com/twmb/franz-go/pkg/kadm v1.20.1
-	github.com/twmb/franz-go/pkg/sr v1.9.0
+	github.com/twmb/franz-go/pkg/kadm v1.20.2
+	github.com/twmb/franz-go/pkg/sr v1.10.1
 )
 
 require (

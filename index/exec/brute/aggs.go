@@ -121,6 +121,7 @@ type group struct {
 	key     string // as shown
 	number  float64
 	records []*Record
+	parts   []group // of a composite key; the key of a missing value is empty
 }
 
 // AggsOf returns the results of aggregations over records, as text.
@@ -154,8 +155,19 @@ func (m *Model) aggOf(named dsl.NamedAgg, records []*Record, indent string) stri
 	case dsl.FilterAgg:
 		inside := m.matching(records, a.Query)
 		return fmt.Sprintf(" %d\n%s", len(inside), m.AggsOf(named.Aggs, inside, indent+"  "))
+	case dsl.TopHitsAgg:
+		var hits []Hit
+		for _, r := range records {
+			hits = append(hits, Hit{Record: r})
+		}
+		slices.SortFunc(hits, func(x, y Hit) int { return Compare(a.Search.Sort, x, y) })
+		out := fmt.Sprint(" ", len(hits))
+		for _, h := range hits[:min(len(hits), a.Search.Size)] {
+			out += " " + h.ID()
+		}
+		return out + "\n"
 	}
-	groups, other := m.groups(named.Agg, records)
+	groups, other := m.groups(named, records)
 	out := fmt.Sprintf(" other %d\n", other)
 	for _, g := range groups {
 		out += fmt.Sprintf("%s %s %d\n%s", indent, g.key, len(g.records), m.AggsOf(named.Aggs, g.records, indent+"  "))
@@ -198,6 +210,14 @@ func missingOf(v dsl.Value) *float64 {
 }
 
 func metricOf(a dsl.MetricAgg, records []*Record) string {
+	all := metricsOf(a, records)
+	if a.Op == dsl.Stats {
+		return fmt.Sprintf("%.0f %s %s %s %s", all[dsl.ValueCount], Figure(all[dsl.Min]), Figure(all[dsl.Max]), Figure(all[dsl.Avg]), Figure(all[dsl.Sum]))
+	}
+	return Figure(all[a.Op])
+}
+
+func metricsOf(a dsl.MetricAgg, records []*Record) map[dsl.MetricOp]float64 {
 	values := NumbersOf(records, a.Field, missingOf(a.Missing))
 	sum, least, most, avg := 0.0, math.NaN(), math.NaN(), math.NaN()
 	for _, v := range values {
@@ -206,11 +226,7 @@ func metricOf(a dsl.MetricAgg, records []*Record) string {
 	if len(values) > 0 {
 		least, most, avg = values[0], values[len(values)-1], sum/float64(len(values))
 	}
-	all := map[dsl.MetricOp]float64{dsl.Min: least, dsl.Max: most, dsl.Avg: avg, dsl.Sum: sum, dsl.ValueCount: float64(len(values))}
-	if a.Op == dsl.Stats {
-		return fmt.Sprintf("%d %s %s %s %s", len(values), Figure(least), Figure(most), Figure(avg), Figure(sum))
-	}
-	return Figure(all[a.Op])
+	return map[dsl.MetricOp]float64{dsl.Min: least, dsl.Max: most, dsl.Avg: avg, dsl.Sum: sum, dsl.ValueCount: float64(len(values))}
 }
 
 // percentile interpolates between the two values around rank p, each of which is placed at the middle of its rank.
@@ -257,7 +273,7 @@ func (r *Record) keys(field string) (groups []group) {
 }
 
 // groups are the buckets to be shown, in order.
-func (m *Model) groups(agg dsl.Agg, records []*Record) (groups []group, other int) {
+func (m *Model) groups(named dsl.NamedAgg, records []*Record) (groups []group, other int) {
 	collect := func(keys func(*Record) []group) {
 		places := map[string]int{}
 		for _, r := range records {
@@ -274,7 +290,10 @@ func (m *Model) groups(agg dsl.Agg, records []*Record) (groups []group, other in
 			}
 		}
 	}
-	switch a := agg.(type) {
+	switch a := named.Agg.(type) {
+	case dsl.CompositeAgg:
+		collect(func(r *Record) []group { return r.compositeKeys(a.Sources) })
+		return compositePage(a, groups), 0
 	case dsl.TermsAgg:
 		collect(func(r *Record) []group {
 			keys := r.keys(a.Field)
@@ -284,7 +303,7 @@ func (m *Model) groups(agg dsl.Agg, records []*Record) (groups []group, other in
 			return keys
 		})
 		groups = atLeast(groups, a.MinDocCount)
-		sortGroups(groups, a.Order)
+		sortGroups(groups, a.Order, named.Aggs)
 		for len(groups) > a.Size {
 			other += len(groups[len(groups)-1].records)
 			groups = groups[:len(groups)-1]
@@ -305,7 +324,7 @@ func (m *Model) groups(agg dsl.Agg, records []*Record) (groups []group, other in
 			return keys
 		})
 		groups = fillHistogram(a, groups)
-		sortGroups(groups, a.Order)
+		sortGroups(groups, a.Order, named.Aggs)
 		return atLeast(groups, a.MinDocCount), 0
 	case dsl.DateHistogramAgg:
 		collect(func(r *Record) (keys []group) {
@@ -316,7 +335,7 @@ func (m *Model) groups(agg dsl.Agg, records []*Record) (groups []group, other in
 			return keys
 		})
 		groups = fillDates(a, groups)
-		sortGroups(groups, a.Order)
+		sortGroups(groups, a.Order, named.Aggs)
 		return atLeast(groups, a.MinDocCount), 0
 	case dsl.RangeAgg:
 		for _, r := range a.Ranges {
@@ -380,12 +399,21 @@ func atLeast(groups []group, n int) []group {
 	return slices.DeleteFunc(groups, func(g group) bool { return len(g.records) < n })
 }
 
-func sortGroups(groups []group, orders []dsl.BucketOrder) {
+// sortGroups also sorts by a metric among inner, which every group must have a value of.
+func sortGroups(groups []group, orders []dsl.BucketOrder, inner []dsl.NamedAgg) {
+	metrics := map[string]float64{}
+	byMetric := slices.IndexFunc(inner, func(a dsl.NamedAgg) bool { return a.Name == orders[0].Path[0] })
+	for i := 0; i < len(groups) && byMetric >= 0; i++ {
+		a := inner[byMetric].Agg.(dsl.MetricAgg)
+		metrics[groups[i].key] = metricsOf(a, groups[i].records)[a.Op]
+	}
 	slices.SortFunc(groups, func(a, b group) int {
 		for _, o := range orders {
 			c := cmp.Compare(len(a.records), len(b.records))
 			if o.Path[0] == "_key" {
-				c = cmp.Or(cmp.Compare(a.number, b.number), cmp.Compare(a.key, b.key))
+				c = compareKeys(a, b)
+			} else if o.Path[0] != "_count" {
+				c = cmp.Compare(metrics[a.key], metrics[b.key])
 			}
 			if o.Desc {
 				c = -c
@@ -396,6 +424,10 @@ func sortGroups(groups []group, orders []dsl.BucketOrder) {
 		}
 		return 0
 	})
+}
+
+func compareKeys(a, b group) int {
+	return cmp.Or(cmp.Compare(a.number, b.number), cmp.Compare(a.key, b.key))
 }
 
 func fillHistogram(a dsl.HistogramAgg, groups []group) []group {

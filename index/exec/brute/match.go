@@ -20,6 +20,10 @@ type Model struct {
 	Deleted []*Record       // deleted from the index, but still counted by scores
 	Starts  map[int32]int64 // log start offsets by partition; lower offsets are not found
 
+	// Dynamic means that the topic learns its fields. A whole value then scores 1, and an id by its rarity alone. The ids in
+	// fields do not add to the length of _value.
+	Dynamic bool
+
 	frequencies map[frequency]float64 // once counted
 	expressions map[string]*regexp.Regexp
 }
@@ -214,6 +218,9 @@ func (m *Model) term(q dsl.Term, r *Record) (bool, float64) {
 	if !slices.Contains(r.field(q.Field).terms, text) {
 		return false, 0
 	}
+	if m.Dynamic && strings.HasSuffix(q.Field, keywordSuffix) {
+		return true, 1
+	}
 	return true, m.bm25(q.Field, text, r)
 }
 
@@ -239,18 +246,22 @@ func (m *Model) bm25(field, term string, r *Record) float64 {
 	docs := m.count(frequency{field: field, what: ofField}, func(r *Record) float64 { return oneIf(r.has(field)) }, m.Indexed, m.Deleted)
 	have := m.count(frequency{field: field, term: term}, func(r *Record) float64 { return oneIf(slices.Contains(r.field(field).terms, term)) }, m.Indexed)
 	idf := math.Log(1 + (docs-have+0.5)/(have+0.5))
-	if r.Kinds.Of(field) != mapping.Text {
+	if r.Kinds.Of(field) != mapping.Text || m.Dynamic && mapping.IsID([]byte(term)) {
 		return idf
 	}
-	tf, length := 0.0, float64(len(r.field(field).terms))
+	length := func(r *Record) float64 {
+		v := r.field(field)
+		return float64(len(v.terms)) - oneIf(m.Dynamic)*float64(v.ids)
+	}
+	tf := 0.0
 	for _, s := range r.field(field).terms {
 		if s == term {
 			tf++
 		}
 	}
-	terms := m.count(frequency{field: field, what: ofLength}, func(r *Record) float64 { return float64(r.Terms(field)) }, m.Indexed, m.Deleted)
+	terms := m.count(frequency{field: field, what: ofLength}, length, m.Indexed, m.Deleted)
 	average := math.Max(1, terms/docs)
-	return 2.2 * idf * tf / (tf + 1.2*(0.25+0.75*length/average))
+	return 2.2 * idf * tf / (tf + 1.2*(0.25+0.75*length(r)/average))
 }
 
 // span is some time, from its first to its last millisecond.

@@ -45,6 +45,17 @@ func (m *Model) Hits(s *dsl.Search) (found []Hit, forAggs []*Record) {
 	return found, forAggs
 }
 
+// Collapse keeps the first of sorted hits for each value of a field. Those without one are one group.
+func Collapse(hits []Hit, field string) []Hit {
+	seen := map[string]bool{}
+	return slices.DeleteFunc(hits, func(h Hit) bool {
+		key := append(h.keys(field), group{})[0].key
+		again := seen[key]
+		seen[key] = true
+		return again
+	})
+}
+
 // Compare compares hits by sort keys, and then by position.
 func Compare(sorts []dsl.Sort, a, b Hit) int {
 	for _, s := range sorts {

@@ -23,6 +23,9 @@ const Fields = "level:keyword,msg:text,said:text(positions=true),n:long,d:double
 // Kinds are the fields of a topic by path, in addition to those that every record has.
 type Kinds map[string]mapping.Kind
 
+// keywordSuffix names the whole values of a string field, if Kinds has that name.
+const keywordSuffix = ".keyword"
+
 // ownKinds are those of Fields.
 var ownKinds = Kinds{
 	"level": mapping.Keyword, "msg": mapping.Text, "said": mapping.Text, "n": mapping.Long, "d": mapping.Double, "ok": mapping.Boolean,
@@ -53,7 +56,7 @@ type Record struct {
 	Doc       any    // the value, for json.Marshal; an object
 	Kinds     Kinds  // nil: those of Fields
 
-	fields map[string]*values // of Doc, once read
+	fields []values // of Doc, once read; a search of a few names is faster than a map
 }
 
 // Doc is the value of a generated record.
@@ -71,6 +74,9 @@ type Doc struct {
 // Schema returns r in the form that is indexed.
 func (r *Record) Schema() mapping.Record {
 	s := mapping.Record{Offset: r.Offset, Timestamp: r.Timestamp, Value: r.value()}
+	if line, is := r.Doc.(Line); is {
+		s.Value = []byte(line)
+	}
 	if r.Key != "" {
 		s.Key = []byte(r.Key)
 	}
@@ -90,9 +96,11 @@ func (r *Record) ID() string { return fmt.Sprintf("%d-%d", r.Partition, r.Offset
 
 // values are what a record has in one field.
 type values struct {
+	name    string
 	texts   [][]string // for a text field: the words of each value
 	terms   []string   // the words of all, or the values themselves
 	numbers []float64  // 0 or 1 for a boolean, and Unix milliseconds for a date
+	ids     int        // of _value: how many of the terms are ids in a field
 }
 
 func (v *values) addText(text string) {
@@ -108,14 +116,16 @@ func (r *Record) field(name string) *values {
 	if r.fields == nil {
 		r.read()
 	}
-	if v := r.fields[name]; v != nil {
-		return v
+	for i := range r.fields {
+		if r.fields[i].name == name {
+			return &r.fields[i]
+		}
 	}
 	return &none
 }
 
 func (r *Record) read() {
-	r.fields = map[string]*values{}
+	r.fields = []values{}
 	if r.Key != "" {
 		r.at("_key").terms = []string{r.Key}
 	}
@@ -129,13 +139,17 @@ func (r *Record) read() {
 		panic(err)
 	}
 	r.readLeaves("", doc)
+	if r.Kinds.Of("@timestamp") == mapping.Date && !r.has("@timestamp") {
+		r.at("@timestamp").numbers = []float64{float64(r.Timestamp)}
+	}
 }
 
+// at is like field, but adds the field. The result is valid until the next call.
 func (r *Record) at(name string) *values {
-	if r.fields[name] == nil {
-		r.fields[name] = &values{}
+	if r.field(name) == &none {
+		r.fields = append(r.fields, values{name: name})
 	}
-	return r.fields[name]
+	return r.field(name)
 }
 
 func (r *Record) readLeaves(path string, value any) {
@@ -153,7 +167,13 @@ func (r *Record) readLeaves(path string, value any) {
 		}
 	case string:
 		r.at("_value").addText(value)
+		for _, word := range Words(value) {
+			if path != "" && mapping.IsID([]byte(word)) {
+				r.at("_value").ids++
+			}
+		}
 		r.readString(path, value)
+		r.readString(path+keywordSuffix, value)
 	case json.Number:
 		r.at("_value").addText(value.String())
 		if text := value.String(); strings.Contains(text, ".") && strings.HasSuffix(text, "0") { // 1.5 finds 1.50
@@ -212,6 +232,3 @@ func (r *Record) has(field string) bool {
 	v := r.field(field)
 	return len(v.terms)+len(v.numbers)+len(v.texts) > 0
 }
-
-// Terms is how many terms a text field of r has.
-func (r *Record) Terms(field string) int { return len(r.field(field).terms) }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/chronik-stream/chronik/index"
 	"github.com/chronik-stream/chronik/index/dsl"
+	"github.com/chronik-stream/chronik/index/message"
 	"github.com/chronik-stream/chronik/internal/api/rest"
 	"github.com/chronik-stream/chronik/internal/base/budget"
 	"github.com/chronik-stream/chronik/internal/service/notify"
@@ -106,8 +107,8 @@ func (one route) respond(o Options, r *http.Request) (status int, body any) {
 func statusOf(err error) int {
 	rejected, ok := errors.AsType[*dsl.Error](err)
 	switch {
-	case errors.Is(err, notify.ErrTooManyTests), errors.Is(err, index.ErrBusy), errors.As(err, new(*index.LimitError)),
-		errors.As(err, new(*budget.ExceededError)), ok && rejected.Type == index.CircuitBreaking:
+	case errors.Is(err, notify.ErrTooManyTests), errors.Is(err, message.ErrBusy), errors.As(err, new(*index.LimitError)),
+		errors.As(err, new(*budget.ExceededError)), ok && rejected.Type == message.CircuitBreaking:
 		return http.StatusTooManyRequests
 	case errors.As(err, new(savedsearch.DeliveryError)):
 		return http.StatusBadGateway

@@ -2,11 +2,6 @@ package console
 
 import (
 	"context"
-	"crypto/pbkdf2"
-	"crypto/rand"
-	"crypto/sha256"
-	"crypto/sha512"
-	"hash"
 	"net/netip"
 	"reflect"
 	"strings"
@@ -25,6 +20,7 @@ import (
 func (c *Console) setPassword(ctx context.Context, q *request) (any, error) {
 	var user struct {
 		credentials
+		Change bool `json:"change"` // the user must exist; otherwise it must not
 		Revoke bool `json:"revoke"` // as `chronik user password --revoke`
 	}
 	if err := q.decode(&user); err != nil {
@@ -36,21 +32,19 @@ func (c *Console) setPassword(ctx context.Context, q *request) (any, error) {
 	if user.Password == "" {
 		return nil, invalid("the password is empty")
 	}
-	began, req := time.Now(), kmsg.NewPtrAlterUserSCRAMCredentialsRequest()
-	for i, digest := range []func() hash.Hash{sha256.New, sha512.New} { // in the order of Kafka's numbers for them
-		salt := make([]byte, sasl.SaltBytes)
-		_, _ = rand.Read(salt)
-		salted, err := pbkdf2.Key(digest, user.Password, salt, sasl.LeastIterations, digest().Size())
-		if err != nil {
-			return nil, err
-		}
-		req.Upsertions = append(req.Upsertions, kmsg.AlterUserSCRAMCredentialsRequestUpsertion{
-			Name: user.User, Mechanism: int8(i + 1), Iterations: sasl.LeastIterations, Salt: salt, SaltedPassword: salted,
-		})
-		if user.Revoke {
-			req.Upsertions[i].UnknownTags.Set(sasl.EndLoginsTag, nil)
-		}
+	tags := []uint32{sasl.CreateUserTag}
+	if user.Change {
+		tags[0] = sasl.ChangeUserTag
 	}
+	if user.Revoke {
+		tags = append(tags, sasl.EndLoginsTag)
+	}
+	began, req := time.Now(), kmsg.NewPtrAlterUserSCRAMCredentialsRequest()
+	upsertions, err := sasl.Upsertions(user.User, sasl.Secret(user.Password), sasl.LeastIterations, tags...)
+	if err != nil {
+		return nil, err
+	}
+	req.Upsertions = upsertions
 	q.charge(began)
 	resp, err := ask[kmsg.Response](ctx, c, q, c.o.NodeID, req)
 	if err != nil {

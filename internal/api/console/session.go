@@ -16,6 +16,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/security/acl"
 	"github.com/chronik-stream/chronik/internal/security/authn"
 	"github.com/chronik-stream/chronik/internal/security/authz"
+	"github.com/chronik-stream/chronik/internal/service/apitypes"
 	"github.com/chronik-stream/chronik/internal/service/leaderstats"
 )
 
@@ -81,7 +82,8 @@ type sessionInfo struct {
 	Security      string `json:"security"` // the ACL mode
 	Isolated      bool   `json:"isolated"`
 
-	Can clusterPermissions `json:"can"`
+	Can           clusterPermissions `json:"can"`
+	MessageFields []string           `json:"message_fields,omitempty"` // a node of release 0.6 behind the same address sends none
 }
 
 // clusterPermissions decide what the app offers. The routes check for themselves.
@@ -111,6 +113,7 @@ func (c *Console) session(_ context.Context, q *request) (any, error) {
 	}
 	info.Node, info.Version, info.Kafka, info.Isolated = c.o.NodeID, c.o.Version, c.o.KafkaAddress, c.o.Isolated()
 	info.Can = c.permissions(q)
+	info.MessageFields = apitypes.MessageFields()
 	return info, nil
 }
 

@@ -120,14 +120,14 @@ func createKey(ctx context.Context, q *request, who Account) (reply, error) {
 	}
 	scope, err := scopeOf(wanted.Descriptors)
 	if err != nil {
-		return reply{}, refuse(dsl.IllegalArgument, "[role_descriptors] %s", err)
+		return reply{}, dsl.Errorf(dsl.IllegalArgument, "[role_descriptors] %s", err)
 	}
 	var key Key
 	var secret string
 	if scoped, ok := who.(scopedAccount); ok {
 		key, secret, err = scoped.CreateScopedKey(ctx, wanted.Name, metadata, life, scope)
 	} else if scope.Limited() {
-		err = refuse(dsl.IllegalArgument, "[role_descriptors] is not supported")
+		err = dsl.Errorf(dsl.IllegalArgument, "[role_descriptors] is not supported")
 	} else {
 		key, secret, err = who.CreateKey(ctx, wanted.Name, metadata, life)
 	}
@@ -165,7 +165,7 @@ func (k *newKey) check() (life time.Duration, metadata []byte, err error) {
 	case strings.HasPrefix(k.Name, "_"):
 		return 0, nil, invalidKey("api key name may not begin with an underscore")
 	case k.Expiration != "" && (!ok || life <= 0):
-		return 0, nil, refuse(dsl.IllegalArgument, "[expiration] must be a duration like 12h or 30d, found [%s]", k.Expiration)
+		return 0, nil, dsl.Errorf(dsl.IllegalArgument, "[expiration] must be a duration like 12h or 30d, found [%s]", k.Expiration)
 	}
 	for name := range k.Metadata {
 		if strings.HasPrefix(name, "_") {
@@ -179,7 +179,7 @@ func (k *newKey) check() (life time.Duration, metadata []byte, err error) {
 }
 
 func invalidKey(why string) error {
-	return refuse("action_request_validation_exception", "Validation Failed: 1: %s;", why)
+	return dsl.Errorf("action_request_validation_exception", "Validation Failed: 1: %s;", why)
 }
 
 // decode parses a body that must be an object without unknown fields.
@@ -187,10 +187,10 @@ func (q *request) decode(what string, into any) error {
 	in := json.NewDecoder(strings.NewReader(string(q.body)))
 	in.DisallowUnknownFields()
 	if len(q.body) == 0 {
-		return refuse(dsl.ParsingException, "request body is required")
+		return dsl.Errorf(dsl.ParsingException, "request body is required")
 	}
 	if err := in.Decode(into); err != nil {
-		return refuse("x_content_parse_exception", "[%s] %s", what, strings.TrimPrefix(err.Error(), "json: "))
+		return dsl.Errorf("x_content_parse_exception", "[%s] %s", what, strings.TrimPrefix(err.Error(), "json: "))
 	}
 	return nil
 }

@@ -9,7 +9,7 @@ import (
 
 	"github.com/chronik-stream/chronik/index"
 	"github.com/chronik-stream/chronik/index/dsl"
-	"github.com/chronik-stream/chronik/index/mapping"
+	"github.com/chronik-stream/chronik/internal/service/alias"
 )
 
 // aliasLister is a Searcher that has aliases.
@@ -19,47 +19,70 @@ type aliasLister interface {
 
 // listedAlias is an alias of an index.
 type listedAlias struct {
-	alias, index, write string
+	alias, write string
+	topic        *index.Topic
 }
+
+// indexName is the name under which a topic's aliases are listed. A topic that was created with a rollover alias has the name of
+// that alias, and another one as an index.
+func indexName(t *index.Topic) string { return cmp.Or(t.Index, t.Name) }
 
 // aliasCost is the memory of a listedAlias in a response.
 const aliasCost = 1024
 
-// listAliases returns the stored aliases that match a list of patterns, of which an empty one matches all. It adds those of topics: a topic
-// that was created with a rollover alias has the name of that alias.
-func (h *handler) listAliases(ctx context.Context, q *request, patterns string, topics []*index.Topic) (list []listedAlias, _ error) {
-	if patterns == "" || patterns == "_all" {
-		patterns = "*"
-	}
-	each := strings.Split(patterns, ",")
-	matches := func(name string) bool {
-		return slices.ContainsFunc(each, func(pattern string) bool { return mapping.Matches(pattern, name) })
+// listAliases returns the aliases that a list of names, patterns and exclusions selects, of which an empty one selects all. They are
+// the stored ones, and the rollover aliases of topics.
+func (h *handler) listAliases(ctx context.Context, q *request, names []string, topics []*index.Topic) (list []listedAlias, _ error) {
+	if most := q.settings.Request.MaxFields; len(names) > most {
+		return nil, dsl.Errorf(dsl.IllegalArgument, "a path may name %d aliases [search.max.request.fields]", most)
 	}
 	for _, t := range topics {
-		if t.Index != "" && matches(t.Name) {
-			list = append(list, listedAlias{t.Name, t.Index, "true"})
+		if t.Index != "" {
+			list = append(list, listedAlias{t.Name, "true", t})
 		}
 	}
 	if lister, ok := h.Searcher.(aliasLister); ok {
 		for _, a := range lister.Aliases(ctx, q.who, "*") {
-			if matches(a.Alias) {
-				list = append(list, listedAlias{a.Alias, a.Topic.Name, a.Write})
-			}
+			list = append(list, listedAlias{a.Alias, a.Write, a.Topic})
 		}
 	}
+	list = slices.DeleteFunc(list, func(a listedAlias) bool { return len(names) > 0 && !alias.Selects(names, a.alias) })
 	return list, q.memory.Add(aliasCost * int64(len(list)))
+}
+
+// aliasNames returns the list of aliases in the path.
+func (q *request) aliasNames() []string {
+	return strings.FieldsFunc(q.id, func(c rune) bool { return c == ',' })
+}
+
+// missingAliases returns the names that a request asks for without a pattern, and that are not in its result. As in Elasticsearch, a
+// name that begins with '-' is an exclusion only after a pattern.
+func missingAliases(names []string, list []listedAlias) (missing []string) {
+	found, afterPattern := map[string]bool{}, false
+	for _, a := range list {
+		found[a.alias] = true
+	}
+	for i, name := range names {
+		afterPattern = afterPattern || alias.IsPattern(name)
+		if !found[name] && !alias.IsPattern(name) && !(afterPattern && name[0] == '-') && alias.Selects(names[i:], name) {
+			missing = append(missing, name)
+		}
+	}
+	slices.Sort(missing)
+	return slices.Compact(missing)
 }
 
 // aliasesByIndex returns the member "aliases" of each index that has some.
 func aliasesByIndex(list []listedAlias) map[string]map[string]any {
 	byIndex := map[string]map[string]any{}
 	for _, a := range list {
-		if byIndex[a.index] == nil {
-			byIndex[a.index] = map[string]any{}
+		name := indexName(a.topic)
+		if byIndex[name] == nil {
+			byIndex[name] = map[string]any{}
 		}
-		byIndex[a.index][a.alias] = struct{}{}
+		byIndex[name][a.alias] = struct{}{}
 		if a.write != "" {
-			byIndex[a.index][a.alias] = map[string]bool{"is_write_index": a.write == "true"}
+			byIndex[name][a.alias] = map[string]bool{"is_write_index": a.write == "true"}
 		}
 	}
 	return byIndex
@@ -72,7 +95,7 @@ func topicsOf(statuses []index.TopicStatus) (topics []*index.Topic) {
 	return topics
 }
 
-// aliases lists the aliases in the path by index.
+// aliases lists the aliases in the path by index. Only a path without aliases also lists the indices that have none.
 func (h *handler) aliases(ctx context.Context, q *request) (reply, error) {
 	statuses, err := h.topics(ctx, q)
 	topics := topicsOf(statuses)
@@ -82,27 +105,34 @@ func (h *handler) aliases(ctx context.Context, q *request) (reply, error) {
 	if err != nil {
 		return reply{}, err
 	}
-	list, err := h.listAliases(ctx, q, q.id, topics)
+	names := q.aliasNames()
+	list, err := h.listAliases(ctx, q, names, topics)
+	if err != nil {
+		return reply{}, err
+	}
 	if len(q.topics) > 0 {
 		list = slices.DeleteFunc(list, func(a listedAlias) bool {
-			return !slices.ContainsFunc(topics, func(t *index.Topic) bool { return t.Name == a.index || t.Index == a.index })
+			return !slices.ContainsFunc(topics, func(t *index.Topic) bool { return t.Name == a.topic.Name })
 		})
 	}
-	named := q.id != "" && q.id != "_all" && !strings.Contains(q.id, "*")
-	if len(list) == 0 && (named || q.method == http.MethodHead) {
-		missing := map[string]any{"error": "alias [" + q.id + "] missing", "status": http.StatusNotFound}
-		return reply{status: http.StatusNotFound, body: marshal(missing)}, err
+	out, status := map[string]any{}, http.StatusOK
+	if len(names) == 0 {
+		for _, t := range topics {
+			out[indexName(t)] = map[string]any{"aliases": struct{}{}}
+		}
 	}
-	out := map[string]any{}
 	for name, aliases := range aliasesByIndex(list) {
 		out[name] = map[string]any{"aliases": aliases}
 	}
-	for _, t := range topics {
-		if !named && out[t.Name] == nil && out[t.Index] == nil {
-			out[t.Name] = map[string]any{"aliases": struct{}{}}
+	if missing := missingAliases(names, list); len(missing) > 0 || len(list) == 0 && q.method == http.MethodHead {
+		noun := "alias"
+		if len(missing) > 1 {
+			noun = "aliases"
 		}
+		status = http.StatusNotFound
+		out["error"], out["status"] = noun+" ["+strings.Join(missing, ",")+"] missing", status
 	}
-	return reply{status: http.StatusOK, body: marshal(out)}, err
+	return reply{status: status, body: marshal(out)}, nil
 }
 
 func (h *handler) catAliases(ctx context.Context, q *request) (reply, error) {
@@ -110,10 +140,10 @@ func (h *handler) catAliases(ctx context.Context, q *request) (reply, error) {
 	if err != nil {
 		return reply{}, err
 	}
-	list, err := h.listAliases(ctx, q, q.id, topicsOf(statuses))
+	list, err := h.listAliases(ctx, q, q.aliasNames(), topicsOf(statuses))
 	table := newCatTable("alias index filter routing.index routing.search is_write_index")
 	for _, a := range list {
-		table.add(a.alias, a.index, "-", "-", "-", cmp.Or(a.write, "-"))
+		table.add(a.alias, indexName(a.topic), "-", "-", "-", cmp.Or(a.write, "-"))
 	}
 	return table.reply(q, err)
 }
@@ -128,10 +158,7 @@ func (h *handler) resolveIndex(ctx context.Context, q *request) (reply, error) {
 	if err != nil {
 		return reply{}, err
 	}
-	all, err := h.listAliases(ctx, q, "", nil)
-	named := func(name string) bool {
-		return slices.ContainsFunc(q.topics, func(pattern string) bool { return pattern == "_all" || mapping.Matches(pattern, name) })
-	}
+	all, err := h.listAliases(ctx, q, nil, nil)
 	type entry struct {
 		Name       string   `json:"name"`
 		Aliases    []string `json:"aliases,omitempty"`
@@ -140,18 +167,18 @@ func (h *handler) resolveIndex(ctx context.Context, q *request) (reply, error) {
 	}
 	indices, aliases, ofIndex := []entry{}, []entry{}, map[string][]string{}
 	for _, a := range all { // by alias
-		ofIndex[a.index] = append(ofIndex[a.index], a.alias)
-		if !named(a.alias) {
+		ofIndex[a.topic.Name] = append(ofIndex[a.topic.Name], a.alias)
+		if !alias.Selects(q.topics, a.alias) {
 			continue
 		}
 		if len(aliases) == 0 || aliases[len(aliases)-1].Name != a.alias {
 			aliases = append(aliases, entry{Name: a.alias})
 		}
 		last := &aliases[len(aliases)-1]
-		last.Indices = append(last.Indices, a.index)
+		last.Indices = append(last.Indices, a.topic.Name)
 	}
 	for _, t := range topicsOf(statuses) {
-		if named(t.Name) || t.Index != "" && named(t.Index) {
+		if alias.Selects(q.topics, t.Name, t.Index) {
 			indices = append(indices, entry{Name: t.Name, Aliases: ofIndex[t.Name], Attributes: []string{"open"}})
 		}
 	}

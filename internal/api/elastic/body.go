@@ -61,7 +61,7 @@ func (h *handler) readBody(
 	if refused := (*refusal)(nil); errors.As(err, &refused) || memory.Err() != nil {
 		return nil, nil, err
 	}
-	return nil, nil, refuse(dsl.IllegalArgument, "the body could not be read: %s", err)
+	return nil, nil, dsl.Errorf(dsl.IllegalArgument, "the body could not be read: %s", err)
 }
 
 // limitedBody returns an error, not EOF, when a body exceeds its limit.
@@ -85,7 +85,7 @@ func (b *limitedBody) open(r *http.Request) (err error) {
 	case "gzip":
 		b.in, err = gzip.NewReader(r.Body)
 		if err != nil {
-			return refuse(dsl.IllegalArgument, "the body is not gzip as its Content-Encoding says: %s", err)
+			return dsl.Errorf(dsl.IllegalArgument, "the body is not gzip as its Content-Encoding says: %s", err)
 		}
 	default:
 		return &refusal{

@@ -151,7 +151,7 @@ func (t *catTable) reply(q *request, err error) (reply, error) {
 func (t *catTable) checkColumns(parameter string, names ...string) error {
 	for _, name := range names {
 		if !slices.Contains(t.columns, name) || len(names) > 2*len(t.columns) {
-			return refuse(dsl.IllegalArgument, "[%s] has no column [%s]: there are %s", parameter, name, strings.Join(t.columns, ", "))
+			return dsl.Errorf(dsl.IllegalArgument, "[%s] has no column [%s]: there are %s", parameter, name, strings.Join(t.columns, ", "))
 		}
 	}
 	return nil

@@ -47,7 +47,7 @@ const (
 func (c *cursor) encode() (string, error) {
 	id := base64.RawURLEncoding.EncodeToString(marshal(c))
 	if len(id) > maxCursorBytes {
-		return "", refuse(dsl.IllegalArgument, "the id of this scroll or point in time would exceed %d bytes: "+
+		return "", dsl.Errorf(dsl.IllegalArgument, "the id of this scroll or point in time would exceed %d bytes: "+
 			"use a shorter query, or fewer topics", maxCursorBytes)
 	}
 	return id, nil
@@ -55,9 +55,9 @@ func (c *cursor) encode() (string, error) {
 
 // decodeCursor reads an id that a client has sent.
 func (q *request) decodeCursor(id string, scroll bool) (*cursor, error) {
-	malformed := refuse(dsl.IllegalArgument, "Cannot parse point in time id")
+	malformed := dsl.Errorf(dsl.IllegalArgument, "Cannot parse point in time id")
 	if scroll {
-		malformed = refuse(dsl.IllegalArgument, "Cannot parse scroll id")
+		malformed = dsl.Errorf(dsl.IllegalArgument, "Cannot parse scroll id")
 	}
 	if len(id) > maxCursorBytes {
 		return nil, malformed
@@ -155,7 +155,7 @@ func (h *handler) topicsOf(ctx context.Context, q *request, c *cursor) ([]index.
 	}
 	same := func(t index.TopicStatus, frozen frozenTopic) bool { return t.Topic.Name == frozen.Name }
 	if !slices.EqualFunc(topics, c.Topics, same) {
-		return nil, refuse(dsl.IllegalArgument, "a scroll or point in time needs topics whose names are not patterns")
+		return nil, dsl.Errorf(dsl.IllegalArgument, "a scroll or point in time needs topics whose names are not patterns")
 	}
 	return topics, nil
 }
@@ -197,7 +197,7 @@ func (h *handler) page(
 	ctx context.Context, q *request, c *cursor, values url.Values, body members, now time.Time,
 ) (_ *index.Answer, err error) {
 	if body["max_offset"] != nil || values.Has("max_offset") {
-		return nil, refuse(dsl.IllegalArgument, "[max_offset] cannot be used with a scroll or point in time")
+		return nil, dsl.Errorf(dsl.IllegalArgument, "[max_offset] cannot be used with a scroll or point in time")
 	}
 	edited := members{}
 	maps.Copy(edited, body)
@@ -211,7 +211,7 @@ func (h *handler) page(
 		r := index.Request{Who: q.who, Topics: c.names(), Raw: raw, Memory: q.memory, Now: now, Part: c.part}
 		found, err := h.Searcher.Search(ctx, r)
 		if refused := (*dsl.Error)(nil); errors.As(err, &refused) {
-			return nil, refuse(refused.Type, "%s", refused.Reason) // its position does not refer to the client's body
+			return nil, dsl.Errorf(refused.Type, "%s", refused.Reason) // its position does not refer to the client's body
 		}
 		if err != nil {
 			return nil, err
@@ -272,7 +272,7 @@ func sortValues(values []any) json.RawMessage {
 // would skip and repeat hits.
 func checkStableOrder(s *dsl.Search) error {
 	if slices.ContainsFunc(s.Sort, func(key dsl.Sort) bool { return key.Field == "_score" }) {
-		return refuse(dsl.IllegalArgument, "sorting by [_score] is not supported across the pages of a scroll or "+
+		return dsl.Errorf(dsl.IllegalArgument, "sorting by [_score] is not supported across the pages of a scroll or "+
 			"point in time, because scores change as records arrive")
 	}
 	return nil
@@ -281,7 +281,7 @@ func checkStableOrder(s *dsl.Search) error {
 // checkKeepAlive checks a duration that has no effect, because a cursor does not expire.
 func checkKeepAlive(name, text string) error {
 	if _, ok := dsl.ParseDuration(text); !ok {
-		return refuse(dsl.IllegalArgument, "[%s] must be a duration like 30s or 5m, found [%s]", name, text)
+		return dsl.Errorf(dsl.IllegalArgument, "[%s] must be a duration like 30s or 5m, found [%s]", name, text)
 	}
 	return nil
 }

@@ -184,7 +184,7 @@ func (h *handler) serve(w http.ResponseWriter, r *http.Request, e endpoint, q *r
 		}
 	}
 	if q.who.Scope.Limited() && !e.onlyReads(r.Method) {
-		return reply{}, refuse(index.Forbidden, "this API key is read-only")
+		return reply{}, dsl.Errorf(index.Forbidden, "this API key is read-only")
 	}
 	q.memory = h.memory.Meter(q.who.Tenant)
 	if r.Method == http.MethodDelete {

@@ -59,7 +59,7 @@ func (h *handler) health(ctx context.Context, q *request) (reply, error) {
 	if text := q.values.Get("timeout"); text != "" {
 		wait, err = time.ParseDuration(text)
 		if err != nil || wait < 0 {
-			return reply{}, refuse(dsl.IllegalArgument, "[timeout] must be a duration like 30s, found [%s]", text)
+			return reply{}, dsl.Errorf(dsl.IllegalArgument, "[timeout] must be a duration like 30s, found [%s]", text)
 		}
 		wait = min(wait, q.settings.Request.MaxTimeout)
 	}
@@ -107,7 +107,7 @@ func (q *request) healthCondition() (func(clusterHealth) bool, error) {
 	active := cmp.Or(q.values.Get("wait_for_active_shards"), "0")
 	shards, err := strconv.ParseUint(active, 10, 31)
 	if err != nil && active != "all" {
-		return nil, refuse(dsl.IllegalArgument, "[wait_for_active_shards] must be a number or [all], found [%s]", active)
+		return nil, dsl.Errorf(dsl.IllegalArgument, "[wait_for_active_shards] must be a number or [all], found [%s]", active)
 	}
 	status := slices.Index(states, q.values.Get("wait_for_status"))
 	return func(c clusterHealth) bool {
@@ -138,7 +138,7 @@ func nodeRange(text string) (least, most int, err error) {
 			return 0, n - 1, nil
 		}
 	}
-	return 0, 0, refuse(dsl.IllegalArgument, "[wait_for_nodes] must be like 3, >=3 or le(3), found [%s]", text)
+	return 0, 0, dsl.Errorf(dsl.IllegalArgument, "[wait_for_nodes] must be like 3, >=3 or le(3), found [%s]", text)
 }
 
 // clusterHealth is Elasticsearch's response to _cluster/health.

@@ -13,11 +13,12 @@ import (
 
 	"github.com/chronik-stream/chronik/index"
 	"github.com/chronik-stream/chronik/index/dsl"
+	"github.com/chronik-stream/chronik/internal/base/config"
 )
 
 // describe returns the aliases, mappings and settings of topics.
 func (h *handler) describe(ctx context.Context, q *request) (reply, error) {
-	out, err := h.settingsOf(ctx, q)
+	out, topics, err := h.settingsOf(ctx, q)
 	var refused *dsl.Error
 	if errors.As(err, &refused) && refused.Type == index.IndexNotFound && strings.HasPrefix(q.topics[0], "_") {
 		return reply{}, noEndpoint(q.method, "/"+q.topics[0]) // more likely an API than a topic
@@ -34,32 +35,42 @@ func (h *handler) describe(ctx context.Context, q *request) (reply, error) {
 	if err := json.Unmarshal(mappings.body, &byTopic); err != nil {
 		return reply{}, err
 	}
-	list, err := h.listAliases(ctx, q, "", nil)
+	list, err := h.listAliases(ctx, q, nil, topics)
 	aliases := aliasesByIndex(list)
-	for name, topic := range out {
+	for _, t := range topics {
+		name := q.nameOf(t)
+		topic := out[name]
 		topic["aliases"], topic["mappings"] = struct{}{}, byTopic[name]["mappings"]
-		if aliases[name] != nil {
-			topic["aliases"] = aliases[name]
+		if own := aliases[indexName(t)]; own != nil {
+			topic["aliases"] = own
 		}
 	}
 	return reply{status: http.StatusOK, body: marshal(out)}, err
 }
 
 func (h *handler) indexSettings(ctx context.Context, q *request) (reply, error) {
-	out, err := h.settingsOf(ctx, q)
+	out, _, err := h.settingsOf(ctx, q)
 	return reply{status: http.StatusOK, body: marshal(out)}, err
 }
 
-// settingsOf returns an object with the member "settings" for each topic.
-func (h *handler) settingsOf(ctx context.Context, q *request) (map[string]map[string]any, error) {
+// nameOf returns the key of a topic in a response. A client looks for the name that it has asked for.
+func (q *request) nameOf(t *index.Topic) string {
+	if t.Index != "" && slices.Contains(q.topics, t.Index) {
+		return t.Index
+	}
+	return t.Name
+}
+
+// settingsOf returns an object with the member "settings" for each topic, and the topics.
+func (h *handler) settingsOf(ctx context.Context, q *request) (map[string]map[string]any, []*index.Topic, error) {
 	for _, err := range []error{q.only("flat_settings", "", "true", "false"), q.only("include_defaults", "false")} {
 		if err != nil {
-			return nil, err
+			return nil, nil, err
 		}
 	}
 	topics, err := h.topics(ctx, q, "flat_settings", "include_defaults")
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	prefix := ""
 	if q.flag("flat_settings") {
@@ -67,18 +78,25 @@ func (h *handler) settingsOf(ctx context.Context, q *request) (map[string]map[st
 	}
 	out := map[string]map[string]any{}
 	for _, t := range topics {
-		var settings any = map[string]string{
+		settings := map[string]any{
 			prefix + "number_of_shards":   strconv.Itoa(len(t.Topic.Partitions)),
 			prefix + "number_of_replicas": strconv.Itoa(max(t.Topic.ReplicationFactor-1, 0)),
 			prefix + "provided_name":      t.Topic.Name,
 			prefix + "uuid":               t.Topic.ID.String(),
 		}
+		switch policy := t.Topic.Overrides[config.LifecyclePolicy]; {
+		case policy == "" || policy == config.NoPolicy:
+		case prefix == "":
+			settings["lifecycle"] = map[string]string{"name": policy}
+		default:
+			settings[prefix+"lifecycle.name"] = policy
+		}
 		if prefix == "" {
 			settings = map[string]any{"index": settings}
 		}
-		out[t.Topic.Name] = map[string]any{"settings": settings}
+		out[q.nameOf(t.Topic)] = map[string]any{"settings": settings}
 	}
-	return out, nil
+	return out, topicsOf(topics), nil
 }
 
 // refresh returns once searches find every record that was acknowledged before it.
@@ -144,7 +162,7 @@ func (h *handler) brokers(q *request) []int32 {
 // sniff is like nodes, for a client that replaces its list of addresses with the response.
 func (h *handler) sniff(ctx context.Context, q *request) (reply, error) {
 	if len(h.brokers(q)) > 1 {
-		return reply{}, refuse(dsl.IllegalArgument, "sniffing is not supported: give the client the address of each node")
+		return reply{}, dsl.Errorf(dsl.IllegalArgument, "sniffing is not supported: give the client the address of each node")
 	}
 	return h.nodes(ctx, q)
 }

@@ -19,6 +19,7 @@ import (
 
 	"github.com/chronik-stream/chronik/index"
 	"github.com/chronik-stream/chronik/index/dsl"
+	"github.com/chronik-stream/chronik/index/message"
 	"github.com/chronik-stream/chronik/internal/base/budget"
 )
 
@@ -114,7 +115,7 @@ func TestFailuresHaveAStatus(t *testing.T) {
 		status int
 		reason string
 	}{
-		{index.ErrBusy, 429, "search.max.queue"},
+		{message.ErrBusy, 429, "search.max.queue"},
 		{context.DeadlineExceeded, 503, "timed out"},
 		{errors.New("secrets of the node"), 500, "the node's log"},
 	} {

@@ -26,8 +26,18 @@ type keySearcher interface {
 	IgnoresSchemas(tenant, topic string) bool
 	// MayHaveIDs reports whether a topic may have documents that were written with an _id.
 	MayHaveIDs(tenant, topic string) bool
-	// OneTopic returns the topic that an alias stands for, or else the name itself.
+	// OneTopic returns the topic that an alias or the name of an index stands for, or else the name itself.
 	OneTopic(ctx context.Context, who index.Principal, name string) (string, error)
+	// Exists reports whether a tenant has a topic with this name.
+	Exists(tenant, topic string) bool
+}
+
+// resolveTopic lets a route of Chronik's own take an alias or the name of an index, unless a topic has that name.
+func (h *handler) resolveTopic(ctx context.Context, q *request) (err error) {
+	if keys, ok := h.Searcher.(keySearcher); ok && !keys.Exists(q.who.Tenant, q.topics[0]) {
+		q.topics[0], err = keys.OneTopic(ctx, q.who, q.topics[0])
+	}
+	return err
 }
 
 // lookupResult is the response to a lookup by key. It has a record unless no partition has the key.
@@ -55,13 +65,16 @@ type otherPartition struct {
 
 // latestRecord returns the latest record with a key.
 func (h *handler) latestRecord(ctx context.Context, q *request) (reply, error) {
+	if err := h.resolveTopic(ctx, q); err != nil {
+		return reply{}, err
+	}
 	l, key, err := q.lookup()
 	if err != nil {
 		return reply{}, err
 	}
 	keys, ok := h.Searcher.(keySearcher)
 	if !ok {
-		return reply{}, refuse(dsl.IllegalArgument, "this node cannot look up keys")
+		return reply{}, dsl.Errorf(dsl.IllegalArgument, "this node cannot look up keys")
 	}
 	var ofKey index.Found
 	if q.values.Has("key") {
@@ -128,19 +141,19 @@ func (q *request) lookup() (l index.Lookup, key []byte, err error) {
 		Who: q.who, Topic: q.topics[0], Before: q.values.Get("before"), Source: dsl.Source{Disabled: true}, Whole: true, Memory: q.memory,
 	}
 	if q.values.Has("key") == q.values.Has("key_hex") {
-		return l, nil, refuse(dsl.IllegalArgument, "give exactly one of the parameters [key] and [key_hex]")
+		return l, nil, dsl.Errorf(dsl.IllegalArgument, "give exactly one of the parameters [key] and [key_hex]")
 	}
 	key = []byte(q.values.Get("key"))
 	if q.values.Has("key_hex") {
 		key, err = hex.DecodeString(q.values.Get("key_hex"))
 		if err != nil {
-			return l, nil, refuse(dsl.IllegalArgument, "[key_hex] must have two hexadecimal digits for each byte")
+			return l, nil, dsl.Errorf(dsl.IllegalArgument, "[key_hex] must have two hexadecimal digits for each byte")
 		}
 	}
 	if q.values.Has("partition") {
 		partition, err := strconv.ParseUint(q.values.Get("partition"), 10, 31)
 		if err != nil {
-			return l, nil, refuse(dsl.IllegalArgument, "[partition] must be the number of a partition")
+			return l, nil, dsl.Errorf(dsl.IllegalArgument, "[partition] must be the number of a partition")
 		}
 		l.Partition = new(int32(partition))
 	}

@@ -7,11 +7,13 @@ import (
 	"maps"
 	"net/http"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/chronik-stream/chronik/index"
 	"github.com/chronik-stream/chronik/index/dsl"
 	"github.com/chronik-stream/chronik/index/mapping"
+	"github.com/chronik-stream/chronik/internal/api/ingest"
 )
 
 // everyRecord lists the fields that a topic can have regardless of its mapping.
@@ -61,12 +63,29 @@ func typeOf(f mapping.Field) string {
 // default mapping has the same two fields, so tools know which to use for what.
 const keywordName = "keyword"
 
-// withKeywords adds FIELD.keyword to fields for each such string.
-func withKeywords(fields map[string]mapping.Field) map[string]mapping.Field {
+// withSubfields returns the fields of m with FIELD.keyword for each such string, and with the subfields of its mapping.
+func withSubfields(m *mapping.Mapping) map[string]mapping.Field {
+	fields := fieldsOf(m)
+	for _, f := range m.DeclaredTexts() {
+		fields[f.Path] = f
+	}
 	for _, f := range slices.Collect(maps.Values(fields)) {
 		path := f.Path + "." + keywordName
 		if _, taken := fields[path]; f.IsLearnedString() && !taken {
 			fields[path] = mapping.Field{Path: path, Kind: mapping.Keyword}
+		}
+	}
+	for _, name := range m.Expand("*.*") {
+		path, _, _ := strings.CutLast(name, ".")
+		parent, listed := fields[path]
+		switch target := m.Unaliased(name); {
+		case !listed:
+		case target == path:
+			fields[name] = parent
+		case target == path+"."+keywordName:
+			fields[name] = mapping.Field{Path: name, Kind: mapping.Keyword}
+		case target == path+".text" && typeOf(parent) == keywordName:
+			fields[name] = mapping.Field{Path: name, Kind: mapping.Text}
 		}
 	}
 	return fields
@@ -119,31 +138,18 @@ func (h *handler) exists(ctx context.Context, q *request) (reply, error) {
 	return reply{status: http.StatusOK}, err
 }
 
-// property is a node of a mapping. It can be a field and also have children.
-type property struct {
-	Type       string               `json:"type,omitempty"`
-	Analyzer   string               `json:"analyzer,omitempty"`
-	Scale      float64              `json:"scaling_factor,omitempty"`
-	Fields     map[string]*property `json:"fields,omitempty"`
-	Properties map[string]*property `json:"properties,omitempty"`
-}
-
-func (p *property) add(path string, f mapping.Field) {
-	for key := range strings.SplitSeq(path, ".") {
-		if p.Properties == nil {
-			p.Properties = map[string]*property{}
-		}
-		if p.Properties[key] == nil {
-			p.Properties[key] = &property{}
-		}
-		p = p.Properties[key]
+// describeField returns what the index knows of a field.
+func describeField(f mapping.Field) ingest.Mapping {
+	field := ingest.Mapping{Type: typeOf(f)}
+	if f.Scale != 0 {
+		field.Scale = json.Number(strconv.FormatFloat(f.Scale, 'g', -1, 64))
 	}
-	p.Type, p.Scale = typeOf(f), f.Scale
 	if f.Kind == mapping.Text {
-		p.Analyzer = f.Analyzer
+		field.Analyzer = f.Analyzer
 	} else if f.IsLearnedString() {
-		p.Fields = map[string]*property{keywordName: {Type: keywordName}}
+		field.Fields = map[string]*ingest.Mapping{keywordName: {Type: keywordName}}
 	}
+	return field
 }
 
 func (h *handler) mapping(ctx context.Context, q *request) (reply, error) {
@@ -153,20 +159,33 @@ func (h *handler) mapping(ctx context.Context, q *request) (reply, error) {
 	}
 	out := map[string]any{}
 	for _, t := range topics {
-		if err := q.memory.Add(mappingBytes(t.Mapping())); err != nil {
+		described, err := q.describeMapping(t)
+		if err != nil {
 			return reply{}, err
 		}
-		top := &property{}
-		for path, f := range fieldsOf(t.Mapping()) {
-			if path != mapping.ValueField || len(t.Mapping().Learned()) == 0 { // tools would take it for a column of the JSON
-				top.add(path, f)
-			}
-		}
-		out[t.Topic.Name] = map[string]any{"mappings": map[string]any{
-			"dynamic": t.Topic.Config.Dynamic, "properties": top.Properties,
-		}}
+		out[q.nameOf(t.Topic)] = map[string]any{"mappings": described}
 	}
 	return reply{status: http.StatusOK, body: marshal(out)}, nil
+}
+
+// describeMapping returns the fields that records have, and all that the topic's configs declare.
+func (q *request) describeMapping(t index.TopicStatus) (json.RawMessage, error) {
+	scratch := q.memory.Fork()
+	defer scratch.Release()
+	if err := scratch.Add(mappingBytes(t.Mapping())); err != nil {
+		return nil, err
+	}
+	top := &ingest.Mapping{Dynamic: true} // a field that is not indexed is searched too
+	for path, f := range fieldsOf(t.Mapping()) {
+		if path != mapping.ValueField || len(t.Mapping().Learned()) == 0 { // tools would take it for a column of the JSON
+			top.Set(path, describeField(f))
+		}
+	}
+	if err := top.Declare(t.Topic.Overrides, scratch.Add); err != nil {
+		return nil, err
+	}
+	text := marshal(top)
+	return text, q.memory.Add(answerByteCost * int64(len(text)))
 }
 
 // capability describes a field for one of its types.
@@ -196,7 +215,7 @@ func (h *handler) fieldCaps(ctx context.Context, q *request) (reply, error) {
 			return reply{}, err
 		}
 		names = append(names, t.Topic.Name)
-		for path, f := range withKeywords(fieldsOf(t.Mapping())) {
+		for path, f := range withSubfields(t.Mapping()) {
 			if !slices.ContainsFunc(patterns, func(p string) bool { return mapping.Matches(p, path) }) {
 				continue
 			}
@@ -231,20 +250,20 @@ func (q *request) fieldPatterns() ([]string, error) {
 		in := json.NewDecoder(bytes.NewReader(q.body))
 		in.DisallowUnknownFields()
 		if err := in.Decode(&body); err != nil {
-			return nil, refuse(dsl.ParsingException, "malformed body of _field_caps: %s", err)
+			return nil, dsl.Errorf(dsl.ParsingException, "malformed body of _field_caps: %s", err)
 		}
 		if q.values.Has("fields") && body.Fields != nil {
-			return nil, refuse(dsl.IllegalArgument, "[fields] are in the URL and in the body")
+			return nil, dsl.Errorf(dsl.IllegalArgument, "[fields] are in the URL and in the body")
 		}
 		if body.Fields != nil {
 			patterns = body.Fields
 		}
 	}
 	if most := q.settings.Request.MaxFields; len(patterns) > most {
-		return nil, refuse(dsl.IllegalArgument, "[fields] may name %d at most [search.max.request.fields]", most)
+		return nil, dsl.Errorf(dsl.IllegalArgument, "[fields] may name %d at most [search.max.request.fields]", most)
 	}
 	if slices.Contains(patterns, "") {
-		return nil, refuse(dsl.IllegalArgument, "[fields] are to be named: * is all of them")
+		return nil, dsl.Errorf(dsl.IllegalArgument, "[fields] are to be named: * is all of them")
 	}
 	return patterns, nil
 }

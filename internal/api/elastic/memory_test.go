@@ -16,6 +16,7 @@ import (
 	"github.com/chronik-stream/chronik/index/exec"
 	"github.com/chronik-stream/chronik/index/indexer"
 	"github.com/chronik-stream/chronik/index/mapping"
+	"github.com/chronik-stream/chronik/index/message"
 	"github.com/chronik-stream/chronik/index/segment"
 	segmentwriter "github.com/chronik-stream/chronik/index/segment/writer"
 	"github.com/chronik-stream/chronik/internal/base/budget"
@@ -133,16 +134,13 @@ func (m *memory) Search(ctx context.Context, r index.Request) (*index.Answer, er
 	if s.Options.ForbidPartial && a.Partial() {
 		return nil, &index.PartialError{Answer: a}
 	}
-	found, err := exec.Merge(s, exec.DefaultLimits(), parts...)
-	if err != nil {
-		return nil, err
-	}
+	found := exec.Merge(s, parts...)
 	a.Total, a.AtLeast, a.Counted = found.Tracked(s)
 	a.MaxScore = found.MaxScore
 	if len(found.Hits) == 0 || len(s.Sort) > 0 {
 		a.MaxScore = math.NaN()
 	}
-	a.Aggs, err = exec.Aggregations(s, exec.DefaultLimits(), found)
+	a.Aggs, err = exec.Aggregations(context.Background(), s, exec.DefaultLimits(), found)
 	if err != nil {
 		return nil, err
 	}
@@ -266,7 +264,7 @@ func (m *memory) Documents(_ context.Context, _ index.Principal, name string, id
 
 // Preview is tested with real nodes.
 func (m *memory) Preview(context.Context, index.Request, *mapping.ParseRules) (*index.Preview, error) {
-	return nil, index.ErrBusy
+	return nil, message.ErrBusy
 }
 
 func (m *memory) Rebuild(_ context.Context, _ index.Principal, topic string) error {

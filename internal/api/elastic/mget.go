@@ -111,7 +111,7 @@ func (q *request) wantedDocs() ([]wantedDoc, error) {
 		return nil, err
 	}
 	if n, most := len(body.Docs)+len(body.IDs), q.settings.Request.MaxResultWindow; n == 0 || n > most {
-		return nil, refuse(dsl.IllegalArgument,
+		return nil, dsl.Errorf(dsl.IllegalArgument,
 			"_mget takes 1 to %d documents [search.max.result.window], found %d", most, n)
 	}
 	docs := body.Docs
@@ -124,7 +124,7 @@ func (q *request) wantedDocs() ([]wantedDoc, error) {
 			doc.Topic = q.topics[0]
 		}
 		if doc.Topic == "" || doc.ID == "" {
-			return nil, refuse("action_request_validation_exception",
+			return nil, dsl.Errorf("action_request_validation_exception",
 				"Validation Failed: 1: index or id is missing for doc %d;", i)
 		}
 		doc.source = options.Source

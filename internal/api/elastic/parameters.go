@@ -24,11 +24,11 @@ func (q *request) options(own ...string) (*dsl.Search, error) {
 	for name, values := range q.values {
 		switch {
 		case len(values) != 1:
-			return nil, refuse(dsl.IllegalArgument, "parameter [%s] is given %d times", name, len(values))
+			return nil, dsl.Errorf(dsl.IllegalArgument, "parameter [%s] is given %d times", name, len(values))
 		case slices.Contains(shared, name), strings.HasPrefix(name, "_source") && slices.Contains(own, name):
 			known[name] = values
 		case !slices.Contains(own, name) && !slices.Contains(noMatter, name):
-			return nil, refuse(dsl.IllegalArgument, "request contains unrecognized parameter: [%s]", name)
+			return nil, dsl.Errorf(dsl.IllegalArgument, "request contains unrecognized parameter: [%s]", name)
 		}
 	}
 	return dsl.ParseRequest(known, nil, q.settings.Request, q.now)
@@ -40,7 +40,7 @@ func (q *request) flag(name string) bool { return q.values.Has(name) && q.values
 // only rejects a parameter unless its value matches Chronik's fixed behavior.
 func (q *request) only(name string, values ...string) error {
 	if q.values.Has(name) && !slices.Contains(values, q.values.Get(name)) {
-		return refuse(dsl.IllegalArgument, "[%s] may only be [%s], found [%s]", name, strings.Join(values, "|"), q.values.Get(name))
+		return dsl.Errorf(dsl.IllegalArgument, "[%s] may only be [%s], found [%s]", name, strings.Join(values, "|"), q.values.Get(name))
 	}
 	return nil
 }

@@ -30,7 +30,7 @@ func (h *handler) newPIT(ctx context.Context, q *request, idName string) (reply,
 		return reply{}, err
 	}
 	if q.values.Has("routing") {
-		return reply{}, refuse(dsl.IllegalArgument, "[routing] is not supported here: add it to each search")
+		return reply{}, dsl.Errorf(dsl.IllegalArgument, "[routing] is not supported here: add it to each search")
 	}
 	if len(bytes.TrimSpace(q.body)) > 0 {
 		if err := q.decode("open_point_in_time", &struct{}{}); err != nil {
@@ -90,7 +90,7 @@ func (q *request) pitMembers(search []byte) (members, error) {
 // searchPIT searches in a point in time. A nonzero status is included in the body.
 func (h *handler) searchPIT(ctx context.Context, q *request, body members, room *quota, status int) (reply, error) {
 	if len(q.topics) > 0 || q.values.Has("scroll") {
-		return reply{}, refuse("action_request_validation_exception",
+		return reply{}, dsl.Errorf("action_request_validation_exception",
 			"Validation Failed: 1: [indices] and [scroll] cannot be used with point in time;")
 	}
 	id, err := pitID(body["pit"])
@@ -141,7 +141,7 @@ func (h *handler) pageOfAnyOrder(ctx context.Context, q *request, c *cursor, s *
 		var ok bool
 		after, ok = dsl.ParsePlace(s.SearchAfter[0])
 		if !ok { // such as the offset from a node of the previous release, which has another order
-			return nil, refuse(dsl.IllegalArgument, "[search_after] is not the [sort] of a hit in this order: start at the first page again")
+			return nil, dsl.Errorf(dsl.IllegalArgument, "[search_after] is not the [sort] of a hit in this order: start at the first page again")
 		}
 		body["search_after"] = sortValues([]any{after.Topic, int64(after.Partition), after.Offset})
 	}
@@ -166,7 +166,7 @@ func (h *handler) pageOfAnyOrder(ctx context.Context, q *request, c *cursor, s *
 func pitID(pit json.RawMessage) (id string, err error) {
 	keepAlive := "1m"
 	if err := decodeMembers(pit, map[string]any{"id": &id, "keep_alive": &keepAlive}); err != nil {
-		return "", refuse(dsl.ParsingException, "[pit] %s", err)
+		return "", dsl.Errorf(dsl.ParsingException, "[pit] %s", err)
 	}
 	return id, checkKeepAlive("keep_alive", keepAlive)
 }

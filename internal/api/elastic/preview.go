@@ -52,7 +52,10 @@ func (h *handler) previewParse(ctx context.Context, q *request) (reply, error) {
 	in := json.NewDecoder(bytes.NewReader(q.body))
 	in.DisallowUnknownFields()
 	if err := in.Decode(&asked); err != nil && len(q.body) > 0 {
-		return reply{}, refuse(dsl.ParsingException, `the body must be like {"parse": "_value:combined", "time_field": "time", "search": {"size": 20}}: %s`, err)
+		return reply{}, dsl.Errorf(dsl.ParsingException, `the body must be like {"parse": "_value:combined", "time_field": "time", "search": {"size": 20}}: %s`, err)
+	}
+	if err := h.resolveTopic(ctx, q); err != nil {
+		return reply{}, err
 	}
 	var rules *mapping.ParseRules
 	if asked.Parse != nil || asked.TimeField != "" {

@@ -15,7 +15,7 @@ func (h *handler) readQuery(_ context.Context, q *request) (reply, error) {
 		Typing bool
 	}
 	if err := json.Unmarshal(q.body, &typed); err != nil {
-		return reply{}, refuse(dsl.ParsingException, `the body must be like {"text": "level:error", "typing": false}: %s`, err)
+		return reply{}, dsl.Errorf(dsl.ParsingException, `the body must be like {"text": "level:error", "typing": false}: %s`, err)
 	}
 	reading, err := dsl.Read(typed.Text, typed.Typing, q.settings.Request, q.now)
 	if err != nil {

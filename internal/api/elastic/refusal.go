@@ -3,19 +3,19 @@ package elastic
 import (
 	"context"
 	"errors"
-	"fmt"
 	"net/http"
 	"time"
 
 	"github.com/chronik-stream/chronik/index"
 	"github.com/chronik-stream/chronik/index/dsl"
+	"github.com/chronik-stream/chronik/index/message"
 	"github.com/chronik-stream/chronik/internal/base/budget"
 	"github.com/chronik-stream/chronik/internal/service/savedsearch"
 )
 
 // Error types in addition to those of package dsl, with Elasticsearch's names.
 const (
-	circuitBreaking      = index.CircuitBreaking
+	circuitBreaking      = message.CircuitBreaking
 	searchPhaseExecution = "search_phase_execution_exception"
 )
 
@@ -30,10 +30,6 @@ type refusal struct {
 }
 
 func (r *refusal) Error() string { return r.kind + ": " + r.reason }
-
-func refuse(kind, format string, args ...any) error {
-	return &dsl.Error{Type: kind, Reason: fmt.Sprintf(format, args...)}
-}
 
 // refusalOf is the only place where an error becomes an HTTP status. ok is false for an internal error.
 func refusalOf(err error) (r *refusal, ok bool) {
@@ -67,7 +63,7 @@ func refusalOf(err error) (r *refusal, ok bool) {
 		return &refusal{status: http.StatusTooManyRequests, kind: "cluster_block_exception", reason: reason}, true
 	case errors.As(err, new(savedsearch.UnavailableError)):
 		return &refusal{status: http.StatusServiceUnavailable, kind: "cluster_block_exception", reason: err.Error()}, true
-	case errors.Is(err, index.ErrBusy):
+	case errors.Is(err, message.ErrBusy):
 		return &refusal{status: http.StatusTooManyRequests, kind: circuitBreaking, reason: err.Error()}, true
 	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, context.Canceled):
 		return &refusal{status: http.StatusServiceUnavailable, kind: searchPhaseExecution, reason: "the request timed out"}, true

@@ -43,7 +43,7 @@ func formOf(values url.Values) (form, error) {
 		switch {
 		case path == "" && len(paths) == 0:
 		case path == "" || star >= 0 && star < len(path)-1:
-			return f, refuse(dsl.IllegalArgument, "[filter_path] [%s] is not supported: a path may have a [*] at its end only", path)
+			return f, dsl.Errorf(dsl.IllegalArgument, "[filter_path] [%s] is not supported: a path may have a [*] at its end only", path)
 		case excluded:
 			f.excludes = append(f.excludes, path)
 		default:
@@ -61,7 +61,7 @@ func (f form) filter(r reply) (reply, error) {
 	}
 	filtered := mapping.FilterSource(r.body, f.includes, f.excludes)
 	if &filtered[0] == &r.body[0] { // it was too deep to filter
-		return reply{}, refuse(dsl.IllegalArgument, "[filter_path] cannot be applied: records are too deeply nested")
+		return reply{}, dsl.Errorf(dsl.IllegalArgument, "[filter_path] cannot be applied: records are too deeply nested")
 	}
 	r.body = filtered
 	return r, nil

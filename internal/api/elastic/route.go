@@ -106,7 +106,7 @@ func find(r *http.Request) (endpoint, target, error) {
 	to := target{}
 	to.values, err = url.ParseQuery(r.URL.RawQuery)
 	if err != nil {
-		return unknown, target{}, refuse(dsl.IllegalArgument, "malformed parameters: %s", err)
+		return unknown, target{}, dsl.Errorf(dsl.IllegalArgument, "malformed parameters: %s", err)
 	}
 	allowed, matched := "", ""
 	for _, e := range endpoints {
@@ -132,7 +132,7 @@ func find(r *http.Request) (endpoint, target, error) {
 
 // noEndpoint has status 400: a client would take 404 to mean that the object it asks for does not exist.
 func noEndpoint(method, path string) error {
-	return refuse(dsl.IllegalArgument, "uri [%s] with method [%s] is not supported: Chronik has no endpoint for it", path, method)
+	return dsl.Errorf(dsl.IllegalArgument, "uri [%s] with method [%s] is not supported: Chronik has no endpoint for it", path, method)
 }
 
 // segmentsOf splits a path before decoding it, because clients encode commas and could encode slashes. It ignores empty
@@ -142,7 +142,7 @@ func segmentsOf(u *url.URL) ([]string, error) {
 	for part := range strings.SplitSeq(u.EscapedPath(), "/") {
 		segment, err := url.PathUnescape(part)
 		if err != nil {
-			return nil, refuse(dsl.IllegalArgument, "malformed path [%s]", u.EscapedPath())
+			return nil, dsl.Errorf(dsl.IllegalArgument, "malformed path [%s]", u.EscapedPath())
 		}
 		if segment != "" {
 			segments = append(segments, segment)
@@ -167,7 +167,7 @@ func (to *target) takeIndex() error {
 	}
 	topics := strings.Split(to.values.Get("index"), ",")
 	if to.topics != nil && !slices.Equal(to.topics, topics) {
-		return refuse(dsl.IllegalArgument, "the path names %v, and parameter [index] %v", to.topics, topics)
+		return dsl.Errorf(dsl.IllegalArgument, "the path names %v, and parameter [index] %v", to.topics, topics)
 	}
 	to.topics = topics
 	to.values.Del("index")
@@ -207,7 +207,7 @@ const (
 var unsupportedWrites = map[string]string{
 	"_update": noUpdates, "_update_by_query": noUpdates, "_doc": noDeletes, "_delete_by_query": noDeletes,
 	"_ingest":   "Chronik has no ingest pipelines. To read fields out of text, set the topic config search.parse",
-	"_settings": "change a topic's configs with `chronik topic alter`",
+	"_settings": "name one index in PUT /{index}/_settings, or change a topic's configs with `chronik topic alter`",
 	"_reindex":  "a new mapping applies to all records of a topic by itself. To copy documents, use a client's helper such as helpers.reindex, or elasticdump",
 }
 

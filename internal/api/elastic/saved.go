@@ -13,12 +13,12 @@ type savingSearcher interface {
 	SavedSearches() *savedsearch.Service
 }
 
-func (h *handler) savedSearches(q *request) (*savedsearch.Service, error) {
+func (h *handler) savedSearches(q *request, parameters ...string) (*savedsearch.Service, error) {
 	saving, ok := h.Searcher.(savingSearcher)
 	if !ok {
-		return nil, refuse(dsl.IllegalArgument, "this node has no saved searches")
+		return nil, dsl.Errorf(dsl.IllegalArgument, "this node has no saved searches")
 	}
-	_, err := q.options()
+	_, err := q.options(parameters...)
 	return saving.SavedSearches(), err
 }
 
@@ -33,7 +33,7 @@ func (h *handler) listSaved(ctx context.Context, q *request) (reply, error) {
 
 // saved shows, saves or deletes one search.
 func (h *handler) saved(ctx context.Context, q *request) (reply, error) {
-	service, err := h.savedSearches(q)
+	service, err := h.savedSearches(q, "create")
 	if err != nil {
 		return reply{}, err
 	}
@@ -41,11 +41,15 @@ func (h *handler) saved(ctx context.Context, q *request) (reply, error) {
 	case http.MethodDelete:
 		return reply{status: http.StatusOK, body: marshal(map[string]string{"deleted": q.id})}, service.Delete(ctx, q.who, q.id)
 	case http.MethodPut:
-		var d savedsearch.Definition
-		if err := q.decode("saved search", &d); err != nil {
+		var asked savedsearch.Search // as GET returns it; only the definition counts
+		if err := q.decode("saved search", &asked); err != nil {
 			return reply{}, err
 		}
-		if err := service.Save(ctx, q.who, q.id, d); err != nil {
+		save := service.Save
+		if q.flag("create") {
+			save = service.Create
+		}
+		if err := save(ctx, q.who, q.id, asked.Definition); err != nil {
 			return reply{}, err
 		}
 	}

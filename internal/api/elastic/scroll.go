@@ -83,7 +83,7 @@ func checkScroll(s *dsl.Search, body members) error {
 	default:
 		return nil
 	}
-	return refuse("action_request_validation_exception", "Validation Failed: 1: %s;", problem)
+	return dsl.Errorf("action_request_validation_exception", "Validation Failed: 1: %s;", problem)
 }
 
 // scroll returns the page that follows the one an id came with.
@@ -142,7 +142,7 @@ func (q *request) scrollID() (string, error) {
 	}
 	id := cmp.Or(body.ID, q.values.Get("scroll_id"), q.id)
 	if id == "" {
-		return "", refuse("action_request_validation_exception", "Validation Failed: 1: scrollId is missing;")
+		return "", dsl.Errorf("action_request_validation_exception", "Validation Failed: 1: scrollId is missing;")
 	}
 	return id, nil
 }

@@ -3,10 +3,10 @@ package elastic
 import (
 	"context"
 	"net/http"
-	"strings"
 
 	"github.com/chronik-stream/chronik/index"
 	"github.com/chronik-stream/chronik/index/dsl"
+	"github.com/chronik-stream/chronik/internal/service/alias"
 )
 
 // topicStatus is the response of _chronik/status, with the progress of every replica's index.
@@ -48,8 +48,8 @@ func (h *handler) status(ctx context.Context, q *request) (reply, error) {
 	if err != nil {
 		return reply{}, err
 	}
-	if len(topics) != 1 || topics[0].Topic.Name != strings.Trim(q.topics[0], `"`) {
-		return reply{}, refuse(dsl.IllegalArgument, "[%s] is not the name of one topic", q.topics[0])
+	if len(topics) != 1 || alias.IsPattern(q.topics[0]) || q.topics[0][0] == '-' {
+		return reply{}, dsl.Errorf(dsl.IllegalArgument, "[%s] is not the name of one topic", q.topics[0])
 	}
 	t := topics[0]
 	state, _ := stateOf(t)
@@ -94,6 +94,9 @@ func rebuildProgress(shards []index.ShardStatus) (offsets, rebuilding int64) {
 // rebuild returns when the nodes have started. _chronik/status shows their progress.
 func (h *handler) rebuild(ctx context.Context, q *request) (reply, error) {
 	if _, err := q.options(); err != nil {
+		return reply{}, err
+	}
+	if err := h.resolveTopic(ctx, q); err != nil {
 		return reply{}, err
 	}
 	if err := h.Searcher.Rebuild(ctx, q.who, q.topics[0]); err != nil {

@@ -101,7 +101,7 @@ func (p *Port) admit(r *http.Request, of rest.Scope) (tenant string, status int,
 
 // ServeRegistry serves the registry's API at the root, and nothing else.
 func (p *Port) ServeRegistry(w http.ResponseWriter, r *http.Request) {
-	if err := p.health.Ready(); err != nil {
+	if err := p.health.Serving(); err != nil {
 		w.Header().Set("Content-Type", confluent.ContentType)
 		w.WriteHeader(http.StatusServiceUnavailable)
 		_ = json.NewEncoder(w).Encode(confluent.Errorf(confluent.Unavailable, "%s", err)) // the client has gone

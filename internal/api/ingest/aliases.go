@@ -12,6 +12,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/chronik-stream/chronik/internal/base/config"
 	"github.com/chronik-stream/chronik/internal/security/acl"
 	"github.com/chronik-stream/chronik/internal/security/audit"
 	"github.com/chronik-stream/chronik/internal/service/alias"
@@ -73,33 +74,24 @@ type aliasAction struct {
 	Indices   names `json:"indices"`
 	Alias     names `json:"alias"`
 	Aliases   names `json:"aliases"`
-	MustExist bool  `json:"must_exist"`
+	MustExist *bool `json:"must_exist"`
 	aliasOptions
 }
 
-// appendTo appends an action for each index and alias.
-func (a *aliasAction) appendTo(all []alias.Action, remove bool) ([]alias.Action, error) {
+// action checks a and returns it in the form of package alias.
+func (a *aliasAction) action(remove bool) (alias.Action, error) {
 	write, err := a.write()
-	if err != nil {
-		return nil, err
+	out := alias.Action{
+		Remove: remove, Topics: slices.Concat(a.Index, a.Indices), Aliases: slices.Concat(a.Alias, a.Aliases), Write: write,
+		MustExist: a.MustExist != nil && *a.MustExist,
 	}
-	topics, aliases := slices.Concat(a.Index, a.Indices), slices.Concat(a.Alias, a.Aliases)
-	if len(topics) == 0 || len(aliases) == 0 || len(all)+len(topics)*len(aliases) > maxAliasActions {
-		return nil, invalid("an action needs [index] and [alias], and a request may have %d pairs of them", maxAliasActions)
+	switch {
+	case len(out.Topics) == 0 || len(out.Aliases) == 0:
+		return out, invalid("an action needs [index] and [alias]")
+	case a.MustExist != nil && !remove:
+		return out, invalid("[must_exist] is only allowed in the action [remove]")
 	}
-	everything := func(name string) string {
-		if name == "_all" {
-			return "*"
-		}
-		return name
-	}
-	for _, topic := range topics {
-		for _, name := range aliases {
-			member := alias.Member{Name: everything(topic), Write: write}
-			all = append(all, alias.Action{Remove: remove, Member: member, Alias: everything(name), MustExist: a.MustExist})
-		}
-	}
-	return all, nil
+	return out, err
 }
 
 // updateAliases applies all actions of POST /_aliases, or none.
@@ -120,11 +112,11 @@ func (h *handler) updateAliases(ctx context.Context, q *request) (reply, error) 
 			if verb != "add" && verb != "remove" {
 				return reply{}, invalid("action [%.100s] is not supported, only [add] and [remove]. To delete an index, use DELETE /{index}", verb)
 			}
-			var err error
-			actions, err = new(one[verb]).appendTo(actions, verb == "remove")
+			action, err := new(one[verb]).action(verb == "remove")
 			if err != nil {
 				return reply{}, err
 			}
+			actions = append(actions, action)
 		}
 	}
 	if len(actions) == 0 {
@@ -139,11 +131,11 @@ func (h *handler) indexAlias(ctx context.Context, q *request) (reply, error) {
 	if err := errors.Join(q.accept(), decodeStrictly(q.body, &a.aliasOptions)); err != nil {
 		return reply{}, err
 	}
-	actions, err := a.appendTo(nil, q.method == http.MethodDelete)
+	action, err := a.action(q.method == http.MethodDelete)
 	if err != nil {
 		return reply{}, err
 	}
-	return h.answerAliases(ctx, q, actions)
+	return h.answerAliases(ctx, q, []alias.Action{action})
 }
 
 // answerAliases makes a client's change. An alias takes a name as a topic does, and decides where its writers' documents go. So the
@@ -152,88 +144,128 @@ func (h *handler) answerAliases(ctx context.Context, q *request, actions []alias
 	allow := func(name string, m alias.Member) error {
 		allowed := strings.Contains(m.Name, "*") || q.may.May(acl.AlterConfigs, acl.Topic, m.Name)
 		for t := range h.Meta.Image().Topics(q.who.Tenant) {
-			allowed = allowed && (!glob(m.Name, t.Name) || q.may.May(acl.AlterConfigs, acl.Topic, t.Name))
+			_, covered := alias.Find([]alias.Member{m}, t.Name, t.Config[config.SearchIndexName])
+			allowed = allowed && (!covered || q.may.May(acl.AlterConfigs, acl.Topic, t.Name))
 		}
 		if !allowed {
 			return forbidden("not authorized: this needs the ALTER_CONFIGS permission on each topic of the change")
 		}
 		return q.producer.MayCreate(name)
 	}
-	if err := h.changeAliases(ctx, q, actions, allow); err != nil {
+	found, err := h.changeAliases(ctx, q, actions, allow)
+	if err != nil {
 		return reply{}, err
 	}
-	return q.respond(object{"acknowledged": true, "errors": false})
+	if !slices.Contains(found, false) {
+		return q.respond(object{"acknowledged": true, "errors": false})
+	}
+	var results []object
+	for i, a := range actions {
+		result := object{"action": object{"type": verbOf(a), "indices": a.Topics, "aliases": a.Aliases}, "status": http.StatusOK}
+		if !found[i] {
+			result["status"] = http.StatusNotFound
+			result["error"] = object{"type": noAliases, "reason": a.Missing().Error()}
+		}
+		results = append(results, result)
+	}
+	return q.respond(object{"acknowledged": true, "errors": true, "action_results": results})
 }
 
-func (h *handler) changeAliases(ctx context.Context, q *request, actions []alias.Action, allow func(string, alias.Member) error) (err error) {
+const noAliases = "aliases_not_found_exception"
+
+// byTopicNames returns actions with the names of topics in place of those of their indices, and * in place of _all.
+func (h *handler) byTopicNames(q *request, actions []alias.Action) []alias.Action {
+	actions = slices.Clone(actions)
+	for i, a := range actions {
+		actions[i].Topics = nil
+		for _, name := range a.Topics {
+			if name == "_all" {
+				name = "*"
+			}
+			actions[i].Topics = append(actions[i].Topics, h.topicName(q, name))
+		}
+	}
+	return actions
+}
+
+// changeAliases returns for each action whether it found something to change.
+func (h *handler) changeAliases(
+	ctx context.Context, q *request, actions []alias.Action, allow func(string, alias.Member) error,
+) (_ []bool, err error) {
 	defer func() {
 		e := audit.Entry{
 			Tenant: q.who.Tenant, Principal: q.who.Principal, Address: q.who.Address, Act: "AlterAliases",
-			Resource: fmt.Sprintf("alias %.256s", actions[0].Alias), Change: describeActions(actions), Outcome: "ok",
+			Resource: fmt.Sprintf("alias %.256s", actions[0].Aliases[0]), Change: describeActions(actions), Outcome: "ok",
 		}
 		if err != nil {
 			e.Outcome = fmt.Sprintf("%.500s", err)
 		}
 		h.Audit.Note(e)
 	}()
-	if err := q.checkAliases(actions); err != nil {
-		return err
+	if err := checkAliases(actions); err != nil {
+		return nil, err
 	}
 	for {
 		if err := h.Meta.CatchUp(ctx); err != nil {
-			return unavailable("the metadata cannot be changed now: %v", err)
+			return nil, unavailable("the metadata cannot be changed now: %v", err)
 		}
 		var denied error
-		cmd, err := alias.Of(h.Meta.Image(), q.who.Tenant).Change(actions, func(name string, m alias.Member) error {
+		cmd, found, err := alias.Of(h.Meta.Image(), q.who.Tenant).Change(h.byTopicNames(q, actions), func(name string, m alias.Member) error {
 			denied = allow(name, m)
 			return denied
 		})
 		switch {
 		case denied != nil:
-			return denied
+			return nil, denied
 		case errors.Is(err, alias.ErrNoTopic):
-			return fail(http.StatusNotFound, "index_not_found_exception", "%v", err)
+			return nil, fail(http.StatusNotFound, "index_not_found_exception", "%v", err)
 		case errors.Is(err, alias.ErrNoAlias):
-			return fail(http.StatusNotFound, "aliases_not_found_exception", "%v", err)
+			return nil, fail(http.StatusNotFound, noAliases, "%v", err)
 		case err != nil:
-			return invalid("%v", err)
+			return nil, invalid("%v", err)
 		}
 		switch _, err := h.Meta.Propose(ctx, cmd); {
 		case err == nil:
 			h.Spread(ctx)
-			return nil
+			return found, nil
 		case !errors.Is(err, raftmeta.ErrConfigChanged):
-			return proposalFailure(err)
+			return nil, proposalFailure(err)
 		}
 	}
+}
+
+func verbOf(a alias.Action) string {
+	if a.Remove {
+		return "remove"
+	}
+	return "add"
 }
 
 func describeActions(actions []alias.Action) string {
 	var steps []string
 	for _, a := range actions[:min(len(actions), 20)] {
-		verb := "add"
-		if a.Remove {
-			verb = "remove"
-		}
-		steps = append(steps, fmt.Sprintf("%s %.256s: %.256s", verb, a.Alias, a.Name))
+		steps = append(steps, fmt.Sprintf("%s %.256s: %.256s", verbOf(a), strings.Join(a.Aliases, ","), strings.Join(a.Topics, ",")))
 	}
 	return strings.Join(steps, ", ")
 }
 
-// checkAliases validates the names in actions.
-func (q *request) checkAliases(actions []alias.Action) error {
-	if len(actions) > 0 && q.level < raftmeta.SafeDefaultsLevel {
-		return invalid("aliases need feature level %d: upgrade all nodes, then run `chronik cluster upgrade`", raftmeta.SafeDefaultsLevel)
-	}
+// checkAliases validates the number of actions, and the names in them.
+func checkAliases(actions []alias.Action) error {
+	pairs := 0
 	for _, a := range actions {
-		if len(a.Name) >= maxName || !validPattern.MatchString(a.Name) {
-			return invalid("[%.100s] is not the name of an index, or a pattern", a.Name)
+		pairs += len(a.Topics) * len(a.Aliases)
+		if pairs > maxAliasActions {
+			return invalid("a request may have %d pairs of an index and an alias", maxAliasActions)
 		}
-		if a.Remove && len(a.Alias) < maxName {
-			continue
+		for _, name := range a.Topics {
+			if len(name) >= maxName || !validPattern.MatchString(name) {
+				return invalid("[%.100s] is not the name of an index, or a pattern", name)
+			}
 		}
-		if err := checkName(a.Alias); err != nil {
-			return fail(http.StatusBadRequest, "invalid_alias_name_exception", "invalid alias name [%.100s]: %s", a.Alias, err.(*failure).reason)
+		for _, name := range a.Aliases {
+			if err := checkName(name); err != nil && (!a.Remove || len(name) >= maxName) {
+				return fail(http.StatusBadRequest, "invalid_alias_name_exception", "invalid alias name [%.100s]: %s", name, err.(*failure).reason)
+			}
 		}
 	}
 	return nil
@@ -243,8 +275,8 @@ func (q *request) checkAliases(actions []alias.Action) error {
 func aliasesFor(topic string, templates []*template) (actions []alias.Action) {
 	for _, t := range templates {
 		for _, name := range slices.Sorted(maps.Keys(t.aliases)) {
-			member := alias.Member{Name: topic, Write: t.aliases[name]}
-			actions = append(actions, alias.Action{Member: member, Alias: strings.ReplaceAll(name, "{index}", topic)})
+			aliases := []string{strings.ReplaceAll(name, "{index}", topic)}
+			actions = append(actions, alias.Action{Topics: []string{topic}, Aliases: aliases, Write: t.aliases[name]})
 		}
 	}
 	return actions
@@ -253,22 +285,23 @@ func aliasesFor(topic string, templates []*template) (actions []alias.Action) {
 // checkNewAliases rejects the aliases of a topic before it is created, where they would fail afterward. Those of templates were allowed
 // when these were stored.
 func (h *handler) checkNewAliases(q *request, actions []alias.Action, own *template) error {
-	if err := q.checkAliases(actions); err != nil {
+	if err := checkAliases(actions); err != nil {
 		return err
 	}
 	img := h.Meta.Image()
 	for _, a := range actions {
-		members := alias.Of(img, q.who.Tenant).Members(a.Alias)
-		if _, given := own.aliases[a.Alias]; given {
-			if err := q.producer.MayCreate(a.Alias); err != nil {
+		name, topic := a.Aliases[0], a.Topics[0]
+		members := alias.Of(img, q.who.Tenant).Members(name)
+		if _, given := own.aliases[name]; given {
+			if err := q.producer.MayCreate(name); err != nil {
 				return err
 			}
 		}
-		if _, taken := img.Topic(q.who.Tenant, a.Alias); members == nil && (taken || a.Alias == a.Name) {
-			return invalid("invalid alias name [%s]: an index with that name exists", a.Alias)
+		if _, taken := img.Topic(q.who.Tenant, name); members == nil && (taken || name == topic) {
+			return invalid("invalid alias name [%s]: an index with that name exists", name)
 		}
-		if a.Write == "true" && slices.ContainsFunc(members, func(m alias.Member) bool { return m.Write == "true" && m.Name != a.Name }) {
-			return invalid("alias [%s] would have more than one write index", a.Alias)
+		if a.Write == "true" && slices.ContainsFunc(members, func(m alias.Member) bool { return m.Write == "true" && m.Name != topic }) {
+			return invalid("alias [%s] would have more than one write index", name)
 		}
 	}
 	return nil

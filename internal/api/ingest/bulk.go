@@ -57,23 +57,26 @@ func (h *handler) bulk(ctx context.Context, q *request) (reply, error) {
 }
 
 func (h *handler) createDocument(ctx context.Context, q *request) (reply, error) {
-	q.values.Set("op_type", actionNames[actionCreate])
-	return h.document(ctx, q)
+	return h.writeDocument(ctx, q, actionCreate)
 }
 
 // document writes the body as one record, or deletes a document.
 func (h *handler) document(ctx context.Context, q *request) (reply, error) {
+	if q.method == http.MethodDelete {
+		return h.writeDocument(ctx, q, actionDelete)
+	}
+	return h.writeDocument(ctx, q, actionIndex)
+}
+
+func (h *handler) writeDocument(ctx context.Context, q *request, action action) (reply, error) {
 	if err := q.acceptWrite("op_type"); err != nil {
 		return reply{}, err
 	}
 	d := newDelivery(q)
 	d.single = true
-	line := actionLine{index: []byte(q.index), routing: []byte(q.values.Get("routing"))}
-	if q.method == http.MethodDelete {
-		line.action = actionDelete
-	} else if q.values.Get("op_type") == actionNames[actionCreate] {
-		line.action = actionCreate
-	}
+	line := q.defaultAction()
+	line.action = action
+	line.failure = line.setOpType(q.values.Get("op_type"))
 	if q.id != "" {
 		line.id = []byte(q.id)
 	}
@@ -95,9 +98,17 @@ func (h *handler) document(ctx context.Context, q *request) (reply, error) {
 	return reply{status: it.status(), body: append(body, '}')}, nil
 }
 
-// acceptWrite checks the parameters of a request that writes documents. Every write waits for all in-sync replicas, and
-// every topic counts as a data stream and as an alias, so the parameters that ask for that need no code.
-func (q *request) acceptWrite(own ...string) error {
+// defaultAction returns what the URL says about all items.
+func (q *request) defaultAction() actionLine {
+	return actionLine{index: []byte(q.index), routing: []byte(q.values.Get("routing")), guards: q.guards()}
+}
+
+// acceptWrite checks the parameters of a request that writes documents.
+func (q *request) acceptWrite(own ...string) (err error) {
+	q.activeShards, err = activeShards(q.values)
+	if err != nil {
+		return err
+	}
 	if f := checkPipeline([]byte(q.values.Get("pipeline"))); f != nil {
 		return f
 	}
@@ -140,7 +151,7 @@ func (l *lines) next() []byte {
 
 // readBulk turns the lines of the body into items. An error is one of memory.
 func (d *delivery) readBulk() error {
-	in, defaults := lines{rest: d.body}, actionLine{index: []byte(d.index), routing: []byte(d.values.Get("routing"))}
+	in, defaults := lines{rest: d.body}, d.defaultAction()
 	var line actionLine
 	var last []byte
 	for text := in.next(); text != nil; text = in.next() {
@@ -179,7 +190,7 @@ func startsItem(line []byte, after lines) bool {
 
 // addDocument adds an item, whose action is on a line of the body.
 func (d *delivery) addDocument(line *actionLine, document []byte, number int) error {
-	it := item{action: line.action, key: line.id, value: document}
+	it := item{action: line.action, key: line.id, value: document, guards: line.guards}
 	if _, isPosition := it.position(); isPosition && line.action != actionDelete && len(line.origin) <= maxOrigin {
 		it.origin = line.origin
 	}
@@ -219,6 +230,7 @@ var (
 		"Validation Failed: 1: index is missing;")
 	errNoID = fail(http.StatusBadRequest, "action_request_validation_exception",
 		"Validation Failed: 1: id is missing;")
+	errEmptyID   = invalid("[_id] must not be empty: leave it out to get a generated one")
 	errNoUpdates = invalid("[update] is not supported: write the whole document again with [index]")
 )
 
@@ -227,6 +239,7 @@ type actionLine struct {
 	action             action
 	index, id, routing []byte
 	origin             []byte // see item
+	guards             guards
 	failure            *failure
 	malformed          bool // it is not known to be an action at all; failure says why
 }
@@ -264,12 +277,23 @@ func (a *actionLine) set(key, value []byte) *failure {
 	case "_index":
 		to = &a.index
 	case "_id":
+		if string(value) == `""` {
+			return errEmptyID
+		}
 		to = &a.id
 	case "routing", "_routing":
 		to = &a.routing
 	case "pipeline":
 		return checkPipeline(jsonlex.Scalar(value))
-	case "_type", "op_type", "require_alias", "require_data_stream", "dynamic_templates", "list_executed_pipelines":
+	case "op_type":
+		return a.setOpType(string(jsonlex.Scalar(value)))
+	case "require_alias":
+		a.guards.alias = string(jsonlex.Scalar(value)) != "false"
+		return nil
+	case "require_data_stream":
+		a.guards.dataStream = string(jsonlex.Scalar(value)) != "false"
+		return nil
+	case "_type", "dynamic_templates", "list_executed_pipelines":
 		return nil
 	case "timestamp", "_timestamp": // elasticdump and helpers.reindex copy it from a hit; a record's is the time of arrival
 		a.origin = bytes.Trim(value, "[] ")

@@ -252,9 +252,7 @@ func TestEveryEndpointReservesAndCanBeTurnedOff(t *testing.T) {
 	fill := strings.NewReplacer("{", "", "}", "")
 	for _, e := range endpoints {
 		for method := range strings.FieldsSeq(e.methods) {
-			if method == "DELETE" && e.name == "alias" { // it has an allowance, and the level is too low
-				tight.expect(method+" "+fill.Replace(e.path), "", 400, "feature level")
-			} else if method == "DELETE" { // it finds nothing to delete
+			if method == "DELETE" { // it finds nothing to delete
 				tight.expect(method+" "+fill.Replace(e.path), "", 404, "")
 			} else {
 				tight.expect(method+" "+fill.Replace(e.path), "", 413, "")

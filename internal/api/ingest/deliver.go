@@ -71,6 +71,7 @@ type item struct {
 	existed     bool // its document is known to have existed
 	missing     bool // it deletes a document that searches do not find. It is still written, because an open transaction may hide one
 	action      action
+	guards      guards
 }
 
 // destination is a topic that a request names.
@@ -82,6 +83,7 @@ type destination struct {
 	rules   record.Rules
 	turn    int32 // the partition for items without a key
 	runs    map[int32]*run
+	guarded map[guards]*failure // the results of checkGuards
 
 	ids   *idRules                  // nil until an item has an _id
 	known map[string]index.Existing // what is known of ids; the zero value means that there is no such document
@@ -181,6 +183,9 @@ func (h *handler) deliver(ctx context.Context, d *delivery) error {
 func (h *handler) place(ctx context.Context, d *delivery) {
 	for i := range d.items {
 		it := &d.items[i]
+		if it.failure == nil {
+			it.failure = h.checkGuards(ctx, d.request, it)
+		}
 		if it.failure != nil {
 			continue
 		}
@@ -215,6 +220,10 @@ func (d *delivery) plan() (runs []*run, err error) {
 	var r *run
 	for i := range d.items {
 		it := &d.items[i]
+		if it.failure == nil && d.activeShards != 0 {
+			it.failure = checkActive(d.activeShards, it.destination.topic, it.partition)
+			_ = d.memory.Add(failureCost)
+		}
 		if it.failure != nil {
 			continue
 		}

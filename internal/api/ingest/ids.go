@@ -12,7 +12,6 @@ import (
 	"github.com/chronik-stream/chronik/index/mapping"
 	"github.com/chronik-stream/chronik/internal/base/config"
 	"github.com/chronik-stream/chronik/internal/security/acl"
-	"github.com/chronik-stream/chronik/raftmeta"
 	"github.com/chronik-stream/chronik/wire/murmur"
 	"github.com/chronik-stream/chronik/wire/record"
 )
@@ -45,7 +44,7 @@ func (h *handler) resolveIDs(ctx context.Context, q *request, to *destination) {
 	ids := &idRules{partitions: config.IDPartitions(topic.Config), latest: cfg.Searchable && cfg.Latest}
 	ids.positions = cfg.Searchable && !cfg.Latest && !cfg.CleanupCompact
 	to.ids = ids
-	if ids.positions && ids.partitions == 0 && q.level >= raftmeta.SafeDefaultsLevel && !config.IsMirror(topic.Config) {
+	if ids.positions && ids.partitions == 0 && !config.IsMirror(topic.Config) {
 		var err error
 		ids.partitions, err = q.producer.FixIDPartitions(ctx, topic)
 		if err != nil {
@@ -56,10 +55,7 @@ func (h *handler) resolveIDs(ctx context.Context, q *request, to *destination) {
 		ids.partitions = len(topic.Partitions)
 	}
 	ids.noDelete = sync.OnceValue(func() *failure {
-		switch {
-		case !h.Meta.Image().AllKnow(raftmeta.SafeDefaultsLevel):
-			return invalid("documents cannot be deleted while a node of an earlier release is up: upgrade all nodes")
-		case !cfg.CleanupCompact && !q.may.May(acl.Delete, acl.Topic, topic.Name):
+		if !cfg.CleanupCompact && !q.may.May(acl.Delete, acl.Topic, topic.Name) {
 			return forbidden("not authorized: to delete a document needs the DELETE permission on topic [%s]", topic.Name)
 		}
 		return nil

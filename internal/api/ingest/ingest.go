@@ -129,6 +129,8 @@ type request struct {
 	level    uint16    // the feature level of the cluster
 	logged   bool      // its rejected items are in the node's log
 
+	activeShards int // wait_for_active_shards of a write
+
 	templates map[string]*template // by name; loaded when a topic is first created
 }
 

@@ -1,6 +1,7 @@
 package ingest
 
 import (
+	"bytes"
 	"cmp"
 	"encoding/json"
 	"fmt"
@@ -16,7 +17,7 @@ import (
 )
 
 // A mapping is applied or rejected. It is read into entries in the syntax of search.fields, which a template stores.
-// Options that only leave single fields out of Elasticsearch's index have no effect, because every value can be searched.
+// The exceptions are index, doc_values, ignore_above and norms, which the templates of shippers have to save space. They have no effect.
 
 // entry is a field or a pattern, and its type.
 type entry struct{ name, kind string }
@@ -90,13 +91,9 @@ const clockFormat = `HH:mm:ss([.,]S{1,9})?`
 // property is a field of a mapping, or its root.
 type property struct {
 	Type, Analyzer, Format, Path string
-	SearchAnalyzer               string `json:"search_analyzer"`
 	Properties, Fields           map[string]*property
 	Enabled, Index, Dynamic      any
-
-	Normalizer, Script, Runtime json.RawMessage
-	NullValue                   json.RawMessage `json:"null_value"`
-	CopyTo                      json.RawMessage `json:"copy_to"`
+	restricted
 
 	DynamicTemplates []map[string]dynamicTemplate `json:"dynamic_templates"`
 	DateFormats      []string                     `json:"dynamic_date_formats"`
@@ -105,9 +102,9 @@ type property struct {
 		Includes, Excludes names
 		Enabled            any
 	} `json:"_source"`
-	Value any         // of a constant_keyword
-	Scale json.Number `json:"scaling_factor"`
-	Gap   *int        `json:"position_increment_gap"`
+	Value any             // of a constant_keyword
+	Scale json.Number     `json:"scaling_factor"`
+	Meta  json.RawMessage `json:"_meta"`
 	// Before Elasticsearch 7, a mapping was inside the name of a type.
 	Doc *property `json:"_doc"`
 }
@@ -161,7 +158,13 @@ func (r *reading) readMapping(q *request, text []byte) error {
 	if len(root.Source.Includes)+len(root.Source.Excludes) > 0 || fmt.Sprint(root.Source.Enabled) == "false" {
 		return badMapping("[_source] cannot be filtered or disabled: Chronik stores and returns whole records")
 	}
-	m := mapper{reading: r, exact: q.level >= raftmeta.SafeDefaultsLevel, detectsDates: fmt.Sprint(root.DateDetection) != "false"}
+	if root.isUnsearched() {
+		return badMapping("a mapping cannot turn off [enabled] or [dynamic] for the whole document; set search.format=none for the topic instead")
+	}
+	if err := cmp.Or(root.checkOptions("_doc"), r.readMeta(q, root.Meta)); err != nil {
+		return err
+	}
+	m := mapper{reading: r, detectsDates: fmt.Sprint(root.DateDetection) != "false"}
 	err := m.object("", root)
 	for _, named := range root.DynamicTemplates {
 		for name, t := range named {
@@ -178,11 +181,27 @@ func (r *reading) readMapping(q *request, text []byte) error {
 	return err
 }
 
+// maxMetaBytes keeps _meta within what Kafka clients can read of a config.
+const maxMetaBytes = 30_000
+
+func (r *reading) readMeta(q *request, text json.RawMessage) error {
+	var compact bytes.Buffer
+	switch {
+	case text == nil || string(text) == "null":
+		return nil
+	case text[0] != '{' || json.Compact(&compact, text) != nil || compact.Len() > maxMetaBytes:
+		return badMapping("[_meta] must be an object of up to %d bytes", maxMetaBytes)
+	case q.level < raftmeta.ResilienceLevel:
+		return r.ignore("_meta, which needs feature level 8")
+	}
+	r.meta = compact.String()
+	return nil
+}
+
 type mapper struct {
 	*reading
 	entries []entry
 
-	exact        bool // the feature level allows the entries that release 0.5 cannot read
 	detectsDates bool
 	excludes     bool // an earlier dynamic template has excluded some names, which were assumed to stay texts
 }
@@ -230,10 +249,8 @@ func (m *mapper) object(prefix string, p *property) error {
 	if len(prefix) > maxName {
 		return badMapping("the path [%.100s] is too long", prefix)
 	}
-	for option, value := range map[string]any{"enabled": p.Enabled, "index": p.Index, "dynamic": p.Dynamic} {
-		if text := fmt.Sprint(value); text == "false" || text == "strict" {
-			_ = m.ignore(option + ": " + text)
-		}
+	if fmt.Sprint(p.Index) == "false" {
+		_ = m.ignore("index: false")
 	}
 	for _, name := range slices.Sorted(maps.Keys(p.Properties)) {
 		if err := m.field(prefix+name, cmp.Or(p.Properties[name], &property{})); err != nil {
@@ -248,19 +265,15 @@ func (m *mapper) field(path string, p *property) error {
 	if err != nil {
 		return err
 	}
-	switch foreign := slices.Contains(unimplemented, p.Type); {
-	case m.exact && fmt.Sprint(p.Enabled) == "false":
+	switch {
+	case p.isUnsearched():
 		return m.add(path, mapping.DisabledKind)
-	case m.exact && p.Value != nil && !strings.ContainsAny(fmt.Sprint(p.Value), "()"):
+	case p.Value != nil && !strings.ContainsAny(fmt.Sprint(p.Value), "()"):
 		return m.add(path, fmt.Sprintf("constant(%v)", p.Value))
 	case p.Value != nil:
 		_ = m.ignore("the value of a constant_keyword")
-	case m.exact && foreign:
+	case slices.Contains(unimplemented, p.Type):
 		return m.add(path, "unsupported("+p.Type+")")
-	case foreign:
-		_ = m.ignore("the type " + p.Type + ", whose values are searched as what they are")
-	case numericTypes[p.Type] != "" && !m.exact:
-		_ = m.ignore("the precision of the type " + p.Type + ", which needs feature level 7")
 	case p.Type == "scaled_float":
 		if factor, _ := p.Scale.Float64(); !(factor > 0) {
 			return badMapping("field [%.100s]: [scaling_factor] is required, and must be a positive number", path)
@@ -268,8 +281,6 @@ func (m *mapper) field(path string, p *property) error {
 		kind = numericTypes[p.Type] + p.Scale.String() + ")"
 	case numericTypes[p.Type] != "" && kind != secondsKind:
 		kind = numericTypes[p.Type]
-	case kind == secondsKind && !m.exact:
-		return badMapping("field [%.100s]: the format epoch_second needs feature level 7; run `chronik cluster upgrade`", path)
 	}
 	for _, name := range slices.Sorted(maps.Keys(p.Fields)) {
 		subKind, err := kindOf(path+"."+name, cmp.Or(p.Fields[name], &property{}))
@@ -288,6 +299,8 @@ func (m *mapper) field(path string, p *property) error {
 			}
 		case subKind == textKind && kind == bothKind:
 			err = m.add(path+"."+name, "alias("+path+")")
+		case strings.HasPrefix(subKind, textKind):
+			err = badMapping("field [%s.%s]: a subfield cannot have its own [analyzer]; map it as a field, and write its value there too", path, name)
 		default:
 			err = badMapping("field [%s.%s]: only a keyword below a text, or a text below a keyword, is supported", path, name)
 		}
@@ -304,27 +317,19 @@ func (m *mapper) field(path string, p *property) error {
 	return cmp.Or(err, m.object(path+".", p))
 }
 
-// kindOf returns the type of a field in search.fields, or an error if an option would change what searches find.
+// kindOf returns the type of a field in search.fields, or an error if it has an option that Chronik cannot apply.
 func kindOf(path string, p *property) (string, error) {
-	for option, value := range map[string]json.RawMessage{
-		"normalizer": p.Normalizer, "null_value": p.NullValue, "copy_to": p.CopyTo, "script": p.Script, "runtime": p.Runtime,
-	} {
-		if value != nil && !slices.Contains([]string{"null", "[]", "{}"}, string(value)) {
-			return "", badMapping("field [%.100s]: [%s] is not supported; remove it from the mapping", path, option)
-		}
+	if err := p.checkOptions(path); err != nil {
+		return "", err
 	}
 	kind, known := kinds[p.Type]
-	analyzer, knownAnalyzer := analyzers[p.Analyzer]
-	switch {
+	switch analyzer, _ := analyzerOf(p.Analyzer); {
+	case p.Type == "alias" && p.Path == "":
+		return "", badMapping("field [%.100s]: an alias needs a [path]", path)
 	case p.Type == "alias":
 		return "alias(" + p.Path + ")", nil
-	case p.Gap != nil && *p.Gap < 100:
-		return "", badMapping("field [%.100s]: [position_increment_gap] is not supported; a phrase never spans two values", path)
 	case !known:
 		return "", badMapping("field [%.100s]: type [%.100s] is not supported", path, p.Type)
-	case !knownAnalyzer || p.SearchAnalyzer != "" && p.SearchAnalyzer != cmp.Or(p.Analyzer, "standard"):
-		return "", badMapping("field [%.100s]: analyzer [%.100s] is not supported; use standard, simple, keyword or that of "+
-			"a language", path, cmp.Or(p.SearchAnalyzer, p.Analyzer))
 	case kind == textKind && analyzer != "":
 		return "text(analyzer=" + analyzer + ")", nil
 	case kind == "date" && p.Format != "":
@@ -359,9 +364,12 @@ func (m *mapper) dynamicTemplate(name string, t dynamicTemplate) error {
 	switch {
 	case err != nil || !forStrings || slices.Contains(t.NotTypes, "string") || conditions == 0:
 		return err
-	case t.Syntax == "regex" || len(t.Match) > 0 && len(t.PathMatch) > 0 || strings.Contains(kind, "("):
-		return badMapping("dynamic template [%.100s] is not supported: it has an analyzer, a regular expression, or both "+
-			"match and path_match", name)
+	case t.Syntax == "regex":
+		return badMapping("dynamic template [%.100s]: [match_pattern] cannot be regex; use wildcards", name)
+	case len(t.Match) > 0 && len(t.PathMatch) > 0:
+		return badMapping("dynamic template [%.100s] cannot have both [match] and [path_match]; use one", name)
+	case strings.Contains(kind, "("):
+		return badMapping("dynamic template [%.100s] cannot set an [analyzer], a [format] or a [path]; map those fields by name", name)
 	case kind != keywordKind:
 		kind = textKind
 	case m.excludes:
@@ -370,7 +378,13 @@ func (m *mapper) dynamicTemplate(name string, t dynamicTemplate) error {
 	}
 	m.excludes = m.excludes || len(t.Unmatch)+len(t.PathUnmatch) > 0
 	for sub, p := range t.Mapping.Fields {
-		if p == nil || kinds[p.Type] != sub || p.Analyzer != "" { // PATH.keyword and PATH.text exist anyway
+		subKind, err := kindOf(name+"."+sub, cmp.Or(p, &property{}))
+		switch {
+		case err != nil:
+			return err
+		case strings.HasPrefix(subKind, "text("):
+			return badMapping("dynamic template [%.100s]: the subfield [%.100s] cannot have its own [analyzer]", name, sub)
+		case subKind != sub: // PATH.keyword and PATH.text exist anyway
 			return badMapping("dynamic template [%.100s]: the subfield [%.100s] is not supported; name it after its type, keyword or text", name, sub)
 		}
 	}
@@ -406,46 +420,4 @@ func (m *mapper) dynamicTemplate(name string, t dynamicTemplate) error {
 	}
 	add(kind, t.PathMatch, t.Match)
 	return err
-}
-
-// describeMapping returns entries in the form of a mapping.
-func describeMapping(fields string) object {
-	properties, templates := object{}, []object{}
-	for _, e := range parseEntries(fields) {
-		kind, argument, _ := strings.Cut(strings.TrimSuffix(e.kind, ")"), "(")
-		field := object{"type": kind}
-		switch {
-		case kind == bothKind:
-			field = object{"type": textKind, "fields": object{keywordKind: object{"type": keywordKind}}}
-		case e.isAlias():
-			field["path"] = argument
-		case kind == "unsupported":
-			field["type"] = argument
-		case kind == "constant":
-			field = object{"type": "constant_keyword", "value": argument}
-		case e.kind == mapping.DisabledKind:
-			field["enabled"] = false
-		case numericTypeOf(e.kind) != "":
-			field["type"] = numericTypeOf(e.kind)
-			if factor, is := strings.CutPrefix(argument, mapping.ScaleOption+"="); is {
-				field[mapping.ScaleOption] = json.Number(factor)
-			}
-		case e.kind == secondsKind:
-			field["format"] = "epoch_second"
-		case argument != "":
-			for theirs, ours := range analyzers {
-				if argument == "analyzer="+ours {
-					field["analyzer"] = theirs
-				}
-			}
-		}
-		if leaf, is := strings.CutPrefix(e.name, leafPrefix); is {
-			templates = append(templates, object{e.name: object{"match": leaf, "match_mapping_type": "string", "mapping": field}})
-		} else if e.isPattern() {
-			templates = append(templates, object{e.name: object{"path_match": e.name, "match_mapping_type": "string", "mapping": field}})
-		} else {
-			properties[e.name] = field
-		}
-	}
-	return object{"properties": properties, "dynamic_templates": templates}
 }

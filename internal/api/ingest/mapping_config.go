@@ -2,6 +2,7 @@ package ingest
 
 import (
 	"context"
+	"reflect"
 	"slices"
 	"strings"
 
@@ -135,13 +136,29 @@ func (h *handler) putMapping(ctx context.Context, q *request) (reply, error) {
 			current[config.SearchMapping] = t.Config[config.SearchMapping]
 		}
 		if configs == nil || written == mappingIn(current) {
-			return q.respond(object{"acknowledged": true})
+			return q.putMeta(ctx, changer, t, r.meta)
 		}
 		if err := changer.SetTopicConfigs(ctx, q.index, configs, current); err != nil {
 			return reply{}, err
 		}
 		written = mappingIn(configs)
 	}
+}
+
+// putMeta replaces the _meta of a topic's mapping, unless meta is empty, and acknowledges the request.
+func (q *request) putMeta(ctx context.Context, changer topicChanger, t *raftmeta.Topic, meta string) (reply, error) {
+	if meta != "" && meta != t.Config[config.SearchMappingMeta] {
+		if err := changer.SetTopicConfigs(ctx, t.Name, map[string]string{config.SearchMappingMeta: meta}, nil); err != nil {
+			return reply{}, err
+		}
+	}
+	return q.respond(object{"acknowledged": true})
+}
+
+// declaredIn returns the entries in search.mapping, with the type that keeps a text there.
+func declaredIn(configs map[string]string) (string, error) {
+	declared, err := config.UnpackMapping(configs[config.SearchMapping])
+	return strings.ReplaceAll(declared, ":"+textKind, ":"+bothKind), err
 }
 
 // mappingIn returns a text that is equal for configs with the same mapping. It is never empty.
@@ -155,25 +172,18 @@ func (q *request) changedConfigs(t *raftmeta.Topic, fields string) (map[string]s
 		current = defaultFields
 	}
 	stored := mappingIn(map[string]string{mapping.KeyFields: current, config.SearchMapping: t.Config[config.SearchMapping]})
-	declared, err := config.UnpackMapping(t.Config[config.SearchMapping])
+	declared, err := declaredIn(t.Config)
 	if err != nil {
 		return nil, err
 	}
-	declared = strings.ReplaceAll(declared, ":"+textKind, ":"+bothKind) // they stay declared
 	current = formatEntries(merged(current, declared, current))
 	has := map[string]string{}
 	for _, e := range parseEntries(current) {
 		has[e.name] = e.kind
 	}
 	for _, e := range parseEntries(fields) {
-		was, _, _ := strings.Cut(strings.Replace(has[e.name], bothKind, textKind, 1), "(")
-		kind := strings.Replace(e.kind, bothKind, textKind, 1)
-		if was == keywordKind && (kind == "unsupported(version)" || strings.HasPrefix(kind, "constant(")) { // as it is stored below feature level 7
-			continue
-		}
-		if was != "" && !e.isPattern() && !strings.HasPrefix(kind, was) {
-			return nil, invalid("mapper [%s] cannot be changed from type [%s] to [%s]; change search.fields of the topic instead",
-				e.name, was, kind)
+		if err := checkAddition(has, e); err != nil {
+			return nil, err
 		}
 	}
 	configs, err := searchConfigs(merged(current, fields, current))
@@ -181,4 +191,26 @@ func (q *request) changedConfigs(t *raftmeta.Topic, fields string) (map[string]s
 		return nil, nil
 	}
 	return configs, err
+}
+
+// checkAddition rejects an entry that would have no effect, because the entries that a topic has say something else.
+func checkAddition(has map[string]string, e entry) error {
+	for parent, _, below := strings.CutLast(e.name, "."); below && !e.isPattern(); parent, _, below = strings.CutLast(parent, ".") {
+		if has[parent] == mapping.DisabledKind && has[e.name] == "" {
+			return invalid("[%s] cannot be mapped, because [%s] is not searched; change search.fields of the topic instead", e.name, parent)
+		}
+	}
+	was, next := describeKind(has[e.name]), describeKind(e.kind)
+	was.Fields, next.Fields = nil, nil
+	// A topic that was created below feature level 7 has plainer types for these.
+	plain, _, _ := strings.Cut(e.kind, "(")
+	stored := numericTypeOf(e.kind) != "" && has[e.name] == plain || has[e.name] == keywordKind && (next.Type == "version" || next.Value != nil)
+	if was.Type == "" || e.isPattern() || stored || reflect.DeepEqual(was, next) {
+		return nil
+	}
+	from, to := was.Type, next.Type
+	if from == to { // an option differs
+		from, to = has[e.name], e.kind
+	}
+	return invalid("mapper [%s] cannot be changed from type [%s] to [%s]; change search.fields of the topic instead", e.name, from, to)
 }

@@ -11,7 +11,6 @@ import (
 
 	"github.com/chronik-stream/chronik/index/mapping"
 	"github.com/chronik-stream/chronik/internal/base/config"
-	"github.com/chronik-stream/chronik/raftmeta"
 )
 
 func (w *world) fieldsOf(topic string) string {
@@ -24,6 +23,15 @@ func (w *world) fieldsOf(topic string) string {
 		w.t.Error(err)
 	}
 	return strings.TrimPrefix(t.Config[mapping.KeyFields], defaultFields+",")
+}
+
+// storeFields creates a topic with the entries that a mapping gave below feature level 7.
+func (w *world) storeFields(topic, fields string) {
+	w.t.Helper()
+	w.expect("PUT /"+topic, "", 200, "")
+	if err := w.SetTopicConfigs(w.t.Context(), topic, map[string]string{mapping.KeyFields: defaultFields + "," + fields}, nil); err != nil {
+		w.t.Fatal(err)
+	}
 }
 
 func TestMappingsBecomeSearchFields(t *testing.T) {
@@ -56,45 +64,31 @@ func TestMappingsBecomeSearchFields(t *testing.T) {
 	}
 }
 
-// Release 0.5 cannot read these entries, so they wait for the feature level.
-func TestTypesOfTheNextFeatureLevel(t *testing.T) {
+func TestExactTypes(t *testing.T) {
 	const types = `"c":{"type":"constant_keyword","value":"a,b"},"n":{"type":"nested"},"o":{"enabled":false},"v":{"type":"version"}`
 	const seconds = `"ts":{"type":"date","format":"epoch_second"}`
 	w := newWorld(t)
-	w.expect("PUT /old", `{"mappings":{"properties":{`+types+`}}}`, 200, "")
-	w.expect("PUT /old/_mapping", `{"properties":{`+seconds+`}}`, 400, "cluster upgrade")
-	if got := w.fieldsOf("old"); got != "c:keyword,v:keyword" {
-		t.Errorf("below the level: %s", got)
-	}
-	if _, err := w.Propose(t.Context(), &raftmeta.RaiseFeatureLevel{Level: raftmeta.SafeDefaultsLevel}); err != nil {
-		t.Fatal(err)
-	}
+	w.storeFields("old", "c:keyword,v:keyword")
 	w.expect("PUT /new", `{"mappings":{"properties":{`+types+`,`+seconds+`}}}`, 200, "")
 	for _, topic := range []string{"old", "new"} { // a shipper sends its mapping again
 		w.expect("PUT /"+topic+"/_mapping", `{"properties":{`+types+`,`+seconds+`}}`, 200, "")
 	}
 	const want = "c:constant(a,b),n:unsupported(nested),o:object(enabled=false),ts:date(format=epoch_second),v:unsupported(version)"
 	if got := w.fieldsOf("new"); got != want {
-		t.Errorf("at the level: %s", got)
+		t.Errorf("search.fields is %s", got)
 	}
 }
 
-func TestNumericTypesKeepTheirPrecisionAtTheNextFeatureLevel(t *testing.T) {
+func TestNumericTypesKeepTheirPrecision(t *testing.T) {
 	const types = `{"properties":{"p":{"scaling_factor":100,"type":"scaled_float"},"t":{"type":"date_nanos"},"u":{"type":"unsigned_long"}}}`
 	w := newWorld(t)
-	w.expect("PUT /old", `{"mappings":`+types+`}`, 200, "")
-	if got := w.fieldsOf("old"); got != "p:double,t:date" {
-		t.Errorf("below the level: %s", got)
-	}
-	if _, err := w.Propose(t.Context(), &raftmeta.RaiseFeatureLevel{Level: raftmeta.SafeDefaultsLevel}); err != nil {
-		t.Fatal(err)
-	}
+	w.storeFields("old", "p:double,t:date")
 	w.expect("PUT /new", `{"mappings":`+types+`}`, 200, "")
 	for _, topic := range []string{"old", "new"} { // a shipper sends its mapping again
 		w.expect("PUT /"+topic+"/_mapping", types, 200, "")
 	}
 	if got := w.fieldsOf("new"); got != "p:double(scaling_factor=100),t:date(nanos=true),u:long(unsigned=true)" {
-		t.Errorf("at the level: %s", got)
+		t.Errorf("search.fields is %s", got)
 	}
 	w.expect("PUT /new/_mapping", `{"properties":{"q":{"type":"scaled_float"}}}`, 400, "[scaling_factor] is required")
 }

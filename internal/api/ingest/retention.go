@@ -7,16 +7,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"regexp"
-	"strconv"
-	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"golang.org/x/sync/errgroup"
 
 	"github.com/chronik-stream/chronik/internal/base/config"
-	"github.com/chronik-stream/chronik/internal/base/finding"
 	"github.com/chronik-stream/chronik/internal/security/acl"
 	"github.com/chronik-stream/chronik/internal/service/admin"
 	"github.com/chronik-stream/chronik/raftmeta"
@@ -57,7 +53,7 @@ func (h *handler) setRetention(q *request, t *admin.NewTopic, templates []*templ
 	retention := ""
 	switch {
 	case age > 0 && policy == nil:
-		retention = strconv.FormatInt(age.Milliseconds(), 10)
+		retention = milliseconds(age)
 	case likeIndex && !hasDefaultRetention(h.Settings.Layers()):
 		retention = forever
 	}
@@ -66,16 +62,12 @@ func (h *handler) setRetention(q *request, t *admin.NewTopic, templates []*templ
 		t.Config[retentionKey] = &retention
 	}
 	switch {
-	case q.level < raftmeta.SafeDefaultsLevel:
-		if name != "" {
-			q.warning = fmt.Sprintf("topic [%s] will not follow changes of lifecycle policy [%s], because it is created before `chronik cluster upgrade`", t.Name, name)
-		}
 	case name != "":
 		t.Config[config.LifecyclePolicy] = &name
 	case likeIndex && retention == "": // so that it keeps its records if the cluster default is removed
 		t.Config[config.LifecyclePolicy] = new(config.NoPolicy)
 	}
-	if name != "" && policy == nil {
+	if name != "" && policy == nil && !isStreamPolicy(name) {
 		q.warning = fmt.Sprintf("lifecycle policy [%s] does not exist, so it sets no retention for topic [%s]", name, t.Name)
 		h.Logger.Warn("a template names a lifecycle policy that does not exist", "topic", t.Name, "policy", name)
 	}
@@ -95,6 +87,10 @@ func (h *handler) checkPolicy(q *request, next admin.Policy) error {
 	defaults := h.Settings.Layers()
 	for _, t := range followersOf(h.Meta.Image(), q.who.Tenant, q.name) {
 		if !next.Shortens(t.Config, defaults) {
+			continue
+		}
+		if next.NeverShortens() {
+			q.warning = "existing topics keep their longer retention; `chronik status` has the commands that shorten it"
 			continue
 		}
 		which := "each topic that follows it"
@@ -126,57 +122,4 @@ func (h *handler) applyPolicy(ctx context.Context, q *request) error {
 		return unavailable("the policy is stored, but not all of its topics have its retention yet; repeat the request: %v", err)
 	}
 	return nil
-}
-
-// maxCommands bounds the commands in the finding of InspectRetention.
-const maxCommands = 100
-
-// InspectRetention adds the topics that delete records which their lifecycle policy would keep, with the commands that
-// correct that. A topic that follows no policy, as none from release 0.5 does, is compared with the one that the templates
-// would give it today.
-func InspectRetention(report finding.Report, img *raftmeta.Image, defaults config.Layers) {
-	unlimited := forever
-	if hasDefaultRetention(defaults) {
-		unlimited = ""
-	}
-	templates := map[string]map[string]*template{} // by tenant
-	var commands []string
-	for t := range img.AllTopics() {
-		name := t.Config[config.LifecyclePolicy]
-		if (name == "" || name == config.NoPolicy) && config.Searchable(t.Config) && !config.IsMirror(t.Config) {
-			if templates[t.Tenant] == nil {
-				templates[t.Tenant] = loadTemplates(img, t.Tenant)
-			}
-			name, _ = lifecycleOf(applicable(img, t.Tenant, templates[t.Tenant], cmp.Or(t.Config[config.SearchIndexName], t.Name)))
-		}
-		policy := admin.PolicyOf(img, t.Tenant, name)
-		if policy == nil || !config.ResolveTopic(t.Config, defaults).Topic().CleanupDelete {
-			continue
-		}
-		want := policy.Retention(cmp.Or(t.Config[retentionKey], unlimited))
-		if !admin.KeepsLess(t.Config, map[string]string{retentionKey: want}, defaults) {
-			continue
-		}
-		report.Add(finding.ShortRetention, t.Tenant, t.Name, "")
-		if len(commands) < maxCommands {
-			commands = append(commands, alterCommand(t, name, want, img.FeatureLevel()))
-		}
-	}
-	if len(commands) > 0 {
-		report.Explain(finding.ShortRetention, "to keep them, run "+strings.Join(commands, ", "))
-	}
-}
-
-// shellSafe matches the names that a command line can show without quotes.
-var shellSafe = regexp.MustCompile(`^[\w.@+-]+$`)
-
-func alterCommand(t *raftmeta.Topic, policy, retention string, level uint16) string {
-	command := fmt.Sprintf("chronik topic alter %s --set %s=%s", t.Name, retentionKey, retention)
-	if level >= raftmeta.SafeDefaultsLevel && shellSafe.MatchString(policy) {
-		command += fmt.Sprintf(" --set %s=%s", config.LifecyclePolicy, policy)
-	}
-	if t.Tenant != "" {
-		command += " --tenant " + t.Tenant
-	}
-	return "`" + command + "`"
 }

@@ -41,6 +41,7 @@ var endpoints = []endpoint{
 	{"index", "/{index}", "PUT", false, (*handler).createIndex},
 	{"index", "/{index}", "DELETE", false, (*handler).deleteIndex},
 	{"mapping", "/{index}/_mapping", "PUT POST", false, (*handler).putMapping},
+	{"settings", "/{index}/_settings", "PUT", false, (*handler).putSettings},
 	{"alias", "/_aliases", "POST", false, (*handler).updateAliases},
 	{"alias", "/{index}/_alias/{name}", puts + " DELETE", false, (*handler).indexAlias},
 	{"alias", "/{index}/_aliases/{name}", puts + " DELETE", false, (*handler).indexAlias},

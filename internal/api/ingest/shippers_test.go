@@ -136,12 +136,3 @@ func TestIndexBehindAWriteAlias(t *testing.T) {
 		t.Errorf("%d topics are left", n)
 	}
 }
-
-func TestTypesThatLoseSomethingGetAWarning(t *testing.T) {
-	for _, kind := range []string{"date_nanos", "ip_range", "scaled_float", "nested", "unsigned_long"} {
-		r := newWorld(t).expect("PUT /t", `{"mappings":{"properties":{"a":{"type":"`+kind+`"}}}}`, 200, "")
-		if warning := r.Header().Get("Warning"); !strings.Contains(warning, kind) {
-			t.Errorf("%s: the warning is %q", kind, warning)
-		}
-	}
-}

@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"github.com/chronik-stream/chronik/index/dsl"
-	"github.com/chronik-stream/chronik/internal/base/config"
 	"github.com/chronik-stream/chronik/internal/base/jsonlex"
 	"github.com/chronik-stream/chronik/internal/service/admin"
 	"github.com/chronik-stream/chronik/raftmeta"
@@ -26,12 +25,17 @@ type template struct {
 	partitions   int
 	policy       string // its retention applies
 	retention    time.Duration
-	preferPolicy string // "false" if retention applies although there is a policy
+	rollover     time.Duration // of a policy: the part of its retention that passes before an index rolls over
+	preferPolicy string        // "false" if retention applies although there is a policy
 
 	fields     string   // its mapping, as entries
+	meta       string   // the _meta of that, as JSON
 	components []string // of a composable template; its own settings and fields replace theirs
 	optional   []string // components that need not exist
 	legacy     bool     // it applies only if no composable template does
+
+	dataStream string // "false" if a composable template is not for data streams; release 0.6 has not stored that
+	autoCreate string // "false" if a write must not create a topic
 
 	aliases map[string]string // with their alias.Member.Write
 }
@@ -45,11 +49,16 @@ func (t *template) values() map[string]string {
 	values := map[string]string{
 		"patterns": strings.Join(t.patterns, ","), "priority": strconv.Itoa(t.priority),
 		"partitions": strconv.Itoa(t.partitions), "policy": t.policy,
-		"retention.ms": strconv.FormatInt(t.retention.Milliseconds(), 10),
+		"retention.ms": milliseconds(t.retention),
 		"fields":       t.fields, "components": strings.Join(t.components, ","),
 	}
-	if t.preferPolicy != "" {
-		values["prefer_ilm"] = t.preferPolicy
+	for key, value := range map[string]string{
+		"optional": strings.Join(t.optional, ","), "prefer_ilm": t.preferPolicy, "meta": t.meta,
+		"data_stream": t.dataStream, "auto_create": t.autoCreate,
+	} {
+		if value != "" {
+			values[key] = value
+		}
 	}
 	for name, write := range t.aliases {
 		values[aliasPrefix+name] = "write=" + write
@@ -62,11 +71,18 @@ const aliasPrefix = "alias/"
 // templateOf is the inverse of values. A value that is missing is not set.
 func templateOf(values map[string]string) *template {
 	t := &template{patterns: strings.Split(values["patterns"], ","), policy: values["policy"], preferPolicy: values["prefer_ilm"]}
-	t.fields, t.components = values["fields"], strings.FieldsFunc(values["components"], func(c rune) bool { return c == ',' })
+	list := func(key string) []string {
+		return strings.FieldsFunc(values[key], func(c rune) bool { return c == ',' })
+	}
+	duration := func(key string) time.Duration {
+		ms, _ := strconv.ParseInt(values[key], 10, 64)
+		return time.Duration(ms) * time.Millisecond
+	}
+	t.fields, t.components, t.optional = values["fields"], list("components"), list("optional")
+	t.meta, t.dataStream, t.autoCreate = values["meta"], values["data_stream"], values["auto_create"]
 	t.priority, _ = strconv.Atoi(values["priority"])
 	t.partitions, _ = strconv.Atoi(values["partitions"])
-	ms, _ := strconv.ParseInt(values["retention.ms"], 10, 64)
-	t.retention = time.Duration(ms) * time.Millisecond
+	t.retention, t.rollover = duration(retentionKey), duration(admin.PolicyRollover)
 	t.aliases = map[string]string{}
 	for key, value := range values {
 		if name, is := strings.CutPrefix(key, aliasPrefix); is {
@@ -83,6 +99,9 @@ func loadTemplates(img *raftmeta.Image, tenant string) map[string]*template {
 		for _, name := range k.names(img, tenant) {
 			t := templateOf(img.ConfigOf(k.key(tenant, name)))
 			t.legacy, all[k.prefix+name] = k == legacyTemplates, t
+			if !t.legacy {
+				t.dataStream = cmp.Or(t.dataStream, "true")
+			}
 		}
 	}
 	return all
@@ -90,7 +109,7 @@ func loadTemplates(img *raftmeta.Image, tenant string) map[string]*template {
 
 // applicable returns the templates for a new index, so that later ones replace the settings of earlier ones. As in
 // Elasticsearch, that is the composable template with the highest priority after its components, or else all legacy
-// templates that match.
+// templates that match. Unless it outranks the built-in template, it is applied on top of that.
 func applicable(img *raftmeta.Image, tenant string, all map[string]*template, indexName string) (list []*template) {
 	var best *template
 	for _, name := range slices.Backward(slices.Sorted(maps.Keys(all))) { // among equals, the first by name wins
@@ -102,11 +121,15 @@ func applicable(img *raftmeta.Image, tenant string, all map[string]*template, in
 			best = t
 		}
 	}
-	if best == nil {
+	switch {
+	case best == nil:
 		slices.SortStableFunc(list, func(a, b *template) int { return cmp.Compare(a.priority, b.priority) })
-		return list
+	case best.priority >= builtInPriority:
+		return best.withComponents(img, tenant)
+	default:
+		list = best.withComponents(img, tenant)
 	}
-	return best.withComponents(img, tenant)
+	return withBuiltIn(img, tenant, indexName, list)
 }
 
 func (t *template) withComponents(img *raftmeta.Image, tenant string) (list []*template) {
@@ -190,7 +213,7 @@ func (r *reading) walk(prefix string, text []byte, visit func(*reading, string, 
 			r.err = invalid("[%.100s] is too long for a key", path)
 			return
 		}
-		if string(value) == "null" {
+		if string(value) == "null" && !strings.HasSuffix(path, policySetting) { // there it removes a policy
 			continue
 		}
 		switch err := visit(r, path, value); {
@@ -232,17 +255,25 @@ func (q *request) readTemplate() (*template, error) {
 			r.priority, err = integer(path, value, -1<<31, 1<<31-1)
 		case "lifecycle.data_retention":
 			r.retention, err = age(path, value)
+			if err == nil && r.retention == 0 {
+				return invalid("[%s] would delete records at once: set it to at least 1ms", path)
+			}
 		case "mappings":
 			return r.readMapping(q, value)
 		case "composed_of":
 			r.components, err = templateNames(path, value)
 		case "ignore_missing_component_templates":
 			r.optional, err = templateNames(path, value)
-		case "data_stream", "version", "_meta", "deprecated", "allow_auto_create":
+		case "data_stream":
+			r.dataStream = "true"
+			return errNested
+		case "data_stream.hidden":
+			return only(path, value, "false")
+		case "allow_auto_create":
+			r.autoCreate = strconv.FormatBool(string(jsonlex.Scalar(value)) != "false")
+		case "version", "_meta", "deprecated", "data_stream.allow_custom_routing", "data_stream.failure_store", "data_stream.timestamp_field":
 		case "lifecycle.enabled":
-			if string(value) != "true" {
-				return invalid("[%s] may only be true", path)
-			}
+			return only(path, value, "true")
 		default:
 			return invalid("unknown key [%s]", path)
 		}
@@ -256,31 +287,6 @@ func templateNames(option string, value []byte) (list names, err error) {
 		return nil, invalid("[%s] must be a list of up to %d names", option, maxPatterns)
 	}
 	return list, nil
-}
-
-func (r *reading) setting(name string, value []byte) (err error) {
-	switch {
-	case strings.HasPrefix(name, "analysis.analyzer.default"):
-		return badMapping("[%s] is not supported: name an analyzer for each text field", name)
-	case value[0] == '{':
-		return errNested
-	case name == "number_of_shards":
-		r.partitions, err = integer(name, value, 1, admin.MaxPartitions)
-	case name == "lifecycle.name":
-		r.policy = cmp.Or(string(jsonlex.Scalar(value)), config.NoPolicy)
-		if len(r.policy) >= maxName {
-			return invalid("[%s] is too long", name)
-		}
-	case name == "lifecycle.prefer_ilm":
-		r.preferPolicy = strconv.FormatBool(string(jsonlex.Scalar(value)) != "false")
-	case name == "default_pipeline" || name == "final_pipeline":
-		if f := checkPipeline(jsonlex.Scalar(value)); f != nil {
-			return f
-		}
-	default: // number_of_replicas too: shippers send 0, which would give up the cluster's durability
-		return r.ignore(name)
-	}
-	return err
 }
 
 func (r *reading) alias(q *request, name string, value []byte) error {
@@ -302,7 +308,7 @@ func (r *reading) alias(q *request, name string, value []byte) error {
 	case q.index != "": // they are checked when it is created
 		return nil
 	}
-	return q.checkAliases(aliasesFor("index", []*template{{aliases: map[string]string{name: write}}}))
+	return checkAliases(aliasesFor("index", []*template{{aliases: map[string]string{name: write}}}))
 }
 
 func (r *reading) readPatterns(value []byte) error {
@@ -326,30 +332,12 @@ func (r *reading) readPatterns(value []byte) error {
 	return nil
 }
 
-// readPolicy reads a lifecycle policy. Segments roll by themselves, so only its delete phase means anything.
-func (q *request) readPolicy() (*template, error) {
-	deletes := false
-	t, err := q.read(func(r *reading, path string, value []byte) (err error) {
-		switch path {
-		case "policy", "policy.phases", "policy.phases.delete", "policy.phases.delete.actions":
-			return errNested
-		case "policy.phases.delete.min_age":
-			r.retention, err = age(path, value)
-		case "policy.phases.delete.actions.delete":
-			deletes = true
-		case "policy._meta", "policy.deprecated":
-		default:
-			if !strings.HasPrefix(path, "policy.phases.") {
-				return invalid("unknown key [%s]", path)
-			}
-			return r.ignore(path)
-		}
-		return err
-	})
-	if err == nil && !deletes {
-		t.retention = 0
+// only rejects an option unless it has the value that describes what Chronik does.
+func only(name string, value []byte, allowed string) error {
+	if string(jsonlex.Scalar(value)) != allowed {
+		return invalid("[%s] may only be %s, found %.100s", name, allowed, value)
 	}
-	return t, err
+	return nil
 }
 
 // integer reads a number, which may be quoted.
@@ -366,5 +354,5 @@ func age(name string, value []byte) (time.Duration, error) {
 	if !ok {
 		return 0, invalid("[%s] must be a duration like 12h or 30d, found [%.100s]", name, value)
 	}
-	return d, nil
+	return d.Truncate(time.Millisecond), nil
 }

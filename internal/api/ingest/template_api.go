@@ -1,6 +1,7 @@
 package ingest
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -39,12 +40,20 @@ var (
 const maxTemplates = 1000
 
 func (k *kind) key(tenant, name string) raftmeta.ConfigKey {
-	return raftmeta.ConfigKey{Type: raftmeta.TemplateResource, Tenant: tenant, Name: k.prefix + name}
+	return raftmeta.ConfigKey{Type: raftmeta.SearchResource, Tenant: tenant, Name: k.prefix + name}
+}
+
+// stored returns the values of a template or a policy, which may be built in, or nil.
+func (k *kind) stored(img *raftmeta.Image, tenant, name string) map[string]string {
+	if k == policies {
+		return admin.PolicyOf(img, tenant, name)
+	}
+	return img.ConfigOf(k.key(tenant, name))
 }
 
 // names lists those of a tenant in order.
 func (k *kind) names(img *raftmeta.Image, tenant string) (names []string) {
-	for _, stored := range img.ConfigNames(tenant, raftmeta.TemplateResource) {
+	for _, stored := range img.ConfigNames(tenant, raftmeta.SearchResource) {
 		if name, ok := strings.CutPrefix(stored, k.prefix); ok {
 			names = append(names, name)
 		}
@@ -93,11 +102,13 @@ func (k *kind) change(h *handler, ctx context.Context, q *request, e *audit.Entr
 	cmd := &raftmeta.SetConfig{Type: key.Type, Name: key.Name, Tenant: key.Tenant}
 	cmd.Change.Replace = true
 	switch exists := img.ConfigOf(key) != nil; {
+	case q.method == http.MethodDelete && !exists && k.stored(img, key.Tenant, q.name) != nil:
+		return invalid("%s [%s] is built in, and cannot be deleted", k.noun, q.name)
 	case q.method == http.MethodDelete && !exists:
 		return k.missing(q.name)
 	case q.method == http.MethodDelete:
 		for name, t := range loadTemplates(img, key.Tenant) {
-			if k == components && slices.Contains(t.components, q.name) {
+			if k == components && slices.Contains(t.components, q.name) && !slices.Contains(t.optional, q.name) {
 				return invalid("component template [%s] is still used by [%s]", q.name, strings.TrimPrefix(name, indexTemplates.prefix))
 			}
 		}
@@ -120,6 +131,9 @@ func (k *kind) change(h *handler, ctx context.Context, q *request, e *audit.Entr
 		return err
 	}
 	values := t.values()
+	if k == policies {
+		values = t.policyValues(k.stored(img, key.Tenant, q.name))
+	}
 	var changes []string
 	for _, name := range slices.Sorted(maps.Keys(values)) {
 		cmd.Change.Ops = append(cmd.Change.Ops, raftmeta.ConfigOp{Key: name, Value: values[name]})
@@ -143,7 +157,7 @@ func countTemplates(img *raftmeta.Image, tenant string) int {
 	isOther := func(name string) bool {
 		return strings.HasPrefix(name, "search/") || strings.HasPrefix(name, notify.ConfigPrefix) || name == alias.ConfigName
 	}
-	return len(slices.DeleteFunc(img.ConfigNames(tenant, raftmeta.TemplateResource), isOther))
+	return len(slices.DeleteFunc(img.ConfigNames(tenant, raftmeta.SearchResource), isOther))
 }
 
 func (h *handler) propose(ctx context.Context, cmd raftmeta.Command) error {
@@ -168,6 +182,9 @@ func (q *request) readIndexTemplate() (*template, error) {
 	t, err := q.readTemplate()
 	if err == nil && len(t.patterns) == 0 {
 		return nil, invalid("[index_patterns] is missing")
+	}
+	if err == nil {
+		t.dataStream = cmp.Or(t.dataStream, "false")
 	}
 	return t, err
 }
@@ -214,12 +231,17 @@ func (k *kind) get(h *handler, q *request) (reply, error) {
 	}
 	img, found := h.Meta.Image(), map[string]*template{}
 	names := slices.DeleteFunc(k.names(img, q.who.Tenant), func(name string) bool { return !matchesAny(patterns, name) })
+	for _, name := range patterns { // a built-in policy is shown only by its name
+		if !slices.Contains(names, name) && k.stored(img, q.who.Tenant, name) != nil {
+			names = append(names, name)
+		}
+	}
 	if len(names) == 0 && q.name != "" {
 		return reply{}, k.missing(q.name)
 	}
 	for _, name := range names {
-		values := img.ConfigOf(k.key(q.who.Tenant, name))
-		if err := q.memory.Add(describedCost + 4*int64(len(values["patterns"])) + mappingByteCost*int64(len(values["fields"]))); err != nil {
+		values := k.stored(img, q.who.Tenant, name)
+		if err := q.memory.Add(describedCost + 4*int64(len(values["patterns"])+len(values["meta"])) + mappingByteCost*int64(len(values["fields"]))); err != nil {
 			return reply{}, err
 		}
 		found[name] = templateOf(values)
@@ -245,16 +267,14 @@ func (t *template) settings() object {
 	return object{"index": index}
 }
 
-func (t *template) age() string { return strconv.FormatInt(t.retention.Milliseconds(), 10) + "ms" }
-
 // body returns the member "template" of a composable or component template.
 func (t *template) body() object {
 	body := object{"settings": t.settings()}
 	if t.retention > 0 {
-		body["lifecycle"] = object{"data_retention": t.age()}
+		body["lifecycle"] = object{"data_retention": ageText(t.retention)}
 	}
-	if t.fields != "" {
-		body["mappings"] = describeMapping(t.fields)
+	if t.fields != "" || t.meta != "" {
+		body["mappings"] = t.describeMapping()
 	}
 	if len(t.aliases) > 0 {
 		body["aliases"] = t.describeAliases()
@@ -277,9 +297,19 @@ func describeComposable(names []string, found map[string]*template) object {
 	all := []object{}
 	for _, name := range names {
 		t := found[name]
-		all = append(all, object{"name": name, "index_template": object{
+		described := object{
 			"index_patterns": t.patterns, "priority": t.priority, "composed_of": append([]string{}, t.components...), "template": t.body(),
-		}})
+		}
+		if t.dataStream != "false" {
+			described["data_stream"] = object{}
+		}
+		if t.autoCreate != "" {
+			described["allow_auto_create"] = t.autoCreate == "true"
+		}
+		if len(t.optional) > 0 {
+			described["ignore_missing_component_templates"] = t.optional
+		}
+		all = append(all, object{"name": name, "index_template": described})
 	}
 	return object{"index_templates": all}
 }
@@ -297,20 +327,8 @@ func describeLegacy(_ []string, found map[string]*template) object {
 	for name, t := range found {
 		all[name] = object{
 			"index_patterns": t.patterns, "order": t.priority, "settings": t.settings(),
-			"mappings": describeMapping(t.fields), "aliases": t.describeAliases(),
+			"mappings": t.describeMapping(), "aliases": t.describeAliases(),
 		}
-	}
-	return all
-}
-
-func describePolicies(_ []string, found map[string]*template) object {
-	all := object{}
-	for name, t := range found {
-		phases := object{}
-		if t.retention > 0 {
-			phases["delete"] = object{"min_age": t.age(), "actions": object{"delete": object{}}}
-		}
-		all[name] = object{"version": 1, "modified_date": unknownDate, "policy": object{"phases": phases}}
 	}
 	return all
 }

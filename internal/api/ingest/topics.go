@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net/http"
 	"regexp"
+	"slices"
 	"strings"
 	"time"
 
@@ -32,6 +33,13 @@ func (h *handler) topic(ctx context.Context, q *request, name string) (*raftmeta
 		return nil, noIndex(name, " and [auto.create.topics.enable] is false")
 	case q.producer.MayCreate(name) != nil:
 		return nil, noIndex(name, " and creating it needs the CREATE permission")
+	}
+	templates, err := h.templatesFor(ctx, q, name)
+	if err != nil {
+		return nil, err
+	}
+	if slices.ContainsFunc(templates, func(t *template) bool { return t.autoCreate == "false" }) {
+		return nil, noIndex(name, " and its template sets [allow_auto_create] to false")
 	}
 	topic, err = h.create(ctx, q, name, name, &template{})
 	if errors.Is(err, kerr.TopicAlreadyExists) { // another request was faster
@@ -87,6 +95,17 @@ func noIndex(name, more string) error {
 	return fail(http.StatusNotFound, "index_not_found_exception", "no such index [%s]%s", name, more)
 }
 
+// templatesFor returns the templates that apply to a new index.
+func (h *handler) templatesFor(ctx context.Context, q *request, indexName string) ([]*template, error) {
+	if q.templates == nil {
+		if err := h.Meta.CatchUp(ctx); err != nil { // another node may just have stored a template
+			return nil, unavailable("the topic cannot be created now: %v", err)
+		}
+		q.templates = loadTemplates(h.Meta.Image(), q.who.Tenant)
+	}
+	return applicable(h.Meta.Image(), q.who.Tenant, q.templates, indexName), nil
+}
+
 // create creates a searchable topic. What own leaves open comes from the templates that match indexName.
 func (h *handler) create(
 	ctx context.Context, q *request, name, indexName string, own *template,
@@ -97,11 +116,9 @@ func (h *handler) create(
 	if err := ctx.Err(); err != nil { // a request can name more topics than it has time for
 		return nil, err
 	}
-	if q.templates == nil {
-		if err := h.Meta.CatchUp(ctx); err != nil { // another node may just have stored a template
-			return nil, unavailable("the topic cannot be created now: %v", err)
-		}
-		q.templates = loadTemplates(h.Meta.Image(), q.who.Tenant)
+	templates, err := h.templatesFor(ctx, q, indexName)
+	if err != nil {
+		return nil, err
 	}
 	if alias.Of(h.Meta.Image(), q.who.Tenant).Members(name) != nil {
 		return nil, fmt.Errorf("[%s] is an alias: %w", name, kerr.TopicAlreadyExists)
@@ -113,7 +130,7 @@ func (h *handler) create(
 	if indexName != name {
 		t.Config[config.SearchIndexName] = &indexName
 	}
-	templates := append(applicable(h.Meta.Image(), q.who.Tenant, q.templates, indexName), own)
+	templates = append(templates, own)
 	configs, err := q.mappingOf(templates)
 	if err != nil {
 		return nil, err
@@ -124,6 +141,9 @@ func (h *handler) create(
 	for _, from := range templates {
 		if from.partitions > 0 {
 			t.Partitions = from.partitions
+		}
+		if from.meta != "" {
+			t.Config[config.SearchMappingMeta] = &from.meta
 		}
 	}
 	h.setRetention(q, &t, templates)
@@ -136,7 +156,7 @@ func (h *handler) create(
 		return nil, err
 	}
 	if len(aliases) > 0 {
-		if err := h.changeAliases(ctx, q, aliases, func(string, alias.Member) error { return nil }); err != nil {
+		if _, err := h.changeAliases(ctx, q, aliases, func(string, alias.Member) error { return nil }); err != nil {
 			return nil, fmt.Errorf("index [%s] was created without its aliases: %w", name, err)
 		}
 	}
@@ -159,7 +179,7 @@ func (h *handler) createIndex(ctx context.Context, q *request) (reply, error) {
 	index := withoutDateMath(q.index, h.Now())
 	name := h.topicName(q, q.index)
 	for writeAlias, write := range own.aliases {
-		if len(own.aliases) == 1 && write == "true" && (rolloverName.MatchString(index) || q.level < raftmeta.SafeDefaultsLevel) {
+		if len(own.aliases) == 1 && write == "true" && rolloverName.MatchString(index) {
 			name, own.aliases = writeAlias, nil
 		}
 	}

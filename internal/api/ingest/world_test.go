@@ -59,7 +59,7 @@ func newWorld(t testing.TB, configs ...string) *world {
 	for _, cmd := range []raftmeta.Command{
 		&raftmeta.InitCluster{ClusterID: uuid.ID{1}},
 		&raftmeta.RegisterBroker{ID: 1, Incarnation: uuid.ID{1}, Levels: raftmeta.SupportedLevels},
-		&raftmeta.ActivateBroker{ID: 1, Epoch: 2}, &raftmeta.RaiseFeatureLevel{Level: raftmeta.MinLevel},
+		&raftmeta.ActivateBroker{ID: 1, Epoch: 2}, &raftmeta.RaiseFeatureLevel{Level: raftmeta.SafeDefaultsLevel},
 	} {
 		if _, err := w.Propose(context.Background(), cmd); err != nil {
 			t.Fatalf("%T: %v", cmd, err)

@@ -3,6 +3,7 @@ package kafka
 import (
 	"errors"
 	"math"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -42,7 +43,7 @@ func (a *API) metadata(r *wire.Request) {
 	img := a.meta.Image() // after any creation
 	for broker := range img.Brokers() {
 		broker, reached := seenFrom(r.Session, broker)
-		if !reached || broker.State != raftmeta.Active {
+		if !reached || broker.State != raftmeta.Active && !leadsAny(broker.ID, topics) {
 			continue
 		}
 		mb := kmsg.NewMetadataResponseBroker()
@@ -175,4 +176,12 @@ func (a *API) offlineReplicas(p *raftmeta.Partition) []int32 {
 		}
 	}
 	return offline
+}
+
+// leadsAny reports whether a broker leads a partition of a response. One that is sick or shutting down keeps the partitions that
+// no other can lead, and clients need its address for those.
+func leadsAny(broker int32, topics []kmsg.MetadataResponseTopic) bool {
+	return slices.ContainsFunc(topics, func(t kmsg.MetadataResponseTopic) bool {
+		return slices.ContainsFunc(t.Partitions, func(p kmsg.MetadataResponseTopicPartition) bool { return p.Leader == broker })
+	})
 }

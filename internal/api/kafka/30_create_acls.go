@@ -18,7 +18,7 @@ func (a *API) createACLs(r *wire.Request) {
 			Tenant: r.Session.Tenant, Principal: c.Principal, Host: c.Host, Resource: byte(c.ResourceType), Pattern: byte(c.ResourcePatternType),
 			Name: c.ResourceName, Operation: byte(c.Operation), Permission: byte(c.PermissionType),
 		}
-		errs[i] = checkACL(&acl)
+		errs[i] = checkACL(a.meta.Image(), &acl)
 		if errs[i] == nil {
 			add = append(add, acl)
 		}

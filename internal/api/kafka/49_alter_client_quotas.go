@@ -2,6 +2,7 @@ package kafka
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"math"
 	"net/netip"
@@ -12,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/chronik-stream/chronik/internal/base/principal"
+	"github.com/chronik-stream/chronik/internal/service/admin"
 	"github.com/chronik-stream/chronik/raftmeta"
 	"github.com/chronik-stream/chronik/wire"
 )
@@ -23,7 +25,7 @@ func (a *API) alterClientQuotas(r *wire.Request) {
 	errs := make([]error, len(req.Entries))
 	var command raftmeta.AlterQuotas
 	for i := range req.Entries {
-		change, err := quotaChange(r.Session.Tenant, &req.Entries[i])
+		change, err := quotaChange(a.meta.Image(), r.Session.Tenant, &req.Entries[i])
 		errs[i] = err
 		if err == nil {
 			command.Changes = append(command.Changes, change)
@@ -57,7 +59,7 @@ func (a *API) alterQuotas(r *wire.Request, command *raftmeta.AlterQuotas) error 
 }
 
 // quotaChange decodes the requested change of one entity. A limit of 0 in the result removes that limit.
-func quotaChange(tenant string, entry *kmsg.AlterClientQuotasRequestEntry) (change raftmeta.Quota, err error) {
+func quotaChange(img *raftmeta.Image, tenant string, entry *kmsg.AlterClientQuotasRequestEntry) (change raftmeta.Quota, err error) {
 	change.Entity, err = quotaEntity(tenant, entry.Entity)
 	if err != nil {
 		return change, err
@@ -70,7 +72,7 @@ func quotaChange(tenant string, entry *kmsg.AlterClientQuotasRequestEntry) (chan
 			if !ok || (key == raftmeta.ConnectionCreationRate) != change.Entity.IP.Given {
 				return change, refuse(kerr.InvalidRequest, fmt.Sprintf("%q is no quota for %s", op.Key, entityText(entry.Entity)))
 			}
-			if err := cmp.Or(principal.CheckVisible(change.Entity.User.Name), principal.CheckVisible(change.Entity.Client.Name)); err != nil {
+			if err := checkQuotaNames(img, change.Entity); err != nil {
 				return change, refuse(kerr.InvalidRequest, err.Error())
 			}
 			if err := checkLimit(limit); err != nil {
@@ -86,6 +88,14 @@ func quotaChange(tenant string, entry *kmsg.AlterClientQuotasRequestEntry) (chan
 	}
 	slices.SortFunc(change.Limits, func(a, b raftmeta.QuotaLimit) int { return int(a.Key) - int(b.Key) })
 	return change, nil
+}
+
+// checkQuotaNames rejects a new quota that would not apply to the clients that it seems to name.
+func checkQuotaNames(img *raftmeta.Image, e raftmeta.QuotaEntity) error {
+	if e.User.Name == "*" {
+		return errors.New(`"*" would match only a user with exactly that name: set the default quota of users instead`)
+	}
+	return cmp.Or(admin.CheckPrincipal(img, e.Tenant, "User:"+e.User.Name), principal.CheckOneClient(e.Client.Name))
 }
 
 // quotaEntity decodes the entity that a quota applies to.

@@ -32,6 +32,9 @@ func (a *API) alterUserScramCredentials(r *wire.Request) {
 	var work errgroup.Group
 	work.SetLimit(concurrentProposals)
 	for _, change := range changes {
+		if change.err == nil {
+			change.err = a.checkIntentEarly(ctx, &change.command)
+		}
 		before, exists := a.meta.Image().User(who.tenant, change.command.Name)
 		if err := principal.CheckNewUser(change.command.Name); err != nil && !exists && len(change.command.Put) > 0 {
 			change.fail(kerr.UnacceptableCredential, err.Error())
@@ -72,6 +75,21 @@ func (a *API) alterUserScramCredentials(r *wire.Request) {
 		}
 	}
 	r.Reply(&resp)
+}
+
+// checkIntentEarly checks the intent of a command, and removes it, if the feature level does not let the metadata log do that. Two
+// creations at the same moment can then both succeed.
+func (a *API) checkIntentEarly(ctx context.Context, cmd *raftmeta.AlterUser) error {
+	intent := cmd.Intent
+	if intent == raftmeta.CreateOrChangeUser || a.meta.Image().FeatureLevel() >= raftmeta.ResilienceLevel {
+		return nil
+	}
+	if err := a.meta.CatchUp(ctx); err != nil {
+		return err
+	}
+	cmd.Intent = raftmeta.CreateOrChangeUser
+	_, exists := a.meta.Image().User(cmd.Tenant, cmd.Name)
+	return intent.Check(exists)
 }
 
 // endConsoleSessions deletes the sessions that a user has opened with an earlier password.
@@ -187,6 +205,10 @@ func (c *userChange) put(u *kmsg.AlterUserSCRAMCredentialsRequestUpsertion) {
 			keepOld = binary.BigEndian.Uint64(value)
 		case tag == EndLoginsTag:
 			c.command.EndLogins = true
+		case tag == sasl.CreateUserTag:
+			c.command.Intent = raftmeta.CreateUser
+		case tag == sasl.ChangeUserTag:
+			c.command.Intent = raftmeta.ChangeUser
 		}
 	})
 	switch {

@@ -48,11 +48,6 @@ func (a *API) raiseFeatures(ctx context.Context, req *kmsg.UpdateFeaturesRequest
 		}
 		wanted = max(wanted, uint16(level))
 	}
-	if img.FeatureLevel() < raftmeta.SafeDefaultsLevel && wanted >= raftmeta.SafeDefaultsLevel && a.gossipKeyDifference != nil {
-		if difference := a.gossipKeyDifference(); difference != "" {
-			return refuse(kerr.InvalidUpdateVersion, fmt.Sprintf("feature level %d would disconnect nodes: %s", wanted, difference))
-		}
-	}
 	if req.ValidateOnly || wanted == img.FeatureLevel() {
 		return nil
 	}

@@ -33,10 +33,7 @@ func (a *API) describeShareGroupOffsets(r *wire.Request) {
 		names[i] = req.Groups[i].GroupID
 	}
 	a.owners.AwaitOwner(who.tenant, names...)
-	ctx, cancel := context.WithTimeout(r.Context(), shareCatchUp)
-	_ = a.meta.CatchUp(ctx) // without it, the offsets are only a little older
-	cancel()
-	img := a.meta.Image()
+	img := a.caughtUpImage(r)
 	for _, asked := range req.Groups {
 		err := cmp.Or(who.onGroup(acl.Describe, asked.GroupID), a.groups.Owns(who.tenant, asked.GroupID))
 		g := kmsg.DescribeShareGroupOffsetsResponseGroup{GroupID: asked.GroupID, ErrorCode: a.codeOf(err), ErrorMessage: messageOf(err)}
@@ -118,4 +115,12 @@ func (a *API) addShareLags(ctx context.Context, img *raftmeta.Image, tenant stri
 			}
 		}
 	}
+}
+
+// caughtUpImage returns the metadata with all that another node has just acknowledged, such as a new topic or a share group's offsets.
+func (a *API) caughtUpImage(r *wire.Request) *raftmeta.Image {
+	ctx, cancel := context.WithTimeout(r.Context(), shareCatchUp)
+	defer cancel()
+	_ = a.meta.CatchUp(ctx) // without it, the image is only a little older
+	return a.meta.Image()
 }

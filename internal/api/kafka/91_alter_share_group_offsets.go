@@ -15,7 +15,7 @@ func (a *API) alterShareGroupOffsets(r *wire.Request) {
 	req := r.Body.(*kmsg.AlterShareGroupOffsetsRequest)
 	resp, who := kmsg.NewAlterShareGroupOffsetsResponse(), a.caller(r)
 	a.owners.AwaitOwner(who.tenant, req.GroupID)
-	img, reset := a.meta.Image(), &raftmeta.ResetShares{Tenant: who.tenant, Group: req.GroupID, Step: raftmeta.ShareReset}
+	img, reset := a.caughtUpImage(r), &raftmeta.ResetShares{Tenant: who.tenant, Group: req.GroupID, Step: raftmeta.ShareReset}
 	for _, rt := range req.Topics {
 		t := kmsg.AlterShareGroupOffsetsResponseTopic{Topic: rt.Topic}
 		topic, topicErr := a.resolve(img, who, acl.Read, topicRef{name: rt.Topic})

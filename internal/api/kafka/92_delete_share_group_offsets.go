@@ -14,7 +14,7 @@ func (a *API) deleteShareGroupOffsets(r *wire.Request) {
 	req := r.Body.(*kmsg.DeleteShareGroupOffsetsRequest)
 	resp, who := kmsg.NewDeleteShareGroupOffsetsResponse(), a.caller(r)
 	a.owners.AwaitOwner(who.tenant, req.GroupID)
-	img, reset := a.meta.Image(), &raftmeta.ResetShares{Tenant: who.tenant, Group: req.GroupID, Step: raftmeta.ShareDelete}
+	img, reset := a.caughtUpImage(r), &raftmeta.ResetShares{Tenant: who.tenant, Group: req.GroupID, Step: raftmeta.ShareDelete}
 	for _, rt := range req.Topics {
 		t := kmsg.DeleteShareGroupOffsetsResponseTopic{Topic: rt.Topic}
 		topic, err := a.resolve(img, who, acl.Read, topicRef{name: rt.Topic})

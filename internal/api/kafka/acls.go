@@ -12,11 +12,12 @@ import (
 	"github.com/chronik-stream/chronik/internal/base/principal"
 	"github.com/chronik-stream/chronik/internal/security/acl"
 	"github.com/chronik-stream/chronik/internal/security/authz"
+	"github.com/chronik-stream/chronik/internal/service/admin"
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
 // checkACL rejects an ACL that could never match or have any effect.
-func checkACL(a *raftmeta.ACL) error {
+func checkACL(img *raftmeta.Image, a *raftmeta.ACL) error {
 	kind, name, typed := acl.Kind(a.Resource), "", false
 	_, name, typed = strings.Cut(a.Principal, ":")
 	if !typed || name == "" {
@@ -37,7 +38,7 @@ func checkACL(a *raftmeta.ACL) error {
 		return refuse(kerr.InvalidRequest,
 			fmt.Sprintf("%q is not an IP address or CIDR network; host names are not resolved", a.Host))
 	}
-	if err := cmp.Or(principal.CheckNew(a.Principal), principal.CheckVisible(a.Name)); err != nil {
+	if err := cmp.Or(admin.CheckPrincipal(img, a.Tenant, a.Principal), principal.CheckVisible(a.Name)); err != nil {
 		return refuse(kerr.InvalidRequest, err.Error())
 	}
 	return nil

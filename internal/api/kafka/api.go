@@ -58,8 +58,6 @@ type Options struct {
 	Tenants  Tenants
 	// HTTPAddress is where the HTTP port listens, or empty. DescribeCluster passes it to clients.
 	HTTPAddress string
-	// GossipKeyDifference names the brokers that could not connect once they must prove their keys, or returns "". It may be nil.
-	GossipKeyDifference func() string
 
 	Meta    *raftmeta.Node
 	Cluster *cluster.Node
@@ -120,8 +118,6 @@ type API struct {
 	owners  *groups.Ownership
 	txns    *txn.Coordinator
 
-	gossipKeyDifference func() string
-
 	askBounds func(ctx context.Context, tenant string, topics []string) lag.Bounds
 
 	memory         *budget.Pool // nil for no limit
@@ -159,7 +155,7 @@ func New(life context.Context, o Options) *API {
 		nodeID: o.NodeID, epoch: o.Epoch, rack: o.Rack, levels: o.Levels, served: advertised(), settings: o.Settings, rights: o.Rights, quotas: o.Quotas, tenants: o.Tenants,
 		meta: o.Meta, cluster: o.Cluster, host: o.Host, logDir: o.LogDir, logs: o.Logs, groups: o.Groups, owners: o.Owners, txns: o.Txns,
 		polls: deadline.New(), deadlines: o.Deadlines, tasks: o.Tasks, now: o.Now, ahead: o.ClockAhead, logger: o.Logger, logLevels: o.LogLevels, audit: o.Audit,
-		tier: o.Tier, http: o.HTTPAddress, gossipKeyDifference: o.GossipKeyDifference, authn: o.Authn, commits: new(recentCommits),
+		tier: o.Tier, http: o.HTTPAddress, authn: o.Authn, commits: new(recentCommits),
 	}
 	a.admin = admin.New(admin.Options{
 		NodeID: o.NodeID, Meta: o.Meta, Settings: o.Settings,
@@ -180,8 +176,8 @@ func New(life context.Context, o Options) *API {
 	a.shares = a.newShares(life, o)
 	a.producerIDs = newProducerIDs(a.reserveProducerIDs)
 	a.livenessProbes = &livenessProbes{
-		nodeID: o.NodeID, meta: o.Meta, link: o.Cluster.Peers().Link, tasks: o.Tasks, now: o.Now, life: life,
-		contact: o.Host.Contact, of: map[int32]*livenessProbe{},
+		nodeID: o.NodeID, meta: o.Meta, link: o.Cluster.Peers().Link, tasks: o.Tasks, life: life,
+		contact: o.Host.Contact, unreachable: o.Cluster.Unreachable, of: map[int32]*livenessProbe{},
 	}
 	a.metrics = newMetrics(o.Registerer, a)
 	return a

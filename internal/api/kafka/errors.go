@@ -88,6 +88,7 @@ var codes = []struct {
 	{raftmeta.ErrLevelFalls, kerr.InvalidUpdateVersion},
 	{raftmeta.ErrLevelTooLow, kerr.UnsupportedVersion},
 	{raftmeta.ErrUnknownCredential, kerr.ResourceNotFound},
+	{raftmeta.ErrUserExists, kerr.DuplicateResource},
 	{raftmeta.ErrTooManyACLs, kerr.PolicyViolation},
 	{raftmeta.ErrUnknownToken, kerr.DelegationTokenNotFound},
 	{raftmeta.ErrTooManyTokens, kerr.PolicyViolation},

@@ -24,39 +24,31 @@ type livenessProbes struct {
 	nodeID int32
 	meta   *raftmeta.Node
 	link   func(address string) *cluster.Link
-	tasks  *tasks.Group // runs the examine goroutines
-	now    func() time.Time
+	tasks  *tasks.Group    // runs the examine goroutines
 	life   context.Context // ends all probes
 
-	contact func() context.Context // see manager.Host.Contact
+	contact     func() context.Context      // see manager.Host.Contact
+	unreachable func(*raftmeta.Broker) bool // see cluster.Node.Unreachable
 
 	mu sync.Mutex // guards the fields below
 	of map[int32]*livenessProbe
 }
 
-// livenessProbe is the probe state of another broker. Its first two fields belong to the one goroutine that runs
-// examine.
+// livenessProbe is the probe state of another broker.
 type livenessProbe struct {
-	link      *cluster.Link
-	suspicion suspicion
+	link *cluster.Link // belongs to the one goroutine that runs examine
 
 	examined bool          // an examine goroutine is running
 	next     chan struct{} // closed when the next probe finishes; nil while there are no waiters
 }
 
-// suspicion marks one incarnation of a broker that has stopped responding. It ends with the outage that explains it,
-// when that broker is fenced or this one regains contact. Otherwise responses would not wait during the next outage.
-type suspicion struct {
-	run     int64 // its broker epoch
-	contact context.Context
-	since   time.Time
-}
-
 const (
-	// suspectFor is how long a silent broker delays responses. It is about two sessions: one for a controller election,
-	// and one for the broker's session. If the controller still considers the broker alive after that, only this node
-	// cannot reach it, and the metadata stands.
+	// suspectFor is how long one probe delays responses at most. It is about two sessions: one for a controller election,
+	// and one for the broker's session. By then the broker is fenced or counts as unreachable. If it is still active, only
+	// this node cannot reach it, and the metadata stands.
 	suspectFor = 2400 * time.Millisecond
+	// unreachablePoll is how often a probe checks whether its broker has come to count as unreachable.
+	unreachablePoll = 100 * time.Millisecond
 	// signPause is the delay between a failed probe and the next.
 	signPause = 20 * time.Millisecond
 )
@@ -70,12 +62,12 @@ func (v *livenessProbes) close() {
 	}
 }
 
-// await waits until every active broker has responded to a probe since the call, is no longer active, or has been
-// silent too long to wait for. It also returns when ctx ends, or when this broker turns out to be the partitioned one.
+// await waits until every active broker has responded to a probe since the call, is no longer active, or counts as
+// unreachable. It also returns when ctx ends, or when this broker turns out to be the partitioned one.
 func (v *livenessProbes) await(ctx context.Context) {
 	var outcomes []<-chan struct{}
 	for other := range v.meta.Image().Brokers() {
-		if other.State == raftmeta.Active && other.ID != v.nodeID {
+		if other.State == raftmeta.Active && other.ID != v.nodeID && !v.unreachable(other) {
 			outcomes = append(outcomes, v.ask(other.ID))
 		}
 	}
@@ -135,45 +127,27 @@ func (v *livenessProbes) examine(broker int32, one *livenessProbe) {
 		if outcome == nil {
 			return
 		}
-		v.question(broker, one, sync.OnceFunc(func() { close(outcome) }))
+		v.question(broker, one)
+		close(outcome)
 	}
 }
 
-// question probes a broker until it responds or probing has become pointless. It calls heard no later than when it
-// returns.
-func (v *livenessProbes) question(broker int32, one *livenessProbe, heard func()) {
-	defer heard()
-	now := v.now()
+// question probes a broker until it responds or probing has become pointless.
+func (v *livenessProbes) question(broker int32, one *livenessProbe) {
 	known, active := v.active(broker)
-	if !active {
+	if !active || v.unreachable(known) {
 		return
 	}
-	if contact := v.contact(); one.suspicion.run != known.Epoch || one.suspicion.contact != contact {
-		one.suspicion = suspicion{known.Epoch, contact, now}
-	}
-	left := suspectFor - now.Sub(one.suspicion.since)
-	if left <= 0 {
-		heard() // probe anyway, because a response would clear the suspicion
-		left = suspectFor
-	}
-	ctx, cancel := context.WithTimeout(v.life, left)
-	defer cancel()
+	ctx, cancel := context.WithTimeout(v.life, suspectFor)
 	var watching sync.WaitGroup
 	watching.Go(func() { v.watch(ctx, cancel, known) })
 	defer watching.Wait()
 	defer cancel()
-	for ctx.Err() == nil {
-		if v.answers(ctx, one, known.PeerAddress) {
-			one.suspicion = suspicion{}
-			return
-		}
+	for ctx.Err() == nil && !v.answers(ctx, one, known.PeerAddress) {
 		select {
 		case <-ctx.Done():
 		case <-time.After(signPause):
 		}
-	}
-	if _, active := v.active(broker); !active {
-		one.suspicion = suspicion{}
 	}
 }
 
@@ -182,7 +156,7 @@ func (v *livenessProbes) active(broker int32) (*raftmeta.Broker, bool) {
 	return known, ok && known.State == raftmeta.Active
 }
 
-// watch calls cancel when a broker's incarnation is no longer active.
+// watch calls cancel when a broker's incarnation is no longer active, or counts as unreachable.
 func (v *livenessProbes) watch(ctx context.Context, cancel context.CancelFunc, of *raftmeta.Broker) {
 	changes := v.meta.Subscribe()
 	defer changes.Close()
@@ -192,8 +166,9 @@ func (v *livenessProbes) watch(ctx context.Context, cancel context.CancelFunc, o
 			return
 		case <-changes.Changed():
 			changes.Take()
+		case <-time.After(unreachablePoll):
 		}
-		if now, active := v.active(of.ID); !active || now.Epoch != of.Epoch {
+		if now, active := v.active(of.ID); !active || now.Epoch != of.Epoch || v.unreachable(of) {
 			cancel()
 			return
 		}

@@ -31,6 +31,9 @@ import (
 const (
 	// leaderWait is how long Produce tries to reach a leader: longer than a failover takes.
 	leaderWait = 10 * time.Second
+	// cutOffWait replaces leaderWait on a node that turns out to be cut off. It is not much shorter, because the leader may have
+	// stored the batches, and the client's retry on another node would store them again.
+	cutOffWait = 7 * time.Second
 	// leaderPause is the time between two attempts.
 	leaderPause = 50 * time.Millisecond
 )
@@ -50,6 +53,11 @@ func (p *Producer) Produce(
 		return failAll(fmt.Errorf("%w%.0w", err, kerr.PolicyViolation)) // wraps both, with the text of the first
 	}
 	a := p.api
+	if a.cluster.CutOff() {
+		return failAll(errCutOff)
+	}
+	ctx, cancel := a.untilCutOff(ctx)
+	defer cancel()
 	key := manager.Key{Topic: t.ID, Number: partition}
 	id, err := a.takeProducer(ctx, key)
 	if err != nil {
@@ -64,6 +72,23 @@ func (p *Producer) Produce(
 		}
 	}
 	return w.bases, w.errs
+}
+
+var errCutOff = refuse(kerr.LeaderNotAvailable, "this node is cut off from the cluster: use another node")
+
+// untilCutOff returns a context that also ends after cutOffWait if this node is cut off. It would not learn of a failover, so
+// the client should try another node.
+func (a *API) untilCutOff(ctx context.Context) (context.Context, context.CancelFunc) {
+	ctx, cancel := context.WithCancel(ctx)
+	watch := time.AfterFunc(cutOffWait, func() {
+		for !a.cluster.CutOff() && deadline.Sleep(ctx, unreachablePoll) == nil {
+		}
+		cancel()
+	})
+	return ctx, func() {
+		watch.Stop()
+		cancel()
+	}
 }
 
 // batchWriter decides which batches of one Produce go into the next call, and with which sequence numbers.

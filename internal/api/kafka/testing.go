@@ -1,14 +1,5 @@
 package kafka
 
-import "time"
-
-// Doubt marks an incarnation of another broker as silent since the given time. It is only for tests of whole nodes.
-func (a *API) Doubt(broker int32, run int64, since time.Time) {
-	a.livenessProbes.mu.Lock()
-	defer a.livenessProbes.mu.Unlock()
-	a.livenessProbes.of[broker] = &livenessProbe{suspicion: suspicion{run, a.host.Contact(), since}}
-}
-
 // Needs returns the permissions that each API requires, by key. It is only for the test that covers all APIs.
 func Needs() map[int16][]Right {
 	needs := map[int16][]Right{}

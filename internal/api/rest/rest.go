@@ -24,7 +24,9 @@ import (
 type Health interface {
 	// Alive is nil unless the node must be restarted.
 	Alive() error
-	// Ready is nil while clients are served.
+	// Serving is nil while requests are handled.
+	Serving() error
+	// Ready is like Serving, but also requires that the cluster does not work without this node.
 	Ready() error
 	// Settled is like Ready, but also requires that each replica of the node has been in sync once.
 	Settled() error
@@ -151,17 +153,17 @@ func New(o Options) http.Handler {
 	for _, one := range routes {
 		serve := s.whenAdmitted(one)
 		if !one.early {
-			serve = whenReady(o.Health, serve)
+			serve = whenServing(o.Health, serve)
 		}
 		mux.HandleFunc(one.pattern, serve)
 	}
-	mux.HandleFunc("/", whenReady(o.Health, o.Search.ServeHTTP))
+	mux.HandleFunc("/", whenServing(o.Health, o.Search.ServeHTTP))
 	for _, pattern := range []string{"POST /v1/logs", "GET /v1/topics/{topic}/record", "/v1/searches", "/v1/searches/{name}", "/v1/alerts/"} {
-		mux.HandleFunc(pattern, whenReady(o.Health, o.Search.ServeHTTP))
+		mux.HandleFunc(pattern, whenServing(o.Health, o.Search.ServeHTTP))
 	}
 	mux.HandleFunc("/v1/", func(w http.ResponseWriter, r *http.Request) {
 		if strings.HasPrefix(r.URL.Path, "/v1/_") { // a topic may be called v1, too
-			whenReady(o.Health, o.Search.ServeHTTP)(w, r)
+			whenServing(o.Health, o.Search.ServeHTTP)(w, r)
 			return
 		}
 		fail(w, http.StatusNotFound, "no such endpoint: "+r.Method+" "+r.URL.Path)
@@ -207,10 +209,10 @@ func check(state func() error) http.HandlerFunc {
 	}
 }
 
-// whenReady rejects requests until the node has loaded its state.
-func whenReady(health Health, h http.HandlerFunc) http.HandlerFunc {
+// whenServing rejects requests until the node has loaded its state.
+func whenServing(health Health, h http.HandlerFunc) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
-		if err := health.Ready(); err != nil {
+		if err := health.Serving(); err != nil {
 			fail(w, http.StatusServiceUnavailable, err.Error())
 			return
 		}

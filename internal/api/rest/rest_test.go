@@ -17,7 +17,8 @@ import (
 type state struct{ alive, ready error }
 
 func (s *state) Alive() error   { return s.alive }
-func (s *state) Ready() error   { return errors.Join(s.alive, s.ready) }
+func (s *state) Serving() error { return errors.Join(s.alive, s.ready) }
+func (s *state) Ready() error   { return s.Serving() }
 func (s *state) Settled() error { return errors.New("not in sync") }
 func (s *state) Raft() apitypes.Raft {
 	return apitypes.Raft{State: "leader", Servers: []apitypes.RaftServer{}}

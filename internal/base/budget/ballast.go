@@ -23,6 +23,8 @@ type Ballast struct {
 	dir       string
 	fileBytes int64
 
+	insisting sync.Mutex // held during the retries of Insist; comes before mu
+
 	mu        sync.Mutex // guards the fields below; held during I/O
 	files     int        // the files named 0 to files-1 exist
 	allocated int        // of those, in this run: a copy of the directory has the files without their space

@@ -122,7 +122,7 @@ func requestKeys() []*Key {
 func replicationKeys() []*Key {
 	return []*Key{
 		// 10 s, not Kafka's 30: replication.md 20.
-		key("replica.lag.time.max.ms", TypeLong, "10000", "How long a follower may lag before it is out of sync, in ms.", atLeast(100), readOnly),
+		key("replica.lag.time.max.ms", TypeLong, "7000", "How long a follower may lag before it is out of sync, in ms.", atLeast(100), readOnly),
 		key("replica.fetch.max.bytes", TypeInt, "1048576", "Maximum bytes that a follower fetches per partition. A larger first batch is still sent.", atLeast(1), readOnly),
 		key("replica.fetch.response.max.bytes", TypeInt, "10485760", "Maximum size of a follower's fetch response, in bytes.", atLeast(1024), readOnly),
 		key("replica.fetch.wait.max.ms", TypeInt, "500", "How long a follower's fetch waits for new records, in ms.", between(1, 10_000), readOnly),

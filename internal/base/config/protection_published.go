@@ -18,7 +18,7 @@ const (
 	keptKey        = "kept"          // the settings that it was started without, and keeps
 	noJoinKey      = "no-join"       // it has no address of another node
 	mayLackAuthKey = "may-lack-auth" // see Start.MayLackAuth
-	// GossipKeyID identifies the node's gossip key. Release 0.5 does not publish it.
+	// GossipKeyID identifies the node's gossip key.
 	GossipKeyID = "gossip-key-id"
 )
 

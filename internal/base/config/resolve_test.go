@@ -205,7 +205,7 @@ func TestBrokerConfig(t *testing.T) {
 		NumPartitions: 1, DefaultReplicationFactor: 1, AutoCreateTopics: true, DeleteTopics: true,
 		FetchMaxBytes: 57671680, FetchSessionSlots: 1000, MetricsMaxGroups: 1000, SocketRequestMaxBytes: 104857600,
 		ConnectionsMaxIdle: 10 * time.Minute, MaxConnections: math.MaxInt32, MaxConnectionsPerIP: math.MaxInt32,
-		ReplicaLagTimeMax: 10 * time.Second, ReplicaFetchMaxBytes: 1 << 20, ReplicaFetchResponseMaxBytes: 10 << 20, ReplicaFetchWait: 500 * time.Millisecond, FollowerThrottle: math.MaxInt64, LeaderThrottle: math.MaxInt64,
+		ReplicaLagTimeMax: 7 * time.Second, ReplicaFetchMaxBytes: 1 << 20, ReplicaFetchResponseMaxBytes: 10 << 20, ReplicaFetchWait: 500 * time.Millisecond, FollowerThrottle: math.MaxInt64, LeaderThrottle: math.MaxInt64,
 		LeaderRebalance: true, LeaderRebalanceInterval: 5 * time.Second, UncleanRecoveryTimeout: 30 * time.Second,
 		RetentionCheckInterval: 5 * time.Minute, CleanerEnable: true, CleanerBackoff: 15 * time.Second, ScrubBytesPerSecond: 8 << 20, JournalBytes: 16 << 20, SnapshotEntries: 16384,
 

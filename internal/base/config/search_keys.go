@@ -4,6 +4,7 @@ import "strconv"
 
 // The topic configs for searching that several packages read.
 const (
+	SearchMappingMeta  = "search.mapping.meta"
 	SearchIndexName    = "search.index.name" // the name of the index behind a write alias
 	SearchLatest       = "search.latest"
 	SearchIDPartitions = "search.id.partitions"
@@ -28,25 +29,22 @@ func searchTopicKeys() []*Key {
 		key(SearchMapping, TypeString, "",
 			"The fields of a mapping that search.fields cannot hold, compressed. The Elasticsearch API sets it, and its value is not shown.",
 			func(k *Key) { k.Sensitive = true }),
+		key(SearchMappingMeta, TypeString, "", "The _meta of the mapping, as JSON. The Elasticsearch API stores and returns it, and nothing else reads it.", since(8)),
 		key("search.format", TypeString, "auto",
 			"How values are read. auto: as JSON if they are, else as text. none: not at all, only keys, headers and times can be searched.",
 			oneOf("auto", "json", "text", "none")),
 		key("search.parse", TypeString, "",
-			"Reads fields out of text, as a list of FIELD:FORMAT such as _value:combined or log:logfmt. The formats are json, logfmt, combined, syslog, cri, dissect(PATTERN) and grok(PATTERN). _value is a record that is not JSON. A change indexes the existing records again.",
-			since(7)),
+			"Reads fields out of text, as a list of FIELD:FORMAT such as _value:combined or log:logfmt. The formats are json, logfmt, combined, syslog, cri, dissect(PATTERN) and grok(PATTERN). _value is a record that is not JSON. A change indexes the existing records again."),
 		key("search.time.field", TypeString, "",
-			"The field with the time of the event, which searches then use as @timestamp. It may be a field of search.parse. A change indexes the existing records again.",
-			since(7)),
+			"The field with the time of the event, which searches then use as @timestamp. It may be a field of search.parse. A change indexes the existing records again."),
 		key("search.time.zone", TypeString, "",
-			"The time zone of the values of search.time.field that name none, such as Europe/Berlin. By default UTC.",
-			since(7)),
+			"The time zone of the values of search.time.field that name none, such as Europe/Berlin. By default UTC."),
 		key("search.key", TypeBoolean, "true", "Whether keys can be searched, as _key."),
 		key(SearchLatest, TypeBoolean, "false",
-			"Whether searches find only the latest record for each key, and none after a tombstone. It implies search.key. The default is true for compacted topics. Documents that are written with an _id always replace each other.",
-			since(7)),
+			"Whether searches find only the latest record for each key, and none after a tombstone. It implies search.key. The default is true for compacted topics. Documents that are written with an _id always replace each other."),
 		key(SearchIDPartitions, TypeInt, "0",
 			"How many partitions the documents with an _id are spread over. The first such document sets it, so that adding partitions does not separate the versions of a document.",
-			atLeast(0), since(7)),
+			atLeast(0)),
 		key("search.key.raw", TypeBoolean, "false",
 			"Whether keys are indexed as their bytes, even if they seem to name a schema, as large 64-bit numbers do."),
 		key("search.headers", TypeBoolean, "false", "Whether headers can be searched, as _header.NAME."),

@@ -37,8 +37,7 @@ func retentionKeys() []*Key {
 			fromUnit("log.retention.minutes", time.Minute), fromUnit("log.retention.hours", time.Hour)),
 		key(LifecyclePolicy, TypeString, "",
 			"The lifecycle policy of the Elasticsearch API whose changes set retention.ms. Any other change of retention.ms removes it. "+
-				"With any value, such as _none, the built-in default of retention.ms is -1.",
-			since(7)),
+				"With any value, such as _none, the built-in default of retention.ms is -1."),
 		key("retention.bytes", TypeLong, "-1",
 			"How large a partition may grow before old segments are dropped under the delete policy, in bytes. Negative: no limit.",
 			from("log.retention.bytes")),

@@ -179,7 +179,7 @@ func only(why string) option {
 
 func readOnly(k *Key) { k.ReadOnly = true }
 
-// since sets Key.Level. Every key that release 0.5 does not know needs it, unless it is read-only.
+// since sets Key.Level. Every key that release 0.6 does not know needs it, unless it is read-only.
 func since(level uint16) option { return func(k *Key) { k.Level = level } }
 
 func perBroker(k *Key) { k.PerBroker = true }

@@ -13,6 +13,8 @@ type Kind string
 // The kinds in a Report.
 const (
 	OutOfTouch         Kind = "out_of_touch"
+	Unwell             Kind = "node_unwell"
+	LinkBroken         Kind = "link_broken"
 	DirectoryFailed    Kind = "directory_failed"
 	DiskFull           Kind = "disk_full"
 	DiskFillsUp        Kind = "disk_fills_up"
@@ -28,9 +30,12 @@ const (
 	NotSettled         Kind = "not_settled"
 	SearchBehind       Kind = "search_behind"
 	SearchIncomplete   Kind = "search_incomplete"
+	SearchNeedsUpgrade Kind = "search_needs_upgrade"
 	SavedSearchFails   Kind = "saved_search_fails"
 	NotificationsFail  Kind = "notifications_fail"
 	ShortRetention     Kind = "short_retention"
+	LongRetention      Kind = "long_retention"
+	MissingPolicy      Kind = "missing_policy"
 	RecordsMissed      Kind = "records_missed"
 	GroupBehind        Kind = "group_behind"
 	DeadLettersOwed    Kind = "dead_letters"
@@ -57,6 +62,7 @@ type Report map[Kind]Finding
 type Finding struct {
 	Topics []string `json:"topics,omitempty"`
 	Groups []string `json:"groups,omitempty"`
+	Peers  []int32  `json:"peers,omitempty"` // of LinkBroken
 	Detail string   `json:"detail,omitempty"`
 }
 
@@ -95,7 +101,7 @@ func (r Report) Explain(kind Kind, detail string) {
 // Stores is what is wrong with backups and tiered storage, and what may become so. Nodes exchange it as JSON.
 type Stores struct {
 	Problems, Warnings []string
-	// Kinds has the kind of each text that has a runbook. A node of release 0.5 sends none.
+	// Kinds has the kind of each text that has a runbook.
 	Kinds map[string]Kind `json:",omitempty"`
 }
 

@@ -2,6 +2,7 @@ package principal
 
 import (
 	"fmt"
+	"regexp"
 	"strconv"
 	"strings"
 	"unicode"
@@ -39,17 +40,51 @@ func CheckNewUser(name string) error {
 
 // CheckNew rejects a principal, such as User:alice, for a new ACL or super user.
 func CheckNew(principal string) error {
-	kind, name, _ := strings.Cut(principal, ":")
+	kind, name, typed := strings.Cut(principal, ":")
 	switch {
-	case kind != "User" && strings.EqualFold(kind, "User"):
-		return fmt.Errorf("%q would match no client: write User:%s", principal, name)
-	case name != "*" && strings.HasSuffix(name, "*") && !strings.Contains(name, "="): // the subject of a certificate can have a star
-		return fmt.Errorf("%q would not match other names: user names have no wildcards, except * alone", principal)
+	case !typed:
+		return fmt.Errorf("%q would match no client: write User:%s", principal, principal)
+	case kind != "User":
+		return fmt.Errorf("%q would match no client: every principal has the form User:NAME, and there are no groups or roles", principal)
+	case name == "*":
+		return nil
 	}
-	if err := CheckVisible(kind); err != nil {
-		return err
+	return CheckOneUser(name)
+}
+
+var (
+	// withType matches a name that begins with the type of a principal.
+	withType = regexp.MustCompile(`(?i)^(user|group|role):`)
+	listed   = regexp.MustCompile(`(?i)[,; ]user:`)
+	quoted   = regexp.MustCompile(`^(".*"|'.*'|\[.*\])$`)
+)
+
+// CheckOneUser rejects a name without its type that looks as if it stood for another user, or for several.
+func CheckOneUser(name string) error {
+	const literal = "%q would match only a user with exactly that name: "
+	// The subject of a certificate has commas, and may have a star. That of a token is often a URI.
+	subject := strings.Contains(name, "=")
+	switch {
+	case withType.MatchString(name):
+		return fmt.Errorf(literal+"leave out its prefix", name)
+	case name == "<default>":
+		return fmt.Errorf(literal+"in Chronik's CLI and console, * stands for all users", name)
+	case quoted.MatchString(name):
+		return fmt.Errorf(literal+"remove the quotes or brackets", name)
+	case !subject && strings.Contains(name, "*"):
+		return fmt.Errorf(literal+"user names have no wildcards", name)
+	case listed.MatchString(name), !subject && !strings.Contains(name, ":") && strings.ContainsAny(name, ",;"):
+		return fmt.Errorf(literal+"give one user at a time, or separate those of super.users with semicolons", name)
 	}
 	return CheckVisible(name)
+}
+
+// CheckOneClient rejects a client id for a new quota that looks as if it stood for several.
+func CheckOneClient(id string) error {
+	if id == "<default>" || strings.ContainsAny(id, "*,") {
+		return fmt.Errorf("%q would match only a client with exactly that id: a quota is for one client id, or is the default for all", id)
+	}
+	return CheckVisible(id)
 }
 
 // Show returns a name or a principal for a table. It is in quotes if it could otherwise be taken for another.

@@ -15,6 +15,16 @@ func TestNamesMeanWhatTheyLookLike(t *testing.T) {
 		{"ANONYMOUS", false, true, "User:ANONYMOUS"},
 		{"*", false, true, "User:*"},
 		{"ali*", false, false, "User:ali*"},
+		{"*-prod", true, false, "User:*-prod"},
+		{"alice, bob", true, false, "User:alice, bob"},
+		{"alice;bob", true, false, "User:alice;bob"},
+		{"CN=a,User:CN=b", false, false, "User:CN=a,User:CN=b"},
+		{"user:alice", false, false, "User:user:alice"},
+		{"Group:staff", false, false, "User:Group:staff"},
+		{"'alice'", true, false, "User:'alice'"},
+		{"<default>", false, false, "User:<default>"},
+		{"auth0|4711", true, true, "User:auth0|4711"},
+		{"spiffe://example.org/ns/a,b", false, true, "User:spiffe://example.org/ns/a,b"},
 		{"alice ", false, false, `"User:alice "`},
 		{" alice", false, false, `"User: alice"`},
 		{"alice\t", false, false, `"User:alice\t"`},
@@ -29,7 +39,7 @@ func TestNamesMeanWhatTheyLookLike(t *testing.T) {
 			t.Errorf("%q: as a user: %v; as a principal: %v; shown as %s", c.name, user, principal, shown)
 		}
 	}
-	for _, principal := range []string{"user:alice", " User:alice", "User :alice"} {
+	for _, principal := range []string{"user:alice", " User:alice", "User :alice", "alice", "Group:staff"} {
 		if CheckNew(principal) == nil {
 			t.Errorf("%q is accepted", principal)
 		}

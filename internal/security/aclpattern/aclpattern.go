@@ -48,6 +48,8 @@ func ParseNew(text string, topic bool) (Pattern, error) {
 	case topic && !p.CanMatchTopic() && text != p.AsTopic():
 		return p, fmt.Errorf("%q would never match: topic names contain only letters, digits, '.', '_' and '-'. "+
 			"If it is a subject of the schema registry, write it with the quotes, as %s", text, p.AsTopic())
+	case strings.ContainsAny(p.Name, ",;") && !strings.Contains(p.Name, "=") && text != p.AsTopic():
+		return p, fmt.Errorf("%q is not a list: create an ACL for each name. If it is one name, write it with the quotes, as %s", text, p.AsTopic())
 	}
 	return p, nil
 }

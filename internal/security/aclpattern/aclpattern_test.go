@@ -17,7 +17,7 @@ func TestParseNew(t *testing.T) {
 		`"my group"`:        {Pattern{"my group", false}, true, true},
 		`shop/common.proto`: {Pattern{"shop/common.proto", false}, true, true},
 		`https://a/*`:       {Pattern{"https://a/", true}, true, true},
-		`a,b`:               {Pattern{"a,b", false}, false, true},
+		`a,b`:               {Pattern{"a,b", false}, false, false},
 		`"a,b"`:             {Pattern{"a,b", false}, true, true},
 		`"orders"`:          {Pattern{`"orders"`, false}, false, true},
 		`"orders*"`:         {Pattern{"orders*", false}, true, true},

@@ -58,7 +58,3 @@ func (Secret) GoString() string             { return "[secret]" }
 func (Secret) Format(f fmt.State, _ rune)   { _, _ = f.Write([]byte("[secret]")) }
 func (Secret) LogValue() slog.Value         { return slog.StringValue("[secret]") }
 func (Secret) MarshalText() ([]byte, error) { return []byte("[secret]"), nil }
-
-// EndLoginsTag is an empty tagged field of a new credential in AlterUserScramCredentials. It ends the connections, tokens and API
-// keys of the user.
-const EndLoginsTag = 10_004

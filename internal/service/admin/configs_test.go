@@ -63,9 +63,9 @@ func TestAlterConfig(t *testing.T) {
 	}
 }
 
-// A node of release 0.5 rejects every change to a resource that has a config which it does not know.
+// A node of release 0.6 rejects every change to a resource that has a config which it does not know.
 func TestNewConfigsNeedTheFeatureLevel(t *testing.T) {
-	text, err := os.ReadFile("testdata/configs-0.5.txt")
+	text, err := os.ReadFile("testdata/configs-0.6.txt")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -75,7 +75,7 @@ func TestNewConfigsNeedTheFeatureLevel(t *testing.T) {
 			value := key.Default
 			isNew := !slices.Contains(released, kind+" "+key.Name)
 			if !isNew && key.Level != 0 {
-				t.Errorf("%s config %s is in release 0.5, but needs level %d", kind, key.Name, key.Level)
+				t.Errorf("%s config %s is in release 0.6, but needs level %d", kind, key.Name, key.Level)
 			}
 			if !isNew || key.ReadOnly {
 				continue

@@ -6,6 +6,7 @@ package admin
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"strconv"
 
@@ -23,13 +24,41 @@ const (
 // Policy is a lifecycle policy as the metadata holds it, or nil if there is none. Its retention.ms is 0 if it never deletes.
 type Policy map[string]string
 
-// PolicyOf looks up a lifecycle policy.
+// The values of a Policy beside retention.ms.
+const (
+	// PolicyRollover is the part of retention.ms that passes before an index rolls over.
+	PolicyRollover = "rollover.ms"
+	// PolicyNeverShortens is "true" for a policy that release 0.6 took to keep records forever, until its age changes.
+	// Users may have come to rely on those records, so only new topics get its limit.
+	PolicyNeverShortens = "never_shortens"
+)
+
+// builtInPolicies has Elasticsearch's policies that delete, such as 30-days-default, by both of their names.
+var builtInPolicies = func() map[string]Policy {
+	const dayMs = 86_400_000
+	all := map[string]Policy{}
+	for _, days := range []int64{7, 30, 90, 180, 365} {
+		rollover := min(days, 30)
+		p := Policy{retentionKey: fmt.Sprint((days + rollover) * dayMs), PolicyRollover: fmt.Sprint(rollover * dayMs), PolicyNeverShortens: "true"}
+		all[fmt.Sprint(days, "-days-default")] = p
+		all[fmt.Sprint(days, "-days@lifecycle")] = p
+	}
+	return all
+}()
+
+// PolicyOf looks up a lifecycle policy. A stored one replaces the built-in one with its name.
 func PolicyOf(img *raftmeta.Image, tenant, name string) Policy {
 	if name == config.NoPolicy {
 		return nil
 	}
-	return img.ConfigOf(raftmeta.ConfigKey{Type: raftmeta.TemplateResource, Tenant: tenant, Name: PolicyPrefix + name})
+	if stored := img.ConfigOf(raftmeta.ConfigKey{Type: raftmeta.SearchResource, Tenant: tenant, Name: PolicyPrefix + name}); stored != nil {
+		return stored
+	}
+	return builtInPolicies[name]
 }
+
+// NeverShortens reports whether existing topics keep a longer retention than the policy's; see PolicyNeverShortens.
+func (p Policy) NeverShortens() bool { return p[PolicyNeverShortens] == "true" }
 
 // Retention returns the override retention.ms that the policy gives a topic which now has own. Empty means none: a topic
 // that has the operator's cluster default keeps it under a policy that never deletes.
@@ -70,13 +99,14 @@ func (s *Service) FollowPolicy(ctx context.Context, tenant, name string) (change
 		if !exists || t.Config[config.LifecyclePolicy] == "" {
 			return changedTo, nil
 		}
-		policy := t.Config[config.LifecyclePolicy]
-		want := PolicyOf(img, tenant, policy).Retention(t.Config[retentionKey])
-		if want == t.Config[retentionKey] {
+		followed := t.Config[config.LifecyclePolicy]
+		policy := PolicyOf(img, tenant, followed)
+		want := policy.Retention(t.Config[retentionKey])
+		if want == t.Config[retentionKey] || policy.NeverShortens() && policy.Shortens(t.Config, s.o.Settings.Layers()) {
 			return changedTo, nil
 		}
 		change := raftmeta.ConfigChange{Ops: []raftmeta.ConfigOp{
-			{Kind: raftmeta.ConfigExpect, Key: config.LifecyclePolicy, Value: policy}, {Key: retentionKey, Value: want},
+			{Kind: raftmeta.ConfigExpect, Key: config.LifecyclePolicy, Value: followed}, {Key: retentionKey, Value: want},
 		}}
 		if err := s.checkTier(img, t.Config, change.Applied(t.Config)); err != nil {
 			return changedTo, err
@@ -103,7 +133,7 @@ func withPolicyRules(img *raftmeta.Image, t *raftmeta.Topic, change raftmeta.Con
 	case name == "":
 	case !sets(config.LifecyclePolicy) && sets(retentionKey):
 		change.Ops = append(slices.Clip(change.Ops), raftmeta.ConfigOp{Kind: raftmeta.ConfigDelete, Key: config.LifecyclePolicy})
-	case !sets(config.LifecyclePolicy):
+	case !sets(config.LifecyclePolicy), name == config.NoPolicy:
 	case config.IsMirror(t.Config):
 		return change, reject(ErrInvalidConfig, "a mirror topic cannot follow a lifecycle policy: promote it first")
 	case policy == nil:

@@ -2,6 +2,7 @@ package admin
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"strings"
 
@@ -72,6 +73,20 @@ func (s *Service) RemoveSuperUser(ctx context.Context, principal string) (remove
 	return true, nil
 }
 
+// CheckPrincipal rejects a principal for a new ACL, quota or super user of a tenant, if it cannot mean what it looks like. The name
+// of a stored user can, however odd it is.
+func CheckPrincipal(img *raftmeta.Image, tenant, text string) error {
+	name, isUser := strings.CutPrefix(text, "User:")
+	if _, stored := img.User(tenant, name); isUser && stored && principal.CheckVisible(name) == nil {
+		return nil
+	}
+	prefix, _, hasPrefix := strings.Cut(name, "/")
+	if _, exists := img.Tenant(prefix); hasPrefix && prefix != "" && exists && (tenant == "" || tenant == prefix) {
+		return fmt.Errorf("%q would not match that user of tenant %s: work in the tenant, as with --tenant, and leave it out of the name", text, prefix)
+	}
+	return principal.CheckNew(text)
+}
+
 // checkSecurity validates a change of the securityKeys. Only a super user may make the change. It must apply to all
 // brokers, and must leave a super user who could undo it.
 func (s *Service) checkSecurity(
@@ -82,7 +97,7 @@ func (s *Service) checkSecurity(
 	changed := slices.IndexFunc(securityKeys, func(key string) bool { return before[key] != after[key] })
 	mode := strings.TrimSpace(after[config.Security])
 	for _, name := range config.Principals(after[config.SuperUsers]) {
-		if err := principal.CheckNew(name); err != nil && !slices.Contains(config.Principals(before[config.SuperUsers]), name) {
+		if err := CheckPrincipal(img, "", name); err != nil && !slices.Contains(config.Principals(before[config.SuperUsers]), name) {
 			return reject(ErrInvalidConfig, "%s: %v", config.SuperUsers, err)
 		}
 	}

@@ -6,8 +6,6 @@
 package alias
 
 import (
-	"errors"
-	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -38,12 +36,12 @@ type Set struct {
 	stored map[string]string
 }
 
-// ConfigName is the name of the config, whose type is raftmeta.TemplateResource.
+// ConfigName is the name of the config, whose type is raftmeta.SearchResource.
 const ConfigName = "aliases"
 
 // Of returns the aliases of a tenant.
 func Of(img *raftmeta.Image, tenant string) Set {
-	return Set{img, tenant, img.ConfigOf(raftmeta.ConfigKey{Type: raftmeta.TemplateResource, Tenant: tenant, Name: ConfigName})}
+	return Set{img, tenant, img.ConfigOf(raftmeta.ConfigKey{Type: raftmeta.SearchResource, Tenant: tenant, Name: ConfigName})}
 }
 
 // Names returns the names of the aliases in order. One whose topics were all deleted has no Members.
@@ -77,17 +75,37 @@ func (s Set) encode(members []Member) string {
 	return strings.Join(entries, ",")
 }
 
-// Find returns the member that covers a topic. One that names it comes before a pattern.
-func Find(members []Member, topic string) (_ Member, ok bool) {
+// Find returns the member that covers a topic, which may also have the name of an index. One that names the topic comes before a pattern.
+func Find(members []Member, topic, index string) (_ Member, ok bool) {
 	at := slices.IndexFunc(members, func(m Member) bool { return m.Name == topic })
 	if at < 0 {
-		at = slices.IndexFunc(members, func(m Member) bool { return mapping.Matches(m.Name, topic) })
+		at = slices.IndexFunc(members, func(m Member) bool { return m.isPattern() && Selects([]string{m.Name}, topic, index) })
 	}
 	if at < 0 {
 		return Member{}, false
 	}
 	return members[at], true
 }
+
+// Selects reports whether a list of names and patterns includes an alias or a topic, which may have several names. The last entry that
+// matches decides, and one that begins with '-' excludes.
+func Selects(list []string, names ...string) bool {
+	matches := func(pattern string) bool {
+		return slices.ContainsFunc(names, func(name string) bool { return name != "" && (pattern == "_all" || mapping.Matches(pattern, name)) })
+	}
+	for _, entry := range slices.Backward(list) {
+		if matches(entry) {
+			return true
+		}
+		if excluded, is := strings.CutPrefix(entry, "-"); is && matches(excluded) {
+			return false
+		}
+	}
+	return false
+}
+
+// IsPattern reports whether a name stands for all that it matches.
+func IsPattern(name string) bool { return name == "_all" || strings.Contains(name, "*") }
 
 // WriteTopic returns the topic that gets the documents written to an alias: the one marked so, or else the only one. It is empty if there is none.
 func WriteTopic(members []Member) string {
@@ -97,116 +115,4 @@ func WriteTopic(members []Member) string {
 		}
 	}
 	return ""
-}
-
-// Action is one step of a change.
-type Action struct {
-	Remove bool
-	Member        // to remove, its Name may match several
-	Alias  string // to remove, a pattern
-	// MustExist makes it an error if there is nothing to remove. Without it, that is one only if no action of the change has an effect.
-	MustExist bool
-}
-
-// The errors of Change that mean that something does not exist.
-var (
-	ErrNoTopic = errors.New("no such index")
-	ErrNoAlias = errors.New("missing")
-)
-
-// Change returns the command that applies all actions at once. It fails with raftmeta.ErrConfigChanged if one of these aliases has changed by
-// then. allow is asked about each alias and member that an action adds or removes.
-func (s Set) Change(actions []Action, allow func(alias string, m Member) error) (*raftmeta.SetConfig, error) {
-	all := map[string][]Member{}
-	for name := range s.stored {
-		all[name] = s.Members(name)
-	}
-	effects := 0
-	for _, a := range actions {
-		apply := s.add
-		if a.Remove {
-			apply = remove
-		}
-		n, err := apply(all, a, allow)
-		if err != nil {
-			return nil, err
-		}
-		if n == 0 && a.MustExist {
-			return nil, fmt.Errorf("aliases [%s] %w", a.Alias, ErrNoAlias)
-		}
-		effects += n
-	}
-	if effects == 0 && len(actions) > 0 {
-		return nil, fmt.Errorf("aliases [%s] %w", actions[0].Alias, ErrNoAlias)
-	}
-	return s.command(all)
-}
-
-func (s Set) add(all map[string][]Member, a Action, allow func(string, Member) error) (int, error) {
-	if err := allow(a.Alias, a.Member); err != nil {
-		return 0, err
-	}
-	switch {
-	case a.isPattern() && a.Write == "true":
-		return 0, fmt.Errorf("the write index of alias [%s] must be one index, and [%s] is a pattern", a.Alias, a.Name)
-	case !a.isPattern() && s.idOf(a.Name) == "":
-		return 0, fmt.Errorf("%w [%s]", ErrNoTopic, a.Name)
-	case all[a.Alias] == nil && s.idOf(a.Alias) != "":
-		return 0, fmt.Errorf("invalid alias name [%s]: an index with that name exists", a.Alias)
-	}
-	others := slices.DeleteFunc(all[a.Alias], func(m Member) bool { return m.Name == a.Name })
-	all[a.Alias] = append(others, a.Member)
-	return 1, nil
-}
-
-func remove(all map[string][]Member, a Action, allow func(string, Member) error) (removed int, _ error) {
-	for _, alias := range slices.Sorted(maps.Keys(all)) {
-		if !mapping.Matches(a.Alias, alias) {
-			continue
-		}
-		var kept []Member
-		for _, m := range all[alias] {
-			switch {
-			case mapping.Matches(a.Name, m.Name):
-				if err := allow(alias, m); err != nil {
-					return 0, err
-				}
-				removed++
-			case mapping.Matches(m.Name, a.Name):
-				return 0, fmt.Errorf("alias [%s] has the pattern [%s], which matches [%s]: remove the pattern, and add the indices to keep", alias, m.Name, a.Name)
-			default:
-				kept = append(kept, m)
-			}
-		}
-		all[alias] = kept
-	}
-	return removed, nil
-}
-
-// command returns the command that stores all, after checking the limits.
-func (s Set) command(all map[string][]Member) (*raftmeta.SetConfig, error) {
-	cmd := &raftmeta.SetConfig{Type: raftmeta.TemplateResource, Tenant: s.tenant, Name: ConfigName}
-	count := 0
-	for _, alias := range slices.Sorted(maps.Keys(all)) {
-		members := all[alias]
-		writes := slices.DeleteFunc(slices.Clone(members), func(m Member) bool { return m.Write != "true" })
-		switch {
-		case len(writes) > 1:
-			return nil, fmt.Errorf("alias [%s] has more than one write index [%s,%s]", alias, writes[0].Name, writes[1].Name)
-		case len(members) > MaxMembers:
-			return nil, fmt.Errorf("alias [%s] may list %d indices: use a pattern", alias, MaxMembers)
-		}
-		op := raftmeta.ConfigOp{Kind: raftmeta.ConfigDelete, Key: alias}
-		if len(members) > 0 {
-			op.Kind, op.Value = raftmeta.ConfigSet, s.encode(members)
-			count++
-		}
-		if op.Value != s.stored[alias] {
-			cmd.Change.Ops = append(cmd.Change.Ops, raftmeta.ConfigOp{Kind: raftmeta.ConfigExpect, Key: alias, Value: s.stored[alias]}, op)
-		}
-	}
-	if count > MaxAliases {
-		return nil, fmt.Errorf("there may be %d aliases: remove some", MaxAliases)
-	}
-	return cmd, nil
 }

@@ -1,6 +1,10 @@
 // Package apitypes has the JSON types of the routes under /v1, which the node writes and the CLI reads.
 package apitypes
 
+// MessageFields are the usual names of the message in a JSON record, the most specific first. Alerts, the CLI and the console
+// look for them. The result is the caller's.
+func MessageFields() []string { return []string{"message", "msg", "body", "log"} }
+
 // Raft is the state of the metadata log on this node.
 type Raft struct {
 	State        string       `json:"state"` // Leader, Follower, Candidate, Shutdown

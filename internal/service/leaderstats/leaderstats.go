@@ -2,7 +2,7 @@
 // all metadata and committed offsets, so one round trip gives the sizes of 10,000 topics, or the lag of all groups. The
 // Kafka API, the status routes and the console all use it, and apply the ACLs themselves.
 //
-// Surveys travel as cluster.MethodConsole, where release 0.5 expects them, so their JSON must not change.
+// Surveys travel as cluster.MethodConsole, where release 0.6 expects them, so their JSON must not change.
 package leaderstats
 
 import (

@@ -207,9 +207,7 @@ func unmoved(img *raftmeta.Image, req MoveRequest, topics []*raftmeta.Topic, com
 
 // validOffsets returns the offsets that a group has committed, from the result of a request for them.
 func validOffsets(responses kadm.OffsetResponses, err error) (kadm.Offsets, error) {
-	offsets := responses.Offsets()
-	offsets.DeleteFunc(func(o kadm.Offset) bool { return o.At < 0 })
-	return offsets, cmp.Or(err, responses.Error())
+	return responses.Offsets(), cmp.Or(err, responses.Error())
 }
 
 // offsetsIn converts offsets for a commit here. It drops their leader epochs, which belong to the other cluster.

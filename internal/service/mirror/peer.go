@@ -19,7 +19,7 @@ import (
 type peerRequest struct {
 	CatchUp  bool      // apply all committed metadata first
 	Describe []uuid.ID // topics, of which the node reports the partitions that it leads
-	Sample   []uuid.ID // topics, of which it reports some schema ids. Release 0.5 ignores this
+	Sample   []uuid.ID // topics, of which it reports some schema ids
 
 	// Offsets are committed for a group that the node coordinates.
 	Tenant, Group string

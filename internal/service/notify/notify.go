@@ -77,7 +77,7 @@ func (k Key) String() string { return path.Join(k.Tenant, k.Name) }
 
 func (k Key) compare(other Key) int { return strings.Compare(k.String(), other.String()) }
 
-// ConfigPrefix begins the name of the config that has a group's state. Its type is raftmeta.TemplateResource, so backups,
+// ConfigPrefix begins the name of the config that has a group's state. Its type is raftmeta.SearchResource, so backups,
 // tenant deletion and the limits of the metadata cover it.
 const ConfigPrefix = "alerts/"
 
@@ -89,7 +89,7 @@ const (
 )
 
 func (k Key) config() raftmeta.ConfigKey {
-	return raftmeta.ConfigKey{Type: raftmeta.TemplateResource, Tenant: k.Tenant, Name: ConfigPrefix + k.Name}
+	return raftmeta.ConfigKey{Type: raftmeta.SearchResource, Tenant: k.Tenant, Name: ConfigPrefix + k.Name}
 }
 
 // Watch says what a group's alerts are about, and where their messages go.
@@ -191,7 +191,7 @@ func (g *group) isStoredLocked() bool {
 }
 
 func (s *Service) storeLocked(ctx context.Context, g *group) {
-	if g.isStoredLocked() || s.o.Meta.Image().FeatureLevel() < raftmeta.SafeDefaultsLevel {
+	if g.isStoredLocked() {
 		return
 	}
 	text := g.state.encode()
@@ -219,7 +219,7 @@ func (s *Service) storeLocked(ctx context.Context, g *group) {
 
 // Groups returns the names of a tenant's groups that begin with prefix and have a state, in the metadata or on this node.
 func (s *Service) Groups(img *raftmeta.Image, tenant, prefix string) (names []string) {
-	for _, name := range img.ConfigNames(tenant, raftmeta.TemplateResource) {
+	for _, name := range img.ConfigNames(tenant, raftmeta.SearchResource) {
 		if strings.HasPrefix(name, ConfigPrefix+prefix) {
 			names = append(names, strings.TrimPrefix(name, ConfigPrefix))
 		}

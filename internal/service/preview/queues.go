@@ -16,16 +16,28 @@ import (
 // named is how many share groups a preview names.
 const named = 10
 
-// Queues has the open work of share groups in one topic, by group.
-type Queues map[string]work
+// Queues has the open work of share groups in one topic. The zero value has none.
+type Queues struct {
+	// Incomplete means that some groups could not be listed or described.
+	Incomplete bool
+	groups     map[string]work
+}
 
-type work struct{ jobs, deadLetters int64 }
+type work struct {
+	jobs, deadLetters int64
+	unknown           bool // some partition has further jobs, or none
+}
 
 // Add counts a partition. A negative lag is unknown.
-func (q Queues) Add(group string, lag, deadLettersOwed int64) {
-	if lag > 0 || deadLettersOwed > 0 {
-		q[group] = work{q[group].jobs + max(lag, 0), q[group].deadLetters + deadLettersOwed}
+func (q *Queues) Add(group string, lag, deadLettersOwed int64) {
+	if lag == 0 && deadLettersOwed == 0 {
+		return
 	}
+	if q.groups == nil {
+		q.groups = map[string]work{}
+	}
+	w := q.groups[group]
+	q.groups[group] = work{w.jobs + max(lag, 0), w.deadLetters + deadLettersOwed, w.unknown || lag < 0}
 }
 
 // lost says what the groups lose with the topic.
@@ -35,15 +47,24 @@ func (q Queues) lost() []string { return q.sentences("Share group %s will lose %
 func (q Queues) atRisk() []string { return q.sentences("Share group %s may lose some of its %s.") }
 
 func (q Queues) sentences(format string) (all []string) {
-	for _, group := range slices.Sorted(maps.Keys(q)) {
-		if len(all) == named {
-			return append(all, fmt.Sprintf("The same applies to %s.", english.Plural(len(q)-named, "more share group", "")))
+	if q.Incomplete {
+		all = append(all, "Some share groups could not be checked for unfinished jobs.")
+	}
+	for i, group := range slices.Sorted(maps.Keys(q.groups)) {
+		if i == named {
+			return append(all, fmt.Sprintf("The same applies to %s.", english.Plural(len(q.groups)-named, "more share group", "")))
 		}
 		var parts []string
-		if n := q[group].jobs; n > 0 {
-			parts = append(parts, english.Plural(int(n), "unfinished job", ""))
+		w := q.groups[group]
+		switch jobs := english.Plural(int(w.jobs), "unfinished job", ""); {
+		case w.unknown && w.jobs > 0:
+			parts = append(parts, jobs+" (or more: the number is unknown for some partitions)")
+		case w.unknown:
+			parts = append(parts, "unfinished jobs (their number is unknown)")
+		case w.jobs > 0:
+			parts = append(parts, jobs)
 		}
-		if n := q[group].deadLetters; n > 0 {
+		if n := w.deadLetters; n > 0 {
 			parts = append(parts, english.Plural(int(n), "unwritten dead letter", ""))
 		}
 		all = append(all, fmt.Sprintf(format, group, strings.Join(parts, " and ")))

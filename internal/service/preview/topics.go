@@ -19,7 +19,7 @@ import (
 // Cluster answers the questions of a preview.
 type Cluster interface {
 	kmsg.Requestor
-	// Queues returns the progress of share groups in a topic. It leaves out what it cannot find in time.
+	// Queues returns the progress of share groups in a topic. It says what it cannot find in time.
 	Queues(ctx context.Context, topic string) Queues
 }
 
@@ -96,8 +96,8 @@ func age(d time.Duration) string {
 
 // TopicDeletion returns what deleting a topic does besides deleting its records, as sentences.
 func TopicDeletion(ctx context.Context, r Cluster, topic string) ([]string, error) {
+	overrides, defaults, err := describeTopic(ctx, r, topic) // first, because the queues may take all the time
 	effects := r.Queues(ctx, topic).lost()
-	overrides, defaults, err := describeTopic(ctx, r, topic)
 	if err == nil && config.ResolveTopic(overrides, defaults).Topic().TakesDeadLetters {
 		effects = append(effects, topic+" is a dead letter topic, so its failed jobs can no longer be replayed. "+queuesWait(ctx, r, topic))
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/chronik-stream/chronik/index/dsl"
 	"github.com/chronik-stream/chronik/internal/base/units"
 	"github.com/chronik-stream/chronik/internal/security/acl"
+	"github.com/chronik-stream/chronik/internal/service/apitypes"
 	"github.com/chronik-stream/chronik/internal/service/notify"
 	"github.com/chronik-stream/chronik/raftmeta"
 )
@@ -202,7 +203,7 @@ func (s *Service) evidence(ctx context.Context, tenant string, saved *stored, m 
 func lineOf(hit *index.Hit) string {
 	var members map[string]json.RawMessage
 	_ = json.Unmarshal(hit.Source, &members) // without members, the whole source is shown
-	names := []string{"message", "msg", "body", "log"}
+	names := apitypes.MessageFields()
 	if hit.Wrapped != "" {
 		names = []string{"value"}
 	}

@@ -128,11 +128,11 @@ const (
 )
 
 func keyOf(tenant, name string) raftmeta.ConfigKey {
-	return raftmeta.ConfigKey{Type: raftmeta.TemplateResource, Tenant: tenant, Name: namePrefix + name}
+	return raftmeta.ConfigKey{Type: raftmeta.SearchResource, Tenant: tenant, Name: namePrefix + name}
 }
 
 func names(img *raftmeta.Image, tenant string) (all []string) {
-	for _, name := range img.ConfigNames(tenant, raftmeta.TemplateResource) {
+	for _, name := range img.ConfigNames(tenant, raftmeta.SearchResource) {
 		if name, ok := strings.CutPrefix(name, namePrefix); ok {
 			all = append(all, name)
 		}
@@ -251,10 +251,18 @@ func (d *Definition) prepare() error {
 }
 
 // Save creates or replaces a search, whose owner the user becomes.
-func (s *Service) Save(ctx context.Context, who index.Principal, name string, d Definition) (err error) {
+func (s *Service) Save(ctx context.Context, who index.Principal, name string, d Definition) error {
+	return s.save(ctx, who, name, d, true)
+}
+
+// Create is like Save, but fails if there is a search with that name.
+func (s *Service) Create(ctx context.Context, who index.Principal, name string, d Definition) error {
+	return s.save(ctx, who, name, d, false)
+}
+
+func (s *Service) save(ctx context.Context, who index.Principal, name string, d Definition, mayReplace bool) (err error) {
 	invalid := d.prepare()
-	img := s.o.Meta.Image()
-	_, hasPassword := img.User(who.Tenant, strings.TrimPrefix(who.Name, "User:"))
+	_, hasPassword := s.o.Meta.Image().User(who.Tenant, strings.TrimPrefix(who.Name, "User:"))
 	text, _ := json.Marshal(stored{d, who.Name, who.Address, hasPassword}) // strings cannot fail
 	defer func() { s.audit(who, "SaveSearch", "saved search "+name, string(text), err) }()
 	switch {
@@ -264,9 +272,6 @@ func (s *Service) Save(ctx context.Context, who index.Principal, name string, d 
 		return invalid
 	case len(text) > maxBytes:
 		return reject(dsl.IllegalArgument, "a saved search may have %d bytes", maxBytes)
-	case d.isSet() && img.FeatureLevel() < raftmeta.SafeDefaultsLevel:
-		return reject(dsl.IllegalArgument, "thresholds and notifications need feature level %d: upgrade all nodes, then run `chronik cluster upgrade`",
-			raftmeta.SafeDefaultsLevel)
 	}
 	check := d.request(who)
 	check.Raw.Values.Set("partition", strconv.Itoa(math.MaxInt32)) // no topic has it, so the search ends after planning
@@ -281,6 +286,9 @@ func (s *Service) Save(ctx context.Context, who index.Principal, name string, d 
 	old, oldText, err := s.loadForChange(ctx, who, name)
 	if err != nil {
 		return err
+	}
+	if oldText != "" && !mayReplace {
+		return reject(dsl.IllegalArgument, "the saved search %s exists already", name)
 	}
 	if all, windows := s.countOthers(who.Tenant, name); oldText == "" && all >= maxSearches || d.Window != "" && old.Window == "" && windows >= maxEvaluated {
 		return reject(dsl.IllegalArgument, "a tenant may have %d saved searches, %d of them with a window: delete some", maxSearches, maxEvaluated)

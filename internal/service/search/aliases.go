@@ -24,7 +24,7 @@ func (c others) Aliases(tenant, pattern string) (found []index.AliasOf) {
 			continue
 		}
 		for _, t := range c.Topics(tenant) {
-			if m, ok := alias.Find(members, t.Name); ok {
+			if m, ok := alias.Find(members, t.Name, t.Index); ok {
 				found = append(found, index.AliasOf{Alias: name, Topic: t, Write: m.Write})
 			}
 		}

@@ -66,7 +66,7 @@ func (n *Node) Existing(ctx context.Context, c authz.Caller, topic string, ids [
 	return n.searcher.Existing(ctx, who, topic, ids)
 }
 
-// Serve runs this node's part of a search that another node coordinates. Package index defines the request and the
+// Serve runs this node's part of a search that another node coordinates. Package message defines the request and the
 // response.
 func (n *Node) Serve(ctx context.Context, body []byte) ([]byte, error) {
 	ctx, leave := n.Enter(ctx)
@@ -77,5 +77,5 @@ func (n *Node) Serve(ctx context.Context, body []byte) ([]byte, error) {
 	if string(body) == catchUpRequest {
 		return nil, n.fresh.CatchUp(ctx)
 	}
-	return n.searcher.Serve(ctx, body)
+	return n.server.Serve(ctx, body)
 }

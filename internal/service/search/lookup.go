@@ -13,7 +13,6 @@ import (
 	"github.com/chronik-stream/chronik/index/mapping"
 	"github.com/chronik-stream/chronik/internal/security/acl"
 	"github.com/chronik-stream/chronik/internal/service/savedsearch"
-	"github.com/chronik-stream/chronik/raftmeta"
 	"github.com/chronik-stream/chronik/wire/serde"
 	"github.com/chronik-stream/chronik/wire/serde/schemaid"
 )
@@ -154,7 +153,7 @@ func (s Searcher) lookUpSerialized(ctx context.Context, l index.Lookup, key []by
 // MayHaveIDs reports whether a topic may have documents that were written with an _id, under which PARTITION-OFFSET is an id like any other.
 func (s Searcher) MayHaveIDs(tenant, topic string) bool {
 	c, _ := s.config(tenant, topic)
-	return c.HasVersions() || s.n.o.Meta.Image().FeatureLevel() < raftmeta.SafeDefaultsLevel
+	return c.HasVersions()
 }
 
 // Compaction reports whether a topic is compacted, with its max.compaction.lag.ms and delete.retention.ms.
@@ -166,3 +165,6 @@ func (s Searcher) Compaction(tenant, topic string) (compacts bool, maxLag, delet
 	c := s.n.o.Settings.Topic(t)
 	return c.CleanupCompact && s.n.o.Settings.Broker().CleanerEnable, c.MaxCompactionLag, c.DeleteRetention
 }
+
+// Exists reports whether a tenant has a topic with this name.
+func (s Searcher) Exists(tenant, topic string) bool { return others{s.n}.Exists(tenant, topic) }

@@ -18,6 +18,8 @@ import (
 	"github.com/chronik-stream/chronik/cluster/liveconfig"
 	"github.com/chronik-stream/chronik/index"
 	"github.com/chronik-stream/chronik/index/indexer"
+	"github.com/chronik-stream/chronik/index/message"
+	"github.com/chronik-stream/chronik/index/shard"
 	"github.com/chronik-stream/chronik/internal/base/budget"
 	"github.com/chronik-stream/chronik/internal/base/config"
 	"github.com/chronik-stream/chronik/internal/base/deadline"
@@ -63,7 +65,7 @@ type Options struct {
 	Warnings    func(ctx context.Context, tenant string, topics []string) []string
 	CheckWindow func(ctx context.Context, tenant string, topics []string, window time.Duration) error
 
-	Searching, Indexing indexer.Allowance // of tenants
+	Searching, Indexing indexer.Quota // of tenants
 
 	Now        func() time.Time
 	Logger     *slog.Logger
@@ -78,6 +80,8 @@ type Node struct {
 	fresh     *fresh.Metadata
 	topics    *topics
 	keeper    *indexer.Keeper
+	shards    *shard.Server
+	server    *message.Server // passes the requests of other nodes to shards
 	searcher  *index.Searcher
 	saved     *savedsearch.Service
 	life      context.Context // of searches; it ends when the node begins to stop
@@ -116,19 +120,26 @@ func New(life context.Context, o Options) (*Node, error) {
 	waits := new(schedulerWaits)
 	keeper, err := indexer.New(indexer.Options{
 		Dir: o.Dir, Settings: func() indexer.Settings { return n.settings.now().indexing },
-		Now: o.Now, Logger: o.Logger, Registerer: o.Registerer, Waiting: waits.p99, Allowance: o.Indexing,
+		Now: o.Now, Logger: o.Logger, Registerer: o.Registerer, Waiting: waits.p99, Quota: o.Indexing,
 		Budget: o.Budget, MaxUnsealed: o.MaxOpen / 2, Schemas: o.Schemas, Tier: o.Tier,
-		Upgraded: func() bool { return o.Meta.Image().FeatureLevel() >= raftmeta.SafeDefaultsLevel },
+		Upgraded: func() bool { return o.Meta.Image().FeatureLevel() >= raftmeta.SafeDefaultsLevel }, // it brought the current layout
 	})
 	if err != nil {
 		return nil, err
 	}
 	n.keeper = keeper
+	n.shards = shard.New(shard.Options{
+		Keeper: keeper, Quota: o.Searching, Budget: o.Budget, Settings: func() shard.Settings { return n.settings.now().shards },
+		OnQueueFull: func() { n.searcher.CountRejection("search.max.queue") },
+		Stale:       o.Stale, Now: o.Now, Logger: o.Logger, Registerer: o.Registerer,
+	})
+	n.server = &message.Server{Handle: n.shards.Handle, MaxBytes: message.MaxBytes}
+	if o.Budget != nil {
+		n.server.Memory = o.Budget.Memory
+	}
 	n.searcher = index.New(index.Options{
-		Cluster: others{n}, Keeper: keeper, Allowance: o.Searching, Budget: o.Budget,
-		Settings: func() index.Settings { return n.settings.now().searching },
-		Mixed:    func() bool { return !o.Meta.Image().AllKnow(raftmeta.SafeDefaultsLevel) },
-		Now:      o.Now, Logger: o.Logger, Registerer: o.Registerer,
+		Cluster: others{n}, Local: n.shards, Quota: o.Searching, Budget: o.Budget,
+		Settings: func() index.Settings { return n.settings.now().searching }, Now: o.Now, Registerer: o.Registerer,
 	})
 	n.saved = savedsearch.New(savedsearch.Options{
 		NodeID: o.NodeID, Meta: o.Meta, CatchUp: others{n}.CatchUp, Rights: o.Rights, Search: n.search, Call: others{n}.Call,
@@ -167,7 +178,11 @@ func (n *Node) Run(ctx context.Context) error {
 	defer n.topics.close()
 	var work errgroup.Group
 	work.Go(func() error { return n.keeper.Run(ctx) })
-	work.Go(func() error { return n.searcher.Run(ctx) })
+	var background sync.WaitGroup
+	defer background.Wait()
+	background.Go(func() { n.keeper.Copy(ctx, n.searcher.CopySources) })
+	background.Go(func() { n.shards.Run(ctx) })
+	background.Go(func() { n.searcher.Run(ctx) })
 	work.Go(func() error { return n.saved.Run(ctx) })
 	tick := time.NewTicker(lookInterval)
 	defer tick.Stop()
@@ -277,11 +292,10 @@ func (n *Node) Drop(key manager.Key) {
 
 // IndexOf returns the progress of a partition's index on this node, or nil if there is none.
 func (n *Node) IndexOf(key manager.Key) *apitypes.Index {
-	shard := n.keeper.Shard(shardID(key))
-	if shard == nil {
+	st, known := n.shards.Status(shardID(key))
+	if !known {
 		return nil
 	}
-	st := shard.Status()
 	out := &apitypes.Index{
 		From: st.From, IndexedTo: st.IndexedTo, LagMS: st.Lag.Milliseconds(), Active: st.Active, Records: st.Docs, Bytes: st.IndexBytes,
 	}

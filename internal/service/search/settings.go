@@ -8,6 +8,7 @@ import (
 	"github.com/chronik-stream/chronik/index/dsl"
 	"github.com/chronik-stream/chronik/index/exec"
 	"github.com/chronik-stream/chronik/index/indexer"
+	"github.com/chronik-stream/chronik/index/shard"
 	"github.com/chronik-stream/chronik/internal/base/config"
 )
 
@@ -15,6 +16,7 @@ import (
 type limits struct {
 	indexing  indexer.Settings
 	searching index.Settings
+	shards    shard.Settings
 	bodies    Bodies
 }
 
@@ -38,18 +40,17 @@ func newLimits(r *config.Resolved) *limits {
 		Timeout: r.Millis("search.timeout"), MaxTimeout: r.Millis("search.max.timeout"),
 		WaitTimeout: r.Millis("search.wait.timeout"), MaxWaitTimeout: r.Millis("search.max.wait.timeout"),
 	}
+	chunk := exec.Limits{
+		MaxExpansions: r.Int("search.max.expansions"), MaxLeaves: r.Int("search.max.leaf.terms"),
+		MaxDictionary: r.Int("search.max.leading.wildcard.terms"), MaxBuckets: r.Int("search.max.buckets"),
+	}
 	return &limits{
 		indexing: indexer.Settings{
 			CPUPercent: r.Int("search.cpu.percent"), Yield: r.Millis("search.yield.ms"),
 			MemoryBytes: int64(r.Int("search.memory.bytes")), MaxOpen: r.Int("search.max.open.chunks"),
 		},
-		searching: index.Settings{
-			Queue: r.Int("search.max.queue"), Request: request, AnswerBytes: r.Int("search.max.response.bytes"),
-			Chunk: exec.Limits{
-				MaxExpansions: r.Int("search.max.expansions"), MaxLeaves: r.Int("search.max.leaf.terms"),
-				MaxDictionary: r.Int("search.max.leading.wildcard.terms"), MaxBuckets: r.Int("search.max.buckets"),
-			},
-		},
+		searching: index.Settings{Request: request, Chunk: chunk, AnswerBytes: r.Int("search.max.response.bytes")},
+		shards:    shard.Settings{Request: request, Chunk: chunk, Queue: r.Int("search.max.queue")},
 		bodies: Bodies{
 			Request: request, RequestBytes: int64(r.Int("search.max.request.bytes")), ResponseBytes: int64(r.Int("search.max.response.bytes")),
 		},

@@ -13,6 +13,7 @@ import (
 	"github.com/chronik-stream/chronik/index/exec"
 	"github.com/chronik-stream/chronik/index/indexer"
 	"github.com/chronik-stream/chronik/index/mapping"
+	"github.com/chronik-stream/chronik/index/shard"
 	"github.com/chronik-stream/chronik/internal/base/config"
 )
 
@@ -20,8 +21,11 @@ import (
 // defaults.
 func TestSearchSettingsHaveTheirDefaults(t *testing.T) {
 	got := newLimits(config.ResolveBroker(config.Layers{}))
-	want := index.Settings{Queue: 128, AnswerBytes: 32 << 20, Request: dsl.DefaultLimits(), Chunk: exec.DefaultLimits()}
+	want := index.Settings{AnswerBytes: 32 << 20, Request: dsl.DefaultLimits(), Chunk: exec.DefaultLimits()}
 	if diff := cmp.Diff(want, got.searching); diff != "" {
+		t.Errorf("-want +got:\n%s", diff)
+	}
+	if diff := cmp.Diff(shard.Settings{Request: want.Request, Chunk: want.Chunk, Queue: 128}, got.shards); diff != "" {
 		t.Errorf("-want +got:\n%s", diff)
 	}
 	if diff := cmp.Diff(indexer.Settings{CPUPercent: 40, Yield: 5 * time.Millisecond, MemoryBytes: 256 << 20, MaxOpen: 256}, got.indexing); diff != "" {
@@ -34,7 +38,7 @@ func TestSearchSettingsHaveTheirDefaults(t *testing.T) {
 func TestSearchConfigsAct(t *testing.T) {
 	defaults := map[string]string{}
 	for _, k := range config.Topic.Keys() {
-		if strings.HasPrefix(k.Name, "search.") && !slices.Contains([]string{"search.enable", config.SearchIndexName, config.SearchLatest}, k.Name) {
+		if strings.HasPrefix(k.Name, "search.") && !slices.Contains([]string{"search.enable", config.SearchIndexName, config.SearchMappingMeta, config.SearchLatest}, k.Name) {
 			defaults[k.Name] = k.Default
 		}
 	}

@@ -85,7 +85,10 @@ func (s *Node) Cluster() apitypes.Cluster {
 	if v.out.Counts.Incomplete > apitypes.MaxListed {
 		v.out.Incomplete, v.out.Truncated = v.out.Incomplete[:apitypes.MaxListed], true
 	}
-	v.out.Lag = s.lags(img)
+	v.out.Lag = []apitypes.ReplicaLag{}
+	if s.cluster.Unwell() == "" { // its replicas may be locked by a write that hangs
+		v.out.Lag = s.lags(img)
+	}
 	if len(v.out.Lag) > apitypes.MaxListed {
 		v.out.Lag, v.out.Truncated = v.out.Lag[:apitypes.MaxListed], true
 	}

@@ -80,7 +80,10 @@ func (s *Node) report() finding.Report {
 	if s.inspector.logs == nil {
 		return nil
 	}
-	report, img := s.inspector.fromServices(), s.meta.Image()
+	if cause := s.cluster.Unwell(); cause != "" && s.inspector.logs.Failed() == nil {
+		return s.withLinks(finding.Report{finding.Unwell: {Detail: cause}}) // the services may be waiting for the disk
+	}
+	report, img := s.withLinks(s.inspector.fromServices()), s.meta.Image()
 	add := func(kind finding.Kind, topic uuid.ID) {
 		if t, ok := img.TopicByID(topic); ok {
 			report.Add(kind, t.Tenant, t.Name, "")
@@ -115,6 +118,13 @@ func (s *Node) report() finding.Report {
 	return report
 }
 
+func (s *Node) withLinks(report finding.Report) finding.Report {
+	if peers := s.cluster.BrokenLinks(); len(peers) > 0 {
+		report[finding.LinkBroken] = finding.Finding{Peers: peers}
+	}
+	return report
+}
+
 // PeerReport answers cluster.MethodReport.
 func (s *Node) PeerReport(context.Context, []byte) ([]byte, error) { return json.Marshal(s.report()) }
 
@@ -138,7 +148,7 @@ func (s *Node) allReports() health.Nodes {
 		defer cancel()
 		return fanout.JSON[finding.Report](ctx, peers.Send, broker, nil)
 	}
-	nodes := health.Nodes{Reports: map[int32]finding.Report{}}
+	nodes := health.Nodes{Reports: map[int32]finding.Report{}, Excluded: s.cluster.Excluded() != nil}
 	failed := fanout.Ask(context.Background(), all, ask, func(broker int32, r finding.Report) { nodes.Reports[broker] = r })
 	for _, broker := range active {
 		if failed[broker] != nil {

@@ -21,6 +21,7 @@ import (
 	"github.com/chronik-stream/chronik/cluster/fanout"
 	"github.com/chronik-stream/chronik/groups"
 	"github.com/chronik-stream/chronik/internal/base/budget"
+	"github.com/chronik-stream/chronik/internal/base/deadline"
 	"github.com/chronik-stream/chronik/internal/service/apitypes"
 	"github.com/chronik-stream/chronik/partition/manager"
 	"github.com/chronik-stream/chronik/raftmeta"
@@ -93,17 +94,11 @@ func New(o Options) *Keeper {
 
 // Run measures usage and removes deleted tenants until ctx ends.
 func (k *Keeper) Run(ctx context.Context) error {
-	tick := time.NewTicker(lookInterval)
-	defer tick.Stop()
 	defer k.markMeasured()
-	for {
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-tick.C:
-			k.look(ctx)
-		}
+	for range deadline.Ticks(ctx, lookInterval) {
+		k.look(ctx)
 	}
+	return nil
 }
 
 func (k *Keeper) look(ctx context.Context) {

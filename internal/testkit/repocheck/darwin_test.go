@@ -18,7 +18,7 @@ import (
 // every dependency takes.
 func TestProgramTypeChecksForMacOS(t *testing.T) {
 	if testing.Short() {
-		t.Skip("make test-portable runs it")
+		t.Skip("make test-long runs it")
 	}
 	for _, arch := range []string{"arm64", "amd64"} {
 		list := exec.CommandContext(t.Context(), "go", "list", "-deps", "-json=ImportPath,Dir,GoFiles,ImportMap", "./cmd/chronik")

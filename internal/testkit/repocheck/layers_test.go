@@ -82,6 +82,50 @@ func TestImportsOnlyGoDown(t *testing.T) {
 	})
 }
 
+// searchParts lists what the parts of package index must not import, although they are in one layer.
+var searchParts = map[string][]string{
+	"index":         {"index/shard"},
+	"index/shard":   {"index"},
+	"index/message": {"index", "index/shard"},
+	"index/pattern": {"index", "index/shard", "index/message", "index/exec"},
+	"index/stats":   {"index", "index/shard", "index/message", "index/exec"},
+}
+
+// The coordinator and the shard side of a search share only the messages between them. Imports through other packages count too.
+func TestPartsOfSearchStayApart(t *testing.T) {
+	imports := map[string][]string{}
+	eachGoFile(t, func(path string) {
+		if !strings.HasPrefix(path, "index/") || strings.HasSuffix(path, "_test.go") {
+			return
+		}
+		file, err := parser.ParseFile(token.NewFileSet(), filepath.Join(repoRoot, path), nil, parser.ImportsOnly)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, spec := range file.Imports {
+			if imported, ours := strings.CutPrefix(strings.Trim(spec.Path.Value, `"`), module); ours {
+				imports[filepath.Dir(path)] = append(imports[filepath.Dir(path)], imported)
+			}
+		}
+	})
+	for part, forbidden := range searchParts {
+		if imports[part] == nil {
+			t.Errorf("package %s does not exist", part)
+		}
+		reached := []string{part}
+		for i := 0; i < len(reached); i++ {
+			for _, imported := range imports[reached[i]] {
+				if slices.Contains(forbidden, imported) {
+					t.Errorf("%s depends on %s, which %s imports", part, imported, reached[i])
+				}
+				if !slices.Contains(reached, imported) {
+					reached = append(reached, imported)
+				}
+			}
+		}
+	}
+}
+
 func TestEveryPackageSaysWhatItIsFor(t *testing.T) {
 	documented := map[string]bool{}
 	eachGoFile(t, func(path string) {

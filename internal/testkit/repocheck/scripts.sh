@@ -1,8 +1,11 @@
 #!/usr/bin/env bash
 # Lints the Python, JavaScript and TypeScript files, except those that are built or older than this check. Only the console
-# is type-checked, by its build.sh: the others are tests.
+# is type-checked, by its build.sh, which also checks that its bundle is current: the others are tests.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/../../.."
+
+./integration/setup.sh scripts
+./internal/api/console/web/build.sh --check
 
 ruff=0.17.8 biome=2.6.13
 cache=$PWD/.cache/linters-$ruff-$biome

@@ -19,7 +19,7 @@ func TestSeeds(t *testing.T) {
 	var s Stats
 	for seed := range uint64(seeds) {
 		if err := Play(seed, &s); err != nil {
-			t.Fatalf("seed %d: %v", seed, err)
+			t.Fatalf("seed %d: %v\nto repeat it: CHRONIK_SIM_SEEDS=%d go test ./partition/txn/sim -run TestSeeds", seed, err, 10*(seed+1))
 		}
 	}
 	t.Logf("%d seeds: %+v", seeds, s)

@@ -35,8 +35,8 @@ func TestEveryStoredACLCanBeDeletedAsItIsListed(t *testing.T) {
 	store("User:bob", kmsg.ACLResourceTypeCluster, acl.TheCluster, prefixed)
 	store("User:bob", kmsg.ACLResourceTypeDelegationToken, "id", literal)
 	store("User:bob", kmsg.ACLResourceTypeUser, "User:ann", literal)
-	store("Group:staff", kmsg.ACLResourceTypeGroup, "g", literal)
-	store("User:Group:staff", kmsg.ACLResourceTypeTransactionalId, "t", literal)
+	store("User:ann", kmsg.ACLResourceTypeGroup, "g", literal)
+	store("User:repo:staff", kmsg.ACLResourceTypeTransactionalId, "t", literal)
 	_, err = req.RequestWith(t.Context(), client)
 	testutil.Must(t, err)
 

@@ -258,11 +258,11 @@ func TestMissedRecordsStayShown(t *testing.T) {
 	testutil.Eventually(t, time.Minute, "the warning after a restart", shown)
 }
 
-func TestSuperUsersWithCommasGetAWarning(t *testing.T) {
+func TestSuperUsersWithCommasAreRejected(t *testing.T) {
 	flags, _ := nodeOn(t, t.TempDir())
-	for list, warns := range map[string]bool{"User:a,User:b": true, "User:a;User:CN=b,O=c": false} {
+	for list, rejected := range map[string]bool{"User:a,User:b": true, "User:a;User:CN=b,O=c": false} {
 		r := command(t, "", append([]string{"cluster", "config", "set", "super.users=" + list}, flags...)...)
-		if r.code != 0 || strings.Contains(r.stderr, "semicolons") != warns {
+		if (r.code != 0) != rejected || strings.Contains(r.stderr, "semicolons") != rejected {
 			t.Errorf("%s: %+v", list, r)
 		}
 	}

@@ -1,8 +1,9 @@
-// Package cli parses the command line, and has the commands that talk to a cluster or read a node's files.
+// Package cli parses the command line, runs the command that it names, and turns the result into an exit code. The commands are
+// in the packages topics, records, search, cluster and security, and what they share is in client. Tests that start a node are
+// all here, because each test binary that has a broker is slow to link.
 package cli
 
 import (
-	"bufio"
 	"context"
 	"fmt"
 	"io"
@@ -13,6 +14,12 @@ import (
 
 	"github.com/alecthomas/kong"
 
+	"github.com/chronik-stream/chronik/cmd/chronik/internal/cli/client"
+	"github.com/chronik-stream/chronik/cmd/chronik/internal/cli/cluster"
+	"github.com/chronik-stream/chronik/cmd/chronik/internal/cli/records"
+	"github.com/chronik-stream/chronik/cmd/chronik/internal/cli/search"
+	"github.com/chronik-stream/chronik/cmd/chronik/internal/cli/security"
+	"github.com/chronik-stream/chronik/cmd/chronik/internal/cli/topics"
 	"github.com/chronik-stream/chronik/cmd/chronik/internal/cmdline"
 	"github.com/chronik-stream/chronik/cmd/chronik/internal/serve"
 )
@@ -26,54 +33,36 @@ type cli struct {
 	JSON        bool        `name:"json" help:"Machine-readable output."`
 	VersionFlag versionFlag `name:"version" help:"Print the version." env:"-"`
 
-	Serve       serveCmd       `cmd:"" section:"Run a node" help:"Run a node."`
-	Demo        demoCmd        `cmd:"" section:"Run a node" help:"Start a temporary node with sample data to search."`
-	Status      statusCmd      `cmd:"" section:"Operations" help:"Show the health of the cluster."`
-	Health      healthCmd      `cmd:"" section:"Operations" help:"Health check: exit with 0 if the node serves clients."`
-	Topic       topicCmd       `cmd:"" section:"Topics and clients" aliases:"topics" help:"Create, list, describe, alter and delete topics."`
-	Produce     produceCmd     `cmd:"" section:"Records" help:"Produce records from standard input or a file."`
-	Consume     consumeCmd     `cmd:"" section:"Records" help:"Print the records of a topic."`
-	Search      searchCmd      `cmd:"" section:"Records" help:"Search the records of a searchable topic."`
-	Get         getCmd         `cmd:"" section:"Records" help:"Print the latest record with a key."`
-	SavedSearch savedSearchCmd `cmd:"" section:"Records" aliases:"saved-searches" help:"Save searches, and turn them into alerts."`
-	Schema      schemaCmd      `cmd:"" section:"Topics and clients" aliases:"schemas" help:"Manage the Avro, Protobuf and JSON schemas of the schema registry."`
-	Group       groupCmd       `cmd:"" section:"Topics and clients" aliases:"groups" help:"List, describe, reset and delete consumer groups."`
-	Txn         txnCmd         `cmd:"" section:"Topics and clients" aliases:"txns,transaction,transactions" help:"List, describe and abort transactions."`
-	User        userCmd        `cmd:"" section:"Access control" aliases:"users" help:"Manage users and their passwords."`
-	Key         keyCmd         `cmd:"" section:"Access control" aliases:"keys" help:"Create, list and delete API keys for the HTTP port."`
-	ACL         aclCmd         `cmd:"" section:"Access control" name:"acl" aliases:"acls" help:"Manage ACLs (authorization)."`
-	Quota       quotaCmd       `cmd:"" section:"Access control" aliases:"quotas" help:"Manage rate limits for users, client ids and IP addresses."`
-	Tenant      tenantCmd      `cmd:"" section:"Access control" aliases:"tenants" help:"Create, limit, suspend and delete tenants."`
-	Security    securityCmd    `cmd:"" section:"Access control" help:"Show or set whether ACLs are enforced."`
-	Cluster     clusterCmd     `cmd:"" section:"Operations" help:"Manage brokers, reassignments, elections, configs and upgrades."`
-	Backup      backupCmd      `cmd:"" section:"Operations" aliases:"backups" help:"Make, list and verify backups. To restore one, see serve --restore."`
-	Mirror      mirrorCmd      `cmd:"" section:"Operations" aliases:"mirrors" help:"Copy topics from another cluster at the same offsets, and migrate (preview)."`
-	Profile     profileCmd     `cmd:"" section:"This program" aliases:"profiles" help:"Save the addresses and credentials of clusters, and switch between them."`
-	Log         logCmd         `cmd:"" section:"Operations" help:"Inspect segment files; change log levels."`
-	Debug       debugCmd       `cmd:"" section:"Operations" help:"Collect diagnostics for a bug report."`
-	Version     versionCmd     `cmd:"" section:"This program" help:"Print the version."`
-	Watch       watchCmd       `cmd:"" hidden:"" help:"Kill the parent process when it hangs. Started by serve --watchdog."`
-	Completion  completionCmd  `cmd:"" section:"This program" help:"Print a completion script for a shell."`
-	Man         manCmd         `cmd:"" section:"This program" help:"Print the manual page, for man -l -."`
-	Complete    completeCmd    `cmd:"" hidden:"" help:"Print what may come next. Called by completion scripts."`
-}
-
-// app holds a command's context, input and output.
-type app struct {
-	ctx    context.Context // ends on SIGINT and SIGTERM; its cause is an interruption then
-	stdin  io.Reader
-	stdout io.Writer
-	stderr io.Writer
-	json   bool
-	model  *kong.Application
-
-	lines     *bufio.Reader   // of stdin, once a prompt has read from it; see input
-	readsData bool            // stdin holds records or a file to import
-	given     map[string]bool // the flags on the command line
-	terminal  io.Writer       // stdout without escaping if it is a terminal, else nil
-	attended  bool            // stderr is a terminal
-
-	cause lastCause
+	Serve       serveCmd              `cmd:"" section:"Run a node" help:"Run a node."`
+	Demo        demoCmd               `cmd:"" section:"Run a node" help:"Start a temporary node with sample data to search."`
+	Status      cluster.StatusCmd     `cmd:"" section:"Operations" help:"Show the health of the cluster."`
+	Health      cluster.HealthCmd     `cmd:"" section:"Operations" help:"Health check: exit with 0 if the node serves clients."`
+	Topic       topics.TopicCmd       `cmd:"" section:"Topics and clients" aliases:"topics" help:"Create, list, describe, alter and delete topics."`
+	Produce     records.ProduceCmd    `cmd:"" section:"Records" help:"Produce records from standard input or a file."`
+	Consume     records.ConsumeCmd    `cmd:"" section:"Records" help:"Print the records of a topic."`
+	Search      search.Cmd            `cmd:"" section:"Records" help:"Search the records of a searchable topic."`
+	Get         search.GetCmd         `cmd:"" section:"Records" help:"Print the latest record with a key."`
+	SavedSearch search.SavedSearchCmd `cmd:"" section:"Records" aliases:"saved-searches" help:"Save searches, and turn them into alerts."`
+	Schema      records.SchemaCmd     `cmd:"" section:"Topics and clients" aliases:"schemas" help:"Manage the Avro, Protobuf and JSON schemas of the schema registry."`
+	Group       topics.GroupCmd       `cmd:"" section:"Topics and clients" aliases:"groups" help:"List, describe, reset and delete consumer groups."`
+	Txn         topics.TxnCmd         `cmd:"" section:"Topics and clients" aliases:"txns,transaction,transactions" help:"List, describe and abort transactions."`
+	User        security.UserCmd      `cmd:"" section:"Access control" aliases:"users" help:"Manage users and their passwords."`
+	Key         security.KeyCmd       `cmd:"" section:"Access control" aliases:"keys" help:"Create, list and delete API keys for the HTTP port."`
+	ACL         security.ACLCmd       `cmd:"" section:"Access control" name:"acl" aliases:"acls" help:"Manage ACLs (authorization)."`
+	Quota       security.QuotaCmd     `cmd:"" section:"Access control" aliases:"quotas" help:"Manage rate limits for users, client ids and IP addresses."`
+	Tenant      security.TenantCmd    `cmd:"" section:"Access control" aliases:"tenants" help:"Create, limit, suspend and delete tenants."`
+	Security    security.Cmd          `cmd:"" section:"Access control" help:"Show or set whether ACLs are enforced."`
+	Cluster     cluster.Cmd           `cmd:"" section:"Operations" help:"Manage brokers, reassignments, elections, configs and upgrades."`
+	Backup      cluster.BackupCmd     `cmd:"" section:"Operations" aliases:"backups" help:"Make, list and verify backups. To restore one, see serve --restore."`
+	Mirror      topics.MirrorCmd      `cmd:"" section:"Operations" aliases:"mirrors" help:"Copy topics from another cluster at the same offsets, and migrate (preview)."`
+	Profile     client.ProfileCmd     `cmd:"" section:"This program" aliases:"profiles" help:"Save the addresses and credentials of clusters, and switch between them."`
+	Log         cluster.LogCmd        `cmd:"" section:"Operations" help:"Inspect segment files; change log levels."`
+	Debug       cluster.DebugCmd      `cmd:"" section:"Operations" help:"Collect diagnostics for a bug report."`
+	Version     versionCmd            `cmd:"" section:"This program" help:"Print the version."`
+	Watch       watchCmd              `cmd:"" hidden:"" help:"Kill the parent process when it hangs. Started by serve --watchdog."`
+	Completion  completionCmd         `cmd:"" section:"This program" help:"Print a completion script for a shell."`
+	Man         manCmd                `cmd:"" section:"This program" help:"Print the manual page, for man -l -."`
+	Complete    completeCmd           `cmd:"" hidden:"" help:"Print what may come next. Called by completion scripts."`
 }
 
 // Main runs the command line of this process, and returns the exit code.
@@ -105,19 +94,19 @@ func run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.
 	} else {
 		parsed, err = parser.Parse(args)
 	}
-	a := &app{ctx: ctx, stdin: stdin, stdout: stdout, stderr: stderr, json: c.JSON || err != nil && slices.Contains(args, "--json"), model: parser.Model}
+	a := &client.App{Ctx: ctx, Stdin: stdin, Stdout: stdout, Stderr: stderr, JSON: c.JSON || err != nil && slices.Contains(args, "--json"), Model: parser.Model}
 	if err == nil {
 		if parsed.Selected().Name != "serve" { // serve logs these warnings instead
-			a.guardTerminals()
-			for _, warning := range a.environmentWarnings(false) {
-				if !a.json { // it is not about the result, and would come with every command of a script
-					a.note("warning", warning)
+			a.GuardTerminals()
+			for _, warning := range environmentWarnings(a, false) {
+				if !a.JSON { // it is not about the result, and would come with every command of a script
+					a.Note("warning", warning)
 				}
 			}
 		}
-		err = a.do(parsed)
+		err = execute(a, parsed)
 	}
-	return a.end(err)
+	return exitCode(a, err)
 }
 
 // onlyCommand leaves the other commands out of the parser if the first argument names one. Describing all of them takes
@@ -165,11 +154,11 @@ func newParser(c *cli, stdout, stderr io.Writer, more ...kong.Option) *kong.Kong
 
 type versionCmd struct{}
 
-func (versionCmd) Run(a *app) error {
-	if a.json {
-		return a.printJSON(map[string]string{"version": version})
+func (versionCmd) Run(a *client.App) error {
+	if a.JSON {
+		return a.PrintJSON(map[string]string{"version": version})
 	}
-	_, err := fmt.Fprintln(a.stdout, "chronik", version)
+	_, err := fmt.Fprintln(a.Stdout, "chronik", version)
 	return err
 }
 

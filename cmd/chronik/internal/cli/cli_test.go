@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/chronik-stream/chronik/broker"
+	"github.com/chronik-stream/chronik/internal/base/recordjson"
 )
 
 // result is the outcome of a command.
@@ -108,7 +109,7 @@ func TestTheToolWorksWithANode(t *testing.T) {
 	if len(lines) != 3 {
 		t.Errorf("consumed %q", lines)
 	}
-	var record printedRecord
+	var record recordjson.Record
 	first, _, _ := strings.Cut(ok(t, "", with("consume", "orders", "-n", "1", "--json")...), "\n")
 	if err := json.Unmarshal([]byte(first), &record); err != nil || record.Headers["from"] != "test" || record.Key == nil {
 		t.Errorf("a record in JSON: %q, %v", first, err)
@@ -197,7 +198,7 @@ func TestWrongCommandLines(t *testing.T) {
 		}
 	}
 	for _, c := range []struct{ args, says string }{
-		{"--help", "serve"}, {"-h", "serve"}, {"help", "serve"}, {"help topic", "describe"}, {"help topic create", "--partitions"},
+		{"--help", "serve"}, {"-h", "serve"}, {"topic --help", "describe"}, {"topic create --help", "--partitions"},
 		{"--version", "chronik " + version}, {"version", "chronik " + version}, {"version --json", `"version"`},
 	} {
 		if got := ok(t, "", strings.Fields(c.args)...); !strings.Contains(got, c.says) {

@@ -13,6 +13,8 @@ import (
 	"github.com/chronik-stream/chronik/internal/testkit/testutil"
 )
 
+const throttleConfig = "follower.replication.throttled.rate"
+
 func TestRebalanceGivesANewNodeItsShare(t *testing.T) {
 	gossip, err := fleet.FreeAddress("127.0.0.1")
 	testutil.Must(t, err)

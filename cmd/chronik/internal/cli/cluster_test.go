@@ -48,13 +48,13 @@ func TestTheToolOperatesACluster(t *testing.T) {
 	refused("no other voter", "cluster", "transfer-leadership")
 	refused("not registered", "cluster", "transfer-leadership", "--to", "9")
 
-	if got := ok(t, "", with("cluster", "features")...); !regexp.MustCompile(`(?s)Feature level:\s+7\n.*\n1\s+1 to 7\n$`).MatchString(got) {
+	if got := ok(t, "", with("cluster", "features")...); !regexp.MustCompile(`(?s)Feature level:\s+8\n.*\n1\s+1 to 8\n$`).MatchString(got) {
 		t.Errorf("features: %q", got)
 	}
-	if got := ok(t, "", with("cluster", "upgrade")...); !strings.Contains(got, "at feature level 7 already") {
+	if got := ok(t, "", with("cluster", "upgrade")...); !strings.Contains(got, "at feature level 8 already") {
 		t.Errorf("upgrade to where it is: %q", got)
 	}
-	refused("brokers [1] run a release", "cluster", "upgrade", "--level", "8")
+	refused("brokers [1] run a release", "cluster", "upgrade", "--level", "9")
 
 	refused("cluster drain 1 --wait", "cluster", "remove", "1")
 	refused("not registered", "cluster", "remove", "9")

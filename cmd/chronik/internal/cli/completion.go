@@ -11,6 +11,7 @@ import (
 	"github.com/alecthomas/kong"
 	"github.com/twmb/franz-go/pkg/kadm"
 
+	"github.com/chronik-stream/chronik/cmd/chronik/internal/cli/client"
 	"github.com/chronik-stream/chronik/cmd/chronik/internal/cmdline"
 	"github.com/chronik-stream/chronik/internal/base/config"
 )
@@ -50,8 +51,8 @@ fi
 `,
 }
 
-func (c *completionCmd) Run(a *app) error {
-	_, err := fmt.Fprint(a.stdout, scripts[c.Shell])
+func (c *completionCmd) Run(a *client.App) error {
+	_, err := fmt.Fprint(a.Stdout, scripts[c.Shell])
 	return err
 }
 
@@ -63,25 +64,25 @@ type completeCmd struct {
 // answerTab is how long tab completion waits for a node. Tests raise it, because the race detector is slow.
 var answerTab = time.Second
 
-func (c *completeCmd) Run(a *app) error {
+func (c *completeCmd) Run(a *client.App) error {
 	words := c.Words
 	if len(words) == 0 {
 		words = []string{""}
 	}
 	before, begun := words[:len(words)-1], words[len(words)-1]
-	ctx, cancel := context.WithTimeout(a.ctx, answerTab)
+	ctx, cancel := context.WithTimeout(a.Ctx, answerTab)
 	defer cancel()
 	for _, word := range candidates(ctx, a, before, begun) {
 		if strings.HasPrefix(word, begun) {
-			fmt.Fprintln(a.stdout, word)
+			fmt.Fprintln(a.Stdout, word)
 		}
 	}
 	return nil
 }
 
 // candidates returns the words that can follow the given ones.
-func candidates(ctx context.Context, a *app, before []string, begun string) []string {
-	node, arguments := a.model.Node, 0
+func candidates(ctx context.Context, a *client.App, before []string, begun string) []string {
+	node, arguments := a.Model.Node, 0
 	words, _ := cutGlobalFlags(node, before)
 	var open *kong.Flag // the flag that expects a value
 	for _, word := range words {
@@ -135,7 +136,7 @@ func commandNames(node *kong.Node) (names []string) {
 }
 
 // valuesOf returns the possible values of a flag or argument, from its enum and its "complete" tag.
-func valuesOf(ctx context.Context, a *app, value *kong.Value, before []string) (values []string) {
+func valuesOf(ctx context.Context, a *client.App, value *kong.Value, before []string) (values []string) {
 	if value.Enum != "" {
 		return strings.Split(value.Enum, ",")
 	}
@@ -179,27 +180,27 @@ func configNames(schema *config.Schema) (names []string) {
 
 // ask calls do with a client for the node that the words or the environment name. If no node responds, there are no
 // completions.
-func ask(ctx context.Context, a *app, words []string, do func(*kadm.Client)) {
+func ask(ctx context.Context, a *client.App, words []string, do func(*kadm.Client)) {
 	var named cli
 	line := []string{"topic", "list"}
-	quiet := &app{ctx: ctx, stdin: strings.NewReader(""), stdout: io.Discard, stderr: io.Discard, given: map[string]bool{}}
+	quiet := &client.App{Ctx: ctx, Stdin: strings.NewReader(""), Stdout: io.Discard, Stderr: io.Discard, Given: map[string]bool{}}
 	for word, flag := range map[string]string{"--bootstrap-server": "bootstrap-server", "-b": "bootstrap-server", "--profile": "profile"} {
 		if i := slices.Index(words, word); i >= 0 && i+1 < len(words) {
-			line, quiet.given[flag] = append(line, words[i:i+2]...), true
+			line, quiet.Given[flag] = append(line, words[i:i+2]...), true
 		}
 	}
-	if _, err := newParser(&named, a.stdout, a.stderr).Parse(line); err != nil {
+	if _, err := newParser(&named, a.Stdout, a.Stderr).Parse(line); err != nil {
 		return
 	}
-	flags := named.Topic.List.clientFlags
+	flags := named.Topic.List.Flags
 	flags.Timeout = answerTab
-	if flags.prepare(quiet, &named.Topic.List) != nil {
+	if flags.Prepare(quiet, &named.Topic.List) != nil {
 		return
 	}
-	client, err := flags.connect(quiet)
+	cl, err := flags.Connect(quiet)
 	if err != nil {
 		return
 	}
-	defer client.Close()
-	do(kadm.NewClient(client))
+	defer cl.Close()
+	do(kadm.NewClient(cl))
 }

@@ -14,6 +14,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/chronik-stream/chronik/broker"
+	"github.com/chronik-stream/chronik/cmd/chronik/internal/cli/client"
+	"github.com/chronik-stream/chronik/cmd/chronik/internal/cli/records"
 	"github.com/chronik-stream/chronik/integration/fleet"
 	"github.com/chronik-stream/chronik/internal/testkit/testutil"
 )
@@ -39,22 +41,22 @@ func TestSilenceIsNotTheEnd(t *testing.T) {
 	p := start(t, nil, "serve", "--data-dir", t.TempDir(), "--kafka-listen", address,
 		"--peer-listen", "127.0.0.1:0", "--gossip-listen", "127.0.0.1:0", "--http-listen", "127.0.0.1:0")
 	eventually(t, "Created topic t with 1 partition.\n", "topic", "create", "t", "--partitions", "1", "-b", address)
-	var records strings.Builder
-	for records.Len() < 8<<20 { // several fetches, also when compressed
-		records.WriteString(rand.Text() + rand.Text() + rand.Text() + rand.Text() + "\n")
+	var input strings.Builder
+	for input.Len() < 8<<20 { // several fetches, also when compressed
+		input.WriteString(rand.Text() + rand.Text() + rand.Text() + rand.Text() + "\n")
 	}
-	ok(t, records.String(), "produce", "t", "-b", address)
+	ok(t, input.String(), "produce", "t", "-b", address)
 	consume := func(timeout string, fault func()) (code int, whole bool, said string) {
 		var stderr strings.Builder
 		stdout := &tripwire{trip: sync.OnceFunc(fault)}
 		code = run(t.Context(), []string{"consume", "t", "-b", address, "--timeout", timeout}, nil, stdout, &stderr)
-		return code, stdout.String() == records.String(), stderr.String()
+		return code, stdout.String() == input.String(), stderr.String()
 	}
 	signal := func(s syscall.Signal) { _ = p.Process.Signal(s) } // a failure shows in the output
 
 	if code, whole, said := consume("30s", func() {
 		signal(syscall.SIGSTOP)
-		time.AfterFunc(5*quiet, func() { signal(syscall.SIGCONT) })
+		time.AfterFunc(5*records.Quiet, func() { signal(syscall.SIGCONT) })
 	}); code != 0 || !whole {
 		t.Errorf("the node comes back: exit %d, whole %v: %s", code, whole, said)
 	}
@@ -84,34 +86,34 @@ func TestEndsWithoutRecords(t *testing.T) {
 	prints("a new group", "a\nb\n", "--group", "g")
 	prints("a group that has read all", "", "--group", "g")
 
-	client, err := kgo.NewClient(kgo.SeedBrokers(flags[1]), kgo.TransactionalID("x"), kgo.DefaultProduceTopic("t"), kgo.TransactionTimeout(10*time.Minute))
+	cl, err := kgo.NewClient(kgo.SeedBrokers(flags[1]), kgo.TransactionalID("x"), kgo.DefaultProduceTopic("t"), kgo.TransactionTimeout(10*time.Minute))
 	must(t, err)
-	defer client.Close()
-	must(t, client.BeginTransaction())
-	must(t, client.ProduceSync(t.Context(), kgo.StringRecord("aborted")).FirstErr())
-	must(t, client.EndTransaction(t.Context(), kgo.TryAbort))
-	must(t, client.BeginTransaction())
-	must(t, client.ProduceSync(t.Context(), kgo.StringRecord("open")).FirstErr())
+	defer cl.Close()
+	must(t, cl.BeginTransaction())
+	must(t, cl.ProduceSync(t.Context(), kgo.StringRecord("aborted")).FirstErr())
+	must(t, cl.EndTransaction(t.Context(), kgo.TryAbort))
+	must(t, cl.BeginTransaction())
+	must(t, cl.ProduceSync(t.Context(), kgo.StringRecord("open")).FirstErr())
 	ok(t, "c\n", with("produce", "t")...)
 	prints("an open transaction", "a\nb\n")
 	prints("an open transaction", "", "--group", "g", "--from", "latest")
-	must(t, client.EndTransaction(t.Context(), kgo.TryAbort))
+	must(t, cl.EndTransaction(t.Context(), kgo.TryAbort))
 	eventually(t, "a\nb\nc\n", with("consume", "t")...)
 	prints("a group goes on, whatever --from says", "c\n", "--group", "g", "--from", "latest")
 
 	// Records that are deleted after the reader has learnt the end.
-	admin, rest := kadm.NewClient(client), &unread{topic: "t"}
-	must(t, rest.begin(t.Context(), admin, -1, place{earliest: true, offset: -1}))
-	must(t, rest.dropEmpty(t.Context(), client))
-	if len(rest.left) != 1 {
+	admin, rest := kadm.NewClient(cl), &records.Unread{Topic: "t"}
+	must(t, rest.Begin(t.Context(), cl, -1, client.Place{Earliest: true, Offset: -1}))
+	must(t, rest.DropEmpty(t.Context(), cl))
+	if len(rest.Left) != 1 {
 		t.Fatal("a partition with records counts as read")
 	}
 	var all kadm.Offsets
-	all.AddOffset("t", 0, rest.left[0].end, -1)
+	all.AddOffset("t", 0, rest.Left[0].End, -1)
 	deleted, err := admin.DeleteRecords(t.Context(), all)
 	must(t, errors.Join(err, deleted.Error()))
-	if err := rest.dropEmpty(t.Context(), client); err != nil || len(rest.left) != 0 {
-		t.Errorf("all is deleted, and %v is left: %v", rest.left, err)
+	if err := rest.DropEmpty(t.Context(), cl); err != nil || len(rest.Left) != 0 {
+		t.Errorf("all is deleted, and %v is left: %v", rest.Left, err)
 	}
 }
 

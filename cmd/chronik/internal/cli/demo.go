@@ -17,6 +17,8 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/chronik-stream/chronik/broker"
+	"github.com/chronik-stream/chronik/cmd/chronik/internal/cli/client"
+	"github.com/chronik-stream/chronik/cmd/chronik/internal/cli/search"
 	"github.com/chronik-stream/chronik/cmd/chronik/internal/serve"
 	"github.com/chronik-stream/chronik/internal/base/deadline"
 )
@@ -51,8 +53,8 @@ Or try these in another terminal:
 Any Kafka client can use %[1]s. Ctrl-C ends the demo and removes its data.
 `
 
-func (c *demoCmd) Run(a *app) (err error) {
-	o := broker.Options{Version: version, Logger: slog.New(slog.NewTextHandler(a.stderr, &slog.HandlerOptions{Level: slog.LevelError}))}
+func (c *demoCmd) Run(a *client.App) (err error) {
+	o := broker.Options{Version: version, Logger: slog.New(slog.NewTextHandler(a.Stderr, &slog.HandlerOptions{Level: slog.LevelError}))}
 	o.DataDir, err = os.MkdirTemp("", "chronik-demo-")
 	if err != nil {
 		return err
@@ -61,7 +63,7 @@ func (c *demoCmd) Run(a *app) (err error) {
 	if err := c.listen(a, &o); err != nil {
 		return err
 	}
-	open, stop := signal.NotifyContext(a.ctx, syscall.SIGHUP) // closing the terminal removes the data too
+	open, stop := signal.NotifyContext(a.Ctx, syscall.SIGHUP) // closing the terminal removes the data too
 	defer stop()
 	running, ctx := errgroup.WithContext(open)
 	running.Go(func() error {
@@ -76,38 +78,38 @@ func (c *demoCmd) Run(a *app) (err error) {
 }
 
 // listen opens the ports. If one default port is taken it avoids both, so that they do not lead to different clusters.
-func (c *demoCmd) listen(a *app, o *broker.Options) error {
+func (c *demoCmd) listen(a *client.App, o *broker.Options) error {
 	const free = "127.0.0.1:0"
-	ports := serve.Command{KafkaListen: cmp.Or(c.KafkaListen, defaultKafka), HTTPListen: cmp.Or(c.HTTPListen, demoHTTP), PeerListen: free}
-	if err := ports.Listen(a.ctx, o); !errors.Is(err, syscall.EADDRINUSE) {
+	ports := serve.Command{KafkaListen: cmp.Or(c.KafkaListen, client.DefaultKafka), HTTPListen: cmp.Or(c.HTTPListen, demoHTTP), PeerListen: free}
+	if err := ports.Listen(a.Ctx, o); !errors.Is(err, syscall.EADDRINUSE) {
 		return err
 	}
 	ports.KafkaListen, ports.HTTPListen = cmp.Or(c.KafkaListen, free), cmp.Or(c.HTTPListen, free)
-	if err := ports.Listen(a.ctx, o); err != nil {
+	if err := ports.Listen(a.Ctx, o); err != nil {
 		return err
 	}
-	_, err := fmt.Fprintf(a.stdout, "A default port is taken, so the demo uses %s for Kafka and %s for HTTP.\n\n", o.Kafka.Addr(), o.HTTP.Addr())
+	_, err := fmt.Fprintf(a.Stdout, "A default port is taken, so the demo uses %s for Kafka and %s for HTTP.\n\n", o.Kafka.Addr(), o.HTTP.Addr())
 	return err
 }
 
 // showShop fills the topics, runs searches, and keeps producing orders until ctx ends.
-func showShop(ctx context.Context, a *app, kafka, web string) error {
-	client, err := kgo.NewClient(kgo.SeedBrokers(kafka))
+func showShop(ctx context.Context, a *client.App, kafka, web string) error {
+	cl, err := kgo.NewClient(kgo.SeedBrokers(kafka))
 	if err != nil {
 		return err
 	}
-	defer client.Close()
+	defer cl.Close()
 	plain := map[string]*string{"search.enable": new("true")}
 	parsed := map[string]*string{"search.enable": new("true"), "search.parse": new("_value:combined"), "search.time.field": new("time")}
 	for topic, configs := range map[string]map[string]*string{"orders": plain, "payments": plain, "nginx": parsed} {
-		if _, err := kadm.NewClient(client).CreateTopic(ctx, 1, 1, configs, topic); err != nil {
+		if _, err := kadm.NewClient(cl).CreateTopic(ctx, 1, 1, configs, topic); err != nil {
 			return err
 		}
 	}
-	failed, chance := kgo.AbortingFirstErrPromise(client), rand.New(rand.NewPCG(1, 1))
+	failed, chance := kgo.AbortingFirstErrPromise(cl), rand.New(rand.NewPCG(1, 1))
 	for n := range demoOrders {
 		for _, r := range sale(n, time.Now().Add(time.Duration(n-demoOrders)*demoPace), chance) {
-			client.Produce(ctx, r, failed.Promise())
+			cl.Produce(ctx, r, failed.Promise())
 		}
 	}
 	if err := failed.Err(); err != nil {
@@ -117,16 +119,16 @@ func showShop(ctx context.Context, a *app, kafka, web string) error {
 	if web != demoHTTP {
 		typed += " --http " + web
 	}
-	fmt.Fprintf(a.stdout, "The demo has produced %d sample orders and their payments. Some payments failed:\n\n$ %s\n", demoOrders, typed)
-	search := searchCmd{Topic: "payments", Query: demoQuery, Max: 5, clientFlags: clientFlags{Timeout: 30 * time.Second}}
-	search.HTTP = "http://" + web
-	if err := search.Run(a); err != nil {
+	fmt.Fprintf(a.Stdout, "The demo has produced %d sample orders and their payments. Some payments failed:\n\n$ %s\n", demoOrders, typed)
+	example := search.Cmd{Topic: "payments", Query: demoQuery, Max: 5, Flags: client.Flags{Timeout: 30 * time.Second}}
+	example.HTTP = "http://" + web
+	if err := example.Run(a); err != nil {
 		return err
 	}
-	fmt.Fprintf(a.stdout, demoHints, kafka, web)
+	fmt.Fprintf(a.Stdout, demoHints, kafka, web)
 	for n := demoOrders; deadline.Sleep(ctx, demoPace) == nil; n++ {
 		for _, r := range sale(n, time.Now(), chance) {
-			client.Produce(ctx, r, nil) // errors are ignored, so that deleting a topic does not end the demo
+			cl.Produce(ctx, r, nil) // errors are ignored, so that deleting a topic does not end the demo
 		}
 	}
 	return nil

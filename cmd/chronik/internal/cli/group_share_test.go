@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/chronik-stream/chronik/cmd/chronik/internal/cli/topics"
 	"github.com/chronik-stream/chronik/internal/testkit/testutil"
 )
 
@@ -20,8 +21,8 @@ func TestLagHasEveryPartitionOfATopic(t *testing.T) {
 	testutil.Must(t, err)
 	defer client.Close()
 	lags := kadm.DescribedGroupLags{"g": {Lag: kadm.GroupLag{"t": {1: {}}}}}
-	testutil.Must(t, addUnlisted(t.Context(), kadm.NewClient(client), lags))
-	if got := lags["g"].Lag["t"]; lagOf(got[0]) != -1 || lagOf(got[1]) != 0 {
+	testutil.Must(t, topics.AddUnlisted(t.Context(), kadm.NewClient(client), lags))
+	if got := lags["g"].Lag["t"]; topics.LagOf(got[0]) != -1 || topics.LagOf(got[1]) != 0 {
 		t.Errorf("%+v", got)
 	}
 }

@@ -11,15 +11,6 @@ import (
 	"testing"
 )
 
-func TestPromptsLeaveTheRestOfTheInput(t *testing.T) {
-	a := &app{ctx: t.Context(), stdin: strings.NewReader("first\nsecond\nrecord\n"), stderr: io.Discard}
-	first, _ := a.readPassword("-", "")
-	second, _ := a.readPassword("-", "")
-	if rest, err := io.ReadAll(a.input()); first != "first" || second != "second" || string(rest) != "record\n" || err != nil {
-		t.Errorf("%q, %q and %q, %v", string(first), string(second), rest, err)
-	}
-}
-
 func TestProduceSendsWhatTheTopicTakes(t *testing.T) {
 	_, flags := node(t)
 	ok(t, "", append([]string{"topic", "create", "large", "-c", "max.message.bytes=3000000"}, flags...)...)
@@ -91,14 +82,5 @@ func TestThePasswordIsReadOnceAndLeavesTheRecords(t *testing.T) {
 	run(t.Context(), append([]string{"user", "delete", "root"}, flags...), nil, io.Discard, &said)
 	if !strings.Contains(said.String(), "no super user is left") {
 		t.Errorf("deleting the last super user: %q", said.String())
-	}
-}
-
-func TestPasswordInInvalidUTF16IsRejected(t *testing.T) {
-	for name, broken := range map[string]string{"half a unit": "\xff\xfea", "half a pair": "\xff\xfe\x3d\xd8", "a pair of two first halves": "\xff\xfe\x3d\xd8\x3d\xd8"} {
-		a := &app{ctx: t.Context(), stdin: strings.NewReader(broken), stderr: io.Discard}
-		if got, err := a.readPassword("-", ""); err == nil || !strings.Contains(err.Error(), "save it as UTF-8") {
-			t.Errorf("a password with %s: %q, %v", name, string(got), err)
-		}
 	}
 }

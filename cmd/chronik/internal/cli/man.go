@@ -6,6 +6,8 @@ import (
 	"strings"
 
 	"github.com/alecthomas/kong"
+
+	"github.com/chronik-stream/chronik/cmd/chronik/internal/cli/client"
 )
 
 // manCmd prints the man page. It is generated from the same source as --help, so the two agree.
@@ -13,12 +15,12 @@ type manCmd struct {
 	Date string `help:"Date in the page's footer." placeholder:"YYYY-MM-DD" env:"-"`
 }
 
-func (c *manCmd) Run(a *app) error {
+func (c *manCmd) Run(a *client.App) error {
 	var page strings.Builder
-	fmt.Fprintf(&page, manHead, c.Date, version, roff(a.model.Help))
-	manFlags(&page, a.model.Flags)
+	fmt.Fprintf(&page, manHead, c.Date, version, roff(a.Model.Help))
+	manFlags(&page, a.Model.Flags)
 	page.WriteString(".SH COMMANDS\n")
-	for _, command := range a.model.Leaves(true) {
+	for _, command := range a.Model.Leaves(true) {
 		name, flags := "", []*kong.Flag(nil)
 		for n := command; n.Parent != nil; n = n.Parent {
 			name, flags = " "+n.Name+name, append(flags, n.Flags...)
@@ -33,7 +35,7 @@ func (c *manCmd) Run(a *app) error {
 		manFlags(&page, flags)
 	}
 	page.WriteString(manTail)
-	_, err := io.WriteString(a.stdout, page.String())
+	_, err := io.WriteString(a.Stdout, page.String())
 	return err
 }
 

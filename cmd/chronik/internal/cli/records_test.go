@@ -1,8 +1,6 @@
 package cli
 
 import (
-	"bytes"
-	"encoding/json"
 	"fmt"
 	"reflect"
 	"strings"
@@ -137,21 +135,5 @@ func TestCommandsSayWhatTheyDoNotKeep(t *testing.T) {
 		if r := command(t, step[0], append(strings.Fields(step[1]), flags...)...); !strings.Contains(r.stdout+r.stderr, step[2]) {
 			t.Errorf("%s: %+v, want %q", step[1], r, step[2])
 		}
-	}
-}
-
-func TestTimestampsThatOverflowInTheClient(t *testing.T) {
-	for _, millis := range []int64{-1, 0, 1_700_000_000_000, 9_300_000_000_000, 1_700_000_000_123_456} {
-		r := &kgo.Record{Timestamp: time.Unix(0, millis*1e6)}
-		if got := timestampOf(r); got != millis {
-			t.Errorf("%d became %d", millis, got)
-		}
-	}
-	var found foundAnswer
-	if err := found.decode([]byte(`{"hits":{"hits":[{"_source":{},"fields":{"_timestamp":[1700000000123456]}}]}}`)); err != nil {
-		t.Fatal(err)
-	}
-	if text, err := json.Marshal(found.Hits.Hits[0].foundLine); err != nil || !bytes.Contains(text, []byte("9999-12-31")) {
-		t.Errorf("%s, %v", text, err)
 	}
 }

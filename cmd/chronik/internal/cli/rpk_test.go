@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/chronik-stream/chronik/broker"
+	"github.com/chronik-stream/chronik/cmd/chronik/internal/cli/client"
 )
 
 // TestCommandsAsUsersOfRpkTypeThem runs each line, and matches its output, standard error first, with runs of white
@@ -21,7 +22,7 @@ func TestCommandsAsUsersOfRpkTypeThem(t *testing.T) {
 	}{
 		{"topic create t -p 2 -r 1 --set retention.ms=1d --if-not-exists", 0, "Created topic t with 2 partitions"},
 		{"topic create t -p 5 --if-not-exists", 0, "already exists"},
-		{"topic create t -p 5 --if-not-exists --format json", 0, `"created": false.*"partitions": 2`},
+		{"topic create t -p 5 --if-not-exists --json", 0, `"created": false.*"partitions": 2`},
 		{"topic create t", 1, "already exists"},
 		{"topic create bad/name --if-not-exists", 1, "characters"},
 		{"topic alter t -c segment.ms=1h --config segment.bytes=2MiB --set search.enable=true", 0, "Altered"},
@@ -109,7 +110,7 @@ func TestDemoKeepsAnAddressThatWasGiven(t *testing.T) {
 	}
 	defer taken.Close()
 	demo := demoCmd{KafkaListen: taken.Addr().String()}
-	if err := demo.listen(&app{ctx: t.Context()}, &broker.Options{}); err == nil || !strings.Contains(err.Error(), "--kafka-listen") {
+	if err := demo.listen(&client.App{Ctx: t.Context()}, &broker.Options{}); err == nil || !strings.Contains(err.Error(), "--kafka-listen") {
 		t.Errorf("got %v", err)
 	}
 }

@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/chronik-stream/chronik/cmd/chronik/internal/cli/search"
 )
 
 // eventually repeats a command until it prints the wanted output, because records are searchable only a moment after
@@ -49,7 +51,7 @@ func TestSearchCommand(t *testing.T) {
 			t.Errorf("line %d is %q, want %q", i, rest, want)
 		}
 	}
-	var line foundLine
+	var line search.FoundLine
 	if got := ok(t, "", "search", "logs", "slow", "--json"); json.Unmarshal([]byte(got), &line) != nil || line.Offset != 1 || *line.Key != "b" || line.Timestamp == nil {
 		t.Errorf("a match in JSON: %s", got)
 	}
@@ -75,7 +77,7 @@ func TestSearchForAllMatches(t *testing.T) {
 	_, flags := node(t)
 	with := func(args ...string) []string { return append(args, flags...) }
 	ok(t, "", with("topic", "create", "logs", "-p", "3", "-c", "search.enable=true")...)
-	const count = maxPage + 500
+	const count = search.MaxPage + 500
 	var input strings.Builder
 	for i := range count {
 		fmt.Fprintf(&input, "%d:{\"@timestamp\":%d,\"n\":%[1]d}\n", i, 1767225600000+i/700)
@@ -85,7 +87,7 @@ func TestSearchForAllMatches(t *testing.T) {
 		t.Helper()
 		seen, last := map[string]bool{}, time.Now().AddDate(1000, 0, 0)
 		for text := range strings.Lines(ok(t, "", append([]string{"search", "logs", "--json"}, args...)...)) {
-			var line foundLine
+			var line search.FoundLine
 			if err := json.Unmarshal([]byte(text), &line); err != nil || seen[*line.Key] || line.Time.After(last) {
 				t.Fatalf("%s: %s is repeated or out of order: %v", args, text, err)
 			}
@@ -96,7 +98,7 @@ func TestSearchForAllMatches(t *testing.T) {
 		}
 	}
 	check(count, "--all")
-	check(maxPage+1, "-n", fmt.Sprint(maxPage+1))
+	check(search.MaxPage+1, "-n", fmt.Sprint(search.MaxPage+1))
 	ok(t, "", with("cluster", "config", "set", "search.max.result.window=300")...)
 	check(2000, "n:<2000", "--all")
 }

@@ -1,14 +1,13 @@
 package cli
 
 import (
-	"fmt"
 	"os"
 	"reflect"
 	"slices"
 
 	"github.com/alecthomas/kong"
-	"go.yaml.in/yaml/v3"
 
+	"github.com/chronik-stream/chronik/cmd/chronik/internal/cli/client"
 	"github.com/chronik-stream/chronik/cmd/chronik/internal/cmdline"
 )
 
@@ -25,9 +24,9 @@ var (
 )
 
 // rejectEmptySelectors checks the flags, arguments and variables of a command.
-func (a *app) rejectEmptySelectors(parsed *kong.Context, cmd any) error {
-	d, deletes := cmd.(destructive)
-	deletes = deletes && d.question() != ""
+func rejectEmptySelectors(a *client.App, parsed *kong.Context, cmd any) error {
+	d, deletes := cmd.(client.Destructive)
+	deletes = deletes && d.Question() != ""
 	for _, step := range parsed.Path {
 		value := step.Positional
 		if value != nil && !deletes && slices.Contains(textArguments, value.Name) {
@@ -40,10 +39,10 @@ func (a *app) rejectEmptySelectors(parsed *kong.Context, cmd any) error {
 			return cmdline.WrongUse("the value of %s is empty", value.ShortSummary())
 		}
 	}
-	hasCluster := slices.ContainsFunc(clusterSelectors, func(name string) bool { return a.sourceOf(name) > fromDefault })
+	hasCluster := slices.ContainsFunc(clusterSelectors, func(name string) bool { return a.SourceOf(name) > client.FromDefault })
 	for _, flag := range parsed.Selected().Flags {
 		matters := flag.Name == "tenant" || (!hasCluster && slices.Contains(clusterSelectors, flag.Name))
-		if !matters || a.given[flag.Name] {
+		if !matters || a.Given[flag.Name] {
 			continue
 		}
 		for _, name := range flag.Envs {
@@ -66,16 +65,4 @@ func isEmpty(v reflect.Value) bool {
 		return v.Len() == 0 || slices.Contains(list, "")
 	}
 	return false
-}
-
-// rejectEmptyInProfiles checks the file of profiles, which a template may have written.
-func rejectEmptyInProfiles(text []byte) error {
-	var file struct{ Profiles map[string]map[string]any }
-	_ = yaml.Unmarshal(text, &file) // the caller reports a malformed file
-	for name, values := range file.Profiles {
-		if tenant, given := values["tenant"]; given && (tenant == nil || tenant == "") {
-			return fmt.Errorf("the tenant of profile %s is empty: give it a value, or remove the line", name)
-		}
-	}
-	return nil
 }

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/chronik-stream/chronik/cmd/chronik/internal/cli/client"
 )
 
 // TestEmptySelectorsInEveryCommand gives each selector of each command the empty value. No node runs, so the command must
@@ -19,8 +21,8 @@ func TestEmptySelectorsInEveryCommand(t *testing.T) {
 		if err != nil { // also an error, as for a number
 			return
 		}
-		a := &app{given: map[string]bool{}}
-		if err := a.rejectEmptySelectors(parsed, parsed.Selected().Target.Addr().Interface()); err == nil {
+		a := &client.App{Given: map[string]bool{}}
+		if err := rejectEmptySelectors(a, parsed, parsed.Selected().Target.Addr().Interface()); err == nil {
 			t.Errorf("%s %q is accepted", variable, args)
 		}
 	}
@@ -53,8 +55,5 @@ func TestEmptySelectorsInEveryCommand(t *testing.T) {
 		if r := command(t, "", args...); r.code != 2 || !strings.Contains(r.stderr, "is empty") {
 			t.Errorf("%q: %+v", args, r)
 		}
-	}
-	if err := rejectEmptyInProfiles([]byte("profiles: {prod: {user: root, tenant: }}")); err == nil {
-		t.Error("a profile with an empty tenant is accepted")
 	}
 }

@@ -3,14 +3,15 @@ package cli
 import (
 	"time"
 
+	"github.com/chronik-stream/chronik/cmd/chronik/internal/cli/client"
 	"github.com/chronik-stream/chronik/cmd/chronik/internal/serve"
 )
 
 type serveCmd struct{ serve.Command }
 
-func (c *serveCmd) Run(a *app) error {
-	return c.Serve(a.ctx, serve.Process{
-		Stdin: a.stdin, Stdout: a.stdout, Stderr: a.stderr, Version: version, Warnings: a.environmentWarnings(true),
+func (c *serveCmd) Run(a *client.App) error {
+	return c.Serve(a.Ctx, serve.Process{
+		Stdin: a.Stdin, Stdout: a.Stdout, Stderr: a.Stderr, Version: version, Warnings: environmentWarnings(a, true),
 	})
 }
 
@@ -18,4 +19,4 @@ type watchCmd struct {
 	Limit time.Duration `required:""`
 }
 
-func (c *watchCmd) Run(a *app) error { return serve.Watch(a.stdin, a.stderr, c.Limit) }
+func (c *watchCmd) Run(a *client.App) error { return serve.Watch(a.Stdin, a.Stderr, c.Limit) }

@@ -2,20 +2,16 @@ package cli
 
 import (
 	"slices"
-	"strings"
 
 	"github.com/alecthomas/kong"
 
 	"github.com/chronik-stream/chronik/cmd/chronik/internal/cmdline"
 )
 
-// translateSyntax rewrites what the parser cannot read: global flags before the command, `--format json` for --json, `help topic`,
-// and `topic consume` for consume. A command line that is valid as it is keeps its meaning.
+// translateSyntax rewrites what the parser cannot read: global flags before the command, and `topic produce` and `topic consume`.
+// A command line that is valid as it is keeps its meaning.
 func translateSyntax(app *kong.Application, args []string) []string {
 	args, global := cutGlobalFlags(app.Node, args)
-	if len(args) > 0 && args[0] == "help" {
-		args = append(args[1:], "--help")
-	}
 	if len(args) > 1 && (args[0] == "topic" || args[0] == "topics") && (args[1] == "produce" || args[1] == "consume") {
 		args = args[1:]
 	}
@@ -32,7 +28,7 @@ func translateSyntax(app *kong.Application, args []string) []string {
 		flag := cmdline.FlagOf(node, leading[0])
 		return flag != nil && flag.IsCumulative() && hasFlag(node, args[depth:], flag)
 	})
-	return slices.Concat(args[:depth], translateFormat(node, append(global.words(), args[depth:]...)))
+	return slices.Concat(args[:depth], global.words(), args[depth:])
 }
 
 // hasFlag reports whether a command's arguments set a flag.
@@ -73,29 +69,7 @@ func cutGlobalFlags(node *kong.Node, args []string) (rest []string, global typed
 	return append(rest, args...), global
 }
 
-// isGlobal reports whether a flag of a command is one of the program's own, or of clientFlags.
+// isGlobal reports whether a flag of a command is one of the program's own, or of client.Flags.
 func isGlobal(command *kong.Node, flag *kong.Flag) bool {
 	return flag.Group != nil || !slices.Contains(command.Flags, flag)
-}
-
-// translateFormat rewrites --format json for a command that has no such flag. It leaves the values of its own flags alone.
-func translateFormat(command *kong.Node, args []string) (out []string) {
-	for len(args) > 0 && args[0] != "--" {
-		name, value, joined := strings.Cut(args[0], "=")
-		n := 1
-		if !joined && len(args) > 1 {
-			value, n = args[1], 2
-		}
-		switch flag := cmdline.FlagOf(command, args[0]); {
-		case flag != nil:
-			n = min(cmdline.WordsOfFlag(flag, args[0]), len(args))
-			out = append(out, args[:n]...)
-		case name == "--format" && strings.EqualFold(value, "json"):
-			out = append(out, "--json")
-		default:
-			out, n = append(out, args[0]), 1
-		}
-		args = args[n:]
-	}
-	return append(out, args...)
 }

@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"github.com/alecthomas/kong"
+
+	"github.com/chronik-stream/chronik/cmd/chronik/internal/cli/client"
 )
 
 // onTerminal runs a command with a terminal as all three streams, and returns what the terminal received.
@@ -70,7 +72,7 @@ func TestEveryCommandThatDeletesIsDestructive(t *testing.T) {
 		if leaf.Type != kong.CommandNode || !slices.Contains(verbs, leaf.Name) || leaf.Parent.Name == "profile" {
 			continue
 		}
-		if _, asks := leaf.Target.Addr().Interface().(destructive); !asks {
+		if _, asks := leaf.Target.Addr().Interface().(client.Destructive); !asks {
 			t.Errorf("%s %s does not ask for confirmation", leaf.Parent.Name, leaf.Name)
 		}
 		checked++
@@ -94,18 +96,5 @@ func TestUserTextCannotControlATerminal(t *testing.T) {
 	}
 	if got := ok(t, "", with("consume", "t")...); got != hostile+"\n" {
 		t.Errorf("a pipe got %q", got)
-	}
-}
-
-func TestEscapingKeepsCharactersThatSpanWrites(t *testing.T) {
-	var out strings.Builder
-	w := &escapingWriter{to: &out}
-	for _, b := range []byte("Zürich 😀\u009b\xff\t\n") {
-		if _, err := w.Write([]byte{b}); err != nil {
-			t.Fatal(err)
-		}
-	}
-	if want := `Zürich 😀\u009b\xff` + "\t\n"; out.String() != want {
-		t.Errorf("%q, want %q", out.String(), want)
 	}
 }

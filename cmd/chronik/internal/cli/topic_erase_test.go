@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/chronik-stream/chronik/broker"
+	"github.com/chronik-stream/chronik/cmd/chronik/internal/cli/topics"
 	"github.com/chronik-stream/chronik/internal/testkit/testutil"
 )
 
@@ -197,7 +198,7 @@ func TestEraseDateIncludesTheHoldAfterALongStop(t *testing.T) {
 	store := t.TempDir()
 	e := newErasing(t, store, "")
 	days := func() int {
-		var said erasure
+		var said topics.Erasure
 		testutil.Must(t, json.Unmarshal([]byte(e.erase().stdout), &said))
 		return int(time.Until(said.Nodes).Hours() / 24)
 	}

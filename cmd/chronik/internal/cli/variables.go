@@ -10,6 +10,7 @@ import (
 
 	"github.com/alecthomas/kong"
 
+	"github.com/chronik-stream/chronik/cmd/chronik/internal/cli/client"
 	"github.com/chronik-stream/chronik/cmd/chronik/internal/cmdline"
 )
 
@@ -19,8 +20,8 @@ var kubernetes = regexp.MustCompile(`_SERVICE_(HOST|PORT(_\w+)?)$|_PORT(_\d+_(TC
 var allCommands = sync.OnceValue(func() *kong.Application { return newParser(new(cli), io.Discard, io.Discard).Model })
 
 // environmentWarnings is unknownVariables for this process. It describes all commands only if this one leaves a variable unread.
-func (a *app) environmentWarnings(all bool) []string {
-	if len(unknownVariables(a.model, os.Environ(), true)) == 0 {
+func environmentWarnings(a *client.App, all bool) []string {
+	if len(unknownVariables(a.Model, os.Environ(), true)) == 0 {
 		return nil
 	}
 	return unknownVariables(allCommands(), os.Environ(), all)
@@ -29,7 +30,7 @@ func (a *app) environmentWarnings(all bool) []string {
 // unknownVariables warns of environment variables that look like flags but match none. It omits their values, which may
 // be secret. Unless all is set, it skips variables that resemble no flag, because wrapper scripts have their own.
 func unknownVariables(app *kong.Application, environment []string, all bool) (warnings []string) {
-	known := []string{passwordVariable}
+	known := []string{client.PasswordVariable}
 	_ = kong.Visit(app, func(node kong.Visitable, next kong.Next) error { // this visitor returns no error
 		if flag, ok := node.(*kong.Flag); ok {
 			known = append(known, flag.Envs...)

@@ -35,7 +35,9 @@ const (
 type Nodes struct {
 	Reports map[int32]finding.Report
 	Silent  []int32 // did not respond
-	Older   []int32 // run a release that makes no report
+	// Excluded means that the other nodes work without the one that has asked them. Its own view is then no evidence against
+	// them.
+	Excluded bool
 
 	StoreKinds map[string]finding.Kind // of the cluster's StoreProblems and StoreWarnings
 }
@@ -50,8 +52,14 @@ type Setup struct {
 // Assess lists the problems of a cluster, errors first. The result is not nil.
 func Assess(c *apitypes.Cluster, setup Setup, nodes Nodes) []apitypes.Problem {
 	l := list{}
-	l.addQuorum(c)
-	l.addBrokers(c, nodes)
+	if nodes.Excluded && (c.Controller < 0 || len(nodes.Silent) > 0) {
+		l.add("node_excluded", Error, notReady, "this node (%d) cannot reach the controller or other nodes, and the cluster works without it; "+
+			"ask another node for the state of the cluster", c.Node).Nodes = []int32{c.Node}
+	} else {
+		l.addQuorum(c)
+		l.addBrokers(c, nodes)
+	}
+	l.addLinks(nodes.Reports)
 	l.addPartitions(c)
 	l.addStores(c, nodes.StoreKinds)
 	l.addReports(nodes.Reports)
@@ -177,8 +185,23 @@ func (l *list) addBrokers(c *apitypes.Cluster, nodes Nodes) {
 	if len(nodes.Silent) > 0 {
 		l.add(NodesSilent, Error, notReady, "no response from %s, so this list may be incomplete", onNodes(nodes.Silent)).Nodes = nodes.Silent
 	}
-	if len(nodes.Older) > 0 {
-		l.add("older_release", Warning, "", "an earlier release runs on %s, and does not report a full disk or corrupt records", onNodes(nodes.Older)).Nodes = nodes.Older
+}
+
+// addLinks lists each broken link once, whichever of its ends has reported it. An end that is unwell explains it, which the
+// other end may be unable to hear.
+func (l *list) addLinks(reports map[int32]finding.Report) {
+	var links [][]int32
+	for id, report := range reports {
+		for _, peer := range report[finding.LinkBroken].Peers {
+			if _, unwell := reports[peer][finding.Unwell]; !unwell {
+				links = append(links, []int32{min(id, peer), max(id, peer)})
+			}
+		}
+	}
+	slices.SortFunc(links, slices.Compare)
+	for _, ends := range slices.CompactFunc(links, slices.Equal) {
+		l.add(string(finding.LinkBroken), Error, "ChronikLinkBroken", "the link between nodes %d and %d is broken, although another node reaches both",
+			ends[0], ends[1]).Nodes = ends
 	}
 }
 

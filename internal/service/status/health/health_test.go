@@ -28,6 +28,7 @@ func TestEveryAlertHasAProblem(t *testing.T) {
 	for _, k := range kinds {
 		report.Add(k.kind, "", "t", "g")
 	}
+	report[finding.LinkBroken] = finding.Finding{Peers: []int32{3}}
 	problems := Assess(&worst, Setup{}, Nodes{Reports: map[int32]finding.Report{1: report}, Silent: []int32{2}, StoreKinds: stores.Kinds})
 	for _, alert := range observe.Alerts {
 		matches := func(p apitypes.Problem) bool {
@@ -41,6 +42,28 @@ func TestEveryAlertHasAProblem(t *testing.T) {
 		if p.Runbook != "" && !slices.ContainsFunc(observe.Alerts, func(a observe.Alert) bool { return a.Name == p.Runbook }) {
 			t.Errorf("there is no runbook %s", p.Runbook)
 		}
+	}
+}
+
+func TestAnExcludedNodeBlamesNoOther(t *testing.T) {
+	cluster := apitypes.Cluster{Node: 3, Controller: -1, Votes: &apitypes.Votes{Up: []int32{3}, Away: []int32{1, 2}, Wanted: 3}}
+	problems := Assess(&cluster, Setup{}, Nodes{Silent: []int32{1, 2}, Excluded: true})
+	if len(problems) != 1 || !slices.Equal(problems[0].Nodes, []int32{3}) || strings.Contains(problems[0].Summary, "recover") {
+		t.Errorf("%+v", problems)
+	}
+}
+
+func TestALinkThatBothEndsReportIsOneProblem(t *testing.T) {
+	reports := map[int32]finding.Report{1: {finding.LinkBroken: {Peers: []int32{3}}}, 3: {finding.LinkBroken: {Peers: []int32{1}}}}
+	if problems := Assess(&apitypes.Cluster{}, Setup{}, Nodes{Reports: reports}); len(problems) != 1 || !slices.Equal(problems[0].Nodes, []int32{1, 3}) {
+		t.Errorf("%+v", problems)
+	}
+}
+
+func TestTheLinksOfAnUnwellNodeBlameNoOtherNode(t *testing.T) {
+	reports := map[int32]finding.Report{1: {finding.LinkBroken: {Peers: []int32{3}}}, 3: {finding.Unwell: {Detail: "it has run out of file descriptors"}}}
+	if problems := Assess(&apitypes.Cluster{}, Setup{}, Nodes{Reports: reports}); len(problems) != 1 || !slices.Equal(problems[0].Nodes, []int32{3}) {
+		t.Errorf("%+v", problems)
 	}
 }
 

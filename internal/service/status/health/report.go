@@ -10,6 +10,7 @@ var kinds = []struct {
 	summary           string // in which NODES, TOPICS and GROUPS stand for what is affected
 }{
 	{finding.OutOfTouch, Error, "ChronikNoController", "the controller is out of reach for NODES, whose view of the cluster may be outdated"},
+	{finding.Unwell, Error, notReady, "NODES cannot work"},
 	{finding.DirectoryFailed, Error, "ChronikDirectoryFailed", "a write or sync has failed on NODES"},
 	{finding.DiskFull, Error, "ChronikDiskFull", "the disk is full on NODES, so no records are accepted there"},
 	{finding.DiskFillsUp, Error, "ChronikDiskFillsUp", "the disk has less than 40 % free on NODES, and is filling up"},
@@ -25,9 +26,12 @@ var kinds = []struct {
 	{finding.Hanging, Warning, "", "a hanging transaction blocks read_committed consumers of TOPICS; see `chronik txn list`"},
 	{finding.SearchBehind, Warning, "ChronikSearchBehind", "the search index of TOPICS is more than 15 s behind on NODES"},
 	{finding.SearchIncomplete, Warning, "ChronikSearchBehind", "some searches of TOPICS are incomplete on NODES, because the index is being rebuilt, or lacks values that are too large or cannot be read"},
+	{finding.SearchNeedsUpgrade, Warning, "", "records of TOPICS in tiered storage have the index of an earlier release, and are not searched until you run `chronik cluster upgrade`"},
 	{finding.SavedSearchFails, Warning, "", "saved searches fail, so their alerts cannot fire; `chronik saved-search list` says why. One of them"},
 	{finding.NotificationsFail, Warning, "ChronikNotificationsFail", "notifications cannot be sent from NODES"},
 	{finding.ShortRetention, Warning, "", "topics that delete records which their lifecycle policy keeps (TOPICS)"},
+	{finding.LongRetention, Warning, "", "topics that keep records which their lifecycle policy or template deletes (TOPICS)"},
+	{finding.MissingPolicy, Warning, "", "topics whose lifecycle policy does not exist, so that it deletes nothing (TOPICS)"},
 	{finding.RecordsMissed, Warning, "ChronikGroupFallsBehind", "records of TOPICS were deleted before these groups read them: GROUPS"},
 	{finding.GroupBehind, Warning, "ChronikGroupFallsBehind", "groups that are more than a minute behind in TOPICS: GROUPS"},
 	{finding.DeadLettersOwed, Warning, deadLetters, "dead letters cannot be written for these share groups: GROUPS"},

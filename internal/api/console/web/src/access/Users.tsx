@@ -13,11 +13,10 @@ interface User {
   CredentialInfos: { Mechanism: number }[];
 }
 
-function Password({ user, taken = [] }: { user?: string; taken?: User[] }) {
+function Password({ user }: { user?: string }) {
   const save = async (values: Values, data: FormData) => {
     const name = user ?? values("user");
-    if (taken.some((one) => one.User === name)) throw new Error(`User ${name} exists already`);
-    await post("users", { user: name, password: values("password"), revoke: data.has("revoke") });
+    await post("users", { user: name, password: values("password"), change: !!user, revoke: data.has("revoke") });
     return user ? `Changed the password of ${name}` : `Created user ${name}`;
   };
   return (
@@ -97,7 +96,7 @@ export function Users() {
           <FilterInput label="Filter users" value={match} onInput={(match) => replaceParams({ match })} />
           <span class="grow" />
           {can.alter_access && (
-            <Button kind="primary" icon="plus" onClick={() => openDialog(<Password taken={users.data} />)}>
+            <Button kind="primary" icon="plus" onClick={() => openDialog(<Password />)}>
               Create user
             </Button>
           )}

@@ -23,6 +23,7 @@ export interface Hit {
 export interface Terms {
   buckets: { key: Scalar; key_as_string?: string; doc_count: number }[];
   sum_other_doc_count: number;
+  doc_count_error_upper_bound: number;
 }
 
 export interface Timeline {

@@ -13,6 +13,7 @@ export interface SessionInfo {
   security: string;
   isolated: boolean;
   can: ClusterPermissions;
+  message_fields?: string[];
 }
 
 export interface TopicList {

@@ -1,6 +1,7 @@
 import { fromBase64, isPrintable, toHex } from "../lib/bytes";
 import { clip, plural } from "../lib/format";
 import { flatten, stringify, textOf } from "../lib/json";
+import { useSession } from "../session";
 import { Badge, type Tone } from "../ui/basics";
 
 import { Ansi } from "./Ansi";
@@ -8,7 +9,6 @@ import type { FailedJob } from "./deadLetter";
 import { idOf, type Row } from "./row";
 
 export const levelFields = ["level", "severity", "severity_text", "log.level", "status"];
-const messageFields = ["message", "msg", "body"];
 
 /** The color of a log level or a status. */
 export function toneOf(value: string): Tone | undefined {
@@ -51,6 +51,7 @@ export function Summary({
   words: string[];
   without: string[];
 }) {
+  const { message_fields = [] } = useSession();
   const fields = flatten(source);
   const { value, value_base64 } = source;
   if (wrapped === "tombstone") return <Badge>{job ? "no copy" : "tombstone"}</Badge>;
@@ -73,7 +74,7 @@ export function Summary({
     return text;
   };
   const level = take(levelFields);
-  const message = take(messageFields);
+  const message = take(message_fields);
   return (
     <>
       {level && <span class={`badge level ${toneOf(level) ?? "plain"}`}>{clip(level, 20)}</span>}

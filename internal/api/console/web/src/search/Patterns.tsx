@@ -4,6 +4,7 @@ import { useResource } from "../lib/resource";
 import { hrefWith, setParams, useParams } from "../lib/router";
 import { Incomplete } from "../records/feed";
 import type { Row } from "../records/row";
+import { useSession } from "../session";
 import { Badge, Button, Loaded } from "../ui/basics";
 import { Sparkline } from "../ui/charts";
 import { Table } from "../ui/Table";
@@ -12,14 +13,12 @@ import { filtersOf, newPatterns, type Pattern, patternsOf } from "./grouping";
 import type { Snapshot } from "./snapshot";
 import { encodeFilter, patternSuffix } from "./state";
 
-/** The usual names of a message, the most specific first. value is a line of text. */
-const messageFields = ["message", "msg", "body", "log", "value"];
-
-/** The first of those fields that at least half as many rows have as any other. */
-function defaultField(rows: Row[]): string {
-  const counts = messageFields.map((name) => rows.filter((row) => fieldOf(row.source, name) !== undefined).length);
+/** The first of the message fields that at least half as many rows have as any other. value is a line of text. */
+function defaultField(rows: Row[], messageFields: string[]): string {
+  const names = [...messageFields, "value"];
+  const counts = names.map((name) => rows.filter((row) => fieldOf(row.source, name) !== undefined).length);
   const most = Math.max(...counts, 1);
-  return messageFields[counts.findIndex((n) => 2 * n >= most)] ?? "value";
+  return names[counts.findIndex((n) => 2 * n >= most)] ?? "value";
 }
 
 /** A link to the records of a pattern, which replaces any earlier filter for one. */
@@ -34,7 +33,8 @@ const Text = ({ pattern }: { pattern: string }) => (
 
 export function Patterns({ snapshot, rows, fields }: { snapshot: Snapshot; rows: Row[]; fields?: Fields }) {
   const params = useParams();
-  const field = params.get("of") ?? defaultField(rows);
+  const { message_fields = [] } = useSession();
+  const field = params.get("of") ?? defaultField(rows, message_fields);
   const hasStart = snapshot.start !== undefined;
   const onlyNew = hasStart && params.has("new");
   const { now, text, filters, start, end, timeField, history } = snapshot;

@@ -2,7 +2,7 @@
 import { useState } from "preact/hooks";
 import { call, get, post } from "../api/client";
 import { count, duration, plural, sentence, units } from "../lib/format";
-import { useResource } from "../lib/resource";
+import { reloadAll, useResource } from "../lib/resource";
 import { Button, Notice } from "../ui/basics";
 import { FormDialog, Input, Select } from "../ui/Dialog";
 import { rangeLabel } from "./controls";
@@ -122,7 +122,11 @@ export function SaveDialog({ title, initial, edits }: Props) {
     onInput: (event: { currentTarget: HTMLInputElement }) => set(field)(event.currentTarget.value),
   });
   const save = async () => {
-    await call("PUT", pathOf(name), { body: definition });
+    const onlyNew = edits || replaced ? "" : "?create=true";
+    await call("PUT", pathOf(name) + onlyNew, { body: definition }).catch((error) => {
+      reloadAll(); // if the name has been taken meanwhile, the dialog then shows what it would replace
+      throw error;
+    });
     return `${replaced ? "Replaced" : "Saved"} the search ${name}`;
   };
   const { from = "", to = "" } = initial;

@@ -62,6 +62,7 @@ function Values({
       })}
       {terms.buckets.length === 0 && <li class="others">No values</li>}
       {terms.sum_other_doc_count > 0 && <li class="others">{compact(terms.sum_other_doc_count)} with other values</li>}
+      {terms.doc_count_error_upper_bound !== 0 && <li class="others">Approximate: too many values to rank them all</li>}
     </ul>
   );
 }

@@ -1,0 +1,67 @@
+package broker
+
+import (
+	"math/rand/v2"
+	"testing"
+	"time"
+
+	"github.com/chronik-stream/chronik/internal/base/vfs"
+	"github.com/chronik-stream/chronik/internal/testkit/testutil"
+)
+
+// TestASlowDiskIsNotUnwell checks that no call, however long, makes a node unwell while a sync completes every two seconds. One
+// check may find a commit of any age, as after a pause of the process.
+func TestASlowDiskIsNotUnwell(t *testing.T) {
+	rng := rand.New(rand.NewPCG(testutil.Seed(t), 0))
+	var h diskHealth
+	for range 1000 {
+		checks := rng.IntN(hungChecks)
+		for i := range checks {
+			s := diskSample{Activity: vfs.Activity{Blocked: true, Wrote: rng.IntN(2) == 0}, committing: time.Hour + time.Duration(i)*diskCheck}
+			if reason := h.observe(s).Unwell; reason != "" {
+				t.Fatalf("after %d checks without a sync: %s", i+1, reason)
+			}
+		}
+		if reason := h.observe(diskSample{Activity: vfs.Activity{Blocked: true, Synced: true}}).Unwell; reason != "" {
+			t.Fatalf("with a sync: %s", reason)
+		}
+	}
+}
+
+func TestDiskHealthNoticesEachSymptomInTime(t *testing.T) {
+	for name, c := range map[string]struct {
+		sample diskSample
+		commit bool
+		after  time.Duration
+	}{
+		"a call hangs":                             {diskSample{Activity: vfs.Activity{Blocked: true}}, false, 2500 * time.Millisecond},
+		"syncs hang, and writes reach the cache":   {diskSample{Activity: vfs.Activity{Blocked: true, Wrote: true}}, true, 2500 * time.Millisecond},
+		"the metadata log hangs":                   {diskSample{}, true, 2500 * time.Millisecond},
+		"one file hangs, and others can be synced": {diskSample{Activity: vfs.Activity{Blocked: true, Synced: true}}, true, 8 * time.Second},
+		"the process has no more file descriptors": {diskSample{noDescriptors: true}, false, 2 * time.Second},
+	} {
+		var h diskHealth
+		for age := diskCheck; age <= c.after; age += diskCheck {
+			if c.commit {
+				c.sample.committing = age
+			}
+			if reason := h.observe(c.sample).Unwell; (reason != "") != (age == c.after) {
+				t.Errorf("%s: after %v: %q", name, age, reason)
+			}
+		}
+		if reason := h.observe(diskSample{}).Unwell; reason != "" {
+			t.Errorf("%s: after the end: %s", name, reason)
+		}
+	}
+}
+
+// A disk that blocks now and then explains late pings for as long as those are remembered, and no longer.
+func TestABlockedCallIsRemembered(t *testing.T) {
+	var h diskHealth
+	h.observe(diskSample{Activity: vfs.Activity{Blocked: true, Synced: true}, waits: true})
+	for age := diskCheck; age < time.Minute; age += diskCheck {
+		if waits := h.observe(diskSample{}).DiskWaits; waits != (age < 12*time.Second) {
+			t.Errorf("after %v: %t", age, waits)
+		}
+	}
+}
