@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/chronik-stream/chronik/cluster"
+	"github.com/chronik-stream/chronik/internal/base/deadline"
 	"github.com/chronik-stream/chronik/internal/base/vfs"
 )
 
@@ -20,7 +21,8 @@ import (
 // healthy disk. The disk hangs if a call is blocked and nothing else completes either. While a call is blocked, the node syncs a
 // small file, so that there is something to complete.
 //
-// The limits count checks and not time, so a pause of the whole process does not reach them.
+// The limits count checks and not time, so one pause of the whole process does not reach them. Each check also looks for such a
+// pause, because a process that barely runs delays every request without missing a session.
 const (
 	diskCheck = 500 * time.Millisecond
 	// hungChecks is how long a disk may make no progress: 2.5 to 3 s, which is well above a slow sync of one second.
@@ -29,6 +31,8 @@ const (
 	commitChecks = 16
 	// descriptorChecks is how long the process may be unable to open a file, and so to accept a connection: 2 s.
 	descriptorChecks = 4
+	// pausedChecks in a row must each meet a pause of the process: 2 s or more.
+	pausedChecks = 4
 	// slowWrite is the age from which a write of the metadata log counts as slow, and slowWriteChecks is how long it is remembered.
 	slowWrite       = 100 * time.Millisecond
 	slowWriteChecks = 10
@@ -42,14 +46,14 @@ type diskSample struct {
 	committing    time.Duration // age of the group commit or the write of the metadata log in progress
 	metadata      time.Duration // age of the latter alone
 	noDescriptors bool
-	waits         bool // a call is slow, although the process runs
+	paused        bool // the process did not run for a moment, which makes every call look slow
 }
 
 // diskHealth counts for how many checks in a row each symptom has lasted.
 type diskHealth struct {
-	hung, committing, noDescriptors int
-	slowWrites                      uint // a bit for each recent check
-	waits                           int  // checks until the last blocked call is forgotten
+	hung, committing, noDescriptors, paused int
+	slowWrites                              uint // a bit for each recent check
+	waits                                   int  // checks until the last blocked call is forgotten
 }
 
 func (h *diskHealth) observe(s diskSample) cluster.Condition {
@@ -64,21 +68,25 @@ func (h *diskHealth) observe(s diskSample) cluster.Condition {
 	progress := s.Synced || s.Wrote && h.committing == 0
 	h.hung = count(h.hung, (s.Blocked || h.committing > 0) && !progress)
 	h.noDescriptors = count(h.noDescriptors, s.noDescriptors)
+	h.paused = count(h.paused, s.paused)
 	h.slowWrites = h.slowWrites << 1 & (1<<slowWriteChecks - 1)
 	if s.metadata >= slowWrite {
 		h.slowWrites |= 1
 	}
 	h.waits = max(h.waits-1, 0)
-	if s.waits {
+	if (s.Blocked || s.metadata >= slowWrite) && !s.paused {
 		h.waits = waitChecks
 	}
 	switch {
+	case h.paused >= pausedChecks:
+		return cluster.Condition{Unwell: "its process is paused again and again"}
 	case h.hung >= hungChecks || h.committing >= commitChecks:
 		return cluster.Condition{Unwell: "its data directory does not respond"}
 	case h.noDescriptors >= descriptorChecks:
 		return cluster.Condition{Unwell: "it has run out of file descriptors"}
 	}
-	return cluster.Condition{Slow: h.hung > hungChecks/2 || h.noDescriptors > 0, SlowWrites: bits.OnesCount(h.slowWrites), DiskWaits: h.waits > 0}
+	slow := h.hung > hungChecks/2 || h.noDescriptors > 0 || h.paused > 0
+	return cluster.Condition{Slow: slow, SlowWrites: bits.OnesCount(h.slowWrites), DiskWaits: h.waits > 0}
 }
 
 // watchDisk reports the state of the data directory to the cluster until ctx ends. It does no I/O, which might hang.
@@ -103,9 +111,10 @@ func (b *Broker) watchDisk(ctx context.Context) error {
 			return nil
 		case <-tick.C:
 		}
-		writing, activity := b.meta.Writing(), b.disk.Poll()
-		waits := (activity.Blocked || writing >= slowWrite) && runsWithoutPause()
-		condition := health.observe(diskSample{activity, max(b.logs.Syncing(), writing), writing, noDescriptors.Load(), waits})
+		writing := b.meta.Writing()
+		sample := diskSample{Activity: b.disk.Poll(), committing: max(b.logs.Syncing(), writing), metadata: writing}
+		sample.paused, sample.noDescriptors = meetsPause(ctx), noDescriptors.Load()
+		condition := health.observe(sample)
 		if b.logs.Failed() != nil {
 			condition = cluster.Condition{Unwell: "its data directory has failed", Failed: true}
 		}
@@ -117,12 +126,11 @@ func (b *Broker) watchDisk(ctx context.Context) error {
 	}
 }
 
-// runsWithoutPause watches the process for a moment. If it barely gets to run, every call looks slow, however quick the disk is.
-func runsWithoutPause() bool {
+// meetsPause watches the process for a moment, and reports whether it stood still for much longer.
+func meetsPause(ctx context.Context) bool {
 	const moment = 100 * time.Millisecond
 	began := time.Now()
-	time.Sleep(moment)
-	return time.Since(began) < 2*moment
+	return deadline.Sleep(ctx, moment) == nil && time.Since(began) >= 3*moment
 }
 
 // probeDisk opens a file, and with sync also writes one durably. It stops the node if the data directory has been replaced.

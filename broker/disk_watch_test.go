@@ -38,6 +38,7 @@ func TestDiskHealthNoticesEachSymptomInTime(t *testing.T) {
 		"syncs hang, and writes reach the cache":   {diskSample{Activity: vfs.Activity{Blocked: true, Wrote: true}}, true, 2500 * time.Millisecond},
 		"the metadata log hangs":                   {diskSample{}, true, 2500 * time.Millisecond},
 		"one file hangs, and others can be synced": {diskSample{Activity: vfs.Activity{Blocked: true, Synced: true}}, true, 8 * time.Second},
+		"the process barely runs":                  {diskSample{paused: true}, false, 2 * time.Second},
 		"the process has no more file descriptors": {diskSample{noDescriptors: true}, false, 2 * time.Second},
 	} {
 		var h diskHealth
@@ -58,10 +59,24 @@ func TestDiskHealthNoticesEachSymptomInTime(t *testing.T) {
 // A disk that blocks now and then explains late pings for as long as those are remembered, and no longer.
 func TestABlockedCallIsRemembered(t *testing.T) {
 	var h diskHealth
-	h.observe(diskSample{Activity: vfs.Activity{Blocked: true, Synced: true}, waits: true})
+	h.observe(diskSample{Activity: vfs.Activity{Blocked: true, Synced: true}})
 	for age := diskCheck; age < time.Minute; age += diskCheck {
 		if waits := h.observe(diskSample{}).DiskWaits; waits != (age < 12*time.Second) {
 			t.Errorf("after %v: %t", age, waits)
+		}
+	}
+}
+
+// Whatever its disk did before, a process that keeps pausing says so after the same number of checks, and no earlier.
+func TestPausesCountAfterAnyHistory(t *testing.T) {
+	rng := rand.New(rand.NewPCG(testutil.Seed(t), 0))
+	var h diskHealth
+	for range 1000 {
+		for i := range 1 + rng.IntN(2*pausedChecks) {
+			s := diskSample{Activity: vfs.Activity{Blocked: rng.IntN(2) == 0, Synced: true}, metadata: time.Duration(rng.IntN(2)) * slowWrite, paused: i > 0}
+			if c := h.observe(s); (c.Unwell != "") != (i >= pausedChecks) || c.Unwell == "" && c.Slow != s.paused {
+				t.Fatalf("after %d pauses: %+v", i, c)
+			}
 		}
 	}
 }
