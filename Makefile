@@ -122,6 +122,7 @@ ifdef PACKAGES
 else
 	$(SUITE) -timeout 0 -run '^Test(Transaction|ExactlyOnce|Migration|MatrixIn|MatrixWhile|ClientsAfterADisaster)' ./integration
 	$(SUITE) -timeout 0 -parallel 4 ./integration/mirror ./integration/queues ./integration/schemas ./integration/rolling ./wire/serde
+	$(SUITE) -timeout 0 -run Budget$$ ./integration/search
 	$(TEST) -count=1 -timeout 0 -run Agree ./index/segment ./index/exec ./index/pattern
 	CHRONIK_VIRTUAL_SEEDS=100 $(TEST) -count=1 -timeout 0 -run '^TestVirtualRandom$$' ./broker
 	$(GO) run ./bench/mirror --pairs 1 --records 6000
@@ -156,6 +157,7 @@ mutants: # Let the simulators and the laws of search catch every seeded bug
 		CHRONIK_MUTANT="$${m%:*}" $(GO) test -vet=off -tags mutant -count=1 ./index/exec -run "^TestLaw.*$${m#*:}" \
 			-rapid.seed=1 -rapid.nofailfile -rapid.shrinktime=1ms | grep '^--- FAIL' || { echo "not caught: $$m"; exit 1; }; \
 	done
+	CHRONIK_SEED=1 CHRONIK_MUTANT=dropped-terms-forgotten $(GO) test -vet=off -tags mutant -count=1 ./index -run Layout$$ | grep '^--- FAIL'
 
 # The tests that compare the search engine with a model, a plain form or a law.
 COMPARING := Agree|NoResult|NoMatch|DoNotDepend|AsAScan|Once$$|Exactly$$|^Test(Law|Packed|Encoding|FirstHits|SortNumbers)

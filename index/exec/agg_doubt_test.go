@@ -73,7 +73,7 @@ func TestDroppedTermsAgreeWithAllTerms(t *testing.T) {
 			}
 			all := func(l *Limits) { l.AllTerms = true }
 			want := aggsOf(t, s, search(s, plainTuning(), all))
-			first := search(s, randomTuning(rng), func(l *Limits) { l.TermBytes = pick[int64](rng, 1, 30, 100) * bucketCost })
+			first := search(s, randomTuning(rng), func(l *Limits) { l.TermBytes = pick[int64](rng, 0, 1, 30, 100) * bucketCost })
 			dropped, doubt := first.aggs[0].other > 0, first.Doubt(s)
 			got := aggsOf(t, s, first)
 			if doubt == nil {

@@ -116,7 +116,15 @@ func (c *termCounter) addCounts(s *state, each termCounts) (err error) {
 	byCount, selective := byCountDescending(c.agg), c.plan.filter.set() || c.plan.candidates != nil
 	ascending := len(c.agg.Order) > 1 && c.agg.Order[1].Path[0] == "_key" && !c.agg.Order[1].Desc // in the order of the dictionary
 	seen, counted, least := 0, 0, int64(0)
-	if byCount && keep < allTerms && snapshot.Segments() == 1 {
+	if snapshot.Segments() > 1 {
+		joined := joinedTerms{run: c.run}
+		defer joined.release()
+		if err := each(true, joined.add); err != nil {
+			return err
+		}
+		each = joined.each
+	}
+	if byCount && keep < allTerms {
 		keep, least, err = c.threshold(each)
 		if err != nil {
 			return err
@@ -161,13 +169,7 @@ func (c *termCounter) addCounts(s *state, each termCounts) (err error) {
 			}
 		}
 		s.buckets[key] = &bucket{docs: int64(docs)}
-		switch {
-		case snapshot.Segments() > 1: // another segment may add to any term
-			*c.left--
-			if *c.left < 0 {
-				return tooManyBuckets(c.limits)
-			}
-		case len(s.buckets) > 2*keep+c.run.tuning.spareBuckets:
+		if len(s.buckets) > 2*keep+c.run.tuning.spareBuckets {
 			s.truncate(named, c.agg, keep)
 			if byCount {
 				least = max(least, s.missed)
@@ -184,6 +186,7 @@ func (c *termCounter) addCounts(s *state, each termCounts) (err error) {
 // the dictionary twice costs less than making buckets that are dropped.
 func (c *termCounter) threshold(each termCounts) (keep int, least int64, err error) {
 	var terms [256]int // by their count; the last has all greater ones
+	var greater []uint32
 	var typed []byte
 	field, seen, taken := c.plan.field, 0, 0
 	err = each(c.plan.filter.set(), func(term []byte, docs uint64) error {
@@ -198,9 +201,22 @@ func (c *termCounter) threshold(each termCounts) (keep int, least int64, err err
 			}
 		}
 		terms[min(docs, uint64(len(terms)-1))]++
+		if docs >= uint64(len(terms)-1) {
+			greater = append(greater, uint32(docs))
+		}
 		taken++
 		return nil
 	})
+	countAt := func(rank int) int64 {
+		if rank <= len(greater) {
+			return largest(greater, rank)
+		}
+		count := len(terms) - 1
+		for ; rank > terms[count]; count-- {
+			rank -= terms[count]
+		}
+		return int64(count)
+	}
 	room := c.limits.termRoom()
 	keep = keptTerms(c.agg, room)
 	if taken > room {
@@ -213,6 +229,13 @@ func (c *termCounter) threshold(each termCounts) (keep int, least int64, err err
 	}
 	if least > 0 && above >= keptTerms(c.agg, keep/trimFactor) && taken > room {
 		least++ // some terms with that count would be dropped, which sets the same error bound as dropping all
+	}
+	scanned := uint64(0) // the dictionary has the counts
+	if c.counts != nil {
+		scanned = c.run.query.cost()
+	}
+	if c.run.mayNeglect(c.agg, uint64(taken), scanned) {
+		least = max(least, c.run.negligible(c.agg, countAt))
 	}
 	return keep, least, err
 }

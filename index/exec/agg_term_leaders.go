@@ -1,7 +1,6 @@
 package exec
 
 import (
-	"cmp"
 	"slices"
 
 	"github.com/chronik-stream/chronik/index/dsl"
@@ -31,10 +30,7 @@ type termRanking struct {
 
 // newTermRanking returns nil unless two passes would save work for a collector.
 func (r *run) newTermRanking(of collector) (*termRanking, error) {
-	c, _ := of.(*bucketCollector)
-	if counter, is := of.(*termCounter); is && r.snapshot.Segments() > 1 { // in one segment it ranks the terms itself
-		c = counter.bucketCollector
-	}
+	c, _ := of.(*bucketCollector) // a termCounter ranks its terms itself
 	if c == nil || !r.allowsLaterPass() || r.limits.AllTerms {
 		return nil, nil
 	}
@@ -44,7 +40,8 @@ func (r *run) newTermRanking(of collector) (*termRanking, error) {
 		return nil, nil
 	}
 	k := &termRanking{run: r, buckets: c, agg: a, values: c.values[0].indexed}
-	if k.values.Many() || min(k.values.Ordinals(), r.query.cost()) <= uint64(max(r.tuning.rankedTerms, keptTerms(a, 0))) {
+	terms := min(k.values.Ordinals(), r.query.cost())
+	if k.values.Many() || terms <= uint64(max(r.tuning.rankedTerms, keptTerms(a, 0))) && !r.mayNeglect(a, terms, r.query.cost()) {
 		return nil, nil
 	}
 	if able, err := r.oneKeyPerTerm(p.field); !able {
@@ -125,14 +122,16 @@ func (k *termRanking) join() (err error) {
 // those that tie with the last leader, because further orders decide among them.
 func (k *termRanking) dropLosers(s *state) {
 	counts := slices.DeleteFunc(slices.Clone(k.counts), func(docs uint32) bool { return docs == 0 })
-	room := k.run.limits.termRoom()
-	keep := keptTerms(k.agg, room/trimFactor)
-	if len(counts) <= max(keep, room) {
-		return
+	r, least := k.run, int64(0)
+	room := r.limits.termRoom()
+	if keep := keptTerms(k.agg, room/trimFactor); len(counts) > max(keep, room) {
+		least = largest(counts, keep)
 	}
-	partitionAt(counts, keep-1, func(a, b uint32) int { return cmp.Compare(b, a) })
+	if r.mayNeglect(k.agg, uint64(len(counts)), r.query.cost()) {
+		least = max(least, r.negligible(k.agg, func(rank int) int64 { return largest(counts, rank) }))
+	}
 	for ordinal, docs := range k.counts {
-		if docs < counts[keep-1] {
+		if int64(docs) < least {
 			s.other, s.missed = s.other+int64(docs), max(s.missed, int64(docs))
 			k.counts[ordinal] = 0
 		}

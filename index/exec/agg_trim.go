@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/chronik-stream/chronik/index/dsl"
+	"github.com/chronik-stream/chronik/internal/base/mutant"
 )
 
 // Most searches want the few most frequent of many terms. So a chunk and a node drop the last buckets of a terms aggregation once
@@ -44,6 +45,24 @@ func keptTerms(a dsl.TermsAgg, room int) int {
 		return allTerms
 	}
 	return max(room, a.Size+a.Size/2+10)
+}
+
+// mayNeglect reports whether a chunk with so many terms should drop the rare ones although it has room for them. That can cause a
+// second search, so their buckets must cost more than the scanned documents.
+func (r *run) mayNeglect(a dsl.TermsAgg, terms, scanned uint64) bool {
+	return a.MinDocCount <= 1 && terms >= r.tuning.countedTerms && terms > uint64(keptTerms(a, 0)) && terms*r.tuning.docsPerBucket >= scanned
+}
+
+// negligible returns the count below which a term is so rare that dropping it leaves the first terms proven, if the other chunks have
+// similar ones. countAt returns the count of the term with a rank, which starts at 1.
+func (r *run) negligible(a dsl.TermsAgg, countAt func(rank int) int64) int64 {
+	return min(countAt(a.Size)/r.tuning.negligibleRatio, countAt(keptTerms(a, 0)))
+}
+
+// largest returns the count with a rank, which starts at 1. It reorders counts.
+func largest(counts []uint32, rank int) int64 {
+	partitionAt(counts, rank-1, func(a, b uint32) int { return cmp.Compare(b, a) })
+	return int64(counts[rank-1])
 }
 
 // Trim drops the buckets that p need not keep, and fails if too many are left. After an error p is still a valid result.
@@ -132,6 +151,7 @@ func (s *state) truncate(named dsl.NamedAgg, a dsl.TermsAgg, keep int) {
 		s.buckets[e.key] = e.bucket
 	}
 	switch {
+	case mutant.On(mutant.DroppedTermsForgotten):
 	case byCountDescending(a):
 		s.missed = max(s.missed, most)
 	case a.Order[0].Path[0] != "_key":

@@ -41,6 +41,8 @@ type tuning struct {
 	spareBuckets     int    // may accumulate before the last ones are dropped
 	countedTerms     uint64 // from which terms are counted by ordinal
 	rankedTerms      int    // above which a terms aggregation takes two passes
+	docsPerBucket    uint64 // documents that are counted in the time that making, merging and sending a bucket takes
+	negligibleRatio  int64  // of the last wanted term's count to that of a negligible one; above 0
 	termGrowth       int    // the factor by which the terms of a composite page grow while it is not full; above 1
 	maxClassSpans    int    // bounds the cost of inserting one; times follow the log, so those that are dropped rarely return
 	docsPerClassSpan int    // documents that get their keys in the time that finding a span takes; above 0
@@ -75,7 +77,7 @@ func defaultTuning() tuning {
 		fewMatches: 1024, rangeGrowth: 16, matchesPerHit: 4, waitingPerHit: 16, spareGroups: 64, shareEvery: 256,
 		maxPivotLists: 32, ordinalsPerWalk: 16 << 10, denseReads: 4,
 		byOrdinal: 0.5, byBlock: 2, byCounter: 16, freeOrdinals: 64,
-		spareBuckets: 1000, countedTerms: 1000, rankedTerms: defaultTerms, termGrowth: 8,
+		spareBuckets: 1000, countedTerms: 1000, rankedTerms: defaultTerms, docsPerBucket: 64, negligibleRatio: 8, termGrowth: 8,
 		maxClassSpans: 4096, docsPerClassSpan: 32, freeClassSpans: 16, maxClassCells: 1 << 20,
 	}
 }

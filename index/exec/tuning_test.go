@@ -66,6 +66,8 @@ func randomTuning(rng *rand.Rand) tuning {
 		spareBuckets:     pick(rng, d.spareBuckets, 0, 3),
 		countedTerms:     pick(rng, d.countedTerms, 0, never),
 		rankedTerms:      pick(rng, d.rankedTerms, 0),
+		docsPerBucket:    pick(rng, d.docsPerBucket, 0, never),
+		negligibleRatio:  pick(rng, d.negligibleRatio, 1, 2),
 		termGrowth:       pick(rng, d.termGrowth, 2),
 		maxClassSpans:    pick(rng, d.maxClassSpans, 1, 3),
 		docsPerClassSpan: pick(rng, d.docsPerClassSpan, 1, never),

@@ -11,3 +11,6 @@ const (
 	LineHasNoField       Bug = "line-has-no-field"       // 7
 	TypeUnchecked        Bug = "type-unchecked"          // 8
 )
+
+// DroppedTermsForgotten makes an answer depend on the layout: a part drops terms without noting a bound for their counts.
+const DroppedTermsForgotten Bug = "dropped-terms-forgotten"
