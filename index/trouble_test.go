@@ -421,3 +421,31 @@ func TestTopicsWhileMetadataChange(t *testing.T) {
 		t.Errorf("%v, %v: a search of no topic claims to be whole", topics, err)
 	}
 }
+
+// An index that has skipped records does not pass their absence off as the usual lag: not while it is stopped, and not after it has
+// resumed or reopened.
+func TestSkippedRecordsAreNeverLeftOut(t *testing.T) {
+	w := newWorld(t, 1)
+	n, logs := w.nodes[1], w.topic("logs", "level:keyword,msg:text,n:long", []int32{1})
+	stored := 0
+	for _, resume := range []func(){func() { n.keep(logs, 0) }, n.restart} {
+		w.indexed()
+		n.keepActive(logs, 0, false)
+		for range 20 {
+			w.append(logs, 0, slices.Repeat([]mapping.Record{{Timestamp: time.Now().UnixMilli(), Value: []byte("{}")}}, 1000)...)
+			stored += 1000
+		}
+		complete := func() bool {
+			a := n.search(`{"size":0,"track_total_hits":true}`)
+			if !a.Partial() && a.Total != int64(stored) {
+				t.Fatalf("%d of %d records", a.Total, stored)
+			}
+			return !a.Partial()
+		}
+		if complete() {
+			t.Error("the stopped index has all records")
+		}
+		resume()
+		testutil.Eventually(t, time.Minute, "a search is complete", complete)
+	}
+}

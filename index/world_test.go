@@ -101,6 +101,11 @@ func (n *node) start() {
 	}
 }
 
+func (n *node) restart() {
+	n.stop()
+	n.start()
+}
+
 // wipe stops a node, removes its indexes and starts it again.
 func (n *node) wipe() {
 	n.stop()

@@ -42,21 +42,22 @@ type chunk struct {
 	verified atomic.Bool // set under gate: its segments have been verified since it was sealed or the node started
 
 	// The fields below are guarded by Set.mu.
-	dir      string
-	end      int64
-	state    state
-	files    map[string]fileSum // the files of a sealed chunk; nil for any other
-	handle   *handle            // nil while closed
-	old      *chunk             // a sealed chunk of the same range that serves searches until this one is sealed
-	kept     *extent            // of the chunk that had this range before; nil if there was none. It is immutable
-	refs     int                // of views and of work that reads the files
-	dropped  bool               // no longer in the list
-	removed  bool               // its directory is deleted with the last reference
-	sealing  context.CancelFunc // ends the merge in progress; nil if there is none
-	stale    bool               // to be rebuilt, although its results are correct
-	usedAt   time.Time          // when it was last read or written
-	retained int64              // bytes that builder keeps
-	seen     *decoded           // of the last view, if the chunk is being built
+	dir       string
+	end       int64
+	state     state
+	files     map[string]fileSum // the files of a sealed chunk; nil for any other
+	handle    *handle            // nil while closed
+	old       *chunk             // a sealed chunk of the same range that serves searches until this one is sealed
+	kept      *extent            // of the chunk that had this range before; nil if there was none. It is immutable
+	refs      int                // of views and of work that reads the files
+	dropped   bool               // no longer in the list
+	removed   bool               // its directory is deleted with the last reference
+	sealing   context.CancelFunc // ends the merge in progress; nil if there is none
+	stale     bool               // to be rebuilt, although its results are correct
+	usedAt    time.Time          // when it was last read or written
+	writtenAt time.Time          // when it was last opened or used for writing
+	retained  int64              // bytes that builder keeps
+	seen      *decoded           // of the last view, if the chunk is being built
 
 	viewed weak.Pointer[mapping.Mapping] // see mappingLocked
 	sameAs *mapping.Mapping              // see servedByLocked
@@ -147,6 +148,7 @@ func (c *chunk) writable(ctx context.Context) (*handle, error) {
 	s := c.set
 	s.mu.Lock()
 	h, dir := c.handle, filepath.Join(c.dir, indexName)
+	c.writtenAt = s.opt.Now()
 	s.mu.Unlock()
 	if h != nil && !h.readOnly {
 		c.touch(h)

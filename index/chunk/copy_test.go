@@ -24,7 +24,7 @@ func denseLog() *modelLog { return &modelLog{end: 350, border: 100, dense: true}
 
 func offerOf(t testing.TB, s *Set, offset int64) *Offer {
 	t.Helper()
-	data, err := s.Offer(offset)
+	data, err := s.Offer(t.Context(), offset)
 	if err != nil || data == nil {
 		t.Fatalf("no offer for %d: %v", offset, err)
 	}
@@ -245,4 +245,16 @@ func BenchmarkCopy(b *testing.B) {
 	}
 	b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N*records), "ns/record")
 	b.ReportMetric(float64(offer.Bytes)/records, "B/record")
+}
+
+// A replica that has a tenth of the last chunk does not end it.
+func TestOnlyANewReplicaEndsTheLastChunk(t *testing.T) {
+	l := &modelLog{end: 90, border: 1000, dense: true}
+	s := sealedRow(t, l)
+	if offer, err := s.Offer(t.Context(), 9); offer != nil || err != nil {
+		t.Fatalf("offered %s: %v", offer, err)
+	}
+	if o := offerOf(t, s, 8); o.Base != 0 || o.End != 90 {
+		t.Errorf("offered %+v", o)
+	}
 }

@@ -22,7 +22,7 @@
 // After Open, DeleteBefore the log's start; TruncateTo the log's end, or to where its leader epochs part from
 // Checkpoint. Then, again and again: take the first range of Pending, or Next; read the log there; Index. After
 // an error wait, and ask Pending and Next again. Beside it Seal while there is something Unsealed, Scrub,
-// CloseIdle, and Rebuild the first range of Stale when there is time for it. What another replica has sealed can be copied instead of
+// CloseIdle, and Rebuild the first range of Stale when there is time for it. Another replica's chunks can be copied instead of
 // indexed: Offer and Read there, ParseOffer and Copy here.
 //
 // # On disk

@@ -136,3 +136,20 @@ func TestMergesAndCopiesWaitForDiskSpace(t *testing.T) {
 	sealAll(t, s)
 	l.check(t, s)
 }
+
+func TestSearchesDoNotKeepALargeChunkOpenForWriting(t *testing.T) {
+	var elapsed atomic.Int64
+	o, began := testOptions(t, t.TempDir()), time.Now()
+	o.RollDocs, o.RollBytes, o.MaxDocs = 4*largeDocs, 1<<30, 4*largeDocs
+	o.Now = func() time.Time { return began.Add(time.Duration(elapsed.Load())) }
+	s, l := open(t, o), &modelLog{end: 3 * largeDocs / 2}
+	defer closeSet(t, s)
+	l.catchUp(t, s)
+	for _, want := range []bool{false, true, false} { // in the end it is open for the searches
+		elapsed.Add(int64(parkAfter / 2))
+		l.check(t, s)
+		if closed := s.CloseIdle(o.Now()); closed != want {
+			t.Errorf("after %v: closed %t", time.Duration(elapsed.Load()), closed)
+		}
+	}
+}

@@ -290,7 +290,7 @@ func TestChangedMappingRebuildsOnlyChunksWithTheField(t *testing.T) {
 	o.Config = configOf(after)
 	s = open(t, o)
 	check(after, 2, 1)
-	if offer, err := s.Offer(0); err != nil || !bytes.Contains(offer, []byte("added")) {
+	if offer, err := s.Offer(t.Context(), 0); err != nil || !bytes.Contains(offer, []byte("added")) {
 		t.Errorf("another replica is offered %s, %v", offer, err)
 	}
 }

@@ -23,11 +23,13 @@ func (s *Set) CloseIdle(now time.Time) (found bool) {
 		if c.handle == nil || c.sealedLocked() {
 			continue
 		}
-		limit := parkAfter
+		since, limit := c.usedAt, parkAfter
 		if c.handle.readOnly && c.state.Docs >= largeDocs {
 			limit = parkLargeAfter
+		} else if c.state.Docs >= largeDocs { // searches must not keep it from being merged
+			since = c.writtenAt
 		}
-		if now.Sub(c.usedAt) >= limit {
+		if now.Sub(since) >= limit {
 			idle = append(idle, c)
 		}
 	}

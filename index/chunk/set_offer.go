@@ -1,6 +1,7 @@
 package chunk
 
 import (
+	"context"
 	"os"
 	"path/filepath"
 )
@@ -19,7 +20,13 @@ type Piece struct {
 }
 
 // Offer describes the sealed chunk that holds offset, for ParseOffer on another node. It is nil if there is none.
-func (s *Set) Offer(offset int64) ([]byte, error) {
+//
+// Most partitions never fill a chunk, so Offer first ends and seals the last one if that is worth copying. That takes seconds.
+func (s *Set) Offer(ctx context.Context, offset int64) ([]byte, error) {
+	// After a failure there is nothing to offer. The owner's next Index or Seal meets it again, and reports it.
+	if ended, _ := s.endLast(ctx, func(c *chunk) bool { return c.worthCopying(offset) }); ended {
+		_ = s.Seal(ctx)
+	}
 	s.mu.Lock()
 	var m *manifest
 	for _, c := range s.row {
@@ -32,6 +39,19 @@ func (s *Set) Offer(offset int64) ([]byte, error) {
 		return nil, nil
 	}
 	return m.marshal()
+}
+
+// worthCopying reports whether the last chunk should end for a replica whose index ends at offset. The chunk must be large enough to
+// end with a log segment, and the replica must lack nine tenths of it. So one that merely lags does not cause many small chunks.
+func (c *chunk) worthCopying(offset int64) bool {
+	if !c.full(true) {
+		return false
+	}
+	c.set.mu.Lock()
+	defer c.set.mu.Unlock()
+	from := max(c.base, c.state.Low)
+	whole := c.state.Docs == c.state.Next-from // see Incomplete
+	return c.end == openEnd && !c.dropped && whole && c.base <= offset && offset-from < c.state.Docs/10
 }
 
 // Read reads a piece, and holds a reference to the chunk meanwhile. If the chunk was dropped or modified since the last

@@ -81,6 +81,7 @@ func (s *Set) scan() (found []*chunk, start int64, err error) {
 		switch {
 		case strings.HasPrefix(e.Name(), removedPrefix), strings.HasPrefix(e.Name(), copiedPrefix):
 			err = os.RemoveAll(dir)
+		case !ok && !e.IsDir(): // a file of the owner
 		case !ok:
 			s.opt.Logger.Warn("not a chunk of the index, left alone", "path", dir)
 		case !quarantined:

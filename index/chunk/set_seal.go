@@ -18,7 +18,8 @@ func (s *Set) Seal(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(s.life, cancel)()
-	errs := s.retire(ctx)
+	// Index ends a chunk with an old mapping too, but the next batch may be a long way off, and the rebuild would wait for it.
+	_, errs := s.endLast(ctx, (*chunk).retired)
 	for _, c := range s.chunks(false) {
 		if ctx.Err() != nil {
 			return errors.Join(errs, ctx.Err())
@@ -40,27 +41,27 @@ func (s *Set) Unsealed() (n int) {
 	return n
 }
 
-// retire ends the active chunk if its mapping is no longer the topic's. Index does the same, but the next batch may be
-// a long way off, and the chunk could not be rebuilt until then.
-func (s *Set) retire(ctx context.Context) error {
+// endLast ends the last chunk at its current offset, if that is due.
+func (s *Set) endLast(ctx context.Context, due func(*chunk) bool) (ended bool, err error) {
 	s.mu.Lock()
 	c := s.row[len(s.row)-1]
 	s.mu.Unlock()
-	if !c.retired() {
-		return nil
+	if !due(c) {
+		return false, nil
 	}
 	if err := s.begin(ctx); err != nil {
-		return err
+		return false, err
 	}
 	defer s.writer.leave()
 	if err := c.gate.enter(ctx); err != nil {
-		return err
+		return false, err
 	}
 	defer c.gate.leave()
-	if !c.retired() { // a batch was faster
-		return nil
+	if !due(c) { // a batch was faster
+		return false, nil
 	}
-	return s.roll(c)
+	err = s.roll(c)
+	return err == nil, err
 }
 
 func (c *chunk) sealIfComplete(ctx context.Context) error {

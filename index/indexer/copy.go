@@ -11,11 +11,11 @@ import (
 	"github.com/chronik-stream/chronik/partition/log"
 )
 
-// An index that is far behind, such as a new replica's, copies chunks that other replicas have sealed. Copying a chunk
-// of 64k records takes a second, and building it takes five seconds of CPU. Chunks are copied in offset order, one at a
-// time per node. The partition keeps indexing up to the start of the copy, and continues from its end once it is
-// complete. Its newest records wait until then, and searches go to the source replica. Other partitions get their time
-// slices as usual.
+// An index that is far behind, such as a new replica's, copies the chunks of other replicas, which takes far less CPU than
+// building them. Chunks are copied in offset order, one at a time per node. The partition keeps indexing up to the start of
+// the copy, and continues from its end once it is complete. Its newest records wait until then, and searches go to the source
+// replica. Other partitions get their time slices as usual. An index that begins far behind builds nothing until the peers
+// have no more to offer.
 //
 // A chunk is valid for this log if the record before its end has the same leader epoch here, because the logs are then
 // identical up to that point. It must have a document for every offset, so that it lacks nothing that this log may
@@ -35,15 +35,14 @@ const (
 	copyRate     = 32 << 20 // bytes per second that a node sends and receives; less while producers wait
 	leastRate    = 1 << 20  // a slower copy is abandoned after copyGrace
 	copyGrace    = 10 * time.Second
-	offerWithin  = 2 * time.Second
-	pieceWithin  = 10 * time.Second
-	offerAgain   = 5  // upkeep rounds to wait after no peer had anything to copy
-	failureAgain = 60 // upkeep rounds to wait after a failed copy
+	peerWithin   = 10 * time.Second // for a piece, and for an offer, which may have to seal the chunk
+	offerAgain   = 5                // upkeep rounds to wait after no peer had anything to copy
+	failureAgain = 60               // upkeep rounds to wait after a failed copy
 )
 
 // Peer is the index of the same partition on another node. Shard implements it.
 type Peer interface {
-	// Offer describes the sealed chunk that holds offset, for chunk.ParseOffer. It returns nil if there is none.
+	// Offer describes the chunk that holds offset, for chunk.ParseOffer. It returns nil if there is none to copy.
 	Offer(ctx context.Context, offset int64) ([]byte, error)
 	// Read reads a piece of that chunk. It returns nothing if the chunk has since been dropped or modified.
 	Read(ctx context.Context, p chunk.Piece) ([]byte, error)
@@ -52,6 +51,8 @@ type Peer interface {
 // Copy copies the chunks that peers have and this node's indexes lack, until ctx ends. peers lists the possible
 // sources, best first.
 func (k *Keeper) Copy(ctx context.Context, peers func(Partition) []Peer) {
+	k.sources.Store(&peers)
+	defer k.sources.Store(nil)
 	var round int64
 	k.tick(ctx, func() {
 		round++
@@ -75,7 +76,7 @@ func (s *Shard) copyNext(ctx context.Context, peers func(Partition) []Peer) (cop
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(s.life, cancel)()
-	pause := time.Duration(offerAgain)
+	pause, ahead := time.Duration(offerAgain), false
 	for _, peer := range peers(p) {
 		for _, r := range lacks {
 			o, err := s.find(ctx, set, peer, r)
@@ -85,6 +86,8 @@ func (s *Shard) copyNext(ctx context.Context, peers func(Partition) []Peer) (cop
 			switch {
 			case ctx.Err() != nil || s.life.Err() != nil:
 				return false
+			case errors.Is(err, errAhead):
+				ahead = true
 			case err != nil:
 				pause = failureAgain
 				s.refuse(err)
@@ -94,8 +97,24 @@ func (s *Shard) copyNext(ctx context.Context, peers func(Partition) []Peer) (cop
 			}
 		}
 	}
+	if ahead && pause == offerAgain {
+		return false // the next round asks again
+	}
 	s.copyAt = k.opt.Now().Add(pause * k.opt.upkeepEvery)
+	if !s.asked.Swap(true) {
+		k.queue.Add(s, k.opt.Now())
+	}
 	return false
+}
+
+// awaitsCopy reports whether an index began far behind, and its peers may still have chunks for it. The deadlines of copyNext
+// bound the wait.
+func (s *Shard) awaitsCopy(set *chunk.Set, p Partition) bool {
+	peers := s.keeper.sources.Load()
+	if s.asked.Load() || peers == nil || s.expectedEnd()-set.Next() <= s.keeper.opt.copyFrom {
+		return false
+	}
+	return len(s.lacks(set, p)) > 0 && len((*peers)(p)) > 0
 }
 
 // lacks lists the gaps and the unindexed ranges that would take more than one time slice to index.
@@ -130,12 +149,18 @@ func sizeOf(l *log.Log, r chunk.Range) int {
 	return view.Size()
 }
 
+// errAhead means that a peer has a chunk whose last records have yet to arrive in this log.
+var errAhead = errors.New("the chunk ends after the log")
+
 // find asks a peer for the first chunk in r that is worth copying, and excludes its range from indexing.
 func (s *Shard) find(ctx context.Context, set *chunk.Set, peer Peer, r chunk.Range) (*chunk.Offer, error) {
 	for at := r.From; at < r.End; {
 		o, err := s.ask(ctx, peer, at)
-		if err != nil || o == nil || o.End > r.End {
+		if err != nil || o == nil {
 			return nil, err
+		}
+		if o.End > s.Partition().Replica.Offsets().Visible(partition.ReadCommitted) {
+			return nil, errAhead
 		}
 		if o.End-max(o.Base, r.From) >= (o.End-o.Base)/10 { // indexing that much takes longer than copying the whole chunk
 			err = s.reserve(set, o)
@@ -149,7 +174,7 @@ func (s *Shard) find(ctx context.Context, set *chunk.Set, peer Peer, r chunk.Ran
 }
 
 func (s *Shard) ask(ctx context.Context, peer Peer, at int64) (*chunk.Offer, error) {
-	ctx, cancel := context.WithTimeout(ctx, offerWithin)
+	ctx, cancel := context.WithTimeout(ctx, peerWithin)
 	defer cancel()
 	data, err := peer.Offer(ctx, at)
 	if err != nil || data == nil {
@@ -194,7 +219,7 @@ func (s *Shard) copy(ctx context.Context, set *chunk.Set, peer Peer, o *chunk.Of
 	ctx, cancel := context.WithTimeout(ctx, copyGrace+time.Duration(o.Bytes/leastRate)*time.Second)
 	defer cancel()
 	err := set.Copy(ctx, o, func(ctx context.Context, p chunk.Piece) ([]byte, error) {
-		ctx, cancel := context.WithTimeout(ctx, pieceWithin)
+		ctx, cancel := context.WithTimeout(ctx, peerWithin)
 		defer cancel()
 		began := s.keeper.opt.Now()
 		data, err := peer.Read(ctx, p)
@@ -241,8 +266,8 @@ func (k *Keeper) spread(ctx context.Context, began time.Time, n int) {
 }
 
 // Offer implements Peer.
-func (s *Shard) Offer(_ context.Context, offset int64) ([]byte, error) {
-	return s.index().Offer(offset)
+func (s *Shard) Offer(ctx context.Context, offset int64) ([]byte, error) {
+	return s.index().Offer(ctx, offset)
 }
 
 // Read implements Peer. However many nodes copy, one piece is sent at a time, at copyRate.

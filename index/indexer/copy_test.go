@@ -51,7 +51,7 @@ func TestAnIndexIsCopied(t *testing.T) {
 	w.waitIndexed(s)
 	m := w.keeper.metrics
 	indexed, copied, bytes := testutil.ToFloat64(m.records), testutil.ToFloat64(m.copied), testutil.ToFloat64(m.copiedBytes)
-	if copied == 0 || bytes == 0 || indexed+100*copied != 300 {
+	if copied != 3 || bytes == 0 || indexed != 0 {
 		t.Errorf("%v records were indexed, and %v chunks of %v bytes copied", indexed, copied, bytes)
 	}
 	if st := s.Status(); st.Lag != 0 || st.Docs != 300 {
@@ -62,6 +62,27 @@ func TestAnIndexIsCopied(t *testing.T) {
 	s = w.run(Settings{CPUPercent: 10_000})
 	w.wait(s, end)
 	w.waitIndexed(s)
+}
+
+// A peer ends its last chunk for a replica that lacks nearly all of it, if it is large enough to be worth that.
+func TestTheLastChunkIsCopied(t *testing.T) {
+	for last, wantIndexed := range map[int]float64{39: 39, 40: 0, 99: 0} {
+		first, w := twins(t, nil)
+		records := text(slices.Repeat([]string{"a record of the last chunk"}, last)...)
+		w.append(record.Spec{}, slices.Clone(records)...)
+		end := first.append(record.Spec{}, records...)
+		first.wait(first.shard(), end)
+		s := w.run(Settings{CPUPercent: 10_000})
+		w.wait(s, end)
+		w.waitIndexed(s)
+		w.halt()
+		if indexed := testutil.ToFloat64(w.keeper.metrics.records); indexed != wantIndexed {
+			t.Errorf("with %d records in the last chunk, %v were indexed", last, indexed)
+		}
+		end = first.append(record.Spec{}, text("new")...)
+		first.wait(first.shard(), end)
+		first.waitIndexed(first.shard())
+	}
 }
 
 // badLink is a connection that corrupts or loses pieces.

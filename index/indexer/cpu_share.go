@@ -1,7 +1,6 @@
 package indexer
 
 import (
-	"cmp"
 	"runtime"
 	runtimemetrics "runtime/metrics"
 	"sync"
@@ -22,7 +21,7 @@ const (
 // cpuShare is how much of the CPU indexing may use. The queue enforces it.
 type cpuShare struct {
 	settings  func() Settings
-	cpus      int       // of the process; 0 means those of the machine
+	cpus      int       // of the process
 	collector collector // used only by Keeper.watch
 
 	mu     sync.Mutex
@@ -36,13 +35,15 @@ func (b *cpuShare) left() float64 {
 	return b.factor
 }
 
-func newCPUShare(settings func() Settings) *cpuShare { return &cpuShare{settings: settings, factor: 1} }
+func newCPUShare(settings func() Settings) *cpuShare {
+	return &cpuShare{settings: settings, cpus: runtime.NumCPU(), factor: 1}
+}
 
 // cores is how many cores indexing may keep busy now.
 func (b *cpuShare) cores() float64 {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return b.factor * float64(b.settings().CPUPercent) / 100 * max(1, float64(cmp.Or(b.cpus, runtime.NumCPU()))/2)
+	return b.factor * float64(b.settings().CPUPercent) / 100 * max(1, float64(b.cpus)/2)
 }
 
 // meter measures the CPU time of one goroutine's work as its elapsed time, capped by the CPU time of the whole process.

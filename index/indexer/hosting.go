@@ -241,15 +241,12 @@ func (s *Shard) open() error {
 	if err != nil {
 		return err
 	}
-	s.expect(set.Next())
+	s.expect(max(set.Next(), o.LastStable)) // searches may have found these records, before a crash or in another index
 	behind := s.timeAt(set.Next())
 	s.mu.Lock()
 	s.set = set
 	if s.behind.IsZero() || behind.Before(s.behind) {
 		s.behind = behind // a lost index has been lagging since before the loss was noticed
-	}
-	if set.Next() == set.Start() {
-		s.expected = o.LastStable
 	}
 	config := s.partition.Config
 	s.mu.Unlock()
@@ -265,6 +262,10 @@ func (s *Shard) close(ctx context.Context) error {
 	set := s.index()
 	if set == nil {
 		return nil
+	}
+	select {
+	case s.passTurn <- struct{}{}: // so that no pass writes into the directory afterward
+	case <-ctx.Done():
 	}
 	err := set.Close(ctx)
 	s.account(set)

@@ -11,9 +11,10 @@
 //
 // # Goroutines and locks
 //
-// Keeper.Run has six: one schedules partitions (turns.go), one adjusts the CPU share, one does maintenance
-// (upkeep.go), one scrubs sealed chunks, one moves them to tiered storage (archive.go), and one opens and closes
-// indexes with up to 8 short-lived workers (hosting.go).
+// Keeper.Run has seven: one schedules partitions (turns.go), one adjusts the CPU share, one does maintenance
+// (upkeep.go), one scrubs sealed chunks, one moves them to tiered storage (archive.go), one starts passes over versions
+// (versions_pass.go), and one opens and closes indexes with up to 8 short-lived workers (hosting.go). A shard has at most
+// one goroutine, for such a pass.
 // Keeper.Copy runs on its caller's goroutine (copy.go). Lock order: Shard.busy, Shard.mu, then Keeper.mu
 // or the queue's lock. Only Shard.busy is held during I/O.
 package indexer
@@ -33,6 +34,7 @@ import (
 	"github.com/chronik-stream/chronik/index/chunk"
 	"github.com/chronik-stream/chronik/index/mapping"
 	"github.com/chronik-stream/chronik/internal/base/budget"
+	"github.com/chronik-stream/chronik/internal/base/fair"
 	"github.com/chronik-stream/chronik/internal/base/lograte"
 	"github.com/chronik-stream/chronik/internal/base/uuid"
 	"github.com/chronik-stream/chronik/internal/base/vfs"
@@ -115,6 +117,7 @@ type Keeper struct {
 	pool    *chunk.Pool
 	metrics *metrics
 	cpu     *cpuShare
+	passes  *fair.Pool    // a slot for each core, for the passes over versions
 	queue   *queue        // the schedule: all lagging shards alternate, regardless of their lag
 	jobs    chan struct{} // signals that todo has grown, or that a job ended
 	opened  chan struct{} // signals that an index has been opened, and is due for a scrub
@@ -123,6 +126,7 @@ type Keeper struct {
 	serials atomic.Int64  // the last Shard.serial
 	sending chan struct{} // held while sending a piece of a chunk to another node
 
+	sources    atomic.Pointer[func(Partition) []Peer] // the argument of Copy while that runs
 	leftOutLog lograte.Gate
 
 	mu     sync.Mutex // guards the fields below
@@ -173,6 +177,7 @@ func New(o Options) (*Keeper, error) {
 	if o.Budget != nil {
 		k.cpu.cpus = o.Budget.Process.CPUs
 	}
+	k.passes = fair.NewPool(int64(k.cpu.cpus))
 	k.metrics = newMetrics(o.Registerer, k)
 	return k, nil
 }
@@ -192,6 +197,7 @@ func (k *Keeper) Run(ctx context.Context) error {
 	tasks.Go(func() { k.maintain(ctx) })
 	tasks.Go(func() { k.scrub(ctx) })
 	tasks.Go(func() { k.archiveAll(ctx) })
+	tasks.Go(func() { k.compareAll(ctx) })
 	tasks.Wait()
 	k.close(closing)
 	return nil

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+	"weak"
 
 	"github.com/chronik-stream/chronik/index/chunk"
 	"github.com/chronik-stream/chronik/index/latest"
@@ -32,9 +33,12 @@ type Shard struct {
 
 	truncations atomic.Int64  // see Truncations
 	removals    atomic.Int64  // the count of log.Purged when the index was last compared with the log, or -1
-	passTurn    chan struct{} // see TakeTurn
+	asked       atomic.Bool   // see awaitsCopy: the peers have once had no chunk to copy
+	passTurn    chan struct{} // held by the pass of Compare, and from close on
 
-	scrubAt time.Time // used only by Keeper.scrub: when the next one is due
+	scrubAt  time.Time                  // used only by Keeper.scrub: when the next one is due
+	compared compared                   // used only by Keeper.compareAll
+	restored weak.Pointer[latest.Cache] // guarded by passTurn: the cache that has the saved results
 
 	// Used only by Keeper.archiveAll.
 	uploadAt time.Time // no upload before this
@@ -59,7 +63,7 @@ type Shard struct {
 	trouble   string        // the last indexing error, so that it is logged only once
 	turns     int
 	counted   chunk.Stats // the stats that the metrics already include
-	expected  int64       // the end of the log when the index was opened empty, or the furthest offset that it has reached
+	expected  int64       // the end of the log when the index was opened or resumed, or the furthest offset that it has reached
 	copying   chunk.Range // being copied from another node, so it is not indexed; may be empty
 
 	latest     *latest.Cache
@@ -84,6 +88,10 @@ func (s *Shard) adopt(p Partition) bool {
 	s.partition = p
 	if s.set == nil {
 		return false
+	}
+	if p.Active && !was.Active { // searches have found the records that it skipped in other indexes
+		s.expected = max(s.expected, p.Replica.Offsets().LastStable)
+		s.asked.Store(true) // it may be the only index left, so it does not wait for a copy
 	}
 	remapped := !was.Config.Equal(p.Config) &&
 		mapping.NewMapping(was.Config).String() != mapping.NewMapping(p.Config).String()
@@ -139,9 +147,7 @@ func (s *Shard) Status() Status {
 	stats, missing := set.Stats(), set.Missing()
 	p, _, age := s.lag()
 	offsets := p.Replica.Offsets()
-	s.mu.Lock()
-	expected := min(max(s.expected, p.Replica.MissedEnd()), offsets.LastStable)
-	s.mu.Unlock()
+	expected := min(s.expectedEnd(), offsets.LastStable)
 	if next := set.Next(); next < expected { // Lag does not show how long these records have been missing
 		missing = slices.Insert(missing, 0, chunk.Range{From: next, End: expected})
 	}
@@ -160,6 +166,13 @@ func (s *Shard) expect(next int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.expected = max(s.expected, next)
+}
+
+// expectedEnd returns the end of the records whose absence from the index is not the usual lag. The log may lack some of them.
+func (s *Shard) expectedEnd() int64 {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return max(s.expected, s.partition.Replica.MissedEnd())
 }
 
 // lag returns the number of committed records that are not indexed, and the age of the oldest.

@@ -170,6 +170,9 @@ func (s *Shard) advance(set *chunk.Set, p Partition, f *feed) (more bool, err er
 	if !s.Partition().Active { // after the offsets, so that nothing is indexed that arrived after the shard lost its role
 		return false, nil
 	}
+	if s.awaitsCopy(set, p) {
+		return false, nil
+	}
 	r, live := s.besideCopy(chunk.Range{From: set.Next(), End: visible}), true
 	if pending := set.Pending(); len(pending) > 0 && (r.From >= r.End || s.gapsTurn()) {
 		if gap := s.besideCopy(pending[0]); gap.From < gap.End {

@@ -113,32 +113,7 @@ func (w *world) run(settings Settings) *Shard {
 	w.t.Helper()
 	w.halt()
 	w.keeper, w.stop = w.start(w.path, settings)
-	s := w.shard()
-	if w.peer != nil {
-		w.copyTo(s)
-	}
-	return s
-}
-
-// copyTo copies the peer's chunks. The first copy runs before any indexing, which would leave nothing to copy.
-func (w *world) copyTo(s *Shard) {
-	ctx, cancel := context.WithCancel(context.Background())
-	var copying sync.WaitGroup
-	copying.Go(func() {
-		for s.copyNext(ctx, w.peers) {
-		}
-		s.mu.Lock()
-		s.copying = chunk.Range{}
-		s.mu.Unlock()
-		s.call()
-		s.keeper.Copy(ctx, w.peers)
-	})
-	stop := w.stop
-	w.stop = func() {
-		cancel()
-		stop()
-		copying.Wait()
-	}
+	return w.shard()
 }
 
 // start starts a Keeper of the partition that has its indexes in path.
@@ -171,14 +146,17 @@ func (w *world) start(path string, settings Settings) (k *Keeper, stop func()) {
 		w.t.Fatal(err)
 	}
 	k.Keep(w.partition())
-	if w.peer != nil {
-		k.all()[0].copying = chunk.Range{End: math.MaxInt64} // until copyTo ends that
-	}
 	ctx, cancel := context.WithCancel(context.Background())
+	var copying sync.WaitGroup
+	if w.peer != nil {
+		k.sources.Store(new(w.peers)) // before the first time slice
+		copying.Go(func() { k.Copy(ctx, w.peers) })
+	}
 	done := make(chan error, 1)
 	go func() { done <- k.Run(ctx) }()
 	return k, func() {
 		cancel()
+		copying.Wait()
 		if err := <-done; err != nil {
 			w.t.Error(err)
 		}

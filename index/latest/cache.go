@@ -1,11 +1,13 @@
 package latest
 
 import (
+	"cmp"
 	"maps"
 	"math"
 	"slices"
 	"sync"
 
+	"github.com/chronik-stream/chronik/index/internal/coder"
 	"github.com/chronik-stream/chronik/index/segment"
 )
 
@@ -77,9 +79,6 @@ func (c *Cache) store(chunk *Chunk, start, end int64) {
 		inside := chunk.From <= answers[0].from && answers[0].from < chunk.End
 		return id.Last < start || inside && !slices.ContainsFunc(chunk.hidden, func(h hidden) bool { return h.Identity == id })
 	})
-	if c.answers == nil {
-		c.answers = map[segment.Identity][]hidden{}
-	}
 	for _, h := range chunk.hidden {
 		if h.until >= end {
 			continue
@@ -92,7 +91,55 @@ func (c *Cache) store(chunk *Chunk, start, end int64) {
 			h.until = math.MaxInt64
 		}
 		h.changed, h.isNew = false, false
-		others := slices.DeleteFunc(c.answers[h.Identity], func(old hidden) bool { return old.since == h.since })
-		c.answers[h.Identity] = slices.Insert(others[:min(len(others), answersPerSegment-1)], 0, h)
+		c.keep(h)
 	}
+}
+
+// keep makes h the most recently used answer for its segment. The caller holds mu.
+func (c *Cache) keep(h hidden) {
+	if c.answers == nil {
+		c.answers = map[segment.Identity][]hidden{}
+	}
+	others := slices.DeleteFunc(c.answers[h.Identity], func(old hidden) bool { return old.since == h.since })
+	c.answers[h.Identity] = slices.Insert(others[:min(len(others), answersPerSegment-1)], 0, h)
+}
+
+// Encode returns the answer for each segment that reaches furthest.
+func (c *Cache) Encode() []byte {
+	var newest []hidden
+	c.mu.Lock()
+	for _, answers := range c.answers {
+		newest = append(newest, slices.MaxFunc(answers, func(a, b hidden) int { return cmp.Compare(a.until, b.until) }))
+	}
+	c.mu.Unlock()
+	encoder := coder.NewEncoder(nil)
+	codeAnswers(encoder, &newest)
+	return encoder.Buffer()
+}
+
+// Restore adds the answers that Encode returned for the same versions, or none if data is malformed.
+func (c *Cache) Restore(data []byte) {
+	var saved []hidden
+	decoder := coder.NewDecoder(data)
+	codeAnswers(decoder, &saved)
+	if !decoder.Complete() {
+		return
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, h := range saved {
+		c.keep(h)
+	}
+}
+
+func codeAnswers(c *coder.Coder, answers *[]hidden) {
+	coder.List(c, answers, func(h *hidden) {
+		for _, v := range []*int64{&h.First, &h.Last, &h.from, &h.since, &h.until} {
+			c.Int64(v)
+		}
+		coder.Int(c, &h.Docs)
+		coder.Int(c, &h.CRC)
+		coder.List(c, (*[]uint64)(&h.docs), c.Fixed64)
+		c.Require(len(h.docs) == 0 || len(h.docs) == (int(h.Docs)+63)/64)
+	})
 }

@@ -8,9 +8,10 @@
 //   - a record without an _id whose PARTITION-OFFSET is the id of such a version, and
 //   - each version that is a tombstone.
 //
-// None of this is stored. It follows from the chunks' key columns, so it is right after whatever happens to an index, and
-// for chunks in tiered storage, which cannot be changed. Indexing pays nothing for it. Instead a search compares the versions
-// that are new since the previous one with the dictionaries of the chunks that it needs, and a Cache keeps the result.
+// The chunks do not store this. It follows from their key columns, so it is right after whatever happens to an index, and
+// for chunks in tiered storage, which cannot be changed. A pass compares the versions that are new since the previous one
+// with the dictionaries of the chunks that are needed, and a Cache keeps the result. The indexer runs the long passes and
+// saves the Cache, and a search runs the short ones.
 //
 //	offset    0  1  2  3  4          end=3 leaves out 0
 //	key       a  b  a  b  c          end=5 leaves out 0, 1 and 3

@@ -105,6 +105,11 @@ func TestAgreesWithAMap(t *testing.T) {
 		runs := slices.Collect(slices.Chunk(log, rapid.IntRange(len(log)/4, len(log)).Draw(t, "chunk")))
 		snapshots := make([]*segment.Snapshot, len(runs))
 		for range 8 {
+			if rapid.IntRange(0, 3).Draw(t, "restart") == 0 {
+				saved := cache.Encode()
+				cache = new(latest.Cache)
+				cache.Restore(saved)
+			}
 			p := &latest.Partition{Number: partition, AllKeys: allKeys, Cache: cache}
 			p.End = rapid.Int64Range(0, log[len(log)-1].Offset+1).Draw(t, "end")
 			var wanted []*latest.Chunk

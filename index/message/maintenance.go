@@ -17,7 +17,7 @@ type Empty struct{}
 
 func (*Empty) code(*coder.Coder) {}
 
-// OfferRequest asks a node for the sealed chunk of a partition that holds an offset. OfferResponse is the response, for
+// OfferRequest asks a node for the chunk of a partition that holds an offset. OfferResponse is the response, for
 // chunk.ParseOffer; nil means that there is none.
 type (
 	OfferRequest  PartitionOffset

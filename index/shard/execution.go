@@ -21,11 +21,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/base/budget"
 )
 
-const (
-	timeIsUp      = "the time was up"
-	staleSchemas  = "offsets %d to %d are being indexed again, because a schema that they name was added or deleted"
-	earlierConfig = "offsets %d to %d are still indexed by an earlier config of the topic"
-)
+const timeIsUp = "the time was up"
 
 // chunkCost is the memory of a chunkTask with its view of the chunk, and learnedFieldCost that of one field of the chunk, in bytes.
 const chunkCost, learnedFieldCost = 1024, 400
@@ -35,7 +31,7 @@ type execution struct {
 	s       *Server
 	search  *dsl.Search
 	limits  exec.Limits
-	views   []*chunk.View   // except those of versioned
+	views   []*chunk.View
 	nothing []*exec.Partial // the result of searching no chunks, by topic
 	local   []chunkTask     // in the order in which to search them
 	stored  []chunkTask     // the chunks in tiered storage, which are searched after the local ones
@@ -66,8 +62,8 @@ type chunkTask struct {
 	stored  *indexer.StoredChunk // in tiered storage; part is nil until it is opened
 	mapping *mapping.Mapping     // of the topic, for a stored chunk
 
-	versioned *versioned      // nil if the search sees all records of its partition
-	current   *versionedChunk // set by eachCurrent
+	versioned *versioned              // nil if the search sees all records of its partition
+	current   *indexer.VersionedChunk // set by eachCurrent
 }
 
 // newExecution finds the chunks that a request covers. The caller releases them.
@@ -83,11 +79,11 @@ func (s *Server) newExecution(q *message.SearchRequest, search *dsl.Search, limi
 }
 
 func (e *execution) release() {
+	for _, h := range e.versioned {
+		h.Close()
+	}
 	for _, view := range e.views {
 		view.Release()
-	}
-	for _, h := range e.versioned {
-		h.close()
 	}
 }
 
@@ -127,6 +123,7 @@ func (e *execution) addShard(shard *indexer.Shard, plan *exec.Plan, m *mapping.M
 	if err != nil {
 		return message.PartitionResult{Absent: true, Failure: err.Error()}
 	}
+	e.views = append(e.views, view)
 	f := message.PartitionResult{Skipped: true, End: status.IndexedTo, IndexedTo: status.IndexedTo, HighWatermark: status.HighWatermark, Lag: status.Lag}
 	info.LogStart = shard.Partition().Replica.Offsets().Start
 	current := m.String()
@@ -177,15 +174,19 @@ func (e *execution) addShard(shard *indexer.Shard, plan *exec.Plan, m *mapping.M
 		}
 	}
 	if stale.From < stale.End {
-		f.Fail(staleSchemas, stale.From, stale.End-1)
+		f.Fail(indexer.StaleSchemas, stale.From, stale.End-1)
 	}
 	if remapped.From < remapped.End {
-		f.Fail(earlierConfig, remapped.From, remapped.End-1)
+		f.Fail(indexer.EarlierConfig, remapped.From, remapped.End-1)
 	}
 	info.LogStart = start
 	matters := func(from, end int64, lacks mapping.Omission) bool {
 		info.Base, info.End = from, end
 		return from < end && plan.Needs(info, lacks)
+	}
+	if !status.Active && matters(f.End, status.HighWatermark, mapping.Omission{}) { // the coordinator asks another replica
+		e.local, e.stored = e.local[:local], e.stored[:stored]
+		return message.PartitionResult{Absent: true, Failure: "the leader has left indexing to its followers, and lacks the newest records"}
 	}
 	for _, gap := range missing {
 		f.End = max(f.End, gap.End)
@@ -211,9 +212,10 @@ func (e *execution) addShard(shard *indexer.Shard, plan *exec.Plan, m *mapping.M
 				"large, give it more memory and rebuild the index", r.From, r.End-1)
 		}
 	}
-	tasks := pointersTo(e.local[local:], e.stored[stored:])
-	if len(tasks) == 0 || e.search.History || !e.addVersions(&f, tasks, view, cover, missing, truncations) {
-		e.views = append(e.views, view)
+	if tasks := pointersTo(e.local[local:], e.stored[stored:]); len(tasks) > 0 && !e.search.History {
+		if v := shard.Versions(view, cover, truncations); v != nil {
+			e.addVersions(&f, tasks, v)
+		}
 	}
 	first := len(status.Missing) > 0 && status.Missing[0].End > max(f.End, status.IndexedTo) // the initial indexing is still running
 	first = first || cover != nil && f.End < shard.Partition().Replica.Log().StartOffset()   // their age is unknown

@@ -77,7 +77,7 @@ func (e *execution) addStored(f *message.PartitionResult, c *indexer.Cover, of c
 		}
 		e.stored = append(e.stored, p)
 		if stored.StaleSchemas {
-			f.Fail(staleSchemas, stored.Base, stored.End-1)
+			f.Fail(indexer.StaleSchemas, stored.Base, stored.End-1)
 		}
 	}
 }
@@ -155,7 +155,7 @@ func (e *execution) openStored(ctx context.Context, p *chunkTask, aside func(wai
 	if part := p.part; part.Mapping.String() != p.mapping.String() && !p.plan.Reads(part.Mapping) {
 		e.mu.Lock()
 		defer e.mu.Unlock()
-		e.parts[p.of].Fail(earlierConfig, part.Base, part.End-1)
+		e.parts[p.of].Fail(indexer.EarlierConfig, part.Base, part.End-1)
 	}
 	return release, nil
 }

@@ -15,7 +15,7 @@ type limiter struct {
 	cores  int
 	chunks *fair.Pool
 	reads  *fair.Pool    // for reading hits. It is separate from chunks, so that a search that timed out can still return what it found
-	passes *fair.Pool    // for long passes over versions, which would keep short searches from the chunks
+	passes *fair.Pool    // for passes over versions in tiered storage, which may wait for downloads
 	crew   *lowprio.Crew // runs both at low priority, so that producers and consumers do not wait for searches
 
 	mu       sync.Mutex // guards the fields below

@@ -22,7 +22,7 @@ import (
 // Options configures a Server.
 type Options struct {
 	Keeper      *indexer.Keeper
-	Quota       indexer.Quota // is charged for passes over versions, which may outlive their searches
+	Quota       indexer.Quota // is charged for the passes over versions that searches need
 	Budget      *budget.Node  // for memory and threads; nil means no limit, and all cores
 	Settings    func() Settings
 	Stale       func() bool // whether this node's metadata may be outdated
@@ -64,6 +64,12 @@ func New(o Options) *Server {
 	}
 	s.limiter = newLimiter(cores)
 	return s
+}
+
+// Run stops the threads of s when ctx ends.
+func (s *Server) Run(ctx context.Context) {
+	<-ctx.Done()
+	s.limiter.crew.Close()
 }
 
 // Handle executes a request, from this node's coordinator or from another node's.

@@ -3,93 +3,25 @@ package shard
 import (
 	"cmp"
 	"context"
-	"fmt"
+	"errors"
+	"runtime/debug"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/chronik-stream/chronik/index/chunk"
+	"github.com/chronik-stream/chronik/index/exec"
 	"github.com/chronik-stream/chronik/index/indexer"
 	"github.com/chronik-stream/chronik/index/latest"
-	"github.com/chronik-stream/chronik/index/mapping"
 	"github.com/chronik-stream/chronik/index/message"
 	"github.com/chronik-stream/chronik/index/segment"
-	"github.com/chronik-stream/chronik/wire/serde/schemaid"
 )
 
 // versioned is a partition of an execution whose records may replace each other; see package latest.
 type versioned struct {
-	latest.Partition
+	*indexer.Versions
 	shard  *indexer.Shard
-	view   *chunk.View
-	tiered bool
-	byEnd  map[int64]*versionedChunk
-
-	// A pass may outlive the execution, and use its view and snapshots.
-	passes  sync.WaitGroup
-	running bool // the execution has stopped waiting for a pass, so it must not touch the chunks again
-	failed  error
-}
-
-// versionedChunk keeps a local chunk open, so that the search reads the segments that the pass has read.
-type versionedChunk struct {
-	latest.Chunk
-	snapshot *segment.Snapshot // nil in tiered storage, and until it is needed
-}
-
-// served is a chunk of either kind, as far as versions depend on it.
-type served struct {
-	chunk.Range
-	part   *chunk.Part
-	stored *indexer.StoredChunk
-
-	hasIDs  bool
-	omitted chunk.Range // records that may be versions, and are not in the index
-	doubt   string      // why its keys may not be comparable with those of other chunks
-	faults  schemaid.Faults
-}
-
-// servedChunks lists the chunks that serve a partition, in ascending order. cover may be nil.
-func servedChunks(view *chunk.View, cover *indexer.Cover, keyForm string) (all []served) {
-	whole := func(r chunk.Range, lacks mapping.Omission) chunk.Range {
-		if lacks.Paths != nil { // an abridged record has its key
-			return chunk.Range{}
-		}
-		return r
-	}
-	for _, p := range view.Parts {
-		c := served{Range: chunk.Range{From: p.Base, End: p.End}, part: p, faults: p.Decoding}
-		c.hasIDs, c.omitted = p.HasIDs(), whole(p.Omitted, p.Omission)
-		if p.StaleSchemas {
-			c.doubt = staleSchemas
-		} else if p.Mapping.Config().KeyForm() != keyForm {
-			c.doubt = earlierConfig
-		}
-		if cover != nil {
-			from, needed := cover.Local[p]
-			if !needed {
-				continue
-			}
-			c.From = max(c.From, from)
-		}
-		all = append(all, c)
-	}
-	if cover != nil {
-		for _, s := range cover.Stored {
-			c := served{Range: chunk.Range{From: s.From, End: s.End}, stored: s.StoredChunk, hasIDs: s.HasIDs}
-			c.omitted = whole(s.Omitted, s.Omission)
-			if s.StaleSchemas {
-				c.doubt = staleSchemas
-			} else if s.Keys != keyForm {
-				c.doubt = earlierConfig
-			}
-			if s.Schemas != nil {
-				c.faults = s.Schemas.Faults
-			}
-			all = append(all, c)
-		}
-	}
-	slices.SortFunc(all, func(a, b served) int { return cmp.Compare(a.From, b.From) })
-	return all
+	failed error // of its pass
 }
 
 // state is a partition of which a search shows the documents as they were at an offset.
@@ -110,92 +42,104 @@ func (e *execution) checkCompaction() {
 	}
 }
 
-// addVersions makes the chunks of a partition leave out the records that are replaced, and takes over the view. It returns false if the
-// partition has no versions. It records in f if the index lacks records that may replace some. truncations is Shard.Truncations from
-// before the view was made.
-func (e *execution) addVersions(
-	f *message.PartitionResult, tasks []*chunkTask, view *chunk.View, cover *indexer.Cover, missing []chunk.Gap, truncations int64,
-) bool {
-	first := tasks[0]
-	config := first.from.Partition().Config
-	chunks := servedChunks(view, cover, config.KeyForm())
-	if !config.HasVersions() && !slices.ContainsFunc(chunks, func(c served) bool { return c.hasIDs }) {
-		return false
-	}
+// addVersions makes the chunks of a partition leave out the records that are replaced. It records in f if the index lacks records that
+// may replace some.
+func (e *execution) addVersions(f *message.PartitionResult, tasks []*chunkTask, v *indexer.Versions) {
+	h := &versioned{Versions: v, shard: tasks[0].from}
+	h.End = tasks[0].plan.End(h.Number, f.End)
 	oldest := f.End
 	for _, p := range tasks {
 		oldest = min(oldest, p.info.Base)
-	}
-	h := &versioned{shard: first.from, view: view, byEnd: map[int64]*versionedChunk{}}
-	h.Number, h.AllKeys, h.End = first.info.Partition, config.Latest, first.plan.End(first.info.Partition, f.End)
-
-	// What the cache has holds as long as the index has the same flaws.
-	generation := fmt.Append(nil, truncations, config.Latest, config.KeyForm())
-	flaw := func(r chunk.Range, reason string) {
-		generation = fmt.Append(generation, r.End, reason)
-		if r.End > oldest && r.From < h.End {
-			f.Fail(reason+", and may replace documents that this search has found", r.From, r.End-1)
-		}
-	}
-	for _, gap := range missing {
-		flaw(gap.Range, "offsets %d to %d are being indexed again")
-	}
-	for _, c := range chunks {
-		if c.doubt != "" {
-			flaw(c.Range, c.doubt)
-		}
-		if c.omitted.From < c.omitted.End {
-			flaw(c.omitted, "records among offsets %d to %d could not be indexed")
-		}
-		if c.faults.Lacks&schemaid.Keys != 0 {
-			generation = fmt.Append(generation, c.From)
-			f.LacksSchemas = true
-		}
-		h.add(c)
-	}
-	h.Cache = h.shard.Latest(string(generation))
-	for _, p := range tasks {
 		p.versioned, p.info.Limit = h, p.info.End
 	}
+	for _, flaw := range h.Flaws {
+		if flaw.End > oldest && flaw.From < h.End {
+			f.Fail(flaw.Reason+", and may replace documents that this search has found", flaw.From, flaw.End-1)
+		}
+	}
+	f.LacksSchemas = f.LacksSchemas || h.LacksSchemas
 	e.versioned = append(e.versioned, h)
-	return true
 }
 
-func (h *versioned) add(s served) {
-	c := &versionedChunk{Chunk: latest.Chunk{From: s.From, End: s.End, HasIDs: s.hasIDs}}
-	h.Chunks = append(h.Chunks, &c.Chunk)
-	h.byEnd[s.End] = c
-	if s.stored != nil {
-		h.tiered = true
-		c.Read = func(ctx context.Context, use func(*segment.Snapshot) error) error {
-			return h.readStored(ctx, s.stored, use)
-		}
+// eachCurrent is like each, without the records that are replaced. A sorted search may need only its first chunks, so it prepares
+// one, and then twice as many each time.
+func (e *execution) eachCurrent(ctx context.Context, skip func(*chunkTask) bool, process func(context.Context, *chunkTask, *exec.Chunk) error) {
+	if len(e.versioned) == 0 {
+		e.each(ctx, e.local, e.stored, skip, process)
 		return
 	}
-	c.Read = func(ctx context.Context, use func(*segment.Snapshot) error) (err error) {
-		if err := ctx.Err(); err != nil {
-			return err
+	local, stored, size := e.local, e.stored, len(e.versioned)
+	if len(e.search.Sort) == 0 || len(e.search.Aggs) > 0 {
+		size = len(local) + len(stored)
+	}
+	for ; len(local)+len(stored) > 0 && e.rejection == nil; size *= 2 {
+		n := min(size, len(local))
+		m := min(size-n, len(stored))
+		wanted := map[*versioned][]*latest.Chunk{}
+		for _, p := range pointersTo(local[:n], stored[:m]) {
+			if p.versioned != nil && !skip(p) {
+				p.current = p.versioned.EndingAt(p.info.Limit)
+				wanted[p.versioned] = append(wanted[p.versioned], &p.current.Chunk)
+			}
 		}
-		if c.snapshot == nil {
-			c.snapshot, err = s.part.Open(ctx)
-		}
-		if err != nil {
-			return err
-		}
-		return use(c.snapshot)
+		e.prepare(ctx, wanted)
+		e.each(ctx, local[:n], stored[:m], skip, process)
+		local, stored = local[n:], stored[m:]
 	}
 }
 
-func (h *versioned) readStored(ctx context.Context, stored *indexer.StoredChunk, use func(*segment.Snapshot) error) error {
-	part, release, err := h.shard.OpenStored(ctx, stored, func(wait func()) { wait() })
-	if err != nil {
+// prepare runs a pass for each partition, and leaves its error in failed.
+func (e *execution) prepare(ctx context.Context, wanted map[*versioned][]*latest.Chunk) {
+	var passes sync.WaitGroup
+	for h, chunks := range wanted {
+		if h.failed == nil {
+			passes.Go(func() { h.failed = e.runPass(ctx, h, chunks) })
+		}
+	}
+	passes.Wait()
+}
+
+var errStillComparing = errors.New("this node is still finding the latest version of each document; retry in a few seconds")
+
+// runPass prepares chunks for a search. It leaves a long pass to the indexer, and then compares only what has changed meanwhile.
+func (e *execution) runPass(ctx context.Context, h *versioned, wanted []*latest.Chunk) (err error) {
+	s := e.s
+	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
+	defer exec.Recover(&err)
+	pass, err := h.Plan(ctx, wanted)
+	if err == nil && pass.Offsets() >= indexer.LongPass {
+		oldest := slices.MinFunc(wanted, func(a, b *latest.Chunk) int { return cmp.Compare(a.From, b.From) })
+		if !h.shard.Compare(ctx, chunk.Range{From: oldest.From, End: h.End}, s.o.Quota) {
+			return errStillComparing
+		}
+		pass, err = h.Plan(ctx, wanted)
+	}
+	if err != nil || pass.Offsets() == 0 {
 		return err
 	}
-	defer release()
-	snapshot, err := part.Open(ctx)
-	if err != nil {
+	tenant, slots := h.shard.Partition().Tenant, s.limiter.chunks
+	if h.Tiered {
+		slots = s.limiter.passes
+	}
+	if err := slots.Take(ctx, tenant, 1); err != nil {
 		return err
 	}
-	defer snapshot.Close()
-	return use(snapshot)
+	defer slots.Give(1)
+	memory := s.memory.Meter(tenant)
+	defer memory.Release()
+	began := time.Now()
+	defer func() { s.o.Quota.Spend(tenant, time.Since(began)) }()
+	return pass.Run(e.counting(ctx), memory)
+}
+
+// open returns a snapshot of the records of p that the search sees.
+func (p *chunkTask) open(ctx context.Context) (*segment.Snapshot, error) {
+	if p.current != nil && p.current.Snapshot != nil {
+		return p.current.Visible(p.current.Snapshot), nil
+	}
+	snapshot, err := p.part.Open(ctx)
+	if err != nil || p.current == nil {
+		return snapshot, err
+	}
+	return p.current.Visible(snapshot), nil // a stored chunk's snapshot holds nothing to close
 }

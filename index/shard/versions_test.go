@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chronik-stream/chronik/index/chunk"
 	"github.com/chronik-stream/chronik/index/indexer"
 	"github.com/chronik-stream/chronik/index/mapping"
 	"github.com/chronik-stream/chronik/internal/testkit/testutil"
@@ -15,12 +16,13 @@ import (
 	"github.com/chronik-stream/chronik/partition/core"
 )
 
-// A version that an unclean election removes no longer hides the one before it, although its offset is used again.
+// A version that an unclean election removes no longer hides the one before it, although its offset is used again. That holds for
+// saved results too.
 func TestTruncatedVersionsHideNothing(t *testing.T) {
 	n, random := newNode(t), rand.New(rand.NewPCG(testutil.Seed(t), 0))
 	replica := n.Replicas[n.id]
 	var log []mapping.Record
-	for epoch := core.LeaderEpoch(1); epoch < 20; epoch += 2 {
+	for epoch := core.LeaderEpoch(1); epoch < 40; epoch += 2 {
 		for range 8 {
 			r := mapping.Record{Key: fmt.Append(nil, random.IntN(12))}
 			if random.IntN(4) > 0 {
@@ -37,6 +39,15 @@ func TestTruncatedVersionsHideNothing(t *testing.T) {
 			}
 		}
 		want := slices.Sorted(maps.Values(current))
+		if random.IntN(3) > 0 {
+			n.stop()
+			n.start()
+		}
+		shard := n.Shard(t.Context(), n.id)
+		testutil.Eventually(t, 20*time.Second, "the index has the log's records", func() bool { return shard.Status().IndexedTo == int64(len(log)) })
+		if random.IntN(3) > 0 && !shard.Compare(t.Context(), chunk.Range{End: int64(len(log))}, indexer.Unlimited{}) {
+			t.Fatal("the pass did not run")
+		}
 		testutil.Eventually(t, 20*time.Second, fmt.Sprint("the hits are ", want), func() bool {
 			var got []int64
 			for _, h := range n.search(`{"size":100,"sort":"_offset"}`).Hits {
@@ -56,7 +67,7 @@ func TestTruncatedVersionsHideNothing(t *testing.T) {
 	}
 }
 
-// A long pass outlives its search, and a node starts one by itself after a load.
+// A long pass outlives its search.
 func TestManyVersions(t *testing.T) {
 	n := newNode(t)
 	const keys = 1000
@@ -64,17 +75,10 @@ func TestManyVersions(t *testing.T) {
 	for i := range batch {
 		batch[i] = mapping.Record{Key: fmt.Append(nil, i%keys), Value: []byte{}}
 	}
-	for range longPass / len(batch) {
+	for range indexer.LongPass / len(batch) {
 		n.append(batch...)
 	}
 	n.WaitIndexed()
-	var progress map[indexer.ID]comparing
-	for _, want := range []int64{0, longPass} { // at first the load seems to go on
-		progress = n.server.compareVersions(t.Context(), progress)
-		if got := progress[n.id].compared; got != want {
-			t.Errorf("the node has compared %d records, want %d", got, want)
-		}
-	}
 	for _, wipe := range []bool{false, true} {
 		if wipe {
 			n.stop()

@@ -13,6 +13,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"golang.org/x/sync/errgroup"
 
 	"github.com/chronik-stream/chronik/integration/fleet"
 )
@@ -28,11 +29,18 @@ type cluster struct {
 // startCluster starts nodes with a searchable topic that is replicated to all of them.
 func startCluster(t *testing.T, nodes int, fields string, settings ...string) *cluster {
 	t.Helper()
+	return startFleet(t, fleet.Options{Nodes: nodes, Founders: nodes, Settings: settings}, fields)
+}
+
+// startFleet is like startCluster for the founders, and leaves the other nodes stopped.
+func startFleet(t *testing.T, o fleet.Options, fields string) *cluster {
+	t.Helper()
 	dir, err := os.MkdirTemp("", "chronik-search-")
 	if err != nil {
 		t.Fatal(err)
 	}
-	f, err := fleet.New(fleet.Options{Binary: binary, Dir: dir, Nodes: nodes, Direct: true, Settings: settings})
+	o.Binary, o.Dir, o.Direct = binary, dir, true
+	f, err := fleet.New(o)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -48,10 +56,14 @@ func startCluster(t *testing.T, nodes int, fields string, settings ...string) *c
 	})
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
-	if err := f.Start(ctx); err != nil {
+	var starting errgroup.Group
+	for _, n := range f.Nodes()[:o.Founders] {
+		starting.Go(func() error { return n.Start(ctx) })
+	}
+	if err := starting.Wait(); err != nil {
 		t.Fatal(err)
 	}
-	client, err := kgo.NewClient(kgo.SeedBrokers(f.Bootstrap()...), kgo.RecordPartitioner(kgo.ManualPartitioner()),
+	client, err := kgo.NewClient(kgo.SeedBrokers(f.Bootstrap()[:o.Founders]...), kgo.RecordPartitioner(kgo.ManualPartitioner()),
 		kgo.ProducerBatchMaxBytes(32<<10), // a few hundred records, because a produced batch is indexed as a whole
 		kgo.MetadataMinAge(50*time.Millisecond), kgo.RetryBackoffFn(func(int) time.Duration { return 50 * time.Millisecond }))
 	if err != nil {
@@ -59,7 +71,7 @@ func startCluster(t *testing.T, nodes int, fields string, settings ...string) *c
 	}
 	t.Cleanup(client.Close)
 	config := map[string]*string{"search.enable": kadm.StringPtr("true"), "search.fields": &fields, "search.linger.ms": kadm.StringPtr("20")}
-	if _, err := kadm.NewClient(client).CreateTopic(ctx, partitions, int16(nodes), config, topic); err != nil {
+	if _, err := kadm.NewClient(client).CreateTopic(ctx, partitions, int16(o.Founders), config, topic); err != nil {
 		t.Fatal(err)
 	}
 	return &cluster{f, client}

@@ -22,7 +22,7 @@ func TestNewReplicaCopiesTheIndex(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	first, second := c.Node(1), c.Node(2)
-	c.assign(ctx, t, first.ID)
+	c.assign(ctx, t, 0, first.ID)
 	for offset := 0; offset < total; offset += perBatch {
 		records := make([]*kgo.Record, perBatch)
 		for i := range records {
@@ -49,7 +49,7 @@ func TestNewReplicaCopiesTheIndex(t *testing.T) {
 	if _, err := kadm.NewClient(c.client).AlterBrokerConfigs(ctx, slow, second.ID); err != nil {
 		t.Fatal(err)
 	}
-	c.assign(ctx, t, first.ID, second.ID)
+	c.assign(ctx, t, 0, first.ID, second.ID)
 	l := &load{cluster: c}
 	eventually(func() error {
 		docs, err := l.caughtUp(ctx, second, batchRecords)
@@ -83,11 +83,11 @@ func TestNewReplicaCopiesTheIndex(t *testing.T) {
 	}
 }
 
-// assign reassigns the first partition to nodes, and waits for the move.
-func (c *cluster) assign(ctx context.Context, t *testing.T, nodes ...int32) {
+// assign reassigns a partition to nodes, and waits for the move.
+func (c *cluster) assign(ctx context.Context, t *testing.T, partition int32, nodes ...int32) {
 	t.Helper()
 	admin, wanted := kadm.NewClient(c.client), kadm.AlterPartitionAssignmentsReq{}
-	wanted.Assign(topic, 0, nodes)
+	wanted.Assign(topic, partition, nodes)
 	changed, err := admin.AlterPartitionAssignments(ctx, wanted)
 	if err == nil {
 		err = changed.Error()
@@ -100,7 +100,7 @@ func (c *cluster) assign(ctx context.Context, t *testing.T, nodes ...int32) {
 		if err != nil {
 			return err
 		}
-		if p := topics[topic].Partitions[0]; len(p.ISR) != len(nodes) || len(p.Replicas) != len(nodes) {
+		if p := topics[topic].Partitions[partition]; len(p.ISR) != len(nodes) || len(p.Replicas) != len(nodes) {
 			return fmt.Errorf("the partition is on %v, of which %v are in sync, not on %v", p.Replicas, p.ISR, nodes)
 		}
 		return nil
