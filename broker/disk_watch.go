@@ -126,7 +126,7 @@ func (b *Broker) watchDisk(ctx context.Context) error {
 	}
 }
 
-// meetsPause watches the process for a moment, and reports whether it stood still for much longer.
+// meetsPause watches the process for a moment, and reports whether that took much longer.
 func meetsPause(ctx context.Context) bool {
 	const moment = 100 * time.Millisecond
 	began := time.Now()
