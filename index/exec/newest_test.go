@@ -106,9 +106,6 @@ func checkFirst(t *rapid.T, s *dsl.Search, found *Partial, want []brute.Hit, tot
 	if found.AtLeast && len(found.Hits) < s.Size && s.SearchAfter == nil {
 		t.Fatalf("%d hits are not all though there are no more: %s", found.Total, show(s))
 	}
-	if _, _, reported := found.Tracked(s); !reported { // then the chunks that earlier pages have passed are not even visited
-		return
-	}
 	counted := 0 // so many at least
 	if s.TrackTotalHits != nil {
 		counted = min(total, *s.TrackTotalHits)

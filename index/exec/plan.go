@@ -223,16 +223,16 @@ func (p *Plan) Prune(c Info) bool {
 		return true
 	}
 	from, to := p.visible(&c)
-	if from >= to || p.pagedPast(c) {
+	if from >= to || p.skipsEarlierPages() && p.passed(c) {
 		return true
 	}
 	return excludes(p.program.query, &c) && !anyAgg(p.search.Aggs, wantsZeros) && !untypedAggs(p.program.aggs)
 }
 
-// pagedPast reports whether a search that counts nothing has passed all records of a chunk with its earlier pages.
-func (p *Plan) pagedPast(c Info) bool {
+// skipsEarlierPages reports whether a search counts nothing, and so leaves out the chunks that its earlier pages have passed.
+func (p *Plan) skipsEarlierPages() bool {
 	s := p.search
-	return len(s.Aggs) == 0 && s.TrackTotalHits != nil && *s.TrackTotalHits == 0 && p.passed(c)
+	return p.program.after != nil && len(s.Aggs) == 0 && s.TrackTotalHits != nil && *s.TrackTotalHits == 0
 }
 
 // passed reports whether all records of a chunk are known to sort before search_after.

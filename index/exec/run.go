@@ -70,7 +70,10 @@ func (r *run) bounded() bool {
 // Nothing returns the result of searching no chunks. Without it, such a result could not distinguish dates from
 // numbers.
 func (p *Plan) Nothing() *Partial {
-	return &Partial{MaxScore: math.NaN(), size: p.window(), aggs: newStates(p.program.aggs), kinds: shownKinds(p.program.aggs)}
+	return &Partial{
+		AtLeast: p.skipsEarlierPages(), MaxScore: math.NaN(), size: p.window(),
+		aggs: newStates(p.program.aggs), kinds: shownKinds(p.program.aggs),
+	}
 }
 
 // Statistics collects one chunk's statistics for scoring.
