@@ -46,7 +46,7 @@ func TestMigrationPage(t *testing.T) {
 	stopProducer = m.startProducer(newCluster)
 	m.awaitReads()
 	stopProducer()
-	m.run(`until (($(grep -c ^read consumed) >= $(wc -l <written))); do sleep 0.5; done`, "")
+	m.run(`until (($(grep -c ^read consumed) >= $(wc -l <written) || SECONDS > 90)); do sleep 0.5; done`, "") // diff names what is missing
 	stopConsumer()
 	m.run(`all() { kcat -C -b `+newCluster+` -t orders -e -q -f "$1\n" | sort; }
 		diff <(sort written) <(all %s)
@@ -137,8 +137,9 @@ func (m migration) startProducer(address string) (stop func()) {
 		echo "$order" >>written`)
 }
 
+// startConsumer stores offsets explicitly, because the topic has transactions: see group_member.py.
 func (m migration) startConsumer(address string) (stop func()) {
-	return m.pipeInto("group_member.py "+address+" orders range billing >>consumed", ":", ":")
+	return m.pipeInto("group_member.py "+address+" orders range billing explicit >>consumed", ":", ":")
 }
 
 // awaitReads waits until the consumer has read some more records.
