@@ -84,6 +84,9 @@ func (s *Shard) copyNext(ctx context.Context, peers func(Partition) []Peer) (cop
 				err = s.copy(ctx, set, peer, o)
 			}
 			switch {
+			case err == nil && o != nil:
+				k.metrics.copied.Inc()
+				return true
 			case ctx.Err() != nil || s.life.Err() != nil:
 				return false
 			case errors.Is(err, errAhead):
@@ -91,9 +94,6 @@ func (s *Shard) copyNext(ctx context.Context, peers func(Partition) []Peer) (cop
 			case err != nil:
 				pause = failureAgain
 				s.refuse(err)
-			case o != nil:
-				k.metrics.copied.Inc()
-				return true
 			}
 		}
 	}

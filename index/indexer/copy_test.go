@@ -49,16 +49,16 @@ func TestAnIndexIsCopied(t *testing.T) {
 	s := w.run(Settings{CPUPercent: 10_000})
 	w.wait(s, 300)
 	w.waitIndexed(s)
+	if st := s.Status(); st.Lag != 0 || st.Docs != 300 {
+		t.Errorf("%+v", st)
+	}
+	w.halt() // a chunk is counted after it becomes searchable
 	m := w.keeper.metrics
 	indexed, copied, bytes := testutil.ToFloat64(m.records), testutil.ToFloat64(m.copied), testutil.ToFloat64(m.copiedBytes)
 	if copied != 3 || bytes == 0 || indexed != 0 {
 		t.Errorf("%v records were indexed, and %v chunks of %v bytes copied", indexed, copied, bytes)
 	}
-	if st := s.Status(); st.Lag != 0 || st.Docs != 300 {
-		t.Errorf("%+v", st)
-	}
 	end := w.append(record.Spec{}, text("new")...)
-	w.halt()
 	s = w.run(Settings{CPUPercent: 10_000})
 	w.wait(s, end)
 	w.waitIndexed(s)
