@@ -36,8 +36,8 @@ const (
 	// slowWrite is the age from which a write of the metadata log counts as slow, and slowWriteChecks is how long it is remembered.
 	slowWrite       = 100 * time.Millisecond
 	slowWriteChecks = 10
-	// waitChecks is how long a blocked call is remembered: 12 s, a little longer than a late ping.
-	waitChecks = 24
+	// stallChecks is how long a blocked call or a pause is remembered: 12 s, a little longer than a late ping.
+	stallChecks = 24
 )
 
 // diskSample is what one check has found.
@@ -46,6 +46,7 @@ type diskSample struct {
 	committing    time.Duration // age of the group commit or the write of the metadata log in progress
 	metadata      time.Duration // age of the latter alone
 	noDescriptors bool
+	late          bool // the check itself began late
 	paused        bool // the process did not run for a moment, which makes every call look slow
 }
 
@@ -53,7 +54,7 @@ type diskSample struct {
 type diskHealth struct {
 	hung, committing, noDescriptors, paused int
 	slowWrites                              uint // a bit for each recent check
-	waits                                   int  // checks until the last blocked call is forgotten
+	stalled                                 int  // checks until the last blocked call or pause is forgotten
 }
 
 func (h *diskHealth) observe(s diskSample) cluster.Condition {
@@ -73,9 +74,9 @@ func (h *diskHealth) observe(s diskSample) cluster.Condition {
 	if s.metadata >= slowWrite {
 		h.slowWrites |= 1
 	}
-	h.waits = max(h.waits-1, 0)
-	if (s.Blocked || s.metadata >= slowWrite) && !s.paused {
-		h.waits = waitChecks
+	h.stalled = max(h.stalled-1, 0)
+	if s.Blocked || s.metadata >= slowWrite || s.paused || s.late {
+		h.stalled = stallChecks
 	}
 	switch {
 	case h.paused >= pausedChecks:
@@ -86,7 +87,7 @@ func (h *diskHealth) observe(s diskSample) cluster.Condition {
 		return cluster.Condition{Unwell: "it has run out of file descriptors"}
 	}
 	slow := h.hung > hungChecks/2 || h.noDescriptors > 0 || h.paused > 0
-	return cluster.Condition{Slow: slow, SlowWrites: bits.OnesCount(h.slowWrites), DiskWaits: h.waits > 0}
+	return cluster.Condition{Slow: slow, SlowWrites: bits.OnesCount(h.slowWrites), Stalled: h.stalled > 0}
 }
 
 // watchDisk reports the state of the data directory to the cluster until ctx ends. It does no I/O, which might hang.
@@ -102,17 +103,11 @@ func (b *Broker) watchDisk(ctx context.Context) error {
 	})
 	defer probing.Wait()
 	defer close(due)
-	tick := time.NewTicker(diskCheck)
-	defer tick.Stop()
 	var health diskHealth
-	for {
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-tick.C:
-		}
+	for at := range deadline.Ticks(ctx, diskCheck) {
 		writing := b.meta.Writing()
 		sample := diskSample{Activity: b.disk.Poll(), committing: max(b.logs.Syncing(), writing), metadata: writing}
+		sample.late = time.Since(at) >= diskCheck/2
 		sample.paused, sample.noDescriptors = meetsPause(ctx), noDescriptors.Load()
 		condition := health.observe(sample)
 		if b.logs.Failed() != nil {
@@ -124,6 +119,7 @@ func (b *Broker) watchDisk(ctx context.Context) error {
 		default:
 		}
 	}
+	return nil
 }
 
 // meetsPause watches the process for a moment, and reports whether that took much longer.

@@ -56,13 +56,15 @@ func TestDiskHealthNoticesEachSymptomInTime(t *testing.T) {
 	}
 }
 
-// A disk that blocks now and then explains late pings for as long as those are remembered, and no longer.
-func TestABlockedCallIsRemembered(t *testing.T) {
-	var h diskHealth
-	h.observe(diskSample{Activity: vfs.Activity{Blocked: true, Synced: true}})
-	for age := diskCheck; age < time.Minute; age += diskCheck {
-		if waits := h.observe(diskSample{}).DiskWaits; waits != (age < 12*time.Second) {
-			t.Errorf("after %v: %t", age, waits)
+// A blocked call or a pause explains late pings for as long as those are remembered, and no longer.
+func TestAStallIsRemembered(t *testing.T) {
+	for _, stall := range []diskSample{{Activity: vfs.Activity{Blocked: true, Synced: true}}, {paused: true}, {late: true}} {
+		var h diskHealth
+		h.observe(stall)
+		for age := diskCheck; age < time.Minute; age += diskCheck {
+			if stalled := h.observe(diskSample{}).Stalled; stalled != (age < 12*time.Second) {
+				t.Errorf("%v after %+v: %t", age, stall, stalled)
+			}
 		}
 	}
 }

@@ -2,16 +2,15 @@ package cluster
 
 import "math/bits"
 
-// A node that loses packets, or barely gets to run, may never miss a whole session, and yet it delays every write. It notices that
-// itself, from pings that are answered late by most brokers, and more than once. The controller could not: if it is the one, its
-// terms are too short.
+// A node that loses packets may never miss a whole session, and yet it delays every write. It notices that itself, from pings that
+// are answered late by most brokers, and more than once. The controller could not: if it is the one, its terms are too short.
 const (
 	// delayTicks is for how long a late response is remembered: 10 s.
 	delayTicks = 20
 	// lossyDelays late responses of one broker in that time are more than one pause of either node explains.
 	lossyDelays = 2
 
-	causeLossy = "its pings are late again and again, so it loses packets or gets too little CPU time"
+	causeLossy = "its pings are late again and again, so it loses packets"
 )
 
 // delays has one bit for each of the last delayTicks ticks, which is set if a ping was answered late then.

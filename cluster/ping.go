@@ -42,9 +42,9 @@ type Condition struct {
 	Slow   bool   `json:"slow,omitempty"`   // it may be about to become unwell
 	// SlowWrites is how many of the last ten checks of its disk, in 5 s, found a slow write of the metadata log.
 	SlowWrites int `json:"slow_writes,omitempty"`
-	// DiskWaits means that a call on its disk was blocked within the time for which late pings are remembered. That can pause the whole
-	// process, because the garbage collector waits for a thread in a page fault.
-	DiskWaits bool `json:"disk_waits,omitempty"`
+	// Stalled means that its process was paused within the time for which late pings are remembered, which explains them. A blocked
+	// call on its disk counts too, because the garbage collector waits for a thread in a page fault.
+	Stalled bool `json:"stalled,omitempty"`
 }
 
 // health is what a broker says about itself in pings and heartbeats, as JSON.
@@ -247,7 +247,7 @@ func (n *Node) health() health {
 	}
 	if brokers := n.pings.delayedLocked(1); brokers >= 2 && 2*brokers > len(n.pings.peers) {
 		h.Slow = true
-		if h.Unwell == "" && !h.DiskWaits && n.pings.delayedLocked(lossyDelays) > 0 {
+		if h.Unwell == "" && !h.Stalled && n.pings.delayedLocked(lossyDelays) > 0 {
 			h.Unwell = causeLossy
 		}
 	}
