@@ -4,6 +4,7 @@ import (
 	"maps"
 	"slices"
 	"strconv"
+	"sync/atomic"
 
 	"github.com/chronik-stream/chronik/index"
 	"github.com/chronik-stream/chronik/index/dsl"
@@ -15,6 +16,23 @@ const (
 	// emulatedVersion is the Elasticsearch version that is reported to clients.
 	emulatedVersion = "8.19.0"
 )
+
+// quota is the room that is left in a response. The searches of one _msearch share it.
+type quota struct{ left atomic.Int64 }
+
+func newQuota(n int64) *quota {
+	q := &quota{}
+	q.left.Store(n)
+	return q
+}
+
+func (q *quota) take(n int64) bool {
+	if q.left.Add(-n) < 0 {
+		q.left.Add(n)
+		return false
+	}
+	return true
+}
 
 func nodeName(node int32) string { return strconv.Itoa(int(node)) }
 

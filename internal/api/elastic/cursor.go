@@ -14,6 +14,7 @@ import (
 
 	"github.com/chronik-stream/chronik/index"
 	"github.com/chronik-stream/chronik/index/dsl"
+	"github.com/chronik-stream/chronik/internal/api/eshttp"
 )
 
 // cursor is all the state of a scroll or a point in time. It travels in the id, so any node can continue it, it never
@@ -161,7 +162,7 @@ func (h *handler) topicsOf(ctx context.Context, q *request, c *cursor) ([]index.
 }
 
 func cursorLost(reason string) error {
-	return &refusal{status: http.StatusNotFound, kind: "search_context_missing_exception", reason: reason}
+	return &eshttp.Error{Status: http.StatusNotFound, Type: "search_context_missing_exception", Reason: reason}
 }
 
 // maxOffset returns what limits a search to the records of a cursor.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/chronik-stream/chronik/index"
 	"github.com/chronik-stream/chronik/index/dsl"
+	"github.com/chronik-stream/chronik/internal/api/eshttp"
 )
 
 func (h *handler) search(ctx context.Context, q *request) (reply, error) {
@@ -45,9 +46,9 @@ func (h *handler) answer(ctx context.Context, q *request, raw dsl.Raw, w *writer
 	return w.memory.Err()
 }
 
-var errResponseTooLarge = &refusal{
-	status: http.StatusTooManyRequests, kind: circuitBreaking,
-	reason: "the response is too large: ask for fewer hits, or for less of their _source [search.max.response.bytes]",
+var errResponseTooLarge = &eshttp.Error{
+	Status: http.StatusTooManyRequests, Type: circuitBreaking,
+	Reason: "the response is too large: ask for fewer hits, or for less of their _source [search.max.response.bytes]",
 }
 
 func (h *handler) count(ctx context.Context, q *request) (reply, error) {
@@ -99,7 +100,7 @@ func (h *handler) source(ctx context.Context, q *request) (reply, error) {
 	}
 	if doc.hit == nil {
 		reason := fmt.Sprintf("Document not found [%s]/[%.512s]", q.topics[0], q.id)
-		return reply{}, &refusal{status: http.StatusNotFound, kind: "resource_not_found_exception", reason: reason}
+		return reply{}, &eshttp.Error{Status: http.StatusNotFound, Type: "resource_not_found_exception", Reason: reason}
 	}
 	return reply{status: http.StatusOK, body: doc.hit.Source}, nil
 }

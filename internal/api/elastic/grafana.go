@@ -9,6 +9,7 @@ import (
 	"github.com/chronik-stream/chronik/index"
 	"github.com/chronik-stream/chronik/index/dsl"
 	"github.com/chronik-stream/chronik/index/exec"
+	"github.com/chronik-stream/chronik/internal/api/eshttp"
 )
 
 // isGrafana recognizes Grafana's data source. Some of its versions have only the User-Agent of Go's HTTP client, but all send
@@ -26,7 +27,7 @@ func checkForGrafana(found *index.Answer) error {
 	case found.Partial():
 		return &index.PartialError{Answer: found}
 	case len(found.Warnings) > 0 && len(found.Hits) == 0:
-		return &refusal{status: http.StatusServiceUnavailable, kind: searchPhaseExecution, reason: "the counts may be too small: " + found.Warnings[0]}
+		return &eshttp.Error{Status: http.StatusServiceUnavailable, Type: searchPhaseExecution, Reason: "the counts may be too small: " + found.Warnings[0]}
 	}
 	return nil
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/chronik-stream/chronik/index"
 	"github.com/chronik-stream/chronik/index/dsl"
 	"github.com/chronik-stream/chronik/index/mapping"
+	"github.com/chronik-stream/chronik/internal/api/eshttp"
 	"github.com/chronik-stream/chronik/internal/api/rest"
 	"github.com/chronik-stream/chronik/internal/base/budget"
 	"github.com/chronik-stream/chronik/internal/base/fresh"
@@ -70,14 +71,10 @@ type Settings struct {
 
 type handler struct {
 	Options
-	bodies  quota // the memory for the bodies of all requests together
 	memory  *budget.Pool
 	turns   *budget.Turns
 	metrics metrics
 }
-
-// allBodies bounds the bodies that are held at once.
-const allBodies = 128 << 20
 
 // smallDeleteBytes is the largest body of a DELETE request that is never throttled.
 const smallDeleteBytes = 16 << 10
@@ -85,7 +82,6 @@ const smallDeleteBytes = 16 << 10
 // New returns the handler for all paths of the HTTP port that have no other handler.
 func New(o Options) http.Handler {
 	h := &handler{Options: o, metrics: newMetrics(o.Registerer)}
-	h.bodies.left.Store(allBodies)
 	if o.Budget != nil {
 		h.memory, h.turns = o.Budget.Memory, o.Budget.Turns
 	}
@@ -144,10 +140,10 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		answer = h.refusal(e.name, err)
 		if strings.HasPrefix(e.path, "/v1/") { // Chronik's own routes have a plain text as their error
 			refused, _ := refusalOf(err)
-			answer.body = marshal(map[string]string{"error": refused.reason[:min(len(refused.reason), maxReason)]})
+			answer.body = marshal(map[string]string{"error": refused.Reason[:min(len(refused.Reason), maxReason)]})
 		}
 	}
-	h.send(w, r, form, answer)
+	form.send(w, r, answer)
 	h.metrics.requests.WithLabelValues(e.name, strconv.Itoa(answer.status)).Inc()
 	h.metrics.seconds.WithLabelValues(e.name).Observe(h.Now().Sub(began).Seconds())
 }
@@ -165,12 +161,12 @@ func (h *handler) serve(w http.ResponseWriter, r *http.Request, e endpoint, q *r
 		return reply{}, unavailable(err)
 	}
 	if !e.onlyReads(r.Method) && foreign.Check(r) != nil {
-		return reply{}, &refusal{status: http.StatusForbidden, kind: index.Forbidden, reason: "cross-origin browser requests are not allowed"}
+		return reply{}, &eshttp.Error{Status: http.StatusForbidden, Type: index.Forbidden, Reason: "cross-origin browser requests are not allowed"}
 	}
 	q.account = func() (Account, error) {
 		account, err := h.Account(r)
 		if err != nil {
-			return nil, &refusal{status: rest.LoginStatus(err), kind: index.Forbidden, reason: err.Error()}
+			return nil, &eshttp.Error{Status: rest.LoginStatus(err), Type: index.Forbidden, Reason: err.Error()}
 		}
 		return account, nil
 	}
@@ -180,7 +176,7 @@ func (h *handler) serve(w http.ResponseWriter, r *http.Request, e endpoint, q *r
 		if errors.Is(err, index.ErrOutOfTouch) {
 			return reply{}, unavailable(err)
 		} else if err != nil {
-			return reply{}, &refusal{status: rest.LoginStatus(err), kind: index.Forbidden, reason: err.Error()}
+			return reply{}, &eshttp.Error{Status: rest.LoginStatus(err), Type: index.Forbidden, Reason: err.Error()}
 		}
 	}
 	if q.who.Scope.Limited() && !e.onlyReads(r.Method) {
@@ -190,12 +186,11 @@ func (h *handler) serve(w http.ResponseWriter, r *http.Request, e endpoint, q *r
 	if r.Method == http.MethodDelete {
 		q.memory.Deleting()
 	}
-	var release func()
-	q.body, release, err = h.readBody(w, r, q.settings.RequestBytes, q.memory)
+	accepted := eshttp.Body{Limit: int(q.settings.RequestBytes), Config: "search.max.request.bytes", CheckType: checkContentType}
+	q.body, err = accepted.Read(w, r, q.memory)
 	if err != nil {
 		return reply{}, err
 	}
-	defer release()
 	if err := q.memory.Add(e.cost(q)); err != nil {
 		return reply{}, err
 	}
@@ -213,14 +208,15 @@ func (h *handler) serve(w http.ResponseWriter, r *http.Request, e endpoint, q *r
 	if stopping := h.Ready(); stopping != nil && e.onlyReads(r.Method) {
 		return reply{}, unavailable(stopping) // indexes and logs may have closed meanwhile; another node has the full result
 	}
-	if refused := (*dsl.Error)(nil); h.Who != nil && r.Header.Get("Authorization") == "" && errors.As(err, &refused) && refused.Type == index.Forbidden {
-		err = &refusal{status: http.StatusUnauthorized, kind: refused.Type, reason: refused.Reason + ": log in"}
+	anonymous := h.Who != nil && r.Header.Get("Authorization") == ""
+	if refused, ok := errors.AsType[*dsl.Error](err); ok && anonymous && refused.Type == index.Forbidden {
+		err = &eshttp.Error{Status: http.StatusUnauthorized, Type: refused.Type, Reason: refused.Reason + ": log in"}
 	}
 	return answer, err
 }
 
 func unavailable(cause error) error {
-	return &refusal{status: http.StatusServiceUnavailable, kind: "cluster_block_exception", reason: cause.Error()}
+	return &eshttp.Error{Status: http.StatusServiceUnavailable, Type: "cluster_block_exception", Reason: cause.Error()}
 }
 
 // foreign rejects changes from pages of other origins, because a browser adds its user's credentials to such requests.

@@ -141,7 +141,7 @@ func (h *handler) validate(ctx context.Context, q *request) (reply, error) {
 	out := map[string]any{"valid": err == nil, "_shards": map[string]int{"total": 1, "successful": 1, "failed": 0}}
 	if err != nil {
 		refused, _ := refusalOf(err)
-		if refused.status != http.StatusBadRequest {
+		if refused.Status != http.StatusBadRequest {
 			return reply{}, err
 		}
 		if q.flag("explain") {

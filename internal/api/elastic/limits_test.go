@@ -36,24 +36,21 @@ func zip(t testing.TB, text string) []byte {
 func TestBodiesAreBounded(t *testing.T) {
 	o := testOptions(testMemory(t))
 	o.Settings = func() Settings { return Settings{Request: dsl.DefaultLimits(), RequestBytes: 1000} }
-	h := New(o).(*handler)
+	h := New(o)
 	query := `{"size":0}`
 	for _, c := range []struct {
 		name   string
 		body   io.Reader // a body that is not a *bytes.Reader or *strings.Reader has no known length
 		gzip   bool
-		all    int64
 		status int
 	}{
-		{"small", strings.NewReader(query), false, 1000, 200},
-		{"small, compressed", bytes.NewReader(zip(t, query)), true, 1000, 200},
-		{"as long as it may be", strings.NewReader(query + strings.Repeat(" ", 990)), false, 1000, 200},
-		{"too long, and says so", strings.NewReader(query + strings.Repeat(" ", 991)), false, 5000, 413},
-		{"too long, and does not say so", io.MultiReader(strings.NewReader(query), strings.NewReader(strings.Repeat(" ", 991))), false, 5000, 413},
-		{"too long once it is open", bytes.NewReader(zip(t, strings.Repeat(" ", 100_000))), true, 500_000, 413},
-		{"no room beside the others", strings.NewReader(query), false, 9, 429},
+		{"small", strings.NewReader(query), false, 200},
+		{"small, compressed", bytes.NewReader(zip(t, query)), true, 200},
+		{"as long as it may be", strings.NewReader(query + strings.Repeat(" ", 990)), false, 200},
+		{"too long, and says so", strings.NewReader(query + strings.Repeat(" ", 991)), false, 413},
+		{"too long, and does not say so", io.MultiReader(strings.NewReader(query), strings.NewReader(strings.Repeat(" ", 991))), false, 413},
+		{"too long once it is open", bytes.NewReader(zip(t, strings.Repeat(" ", 100_000))), true, 413},
 	} {
-		h.bodies.left.Store(c.all)
 		r := httptest.NewRequest("POST", "/logs/_search", c.body)
 		if c.gzip {
 			r.Header.Set("Content-Encoding", "gzip")
@@ -62,9 +59,6 @@ func TestBodiesAreBounded(t *testing.T) {
 		h.ServeHTTP(w, r)
 		if w.Code != c.status {
 			t.Errorf("%s: %d %s, want %d", c.name, w.Code, w.Body, c.status)
-		}
-		if left := h.bodies.left.Load(); left != c.all {
-			t.Errorf("%s: %d bytes were not given back", c.name, c.all-left)
 		}
 	}
 }

@@ -11,8 +11,7 @@ import (
 const (
 	// requestCost is the memory of a request without its body and its answer: headers, a goroutine, a small document.
 	requestCost = 16 << 10
-	// bodyByteCost and answerByteCost allow for the old and the new array while a buffer grows.
-	bodyByteCost   = 3
+	// answerByteCost allows for the old and the new array while a buffer grows.
 	answerByteCost = 3
 	// gzipCost is the state of a compressor.
 	gzipCost = 1200 << 10

@@ -10,6 +10,7 @@ import (
 
 	"github.com/chronik-stream/chronik/index"
 	"github.com/chronik-stream/chronik/index/dsl"
+	"github.com/chronik-stream/chronik/internal/api/eshttp"
 )
 
 // wantedDoc is an entry of _mget.
@@ -80,7 +81,7 @@ func (h *handler) multiGet(ctx context.Context, q *request) (reply, error) {
 			w.key("_index").string(doc.Topic)
 			w.key("_id").string(string(doc.ID))
 			w.key("error").open('{')
-			w.cause(&refusal{kind: refused.Type, reason: refused.Reason})
+			w.cause(&eshttp.Error{Type: refused.Type, Reason: refused.Reason})
 			w.close('}')
 			w.close('}')
 		default:

@@ -4,11 +4,11 @@ import (
 	"context"
 	"errors"
 	"net/http"
-	"time"
 
 	"github.com/chronik-stream/chronik/index"
 	"github.com/chronik-stream/chronik/index/dsl"
 	"github.com/chronik-stream/chronik/index/message"
+	"github.com/chronik-stream/chronik/internal/api/eshttp"
 	"github.com/chronik-stream/chronik/internal/base/budget"
 	"github.com/chronik-stream/chronik/internal/service/savedsearch"
 )
@@ -19,22 +19,9 @@ const (
 	searchPhaseExecution = "search_phase_execution_exception"
 )
 
-// refusal is an error as the client sees it.
-type refusal struct {
-	status       int
-	kind, reason string
-	line, col    int           // in the body, from 1; 0: nowhere
-	shards       []index.Shard // the missing partitions, if the result was incomplete
-	allow        string        // the header, with 405
-	wait         time.Duration // the header Retry-After, with 429
-}
-
-func (r *refusal) Error() string { return r.kind + ": " + r.reason }
-
 // refusalOf is the only place where an error becomes an HTTP status. ok is false for an internal error.
-func refusalOf(err error) (r *refusal, ok bool) {
+func refusalOf(err error) (r *eshttp.Error, ok bool) {
 	var refused *dsl.Error
-	var partial *index.PartialError
 	var limited *index.LimitError
 	var exceeded *budget.ExceededError
 	switch {
@@ -50,25 +37,25 @@ func refusalOf(err error) (r *refusal, ok bool) {
 		case circuitBreaking:
 			status = http.StatusTooManyRequests
 		}
-		return &refusal{status: status, kind: refused.Type, reason: refused.Reason, line: refused.Line, col: refused.Col}, true
-	case errors.As(err, &partial):
-		return &refusal{status: http.StatusServiceUnavailable, kind: searchPhaseExecution, reason: err.Error(), shards: partial.Answer.Shards}, true
+		return &eshttp.Error{Status: status, Type: refused.Type, Reason: refused.Reason, Line: refused.Line, Col: refused.Col}, true
+	case errors.As(err, new(*index.PartialError)):
+		return &eshttp.Error{Status: http.StatusServiceUnavailable, Type: searchPhaseExecution, Reason: err.Error()}, true
 	case errors.As(err, &limited):
-		return &refusal{status: http.StatusTooManyRequests, kind: circuitBreaking, reason: err.Error(), wait: limited.Wait}, true
+		return &eshttp.Error{Status: http.StatusTooManyRequests, Type: circuitBreaking, Reason: err.Error(), Wait: limited.Wait}, true
 	case errors.As(err, &exceeded):
 		reason := "data too large: " + exceeded.Error()
-		return &refusal{status: http.StatusTooManyRequests, kind: circuitBreaking, reason: reason}, true
+		return &eshttp.Error{Status: http.StatusTooManyRequests, Type: circuitBreaking, Reason: reason}, true
 	case errors.Is(err, budget.ErrDiskReserve):
 		reason := budget.ErrDiskReserve.Error()
-		return &refusal{status: http.StatusTooManyRequests, kind: "cluster_block_exception", reason: reason}, true
+		return &eshttp.Error{Status: http.StatusTooManyRequests, Type: "cluster_block_exception", Reason: reason}, true
 	case errors.As(err, new(savedsearch.UnavailableError)):
-		return &refusal{status: http.StatusServiceUnavailable, kind: "cluster_block_exception", reason: err.Error()}, true
+		return &eshttp.Error{Status: http.StatusServiceUnavailable, Type: "cluster_block_exception", Reason: err.Error()}, true
 	case errors.Is(err, message.ErrBusy):
-		return &refusal{status: http.StatusTooManyRequests, kind: circuitBreaking, reason: err.Error()}, true
+		return &eshttp.Error{Status: http.StatusTooManyRequests, Type: circuitBreaking, Reason: err.Error()}, true
 	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, context.Canceled):
-		return &refusal{status: http.StatusServiceUnavailable, kind: searchPhaseExecution, reason: "the request timed out"}, true
+		return &eshttp.Error{Status: http.StatusServiceUnavailable, Type: searchPhaseExecution, Reason: "the request timed out"}, true
 	}
-	return &refusal{status: http.StatusInternalServerError, kind: "exception", reason: "the request failed: the node's log says why"}, false
+	return &eshttp.Error{Status: http.StatusInternalServerError, Type: "exception", Reason: "the request failed: the node's log says why"}, false
 }
 
 // refusal builds the response for an error.
@@ -78,35 +65,31 @@ func (h *handler) refusal(what string, err error) reply {
 		h.Logger.Error("a request of the search API failed", "op", what, "err", err)
 	}
 	w := &writer{}
-	w.refusal(refused)
-	return reply{status: refused.status, body: w.buf, allow: refused.allow, wait: refused.wait}
-}
-
-func (w *writer) refusal(r *refusal) {
 	w.open('{')
 	w.key("error").open('{')
 	w.key("root_cause").open('[')
 	w.open('{')
-	w.cause(r)
+	w.cause(refused)
 	w.close('}')
 	w.close(']')
-	w.cause(r)
-	if r.shards != nil {
+	w.cause(refused)
+	if partial, ok := errors.AsType[*index.PartialError](err); ok {
 		w.key("phase").string("query")
 		w.key("grouped").bool(true)
 		w.key("failed_shards")
-		w.failures(r.shards)
+		w.failures(partial.Answer.Shards)
 	}
 	w.close('}')
-	w.key("status").int(int64(r.status))
+	w.key("status").int(int64(refused.Status))
 	w.close('}')
+	return reply{status: refused.Status, body: w.buf, allow: refused.Allow, wait: refused.Wait}
 }
 
-func (w *writer) cause(r *refusal) {
-	w.key("type").string(r.kind)
-	w.key("reason").string(r.reason[:min(len(r.reason), maxReason)])
-	if r.line > 0 {
-		w.key("line").int(int64(r.line))
-		w.key("col").int(int64(r.col))
+func (w *writer) cause(r *eshttp.Error) {
+	w.key("type").string(r.Type)
+	w.key("reason").string(r.Reason[:min(len(r.Reason), maxReason)])
+	if r.Line > 0 {
+		w.key("line").int(int64(r.Line))
+		w.key("col").int(int64(r.Col))
 	}
 }

@@ -13,7 +13,7 @@ import (
 
 	"github.com/chronik-stream/chronik/index/dsl"
 	"github.com/chronik-stream/chronik/index/mapping"
-	"github.com/chronik-stream/chronik/internal/api/rest"
+	"github.com/chronik-stream/chronik/internal/api/eshttp"
 )
 
 // reply is a response, in JSON or, if requested, in text.
@@ -79,37 +79,22 @@ func (f form) indent(r reply) []byte {
 // worthCompressing is the size above which a response does not fit into one packet.
 const worthCompressing = 1400
 
-func (h *handler) send(w http.ResponseWriter, r *http.Request, f form, answer reply) {
+func (f form) send(w http.ResponseWriter, r *http.Request, answer reply) {
 	body := f.indent(answer)
 	media, _, _ := answerType(r.Header.Get("Accept"))
 	if answer.text {
 		media = "text/plain; charset=UTF-8"
 	}
 	header := w.Header()
-	header.Set("X-Elastic-Product", "Elasticsearch") // the official clients require it
-	header.Set("X-Content-Type-Options", "nosniff")
-	header.Set("Content-Type", media)
 	header.Set("Vary", "Accept, Accept-Encoding")
-	if answer.status == http.StatusUnauthorized {
-		rest.DemandLogin(header)
-	}
 	if answer.allow != "" {
 		header.Set("Allow", answer.allow)
-	}
-	if answer.wait > 0 {
-		header.Set("Retry-After", strconv.Itoa(int((answer.wait+time.Second-1)/time.Second)))
 	}
 	if len(body) >= worthCompressing && acceptsGzip(r.Header.Get("Accept-Encoding")) {
 		header.Set("Content-Encoding", "gzip")
 		body = compress(body)
 	}
-	header.Set("Content-Length", strconv.Itoa(len(body)))
-	// The server's own deadline began with the request, which may have been a long search.
-	_ = http.NewResponseController(w).SetWriteDeadline(h.Now().Add(transferTime)) // not every writer has one
-	w.WriteHeader(answer.status)
-	if r.Method != http.MethodHead {
-		_, _ = w.Write(body) // on error the client is gone, so there is nowhere to report it
-	}
+	eshttp.Send(w, r, answer.status, media, body, answer.wait)
 }
 
 func acceptsGzip(header string) bool {

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/chronik-stream/chronik/index/dsl"
+	"github.com/chronik-stream/chronik/internal/api/eshttp"
 )
 
 // endpoint is one route of the API.
@@ -226,8 +227,8 @@ func adviceFor(method string, segments []string) string {
 }
 
 func notAllowed(methods, format string, args ...any) error {
-	return &refusal{
-		status: http.StatusMethodNotAllowed, kind: dsl.IllegalArgument, reason: fmt.Sprintf(format, args...),
-		allow: strings.ReplaceAll(methods, " ", ", "),
+	return &eshttp.Error{
+		Status: http.StatusMethodNotAllowed, Type: dsl.IllegalArgument, Reason: fmt.Sprintf(format, args...),
+		Allow: strings.ReplaceAll(methods, " ", ", "),
 	}
 }

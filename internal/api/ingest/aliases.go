@@ -12,6 +12,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/chronik-stream/chronik/internal/api/eshttp"
 	"github.com/chronik-stream/chronik/internal/base/config"
 	"github.com/chronik-stream/chronik/internal/security/acl"
 	"github.com/chronik-stream/chronik/internal/security/audit"
@@ -264,7 +265,7 @@ func checkAliases(actions []alias.Action) error {
 		}
 		for _, name := range a.Aliases {
 			if err := checkName(name); err != nil && (!a.Remove || len(name) >= maxName) {
-				return fail(http.StatusBadRequest, "invalid_alias_name_exception", "invalid alias name [%.100s]: %s", name, err.(*failure).reason)
+				return fail(http.StatusBadRequest, "invalid_alias_name_exception", "invalid alias name [%.100s]: %s", name, err.(*eshttp.Error).Reason)
 			}
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"slices"
 
+	"github.com/chronik-stream/chronik/internal/api/eshttp"
 	"github.com/chronik-stream/chronik/internal/api/ingest/shipper"
 	"github.com/chronik-stream/chronik/internal/base/jsonlex"
 )
@@ -46,7 +47,7 @@ func (h *handler) bulk(ctx context.Context, q *request) (reply, error) {
 		return reply{}, err
 	}
 	for i := range d.items {
-		if f := d.items[i].failure; f != nil && f.retriable() && shipper.Retries(q.header, f.status) != shipper.Item {
+		if f := d.items[i].failure; f != nil && f.Retriable() && shipper.Retries(q.header, f.Status) != shipper.Item {
 			return reply{}, f
 		}
 	}
@@ -119,7 +120,7 @@ func (q *request) acceptWrite(own ...string) (err error) {
 		"require_data_stream", "include_source_on_error")...)
 }
 
-func checkPipeline(name []byte) *failure {
+func checkPipeline(name []byte) *eshttp.Error {
 	if len(name) == 0 || string(name) == "_none" {
 		return nil
 	}
@@ -196,7 +197,7 @@ func (d *delivery) addDocument(line *actionLine, document []byte, number int) er
 	}
 	switch {
 	case line.malformed:
-		it.failure = invalid("Malformed action/metadata line [%d]: %s", number, line.failure.reason)
+		it.failure = invalid("Malformed action/metadata line [%d]: %s", number, line.failure.Reason)
 	case line.failure != nil:
 		it.failure = line.failure
 	case len(line.index) == 0:
@@ -240,7 +241,7 @@ type actionLine struct {
 	index, id, routing []byte
 	origin             []byte // see item
 	guards             guards
-	failure            *failure
+	failure            *eshttp.Error
 	malformed          bool // it is not known to be an action at all; failure says why
 }
 
@@ -271,7 +272,7 @@ func parseAction(text []byte, a actionLine) actionLine {
 }
 
 // set reads one parameter of an action.
-func (a *actionLine) set(key, value []byte) *failure {
+func (a *actionLine) set(key, value []byte) *eshttp.Error {
 	var to *[]byte
 	switch string(key) {
 	case "_index":

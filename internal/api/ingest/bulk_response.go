@@ -58,7 +58,7 @@ func (d *delivery) responseBytes() int {
 		it := &d.items[i]
 		size += resultBytes + len(it.destination.quoted) + jsonlex.QuotedSize(it.key)
 		if it.failure != nil {
-			size += jsonlex.QuotedSize([]byte(it.failure.reason))
+			size += jsonlex.QuotedSize([]byte(it.failure.Reason))
 		}
 	}
 	return size
@@ -80,7 +80,7 @@ func (d *delivery) chunkResponse(took time.Duration) (reply, error) {
 		return reply{}, first
 	}
 	if rejected > 0 {
-		d.warning = fmt.Sprintf("%d of %d lines were rejected: %s", rejected, len(d.items), first.reason)
+		d.warning = fmt.Sprintf("%d of %d lines were rejected: %s", rejected, len(d.items), first.Reason)
 	}
 	return reply{status: http.StatusOK, body: fmt.Appendf(nil, `{"took":%d,"errors":false,"items":[]}`, took.Milliseconds())}, nil
 }
@@ -139,10 +139,10 @@ func appendResult(out []byte, it *item, kept fields) []byte {
 	if it.failure != nil && kept&(typeField|reasonField) != 0 {
 		out = append(appendKey(out, "error"), '{')
 		if kept&typeField != 0 {
-			out = jsonlex.AppendQuoted(appendKey(out, "type"), []byte(it.failure.kind))
+			out = jsonlex.AppendQuoted(appendKey(out, "type"), []byte(it.failure.Type))
 		}
 		if kept&reasonField != 0 {
-			out = jsonlex.AppendQuoted(appendKey(out, "reason"), []byte(it.failure.reason))
+			out = jsonlex.AppendQuoted(appendKey(out, "reason"), []byte(it.failure.Reason))
 		}
 		out = append(out, '}')
 	}
@@ -151,10 +151,10 @@ func appendResult(out []byte, it *item, kept fields) []byte {
 
 func (it *item) status() int {
 	switch {
-	case it.failure != nil && it.failure.retriable():
+	case it.failure != nil && it.failure.Retriable():
 		return http.StatusTooManyRequests // the only status for which all shippers send an item again
 	case it.failure != nil:
-		return it.failure.status
+		return it.failure.Status
 	case it.missing:
 		return http.StatusNotFound
 	case it.existed || it.action == actionDelete:

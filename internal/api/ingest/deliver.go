@@ -11,6 +11,7 @@ import (
 
 	"github.com/chronik-stream/chronik/index"
 	"github.com/chronik-stream/chronik/index/dsl"
+	"github.com/chronik-stream/chronik/internal/api/eshttp"
 	"github.com/chronik-stream/chronik/internal/base/jsonlex"
 	"github.com/chronik-stream/chronik/raftmeta"
 	"github.com/chronik-stream/chronik/wire/murmur"
@@ -60,7 +61,7 @@ type item struct {
 	origin []byte
 
 	destination *destination
-	failure     *failure
+	failure     *eshttp.Error
 	offset      int64
 	partition   int32
 	hash        uint32 // of the key or the routing, if keyed
@@ -79,11 +80,11 @@ type destination struct {
 	name    string
 	quoted  []byte
 	topic   *raftmeta.Topic // nil until an item needs it
-	failure *failure
+	failure *eshttp.Error
 	rules   record.Rules
 	turn    int32 // the partition for items without a key
 	runs    map[int32]*run
-	guarded map[guards]*failure // the results of checkGuards
+	guarded map[guards]*eshttp.Error // the results of checkGuards
 
 	ids   *idRules                  // nil until an item has an _id
 	known map[string]index.Existing // what is known of ids; the zero value means that there is no such document
@@ -121,7 +122,7 @@ func (d *delivery) add(it item, topic, routing []byte) error {
 		it.failure = invalid("the line has %d bytes, and may have %d before compression", len(it.value), maxLine)
 	}
 	if it.failure != nil {
-		_ = d.memory.Add(failureCost + int64(len(it.failure.reason)))
+		_ = d.memory.Add(failureCost + int64(len(it.failure.Reason)))
 	} else {
 		d.bytes += len(it.key) + len(it.value)
 	}
@@ -349,11 +350,11 @@ func (h *handler) produce(ctx context.Context, d *delivery, r *run) {
 	bases, errs := d.producer.Produce(ctx, r.topic, r.partition, r.batches)
 	rest := r.items
 	for i, batch := range r.batches {
-		var failed *failure
+		var failed *eshttp.Error
 		if errs[i] != nil {
 			failed = h.failureOf(errs[i])
 		}
-		if failed != nil && failed.retriable() {
+		if failed != nil && failed.Retriable() {
 			h.failedLast(r).Store(true)
 		}
 		count := record.Batch(batch).Count()
@@ -369,9 +370,9 @@ func (h *handler) count(d *delivery) {
 	for i := range d.items {
 		if it := &d.items[i]; it.failure == nil {
 			created, bytes = created+1, bytes+len(it.key)+len(it.value)
-		} else if it.failure.retriable() {
+		} else if it.failure.Retriable() {
 			retriable++
-		} else if it.failure.rejects() {
+		} else if rejects(it.failure) {
 			rejected++
 		}
 	}

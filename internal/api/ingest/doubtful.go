@@ -4,6 +4,7 @@ import (
 	"context"
 	"sync/atomic"
 
+	"github.com/chronik-stream/chronik/internal/api/eshttp"
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
@@ -44,9 +45,9 @@ func (h *handler) produceDoubtful(ctx context.Context, d *delivery, runs []*run)
 }
 
 // firstRetriable returns the first failure of an item that a retry can cure, or nil.
-func (d *delivery) firstRetriable() *failure {
+func (d *delivery) firstRetriable() *eshttp.Error {
 	for i := range d.items {
-		if f := d.items[i].failure; f != nil && f.retriable() {
+		if f := d.items[i].failure; f != nil && f.Retriable() {
 			return f
 		}
 	}

@@ -11,17 +11,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/chronik-stream/chronik/index/dsl"
+	"github.com/chronik-stream/chronik/internal/api/eshttp"
 	"github.com/chronik-stream/chronik/internal/base/budget"
 	"github.com/chronik-stream/chronik/internal/base/config"
 	"github.com/chronik-stream/chronik/internal/base/jsonlex"
 )
-
-// failure is an error of a request or of one item, as the client sees it.
-type failure struct {
-	status       int
-	kind, reason string // kind is Elasticsearch's type of exception
-	wait         time.Duration
-}
 
 const (
 	securityException = "security_exception"
@@ -31,51 +25,45 @@ const (
 	maxReason = 512
 )
 
-func (f *failure) Error() string { return f.kind + ": " + f.reason }
-
-func (f *failure) retriable() bool {
-	return f.status == http.StatusTooManyRequests || f.status >= http.StatusInternalServerError
-}
-
 // rejects reports whether f, which may be nil, loses a line. A conflict does not: the document is there.
-func (f *failure) rejects() bool {
-	return f != nil && !f.retriable() && f.status != http.StatusConflict
+func rejects(f *eshttp.Error) bool {
+	return f != nil && !f.Retriable() && f.Status != http.StatusConflict
 }
 
-func fail(status int, kind, format string, args ...any) *failure {
-	reason := fmt.Sprintf(format, args...)
-	if len(reason) > maxReason {
-		reason = reason[:maxReason] + "..."
+func fail(status int, kind, format string, args ...any) *eshttp.Error {
+	f := eshttp.Errorf(status, kind, format, args...)
+	if len(f.Reason) > maxReason {
+		f.Reason = f.Reason[:maxReason] + "..."
 	}
-	return &failure{status: status, kind: kind, reason: reason}
+	return f
 }
 
-func invalid(format string, args ...any) *failure {
+func invalid(format string, args ...any) *eshttp.Error {
 	return fail(http.StatusBadRequest, dsl.IllegalArgument, format, args...)
 }
 
-func forbidden(format string, args ...any) *failure {
+func forbidden(format string, args ...any) *eshttp.Error {
 	return fail(http.StatusForbidden, securityException, format, args...)
 }
 
-func unavailable(format string, args ...any) *failure {
+func unavailable(format string, args ...any) *eshttp.Error {
 	return fail(http.StatusServiceUnavailable, "unavailable_shards_exception", format, args...)
 }
 
-func tooLarge(format string, args ...any) *failure {
+func tooLarge(format string, args ...any) *eshttp.Error {
 	return fail(http.StatusRequestEntityTooLarge, "circuit_breaking_exception", format, args...)
 }
 
-func overQuota(wait time.Duration) *failure {
+func overQuota(wait time.Duration) *eshttp.Error {
 	f := fail(http.StatusTooManyRequests, rejectedExecution,
 		"a quota or a limit of the tenant is used up; nothing was written: retry in %v", wait.Round(time.Millisecond))
-	f.wait = wait
+	f.Wait = wait
 	return f
 }
 
 // failureOf is the only place where an error becomes a status. An error is retriable unless it is known to be permanent.
-func (h *handler) failureOf(err error) *failure {
-	if f, ok := errors.AsType[*failure](err); ok {
+func (h *handler) failureOf(err error) *eshttp.Error {
+	if f, ok := errors.AsType[*eshttp.Error](err); ok {
 		return f
 	}
 	if exceeded, ok := errors.AsType[*budget.ExceededError](err); ok {
@@ -109,14 +97,14 @@ func (h *handler) failureOf(err error) *failure {
 }
 
 // failed returns the response to a request that has failed as a whole.
-func (e *endpoint) failed(q *request, f *failure) reply {
+func (e *endpoint) failed(q *request, f *eshttp.Error) reply {
 	if e.name == otlp {
 		return q.otlpFailure(f)
 	}
-	cause := jsonlex.AppendQuoted(append(jsonlex.AppendQuoted([]byte(`"type":`), []byte(f.kind)), `,"reason":`...), []byte(f.reason))
-	body := fmt.Appendf(nil, `{"error":{"root_cause":[{%s}],%[1]s},"status":%d}`, cause, f.status)
-	return reply{status: f.status, body: body, wait: f.wait}
+	cause := jsonlex.AppendQuoted(append(jsonlex.AppendQuoted([]byte(`"type":`), []byte(f.Type)), `,"reason":`...), []byte(f.Reason))
+	body := fmt.Appendf(nil, `{"error":{"root_cause":[{%s}],%[1]s},"status":%d}`, cause, f.Status)
+	return reply{status: f.Status, body: body, wait: f.Wait}
 }
 
-// text returns the reason as protobuf wants a string: in valid UTF-8.
-func (f *failure) text() []byte { return []byte(strings.ToValidUTF8(f.reason, "\uFFFD")) }
+// validReason returns the reason as protobuf wants a string: in valid UTF-8.
+func validReason(f *eshttp.Error) []byte { return []byte(strings.ToValidUTF8(f.Reason, "\uFFFD")) }

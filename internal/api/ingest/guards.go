@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/chronik-stream/chronik/internal/api/eshttp"
 	"github.com/chronik-stream/chronik/internal/base/config"
 	"github.com/chronik-stream/chronik/internal/service/alias"
 	"github.com/chronik-stream/chronik/raftmeta"
@@ -20,7 +21,7 @@ func (q *request) guards() guards {
 }
 
 // checkGuards returns the failure of an item whose destination is not what it requires, or nil.
-func (h *handler) checkGuards(ctx context.Context, q *request, it *item) *failure {
+func (h *handler) checkGuards(ctx context.Context, q *request, it *item) *eshttp.Error {
 	if it.guards == (guards{}) || it.action == actionDelete {
 		return nil
 	}
@@ -33,7 +34,7 @@ func (h *handler) checkGuards(ctx context.Context, q *request, it *item) *failur
 		f = h.failureOf(err)
 	}
 	if to.guarded == nil {
-		to.guarded = map[guards]*failure{}
+		to.guarded = map[guards]*eshttp.Error{}
 	}
 	to.guarded[it.guards] = f
 	return f
@@ -82,7 +83,7 @@ func activeShards(values url.Values) (int, error) {
 }
 
 // checkActive returns the failure of a write to a partition with too few replicas in sync, or nil.
-func checkActive(wanted int, t *raftmeta.Topic, partition int32) *failure {
+func checkActive(wanted int, t *raftmeta.Topic, partition int32) *eshttp.Error {
 	inSync := len(t.Partitions[partition].ISR)
 	if wanted == allReplicas {
 		wanted = t.ReplicationFactor()
@@ -97,7 +98,7 @@ func checkActive(wanted int, t *raftmeta.Topic, partition int32) *failure {
 }
 
 // setOpType applies the parameter op_type, which can turn index into create.
-func (a *actionLine) setOpType(text string) *failure {
+func (a *actionLine) setOpType(text string) *eshttp.Error {
 	switch {
 	case strings.EqualFold(text, actionNames[actionCreate]) && a.action == actionIndex:
 		a.action = actionCreate

@@ -75,7 +75,7 @@ func TestOptionsOfAWriteHaveTheirMeaning(t *testing.T) {
 
 	shrunk := &raftmeta.Topic{Partitions: []raftmeta.Partition{{Replicas: []int32{1, 2, 3}, ISR: []int32{1, 2}}}}
 	for wanted, fails := range map[int]bool{1: false, 2: false, 3: true, allReplicas: true} {
-		if f := checkActive(wanted, shrunk, 0); (f != nil) != fails || fails && !f.retriable() {
+		if f := checkActive(wanted, shrunk, 0); (f != nil) != fails || fails && !f.Retriable() {
 			t.Errorf("%d replicas of 2 in sync: %v", wanted, f)
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/chronik-stream/chronik/index"
 	"github.com/chronik-stream/chronik/index/dsl"
 	"github.com/chronik-stream/chronik/index/mapping"
+	"github.com/chronik-stream/chronik/internal/api/eshttp"
 	"github.com/chronik-stream/chronik/internal/base/config"
 	"github.com/chronik-stream/chronik/internal/security/acl"
 	"github.com/chronik-stream/chronik/wire/murmur"
@@ -32,10 +33,10 @@ const (
 
 // idRules are the rules of a topic for documents with an _id.
 type idRules struct {
-	partitions int             // over which the ids are spread
-	positions  bool            // PARTITION-OFFSET names a record that can be replaced
-	latest     bool            // search.latest
-	noDelete   func() *failure // why the caller cannot delete documents, or nil
+	partitions int                  // over which the ids are spread
+	positions  bool                 // PARTITION-OFFSET names a record that can be replaced
+	latest     bool                 // search.latest
+	noDelete   func() *eshttp.Error // why the caller cannot delete documents, or nil
 }
 
 // resolveIDs sets the idRules of a destination, or its failure.
@@ -54,7 +55,7 @@ func (h *handler) resolveIDs(ctx context.Context, q *request, to *destination) {
 	if ids.partitions == 0 || ids.partitions > len(topic.Partitions) {
 		ids.partitions = len(topic.Partitions)
 	}
-	ids.noDelete = sync.OnceValue(func() *failure {
+	ids.noDelete = sync.OnceValue(func() *eshttp.Error {
 		if !cfg.CleanupCompact && !q.may.May(acl.Delete, acl.Topic, topic.Name) {
 			return forbidden("not authorized: to delete a document needs the DELETE permission on topic [%s]", topic.Name)
 		}

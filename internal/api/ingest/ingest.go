@@ -11,6 +11,7 @@
 package ingest
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"net/http"
@@ -24,6 +25,7 @@ import (
 	"github.com/chronik-stream/chronik/cluster/liveconfig"
 	"github.com/chronik-stream/chronik/index"
 	"github.com/chronik-stream/chronik/index/dsl"
+	"github.com/chronik-stream/chronik/internal/api/eshttp"
 	"github.com/chronik-stream/chronik/internal/api/ingest/shipper"
 	"github.com/chronik-stream/chronik/internal/api/rest"
 	"github.com/chronik-stream/chronik/internal/base/budget"
@@ -143,6 +145,7 @@ type reply struct {
 }
 
 const (
+	limitConfig = "http.ingest.max.request.bytes"
 	// requestCost is the memory of a request without its body: headers, a goroutine, a decompressor.
 	requestCost = 64 << 10
 	// maxWait bounds how long a request waits for leaders, replicas and the metadata log. Most shippers give up after
@@ -165,13 +168,16 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if err != nil {
 		q.memory.Release()
 		f := q.asSent(h.failureOf(err))
-		if e.appends && f.rejects() && !q.logged {
+		if e.appends && rejects(f) && !q.logged {
 			h.logRejection(q, "a request with lines was rejected", q.index, f, "route", e.name)
 		}
 		response = e.failed(q, f)
 	}
-	h.metrics.requests.WithLabelValues(e.name, strconv.Itoa(response.status)).Inc() // first: shipper.Guard can end send
-	h.send(w, q, response)
+	if q.warning != "" && response.status < http.StatusBadRequest {
+		w.Header().Set("Warning", "299 Chronik "+strconv.QuoteToASCII(q.warning))
+	}
+	h.metrics.requests.WithLabelValues(e.name, strconv.Itoa(response.status)).Inc() // first: shipper.Guard can end Send
+	eshttp.Send(w, r, response.status, cmp.Or(response.media, jsonMedia), response.body, response.wait)
 	h.metrics.seconds.WithLabelValues(e.name).Observe(h.Now().Sub(began).Seconds())
 }
 
@@ -193,14 +199,16 @@ func (h *handler) serve(w http.ResponseWriter, r *http.Request, e *endpoint, q *
 	if err != nil {
 		return reply{}, err
 	}
-	q.memory, q.limit = h.Memory.Meter(q.who.Tenant), h.Settings.Resolved().Int("http.ingest.max.request.bytes")
+	q.memory, q.limit = h.Memory.Meter(q.who.Tenant), h.Settings.Resolved().Int(limitConfig)
 	if r.Method == http.MethodDelete {
 		q.memory.Deleting()
 	}
 	if err := q.memory.Add(requestCost); err != nil {
 		return reply{}, err
 	}
-	if err := h.readBody(w, r, e, q); err != nil {
+	accepted := eshttp.Body{Limit: q.limit, Config: limitConfig, CheckType: e.checkMedia, OpenGzip: shipper.LeavesGzipOpen(r.Header)}
+	q.body, err = accepted.Read(w, r, q.memory)
+	if err != nil {
 		return reply{}, err
 	}
 	ctx, cancel := context.WithCancel(r.Context())
@@ -251,7 +259,7 @@ func (h *handler) admit(r *http.Request, e *endpoint, q *request) (err error) {
 	}
 	q.who, err = h.Who(r)
 	if err != nil {
-		return &failure{status: rest.LoginStatus(err), kind: securityException, reason: err.Error()}
+		return &eshttp.Error{Status: rest.LoginStatus(err), Type: securityException, Reason: err.Error()}
 	}
 	q.may, q.producer = h.Rights.Of(q.who), h.Producer(q.who)
 	if e.name == handshake {
@@ -259,8 +267,8 @@ func (h *handler) admit(r *http.Request, e *endpoint, q *request) (err error) {
 	}
 	switch {
 	case !h.Settings.Resolved().Bool("http.ingest.enable"):
-		return &failure{status: http.StatusForbidden, kind: "cluster_block_exception",
-			reason: "ingest over HTTP is turned off [http.ingest.enable]: write with a Kafka client"}
+		return &eshttp.Error{Status: http.StatusForbidden, Type: "cluster_block_exception",
+			Reason: "ingest over HTTP is turned off [http.ingest.enable]: write with a Kafka client"}
 	case q.who.Principal == authz.Anonymous && (h.LoginRequired || !q.mayWriteSome() && e.appends):
 		return forbidden("this request needs authentication")
 	case q.who.Scope.Limited():
@@ -276,34 +284,9 @@ func (q *request) writes() bool { return q.method != http.MethodGet && q.method 
 func (q *request) mayWriteSome() bool { return q.may.Super() || q.may.HasSome(acl.Write, acl.Topic) }
 
 // asSent turns a denial into 401 if credentials could change the result.
-func (q *request) asSent(f *failure) *failure {
-	if f.status == http.StatusForbidden && f.kind == securityException && q.who.Principal == authz.Anonymous {
-		return &failure{status: http.StatusUnauthorized, kind: f.kind, reason: f.reason}
+func (q *request) asSent(f *eshttp.Error) *eshttp.Error {
+	if f.Status == http.StatusForbidden && f.Type == securityException && q.who.Principal == authz.Anonymous {
+		return &eshttp.Error{Status: http.StatusUnauthorized, Type: f.Type, Reason: f.Reason}
 	}
 	return f
-}
-
-func (h *handler) send(w http.ResponseWriter, q *request, r reply) {
-	header := w.Header()
-	header.Set("X-Elastic-Product", "Elasticsearch") // the official clients require it
-	header.Set("X-Content-Type-Options", "nosniff")
-	if r.media == "" {
-		r.media = jsonMedia
-	}
-	header.Set("Content-Type", r.media)
-	header.Set("Content-Length", strconv.Itoa(len(r.body)))
-	if r.status == http.StatusUnauthorized {
-		rest.DemandLogin(header)
-	}
-	if r.wait > 0 {
-		header.Set("Retry-After", strconv.Itoa(int((r.wait+time.Second-1)/time.Second)))
-	}
-	if q.warning != "" && r.status < http.StatusBadRequest {
-		header.Set("Warning", "299 Chronik "+strconv.QuoteToASCII(q.warning))
-	}
-	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(shipper.TransferTime)) // not every writer has one
-	w.WriteHeader(r.status)
-	if q.method != http.MethodHead {
-		_, _ = w.Write(r.body) // the client has gone, and will send the request again
-	}
 }

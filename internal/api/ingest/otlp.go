@@ -8,6 +8,7 @@ import (
 
 	"google.golang.org/protobuf/encoding/protowire"
 
+	"github.com/chronik-stream/chronik/internal/api/eshttp"
 	"github.com/chronik-stream/chronik/internal/base/jsonlex"
 )
 
@@ -27,7 +28,7 @@ func (h *handler) logs(ctx context.Context, q *request) (_ reply, err error) {
 		}
 	}
 	var lines, rejected int
-	var first *failure
+	var first *eshttp.Error
 	f := flattener{topic: []byte(cmp.Or(q.index, otlpTopic))}
 	f.deliver = func(d *delivery) error {
 		d.allAgain = true
@@ -56,17 +57,17 @@ func (h *handler) logs(ctx context.Context, q *request) (_ reply, err error) {
 func (q *request) isProtobuf() bool { return mediaOf(q.header.Get("Content-Type")) == protobufMedia }
 
 // otlpSuccess returns an ExportLogsServiceResponse.
-func (q *request) otlpSuccess(rejected int, why *failure) reply {
+func (q *request) otlpSuccess(rejected int, why *eshttp.Error) reply {
 	r := reply{status: http.StatusOK}
 	switch protobuf := q.isProtobuf(); {
 	case protobuf && rejected > 0:
 		partial := protowire.AppendVarint(protowire.AppendTag(nil, 1, protowire.VarintType), uint64(rejected))
-		r.media, r.body = protobufMedia, appendField(nil, 1, appendField(partial, 2, why.text()))
+		r.media, r.body = protobufMedia, appendField(nil, 1, appendField(partial, 2, validReason(why)))
 	case protobuf:
 		r.media = protobufMedia
 	case rejected > 0:
 		r.body = fmt.Appendf(nil, `{"partialSuccess":{"rejectedLogRecords":"%d","errorMessage":%s}}`,
-			rejected, jsonlex.AppendQuoted(nil, why.text()))
+			rejected, jsonlex.AppendQuoted(nil, validReason(why)))
 	default:
 		r.body = []byte("{}")
 	}
@@ -74,11 +75,11 @@ func (q *request) otlpSuccess(rejected int, why *failure) reply {
 }
 
 // otlpFailure returns a google.rpc.Status. Clients decide by the HTTP status, so it has only a message.
-func (q *request) otlpFailure(f *failure) reply {
+func (q *request) otlpFailure(f *eshttp.Error) reply {
 	if q.isProtobuf() {
-		return reply{status: f.status, media: protobufMedia, body: appendField(nil, 2, f.text()), wait: f.wait}
+		return reply{status: f.Status, media: protobufMedia, body: appendField(nil, 2, validReason(f)), wait: f.Wait}
 	}
-	return reply{status: f.status, body: fmt.Appendf(nil, `{"message":%s}`, jsonlex.AppendQuoted(nil, f.text())), wait: f.wait}
+	return reply{status: f.Status, body: fmt.Appendf(nil, `{"message":%s}`, jsonlex.AppendQuoted(nil, validReason(f))), wait: f.Wait}
 }
 
 func appendField(dst []byte, number protowire.Number, value []byte) []byte {

@@ -10,6 +10,7 @@ import (
 
 	"google.golang.org/protobuf/encoding/protowire"
 
+	"github.com/chronik-stream/chronik/internal/api/eshttp"
 	"github.com/chronik-stream/chronik/internal/base/jsonlex"
 )
 
@@ -60,7 +61,7 @@ type flattener struct {
 	topic []byte
 	err   error // of the whole request
 	// rejected is why the current line cannot be stored unchanged, and rejectedScope the same for all lines of the scope.
-	rejected, rejectedScope *failure
+	rejected, rejectedScope *eshttp.Error
 
 	// out is the current block of records. A full one is left as it is, because items point into it.
 	out   []byte

@@ -10,6 +10,7 @@ import (
 
 	"google.golang.org/protobuf/encoding/protowire"
 
+	"github.com/chronik-stream/chronik/internal/api/eshttp"
 	"github.com/chronik-stream/chronik/internal/base/budget"
 	"github.com/chronik-stream/chronik/internal/base/jsonlex"
 )
@@ -91,7 +92,9 @@ func transcode(memory *budget.Meter, body []byte) ([]byte, error) {
 func (t *transcoder) room(n int) bool {
 	const tagAndNumber = 16
 	var err error
-	t.out, err = ensure(t.memory, t.out, n+tagAndNumber)
+	if need := n + tagAndNumber; cap(t.out)-len(t.out) < need {
+		t.out, err = eshttp.Grow(t.memory, t.out, max(need, len(t.out)))
+	}
 	if err != nil {
 		t.Fail("out of memory")
 	}

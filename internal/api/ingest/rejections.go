@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"time"
 
+	"github.com/chronik-stream/chronik/internal/api/eshttp"
 	"github.com/chronik-stream/chronik/internal/base/lograte"
 	"github.com/chronik-stream/chronik/wire/murmur"
 )
@@ -17,9 +18,9 @@ const rejectionInterval = 30 * time.Second
 type rejectionRates [256]lograte.Gate
 
 // rejected returns the number of items whose failure is permanent, and the first failure.
-func (d *delivery) rejected() (count int, first *failure) {
+func (d *delivery) rejected() (count int, first *eshttp.Error) {
 	for i := range d.items {
-		if f := d.items[i].failure; f.rejects() {
+		if f := d.items[i].failure; rejects(f) {
 			count, first = count+1, cmp.Or(first, f)
 		}
 	}
@@ -34,12 +35,12 @@ func (h *handler) logItems(d *delivery) {
 	}
 	type lines struct {
 		count int
-		first *failure
+		first *eshttp.Error
 	}
 	byCause := map[cause]lines{}
 	for i := range d.items {
-		if it := &d.items[i]; it.failure.rejects() {
-			key := cause{it.destination, it.failure.kind}
+		if it := &d.items[i]; rejects(it.failure) {
+			key := cause{it.destination, it.failure.Type}
 			byCause[key] = lines{byCause[key].count + 1, cmp.Or(byCause[key].first, it.failure)}
 		}
 	}
@@ -49,11 +50,11 @@ func (h *handler) logItems(d *delivery) {
 	d.logged = true
 }
 
-func (h *handler) logRejection(q *request, message, index string, f *failure, more ...any) {
+func (h *handler) logRejection(q *request, message, index string, f *eshttp.Error, more ...any) {
 	index = index[:min(len(index), maxName)]
-	gate := &h.rejections[murmur.Sum([]byte(q.who.Tenant+"/"+index+"/"+f.kind))%uint32(len(h.rejections))]
+	gate := &h.rejections[murmur.Sum([]byte(q.who.Tenant+"/"+index+"/"+f.Type))%uint32(len(h.rejections))]
 	if suppressed, ok := gate.Allow(h.Now(), rejectionInterval); ok {
-		h.Logger.Warn(message, append(more, "index", index, "status", f.status, "reason", f.reason,
+		h.Logger.Warn(message, append(more, "index", index, "status", f.Status, "reason", f.Reason,
 			"tenant", q.who.Tenant, "principal", q.who.Principal, "suppressed", suppressed)...)
 	}
 }

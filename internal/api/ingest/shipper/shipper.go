@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/chronik-stream/chronik/internal/api/eshttp"
 )
 
 // Retry is the weakest sign of a failure after which a shipper sends its lines again.
@@ -111,11 +113,8 @@ func Guard(w http.ResponseWriter, r *http.Request) http.ResponseWriter {
 	if r.Context().Value(http.ServerContextKey) == nil { // only a server recovers from http.ErrAbortHandler
 		return w
 	}
-	return guard{w, r, time.Now().Add(TransferTime)}
+	return guard{w, r, time.Now().Add(eshttp.TransferTime)}
 }
-
-// TransferTime is how long a shipper may take to send a request or to read a response.
-const TransferTime = 30 * time.Second
 
 type guard struct {
 	http.ResponseWriter
