@@ -18,9 +18,6 @@ import (
 )
 
 const (
-	// responseGrace is how long after a search's deadline the nodes' responses are still accepted. They send what they
-	// have found by the deadline.
-	responseGrace = 500 * time.Millisecond
 	// aggregationGrace is how long after the deadline merging the aggregations may take.
 	aggregationGrace = 900 * time.Millisecond
 	// fetchGrace is how long after the deadline reading the records of a page may take.
@@ -339,7 +336,9 @@ func (s *Searcher) learned(t *Topic) (fields []mapping.Field) {
 
 // gather runs the search on all nodes and merges their results.
 func (d *distributedSearch) gather(ctx context.Context, deadline time.Time) (*exec.Partial, error) {
-	ctx, cancel := context.WithDeadline(ctx, deadline.Add(responseGrace))
+	merging, cancel := context.WithDeadline(ctx, deadline.Add(aggregationGrace))
+	defer cancel()
+	ctx, cancel = context.WithDeadline(ctx, deadline.Add(message.ResponseGrace))
 	defer cancel()
 	var statistics []byte
 	scores := d.needsStatistics()
@@ -367,7 +366,7 @@ func (d *distributedSearch) gather(ctx context.Context, deadline time.Time) (*ex
 		}
 		decoding.Lock()
 		defer decoding.Unlock()
-		one, err := exec.DecodePartial(d.search, d.settings.Chunk, f.Found)
+		one, err := exec.DecodePartial(ctx, d.search, d.settings.Chunk, f.Found)
 		return d.reply(f, func() { parts = append(parts, one) }), message.Breaker(err)
 	})
 	if err != nil {
@@ -377,7 +376,19 @@ func (d *distributedSearch) gather(ctx context.Context, deadline time.Time) (*ex
 	if slices.ContainsFunc(d.targets, func(t *target) bool { return t.Absent && t.busy }) {
 		return nil, message.ErrBusy
 	}
-	return exec.Merge(d.search, parts...), nil
+	found, err := exec.Merge(merging, d.search, parts...)
+	if err != nil {
+		d.aggregationsTimedOut()
+	}
+	return found, nil
+}
+
+// aggregationsTimedOut marks all partitions as timed out, because the aggregations are empty.
+func (d *distributedSearch) aggregationsTimedOut() {
+	d.timedOut = true
+	for _, t := range d.targets {
+		t.Fail("the time was up while the aggregations were merged")
+	}
 }
 
 // statistics gathers the term statistics that make scores consistent. It takes at most half of the time, so that a

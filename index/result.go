@@ -84,11 +84,9 @@ func (d *distributedSearch) aggregations(ctx context.Context, found *exec.Partia
 	if !errors.Is(err, context.DeadlineExceeded) {
 		return aggs, err
 	}
-	d.timedOut = true
-	for _, t := range d.targets {
-		t.Fail("the time was up while the aggregations were merged")
-	}
-	return exec.Aggregations(context.WithoutCancel(ctx), d.search, d.settings.Chunk, exec.Merge(d.search))
+	d.aggregationsTimedOut()
+	nothing, _ := exec.Merge(ctx, d.search) // it has no buckets to stop at
+	return exec.Aggregations(context.WithoutCancel(ctx), d.search, d.settings.Chunk, nothing)
 }
 
 // warnOfSchemas reports the records that the search may have misread.

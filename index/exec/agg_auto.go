@@ -50,7 +50,7 @@ func (s *state) coarsen(named dsl.NamedAgg, unit int) {
 	round, fine := autoRounding(named.Agg.(dsl.AutoDateHistogramAgg), unit), s.buckets
 	s.unit, s.buckets = unit, map[string]*bucket{}
 	for _, key := range sortedKeys(fine) {
-		s.add(named, string(intKey(round.Down(keyInt(key)))), fine[key])
+		s.add(nil, named, string(intKey(round.Down(keyInt(key)))), fine[key])
 	}
 }
 
@@ -108,7 +108,7 @@ func (f *finisher) autoDateHistogram(r *AggResult, p part, a dsl.AutoDateHistogr
 		first := string(intKey(some[0]))
 		for _, start := range some[1:] {
 			if b := p.buckets[string(intKey(start))]; b != nil {
-				p.add(p.named, first, b)
+				p.add(nil, p.named, first, b)
 			}
 		}
 		b := f.interval(p, p.buckets[first])

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"fmt"
+	"maps"
 	"math"
 	"slices"
 	"strings"
@@ -110,7 +111,8 @@ func (s *state) keepFirstKeys(n int) {
 	if len(s.buckets) <= n {
 		return
 	}
-	keys := sortedKeys(s.buckets)
+	keys := slices.Collect(maps.Keys(s.buckets))
+	partitionAt(keys, n-1, strings.Compare)
 	for _, key := range keys[n:] {
 		s.buckets[key].merged = true
 		delete(s.buckets, key)
@@ -227,14 +229,9 @@ func (f *finisher) composite(r *AggResult, p part, a dsl.CompositeAgg) {
 }
 
 func (f *finisher) multiTerms(r *AggResult, p part, a dsl.CompositeAgg) {
-	for _, e := range p.ordered(p.named, a.Terms.Order) {
-		if e.bucket.docs < int64(a.Terms.MinDocCount) {
-			continue
-		}
-		if len(r.Buckets) == a.Terms.Size {
-			r.SumOtherDocCount += e.bucket.docs
-			continue
-		}
+	entries, otherDocs := f.ordered(p, a.Terms.Order, a.Terms.Size, a.Terms.MinDocCount)
+	r.SumOtherDocCount = otherDocs
+	for _, e := range entries {
 		parts, err := compositeKey(a, e.key)
 		values, texts := make([]any, len(parts)), make([]string, len(parts))
 		for i, part := range parts {

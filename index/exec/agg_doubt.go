@@ -107,27 +107,12 @@ func (c candidateSet) has(key []byte) bool { return c == nil || c[usualKey(strin
 // firstEntries returns the buckets that the size and the order of a select. bound is 0 if they are certainly the first ones, and have
 // all their documents. Otherwise it is the most documents that a term may have whose count is not known, or -1.
 func (s *state) firstEntries(named dsl.NamedAgg, a dsl.TermsAgg) (first []entry, bound int64) {
-	entries, compare := s.entries(named, a.Order)
+	first, others := s.first(named, a.Order, a.Size, func(docs int64) bool { return wantsCount(a, docs) })
 	bound = s.missed
-	leaveOut := func(b *bucket) {
-		if b.missed > 0 {
-			bound = max(bound, b.docs+b.missed)
+	for _, e := range others {
+		if e.bucket.missed > 0 {
+			bound = max(bound, e.bucket.docs+e.bucket.missed)
 		}
-	}
-	entries = slices.DeleteFunc(entries, func(e entry) bool {
-		unwanted := !wantsCount(a, e.bucket.docs)
-		if unwanted {
-			leaveOut(e.bucket)
-		}
-		return unwanted
-	})
-	if a.Size < len(entries) {
-		partitionAt(entries, a.Size, compare)
-	}
-	first = entries[:min(a.Size, len(entries))]
-	slices.SortFunc(first, compare)
-	for _, e := range entries[len(first):] {
-		leaveOut(e.bucket)
 	}
 	least := int64(1) // the count that another term would need
 	if len(first) == a.Size && byCountDescending(a) {

@@ -164,7 +164,7 @@ func tooManyBuckets(limits Limits) error {
 }
 
 // mergeAggs merges the states of parts.
-func mergeAggs(s *dsl.Search, parts []*Partial) []*state {
+func mergeAggs(pace *pacer, s *dsl.Search, parts []*Partial) []*state {
 	if len(parts) == 0 {
 		states := make([]*state, len(s.Aggs))
 		for i, a := range s.Aggs {
@@ -175,7 +175,7 @@ func mergeAggs(s *dsl.Search, parts []*Partial) []*state {
 	states := parts[0].aggs
 	for _, p := range parts[1:] {
 		for i := range s.Aggs {
-			states[i].merge(s.Aggs[i], p.aggs[i])
+			states[i].merge(pace, s.Aggs[i], p.aggs[i])
 		}
 	}
 	return states
@@ -191,8 +191,8 @@ func countBuckets(states []*state) (n int) {
 	return n
 }
 
-// merge merges o into s. o must not be used afterward.
-func (s *state) merge(agg dsl.NamedAgg, o *state) {
+// merge merges o into s. o must not be used afterward, nor s if pace has stopped.
+func (s *state) merge(pace *pacer, agg dsl.NamedAgg, o *state) {
 	s.figures.Merge(o.figures)
 	if s.sketch != nil {
 		s.sketch.Merge(o.sketch)
@@ -218,10 +218,13 @@ func (s *state) merge(agg dsl.NamedAgg, o *state) {
 		s.buckets, o.buckets = o.buckets, s.buckets
 	}
 	for key, theirs := range o.buckets {
+		if pace.stops() {
+			return
+		}
 		if s.missed > 0 && s.buckets[key] == nil {
 			theirs.missed += s.missed
 		}
-		s.add(agg, key, theirs)
+		s.add(pace, agg, key, theirs)
 	}
 	s.other += o.other
 	s.missed += o.missed
@@ -232,7 +235,7 @@ func (s *state) merge(agg dsl.NamedAgg, o *state) {
 }
 
 // add merges a bucket into the one with the given key, and takes ownership of it.
-func (s *state) add(agg dsl.NamedAgg, key string, theirs *bucket) {
+func (s *state) add(pace *pacer, agg dsl.NamedAgg, key string, theirs *bucket) {
 	ours := s.buckets[key]
 	if ours == nil || ours.docs == 0 {
 		s.buckets[key] = theirs
@@ -242,7 +245,7 @@ func (s *state) add(agg dsl.NamedAgg, key string, theirs *bucket) {
 	ours.missed += theirs.missed
 	theirs.merged = true
 	for i := range theirs.subs {
-		ours.subs[i].merge(agg.Aggs[i], theirs.subs[i])
+		ours.subs[i].merge(pace, agg.Aggs[i], theirs.subs[i])
 	}
 }
 
@@ -253,11 +256,23 @@ type entry struct {
 	sortBy []float64 // the metric for each order that sorts by one
 }
 
-// ordered lists the buckets in an order.
-func (s *state) ordered(named dsl.NamedAgg, orders []dsl.BucketOrder) []entry {
+// first returns the first n buckets in an order, among those whose count is wanted, and all the others unsorted. It sorts no more
+// than n, because sorting a million takes seconds and cannot be stopped.
+func (s *state) first(named dsl.NamedAgg, orders []dsl.BucketOrder, n int, wanted func(docs int64) bool) (first, others []entry) {
 	entries, compare := s.entries(named, orders)
-	slices.SortFunc(entries, compare)
-	return entries
+	count := 0
+	for i, e := range entries {
+		if wanted(e.bucket.docs) {
+			entries[count], entries[i] = e, entries[count]
+			count++
+		}
+	}
+	n = min(n, count)
+	if n < count {
+		partitionAt(entries[:count], n, compare)
+	}
+	slices.SortFunc(entries[:n], compare)
+	return entries[:n], entries[n:]
 }
 
 // entries lists the buckets unsorted, and returns a comparison that orders them totally.

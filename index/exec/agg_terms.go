@@ -90,7 +90,7 @@ func (s *state) joinEqualTerms(named dsl.NamedAgg, typed bool) {
 	}
 	for _, key := range sortedKeys(usualKeys) {
 		if b := s.buckets[key]; b.docs > 0 || s.buckets[usualKeys[key]] == nil {
-			s.add(named, usualKeys[key], b)
+			s.add(nil, named, usualKeys[key], b)
 		}
 		delete(s.buckets, key)
 	}

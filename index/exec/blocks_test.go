@@ -93,7 +93,7 @@ func TestBlocksAgreeWithSingleDocuments(t *testing.T) {
 				}
 				_, want := search(t, s, m, single)
 				_, got := search(t, s, m, blocks)
-				if want.Total == 0 || !bytes.Equal(got.Append(nil, s), want.Append(nil, s)) {
+				if want.Total == 0 || !bytes.Equal(got.canonical(s), want.canonical(s)) {
 					t.Errorf("storage %d, %s, %s: %d hits, want %d, or other results differ", how, query, rest, got.Total, want.Total)
 				}
 			}
@@ -110,7 +110,7 @@ func TestBucketsGetDocumentsInOrder(t *testing.T) {
 	_, blocks := search(t, s, m, c)
 	s.TrackScores = true
 	_, single := search(t, s, m, c)
-	aggsOf := func(p *Partial) []byte { return (&Partial{aggs: p.aggs}).Append(nil, s) }
+	aggsOf := func(p *Partial) []byte { return (&Partial{aggs: p.aggs}).canonical(s) }
 	if !bytes.Equal(aggsOf(blocks), aggsOf(single)) {
 		t.Error("the digests differ")
 	}

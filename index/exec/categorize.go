@@ -326,7 +326,7 @@ func (s *state) mergeMasks(ctx context.Context, named dsl.NamedAgg, keys []strin
 	except = map[string][]string{}
 	for _, g := range groups {
 		for _, member := range g.Members {
-			s.add(named, kind+g.Text, masks[kind+member])
+			s.add(nil, named, kind+g.Text, masks[kind+member])
 		}
 		except[kind+g.Text] = g.Except
 	}

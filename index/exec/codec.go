@@ -2,6 +2,7 @@ package exec
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"math"
 	"slices"
@@ -18,23 +19,29 @@ const version = 2
 
 var errEncoding = errors.New("bytes of a peer are no part of a search's result")
 
-// Append appends the encoding of p, the result of s, to dst. Some fields are written only for the searches that use them.
-func (p *Partial) Append(dst []byte, s *dsl.Search) []byte {
+// Encode returns the encoding of p, the result of s. Some fields are written only for the searches that use them. It fails if ctx
+// ends while many buckets are written.
+func (p *Partial) Encode(ctx context.Context, s *dsl.Search) ([]byte, error) {
+	return p.encode(ctx, s, nil)
+}
+
+// encode writes buckets in the order of their keys, or in any order if that is nil.
+func (p *Partial) encode(ctx context.Context, s *dsl.Search, order func(a, b string) int) ([]byte, error) {
 	sent := *p
 	sent.Hits = slices.Clone(p.Hits)
 	retag(sent.Hits, s.Sort, 's')
-	c := partialCoder{Coder: coder.NewEncoder(dst)}
+	c := partialCoder{Coder: coder.NewEncoder(nil), pace: pacer{ctx: ctx}, order: order}
 	c.partial(s, &sent)
-	return c.Buffer()
+	return c.Buffer(), c.pace.err
 }
 
-// DecodePartial decodes what Append wrote for the same search. It creates no more buckets than one result may hold.
-func DecodePartial(s *dsl.Search, limits Limits, data []byte) (*Partial, error) {
-	c := partialCoder{Coder: coder.NewDecoder(data), bucketsLeft: liveBuckets * limits.MaxBuckets, memory: limits.Memory}
+// DecodePartial decodes what Encode wrote for the same search, and stops like it. It creates no more buckets than one result may hold.
+func DecodePartial(ctx context.Context, s *dsl.Search, limits Limits, data []byte) (*Partial, error) {
+	c := partialCoder{Coder: coder.NewDecoder(data), pace: pacer{ctx: ctx}, bucketsLeft: liveBuckets * limits.MaxBuckets, memory: limits.Memory}
 	c.reserve(int64(len(data))) // all keys
 	p := &Partial{kinds: unknownKinds(s.Aggs)}
 	c.partial(s, p)
-	if err := limits.Memory.Err(); err != nil {
+	if err := cmp.Or(limits.Memory.Err(), c.pace.err); err != nil {
 		return nil, err
 	}
 	if !c.Complete() {
@@ -53,6 +60,8 @@ func retag(hits []Hit, sorts []dsl.Sort, tag byte) {
 // partialCoder codes a Partial. Its limits apply only to decoding.
 type partialCoder struct {
 	*coder.Coder
+	pace        pacer
+	order       func(a, b string) int
 	bucketsLeft int
 	memory      *budget.Meter
 }
@@ -152,7 +161,11 @@ func (c *partialCoder) buckets(named dsl.NamedAgg, s *state) {
 	c.Int64(&s.other)
 	c.Int64(&s.missed)
 	c.Bool(&s.unbounded)
-	coder.Map(c.Coder, s.buckets, strings.Compare, func(key *string, b **bucket) {
+	coder.Map(c.Coder, s.buckets, c.order, func(key *string, b **bucket) {
+		if c.pace.stops() {
+			c.Fail()
+			return
+		}
 		c.String(key)
 		if c.Decoding() {
 			c.bucketsLeft--

@@ -2,8 +2,10 @@ package exec
 
 import (
 	"bytes"
+	"context"
 	"fmt"
 	"reflect"
+	"strings"
 	"testing"
 
 	"pgregory.net/rapid"
@@ -23,6 +25,17 @@ const wireSearch = `{"size":3,"aggs":{
 	"sides":{"filters":{"filters":{"a":{"match_all":{}}},"other_bucket":true}},
 	"low":{"range":{"field":"n","ranges":[{"to":10}]}}}}`
 
+// canonical returns an encoding of p that equal results share.
+func (p *Partial) canonical(s *dsl.Search) []byte {
+	data, _ := p.encode(context.Background(), s, strings.Compare) // the context does not end
+	return data
+}
+
+func merged(s *dsl.Search, parts ...*Partial) *Partial {
+	all, _ := Merge(context.Background(), s, parts...) // the context does not end
+	return all
+}
+
 // Every result survives encoding and decoding, and has only one encoding.
 func TestPartialsTravel(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
@@ -36,20 +49,53 @@ func TestPartialsTravel(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		sent := part.Append(nil, s)
-		got, err := DecodePartial(s, DefaultLimits(), sent)
+		sent, err := part.Encode(t.Context(), s)
 		if err != nil {
 			t.Fatal(err)
 		}
-		if again := got.Append(nil, s); !bytes.Equal(sent, again) {
-			t.Fatalf("%s:\n%x\n%x", show(s), sent, again)
+		got, err := DecodePartial(t.Context(), s, DefaultLimits(), sent)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if want, again := part.canonical(s), got.canonical(s); !bytes.Equal(want, again) {
+			t.Fatalf("%s:\n%x\n%x", show(s), want, again)
 		}
 		for cut := range min(len(sent), 200) {
-			if _, err := DecodePartial(s, DefaultLimits(), sent[:cut]); err == nil {
+			if _, err := DecodePartial(t.Context(), s, DefaultLimits(), sent[:cut]); err == nil {
 				t.Fatalf("%d of %d bytes are taken for a whole", cut, len(sent))
 			}
 		}
 	})
+}
+
+// Merging, encoding and decoding many buckets all stop when their context ends, whichever aggregation has them.
+func TestWorkOnManyBucketsStops(t *testing.T) {
+	const records = 3 * checkEvery
+	m := testMapping(t, brute.Fields)
+	c := openChunk(t, m, Info{Topic: "t", End: records}, logLines(0, 0, records), nil)
+	ended, cancel := context.WithCancel(t.Context())
+	cancel()
+	const many = `{"histogram":{"field":"_offset","interval":1}}`
+	for _, agg := range []string{many, `{"rare_terms":{"field":"_offset"}}`, `{"filter":{"match_all":{}},"aggs":{"b":` + many + `}}`} {
+		s, err := dsl.ParseSearch([]byte(`{"size":3,"aggs":{"a":`+agg+`}}`), dsl.DefaultLimits(), brute.Now)
+		testutil.Must(t, err)
+		plan, err := NewPlan(s, "t", m, DefaultLimits())
+		testutil.Must(t, err)
+		part := func() *Partial {
+			p, err := plan.Run(t.Context(), c, NewStatistics(), nil)
+			testutil.Must(t, err)
+			return p
+		}
+		if p, err := Merge(ended, s, part(), part()); err != context.Canceled || len(p.Hits) != 3 || countBuckets(p.aggs) > 0 {
+			t.Errorf("%s: merged %d hits and %d buckets: %v", agg, len(p.Hits), countBuckets(p.aggs), err)
+		}
+		if _, err := part().Encode(ended, s); err != context.Canceled {
+			t.Errorf("%s: encoded: %v", agg, err)
+		}
+		if _, err := DecodePartial(ended, s, DefaultLimits(), part().canonical(s)); err != context.Canceled {
+			t.Errorf("%s: decoded: %v", agg, err)
+		}
+	}
 }
 
 // The merged result is the same for any order and grouping of parts.
@@ -71,7 +117,7 @@ func TestMergingIsAssociative(t *testing.T) {
 			}
 			return p
 		}
-		merge := func(parts ...*Partial) *Partial { return Merge(s, parts...) }
+		merge := func(parts ...*Partial) *Partial { return merged(s, parts...) }
 		result := func(p *Partial) string {
 			aggs, err := Aggregations(t.Context(), s, DefaultLimits(), p)
 			if err != nil {
@@ -102,22 +148,22 @@ func FuzzDecodePartial(f *testing.F) {
 	if err != nil {
 		f.Fatal(err)
 	}
-	f.Add(part.Append(nil, s))
-	f.Add(plan.Nothing().Append(nil, s))
+	f.Add(part.canonical(s))
+	f.Add(plan.Nothing().canonical(s))
 	f.Add([]byte{version, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0x7f})
 	testutil.Fuzz(f, func(t *testing.T, data []byte) {
-		p, err := DecodePartial(s, DefaultLimits(), data)
+		p, err := DecodePartial(t.Context(), s, DefaultLimits(), data)
 		if err != nil {
 			return
 		}
 		for i := range p.Hits {
 			_, _ = SortValues(s, &p.Hits[i]) // an error is fine
 		}
-		again, err := DecodePartial(s, DefaultLimits(), p.Append(nil, s))
+		again, err := DecodePartial(t.Context(), s, DefaultLimits(), p.canonical(s))
 		if err != nil {
 			t.Fatalf("what was read cannot be written: %v", err)
 		}
-		p = Merge(s, p, again, plan.Nothing())
+		p = merged(s, p, again, plan.Nothing())
 		if p.Trim(t.Context(), s, DefaultLimits()) == nil {
 			p.Doubt(s)
 			_, _ = Aggregations(t.Context(), s, DefaultLimits(), p)

@@ -2,6 +2,7 @@ package exec
 
 import (
 	"cmp"
+	"context"
 	"math"
 	"slices"
 
@@ -60,8 +61,8 @@ func (p *Partial) WinsTies(chunk Info) bool {
 }
 
 // Merge combines the results of several parts, which may come from different topics and chunks of one search. The parts
-// must not be used afterward.
-func Merge(s *dsl.Search, parts ...*Partial) *Partial {
+// must not be used afterward. If ctx ends while many buckets are merged, the result has only the hits, and the error is that of ctx.
+func Merge(ctx context.Context, s *dsl.Search, parts ...*Partial) (*Partial, error) {
 	all := &Partial{MaxScore: math.NaN(), kinds: unknownKinds(s.Aggs)}
 	for _, p := range parts {
 		all.Total += p.Total
@@ -75,8 +76,12 @@ func Merge(s *dsl.Search, parts ...*Partial) *Partial {
 		all.Hits = collapse(all.Hits)
 	}
 	all.Hits = all.Hits[:min(len(all.Hits), all.size)]
-	all.aggs = mergeAggs(s, parts)
-	return all
+	pace := &pacer{ctx: ctx}
+	all.aggs = mergeAggs(pace, s, parts)
+	if pace.err != nil {
+		all.aggs = mergeAggs(nil, s, nil)
+	}
+	return all, pace.err
 }
 
 // mergeHits merges two sorted lists. It may change or return either.

@@ -53,7 +53,7 @@ func TestRanksChangeNoResult(t *testing.T) {
 				s := parse(t, fmt.Sprintf(body, sort))
 				_, want := search(t, s, m, plain)
 				_, got := search(t, s, m, indexed)
-				if string(got.Append(nil, s)) != string(want.Append(nil, s)) {
+				if string(got.canonical(s)) != string(want.canonical(s)) {
 					t.Errorf(body+": hits %v, want %v, or other results differ", sort, offsets(got), offsets(want))
 				}
 			}

@@ -117,11 +117,11 @@ func TestPeersExchangeTheSortKeysOfTheEarlierRelease(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	sent := found.Append(nil, s)
+	sent := found.canonical(s)
 	if !strings.Contains(string(sent), string([]byte{present, ^byte('s'), ^byte('b')})) {
 		t.Errorf("sent %q", sent)
 	}
-	got, err := DecodePartial(s, DefaultLimits(), sent)
+	got, err := DecodePartial(t.Context(), s, DefaultLimits(), sent)
 	if err != nil || compareKeys(got.Hits[0].Key, found.Hits[0].Key) != 0 {
 		t.Errorf("received %+v, %v, want %+v", got, err, found)
 	}

@@ -114,6 +114,21 @@ func (f *finisher) fits(bytes int) bool {
 	return f.left >= 0
 }
 
+// tooMany returns the smallest number of further buckets that fails the search, but at least 1.
+func (f *finisher) tooMany() int { return max(f.left, 0) + 1 }
+
+// ordered returns up to size buckets with at least minDocs documents, and the number of documents in further such buckets.
+func (f *finisher) ordered(p part, orders []dsl.BucketOrder, size, minDocs int) (first []entry, otherDocs int64) {
+	wanted := func(docs int64) bool { return docs >= int64(minDocs) }
+	first, others := p.first(p.named, orders, min(size, f.tooMany()), wanted)
+	for _, e := range others {
+		if wanted(e.bucket.docs) {
+			otherDocs += e.bucket.docs
+		}
+	}
+	return first, otherDocs
+}
+
 // textBytes returns the size of the strings in r, without its sub-aggregations.
 func (r *AggResult) textBytes() int {
 	bytes := len(r.Value.Text)
@@ -262,6 +277,7 @@ func (f *finisher) terms(r *AggResult, p part, a dsl.TermsAgg) {
 
 // firstTerms builds the buckets that the size and the order of a select.
 func (f *finisher) firstTerms(r *AggResult, p part, a dsl.TermsAgg) {
+	a.Size = min(a.Size, f.tooMany())
 	first, bound := p.firstEntries(p.named, a)
 	r.SumOtherDocCount, r.DocCountErrorUpperBound = p.other, bound
 	for _, b := range p.buckets {

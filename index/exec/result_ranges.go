@@ -106,10 +106,8 @@ func (f *finisher) histogram(r *AggResult, p part, a dsl.HistogramAgg) {
 			p.ensure(floatKey(down(low + (n+0.5)*a.Interval)))
 		}
 	}
-	for _, e := range p.ordered(p.named, a.Order) {
-		if e.bucket.docs < int64(a.MinDocCount) {
-			continue
-		}
+	entries, _ := f.ordered(p, a.Order, math.MaxInt, a.MinDocCount)
+	for _, e := range entries {
 		b := f.interval(p, e.bucket)
 		start := keyFloat(e.key)
 		b.Key, b.KeyText = start, numberOf(start, p.kind, a.Format).Text
@@ -163,10 +161,8 @@ func (f *finisher) dateHistogram(r *AggResult, p part, a dsl.DateHistogramAgg) {
 			p.ensure(intKey(at))
 		}
 	}
-	for _, e := range p.ordered(p.named, a.Order) {
-		if e.bucket.docs < int64(a.MinDocCount) {
-			continue
-		}
+	entries, _ := f.ordered(p, a.Order, math.MaxInt, a.MinDocCount)
+	for _, e := range entries {
 		b := f.interval(p, e.bucket)
 		start := keyInt(e.key)
 		b.Key, b.KeyText = start, dsl.FormatDate(start, a.Format, a.TimeZone)

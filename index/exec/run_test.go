@@ -117,7 +117,7 @@ func TestNewestFirstStopsEarly(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			found = Merge(s, found, part)
+			found = merged(s, found, part)
 		}
 		_, all := search(t, s, m, chunks...)
 		if visited != want || fmt.Sprint(offsets(found)) != fmt.Sprint(offsets(all)) {

@@ -115,7 +115,7 @@ func TestSparseAgreesWithWhole(t *testing.T) {
 				s := parse(t, `{"query":`+query+`,`+rest+`}`)
 				_, want := search(t, s, m, whole)
 				_, got := search(t, s, m, remote)
-				if !reflect.DeepEqual(got.Append(nil, s), want.Append(nil, s)) {
+				if !reflect.DeepEqual(got.canonical(s), want.canonical(s)) {
 					t.Errorf("%q, %s, %s: %d hits, want %d, or other results differ", fields, query, rest, got.Total, want.Total)
 				}
 			}

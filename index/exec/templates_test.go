@@ -63,7 +63,7 @@ func TestTemplatesChangeNoResult(t *testing.T) {
 			s := parse(t, `{"query":`+query+`,`+rest+`}`)
 			_, want := search(t, s, m, smalls...)
 			_, got := search(t, s, m, large)
-			if !reflect.DeepEqual(got.Append(nil, s), want.Append(nil, s)) {
+			if !reflect.DeepEqual(got.canonical(s), want.canonical(s)) {
 				t.Errorf("%s, %s: %d hits, want %d, or other results differ", query, rest, got.Total, want.Total)
 			}
 		}

@@ -191,13 +191,13 @@ func trySearch(s *dsl.Search, m *mapping.Mapping, chunks ...*Chunk) (*Plan, *Par
 		if err != nil {
 			return nil, nil, err
 		}
-		part, err = DecodePartial(s, DefaultLimits(), part.Append(nil, s))
+		part, err = DecodePartial(ctx, s, DefaultLimits(), part.canonical(s))
 		if err != nil {
 			return nil, nil, err
 		}
 		parts = append(parts, part)
 	}
-	return plan, Merge(s, parts...), nil
+	return plan, merged(s, parts...), nil
 }
 
 func gatherStatistics(ctx context.Context, plan *Plan, chunks []*Chunk) (*Statistics, error) {
@@ -255,12 +255,12 @@ func (w *world) round(ctx context.Context, s *dsl.Search, how tuning, limits Lim
 		if err != nil {
 			return nil, err
 		}
-		found = Merge(s, found, part)
+		found = merged(s, found, part)
 		if err := found.Trim(ctx, s, limits); err != nil {
 			return nil, err
 		}
 	}
-	return DecodePartial(s, DefaultLimits(), found.Append(nil, s))
+	return DecodePartial(ctx, s, DefaultLimits(), found.canonical(s))
 }
 
 // plainCounter is a counter for chunks that are searched one after the other.

@@ -13,6 +13,10 @@ import (
 	"github.com/chronik-stream/chronik/internal/base/uuid"
 )
 
+// ResponseGrace is how long after a search's deadline the coordinator still accepts responses. A node sends what it has found by
+// the deadline, and gives up if merging and encoding that takes longer.
+const ResponseGrace = 500 * time.Millisecond
+
 // SearchRequest is the search request to one node: the original request, and the partitions to search on that node.
 type SearchRequest struct {
 	Now        int64         // Unix nanoseconds; the value of "now" in the request

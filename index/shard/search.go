@@ -23,7 +23,10 @@ func (s *Server) search(ctx context.Context, q *message.SearchRequest) (*message
 		return nil, err
 	}
 	defer s.limiter.leave(tenant)
-	ctx, cancel := context.WithTimeout(ctx, min(q.Left, settings.Request.MaxTimeout))
+	timeout := min(q.Left, settings.Request.MaxTimeout)
+	responding, cancel := context.WithTimeout(ctx, timeout+message.ResponseGrace)
+	defer cancel()
+	ctx, cancel = context.WithTimeout(ctx, timeout)
 	defer cancel()
 	memory := s.memory.Meter(tenant)
 	defer memory.Release()
@@ -63,7 +66,7 @@ func (s *Server) search(ctx context.Context, q *message.SearchRequest) (*message
 	if q.Counting {
 		f.Found = statistics.Append(nil)
 	} else {
-		f.Found, err = e.find(ctx, statistics)
+		f.Found, err = e.find(ctx, responding, statistics)
 	}
 	if e.rejection != nil {
 		return nil, e.rejection
@@ -91,9 +94,10 @@ func (e *execution) count(ctx context.Context) *exec.Statistics {
 	return all
 }
 
-// find runs the search, skipping chunks that can no longer change the result.
-func (e *execution) find(ctx context.Context, shared *exec.Statistics) ([]byte, error) {
-	found := exec.Merge(e.search, e.nothing...)
+// find runs the search, skipping chunks that can no longer change the result. It searches until ctx ends, and then merges and
+// encodes what it has until responding ends.
+func (e *execution) find(ctx, responding context.Context, shared *exec.Statistics) ([]byte, error) {
+	found, stopped := exec.Merge(responding, e.search, e.nothing...)
 	var counted, measured int64 // bytes of found: an upper bound, and the last exact figure
 	var hits atomic.Int64
 	enough := func(p *chunkTask) bool {
@@ -118,7 +122,8 @@ func (e *execution) find(ctx context.Context, shared *exec.Statistics) ([]byte, 
 		added := one.Bytes()
 		e.mu.Lock()
 		defer e.mu.Unlock()
-		found = exec.Merge(e.search, found, one)
+		found, err = exec.Merge(responding, e.search, found, one)
+		stopped = cmp.Or(stopped, err)
 		c.Memory.Release() // the run's remaining memory now belongs to found
 		e.memory.Sub(counted)
 		counted += added
@@ -132,8 +137,8 @@ func (e *execution) find(ctx context.Context, shared *exec.Statistics) ([]byte, 
 	if e.rejection != nil {
 		return nil, e.rejection
 	}
-	if err := e.memory.Add(counted / 2); err != nil { // encoded
+	if err := cmp.Or(stopped, e.memory.Add(counted/2)); err != nil { // encoded
 		return nil, err
 	}
-	return found.Append(nil, e.search), nil
+	return found.Encode(responding, e.search)
 }

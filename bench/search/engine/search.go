@@ -135,7 +135,10 @@ func (s *searcher) search(body string) (int64, error) {
 		if err != nil {
 			return err
 		}
-		found = exec.Merge(search, found, one)
+		found, err = exec.Merge(context.Background(), search, found, one)
+		if err != nil {
+			return err
+		}
 		return found.Trim(context.Background(), search, exec.DefaultLimits())
 	})
 	if err != nil {

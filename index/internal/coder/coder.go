@@ -43,9 +43,12 @@ func (c *Coder) Complete() bool { return !c.failed && len(c.buf) == 0 }
 // Require rejects the input unless valid is true. An encoder ignores it.
 func (c *Coder) Require(valid bool) {
 	if !valid && c.decoding {
-		c.failed, c.buf = true, nil
+		c.Fail()
 	}
 }
+
+// Fail ends the lists of an encoder or a decoder, whose result must not be used.
+func (c *Coder) Fail() { c.failed, c.buf = true, nil }
 
 // Optional reports whether the message has its optional last part. An encoder writes that part if it is needed.
 func (c *Coder) Optional(needed bool) bool { return needed || c.decoding && len(c.buf) > 0 }
@@ -196,9 +199,12 @@ func List[T any](c *Coder, v *[]T, each func(*T)) {
 	}
 }
 
-// Map is like List for the entries of m. They are sorted by key, so that equal maps have the same encoding.
+// Map is like List for the entries of m. Unless compare is nil, they are sorted by key, so that equal maps have the same encoding.
 func Map[K comparable, V any](c *Coder, m map[K]V, compare func(a, b K) int, each func(*K, *V)) {
-	keys := slices.SortedFunc(maps.Keys(m), compare)
+	keys := slices.AppendSeq(make([]K, 0, len(m)), maps.Keys(m))
+	if compare != nil {
+		slices.SortFunc(keys, compare)
+	}
 	var value V
 	List(c, &keys, func(key *K) {
 		if c.decoding {

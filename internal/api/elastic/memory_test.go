@@ -134,7 +134,10 @@ func (m *memory) Search(ctx context.Context, r index.Request) (*index.Answer, er
 	if s.Options.ForbidPartial && a.Partial() {
 		return nil, &index.PartialError{Answer: a}
 	}
-	found := exec.Merge(s, parts...)
+	found, err := exec.Merge(ctx, s, parts...)
+	if err != nil {
+		return nil, err
+	}
 	a.Total, a.AtLeast, a.Counted = found.Tracked(s)
 	a.MaxScore = found.MaxScore
 	if len(found.Hits) == 0 || len(s.Sort) > 0 {
