@@ -2,6 +2,9 @@
 // `make bench-search` builds the broker and runs it; --help lists the flags. The nodes are local processes, which it
 // uses through their Kafka and HTTP ports.
 //
+//	layouts    the same lines on three nodes with twelve partitions and on one node with one: CPU of all nodes for ingest,
+//	           the screens of the console and Grafana, top values, paging and GET by id. Then twelve requests over 100
+//	           small topics and over one, and with --layouts-opensearch beside as many shards. The answers must be equal
 //	fresh      how long after its acknowledgment a record is searchable. About 20 random records a second get a unique
 //	           key, which is searched for as soon as the record is acknowledged. The result includes the time of one
 //	           response, which is a millisecond or two

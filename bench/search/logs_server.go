@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"slices"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -29,6 +30,7 @@ var patientClient = &http.Client{Timeout: logsTimeout, Transport: &http.Transpor
 type logServer struct {
 	url, dataDir string
 	pid          int
+	otherPIDs    []int // of the other nodes of its cluster, whose CPU time counts too
 	// settle returns when all lines are searchable.
 	settle   func(ctx context.Context, lines int) error
 	response bytes.Buffer
@@ -145,12 +147,17 @@ func (s *logServer) call(ctx context.Context, method, path string, body []byte) 
 }
 
 // cpu returns the server's CPU time so far. This clock is finer than the 10 ms of host.ProcessCPU.
-func (s *logServer) cpu() (time.Duration, error) {
-	var clock unix.Timespec
+func (s *logServer) cpu() (all time.Duration, err error) {
 	const schedulerClock = 2
-	err := unix.ClockGettime(int32(^s.pid<<3|schedulerClock), &clock)
-	return time.Duration(clock.Nano()), err
+	for _, pid := range s.pids() {
+		var clock unix.Timespec
+		err = errors.Join(err, unix.ClockGettime(int32(^pid<<3|schedulerClock), &clock))
+		all += time.Duration(clock.Nano())
+	}
+	return all, err
 }
+
+func (s *logServer) pids() []int { return append([]int{s.pid}, s.otherPIDs...) }
 
 // cpuOf returns the CPU time that the server uses during work.
 func (s *logServer) cpuOf(work func() error) (time.Duration, error) {
@@ -176,7 +183,7 @@ func (s *logServer) awaitIdle(ctx context.Context) error {
 		used, err := s.cpuOf(func() error {
 			for range looks {
 				time.Sleep(pause)
-				if host.IsRunnable(s.pid) {
+				if slices.ContainsFunc(s.pids(), host.IsRunnable) {
 					busy++
 				}
 			}

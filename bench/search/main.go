@@ -33,6 +33,7 @@ type options struct {
 	Rounds   int    // how often that part runs each binary
 	Beside   string // the binary that it compares Bin with; may be empty
 
+	Layouts  layoutOptions
 	Peers    peersOptions
 	Store    storeOptions
 	Features featureOptions
@@ -45,6 +46,7 @@ type part struct {
 }
 
 var parts = []part{
+	{"layouts", measureLayouts},
 	{"fresh", measureFreshness}, {"sealing", measureSealing}, {"cost", measureCost}, {"produce", measureProduce},
 	{"latency", measureLatency}, {"relevance", measureRelevance}, {"storm", measureStorm}, {"peer", measurePeer},
 	{"opensearch", measureOpenSearch}, {"logs", measureWorkload}, {"peers", measurePeers}, {"store", measureStore},
@@ -82,7 +84,9 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) (err erro
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(b.dir)) }()
 	b.set.Origin = "generated log lines"
-	if len(o.Only) == 0 || slices.ContainsFunc(o.Only, func(part string) bool { return !slices.Contains([]string{"store", "peers", "logs", "features"}, part) }) {
+	if len(o.Only) == 0 || slices.ContainsFunc(o.Only, func(part string) bool {
+		return !slices.Contains([]string{"layouts", "store", "peers", "logs", "features"}, part)
+	}) {
 		b.set, err = corpus.Packages(ctx)
 		if err != nil {
 			return err
@@ -128,8 +132,9 @@ func parse(args []string, stderr io.Writer) (options, error) {
 	f.IntVar(&o.Large, "large", 5_000_000, "records of the topic whose index is sealed while new ones are looked for")
 	f.IntVar(&o.Lines, "lines", 3_000_000, "log lines that Chronik and OpenSearch are compared on")
 	f.IntVar(&o.Workload, "workload", 200_000, "log lines of the part logs")
-	f.IntVar(&o.Rounds, "rounds", 5, "how often the parts logs, peers, store and features measure; they report the median")
+	f.IntVar(&o.Rounds, "rounds", 5, "how often the parts layouts, logs, peers, store and features measure; they report the median")
 	f.StringVar(&o.Beside, "beside", "", "another Chronik `binary`, with which the parts logs, peers, store and features alternate")
+	o.Layouts.define(f)
 	o.Peers.define(f)
 	o.Store.define(f)
 	o.Features.define(f)
@@ -155,8 +160,8 @@ func parse(args []string, stderr io.Writer) (options, error) {
 	if o.Rate < perRequest || o.Docs < 1000 || o.Window < time.Second {
 		return o, fmt.Errorf("--rate must be at least %d, --docs 1000 and --window 1s", perRequest)
 	}
-	if o.Lines < 10_000 || o.Workload < 10_000 || o.Peers.Lines < 10_000 || o.Features.Lines < 1000 || o.Rounds < 1 {
-		return o, errors.New("--lines, --workload and --peers-lines must be at least 10000, --features-lines 1000, and --rounds 1")
+	if o.Lines < 10_000 || o.Workload < 10_000 || o.Layouts.Lines < 10_000 || o.Peers.Lines < 10_000 || o.Features.Lines < 1000 || o.Rounds < 1 {
+		return o, errors.New("--lines, --workload, --layouts-lines and --peers-lines must be at least 10000, --features-lines 1000, and --rounds 1")
 	}
 	return o, o.Store.validate()
 }

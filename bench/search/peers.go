@@ -194,7 +194,11 @@ func (b *bench) runPeer(ctx context.Context, p serverKind, lines *peerLines) (ru
 	add("CPU until searchable", "µs a line", perLine(ingest.Microseconds()))
 	add("peak memory", "MB", float64(memory.Peak)/1e6)
 	for _, r := range lines.requests() {
-		cpu, count, err := s.leastCPU(ctx, r)
+		var count string
+		cpu, err := s.leastCPU(func() (err error) {
+			count, err = s.ask(ctx, r)
+			return err
+		})
 		if err != nil {
 			return run, fmt.Errorf("%s: %w", r.name, err)
 		}
@@ -217,19 +221,16 @@ func (b *bench) runPeer(ctx context.Context, p serverKind, lines *peerLines) (ru
 	return run, errors.Join(settleErr, err, steadyErr)
 }
 
-// leastCPU repeats a request for a while, so that a JVM warms up, and returns its least cost and its count.
-func (s *contender) leastCPU(ctx context.Context, r peerRequest) (least time.Duration, count string, err error) {
+// leastCPU repeats a request for a while, so that a JVM warms up, and returns its least cost.
+func (s *logServer) leastCPU(request func() error) (least time.Duration, err error) {
 	const fewest, most, enough = 5, 50, 300 * time.Millisecond
 	least = time.Duration(1<<63 - 1)
 	for n, began := 0, time.Now(); err == nil && (n < fewest || n < most && time.Since(began) < enough); n++ {
 		var used time.Duration
-		used, err = s.cpuOf(func() (err error) {
-			count, err = s.ask(ctx, r)
-			return err
-		})
+		used, err = s.cpuOf(request)
 		least = min(least, used)
 	}
-	return least, count, err
+	return least, err
 }
 
 // steadyCPU sends 500 lines once a second, as a shipper does, and returns the microseconds for each.

@@ -94,7 +94,10 @@ func measureStore(ctx context.Context, b *bench) (err error) {
 		return err
 	}
 	b.report.add("the rest of the data directory, which is the records", float64(all-size)/1e6, "MB", 0, nil)
-	screens := slices.DeleteFunc(b.Store.screens(), func(sc screen) bool { return !strings.Contains(sc.name, b.Store.Match) })
+	o := &b.Store
+	screens := slices.DeleteFunc(screens(o.target(), o.arrival(o.Lines).Add(time.Second), o.Lines-60*o.Rate), func(sc screen) bool {
+		return !strings.Contains(sc.name, o.Match)
+	})
 	visits := make([][][]visit, len(screens)) // by screen, server and round; round 0 follows a restart
 	for i, sc := range screens {
 		visits[i] = make([][]visit, len(servers))

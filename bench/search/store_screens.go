@@ -28,11 +28,11 @@ type window struct {
 	all       bool // the console then sends no range
 }
 
-func (o *storeOptions) screens() (all []screen) {
-	end := o.arrival(o.Lines).Add(time.Second)
+// screens returns the screens for lines that end at a time. recent is the number of a line from about a minute before that.
+func screens(target string, end time.Time, recent int) (all []screen) {
 	last := func(d time.Duration) int64 { return end.Add(-d).UnixMilli() }
 	const linesPerTrace = 3.5
-	recentTrace := traceID(int(float64(o.Lines-60*o.Rate) / linesPerTrace))
+	recentTrace := traceID(int(float64(recent) / linesPerTrace))
 	for _, w := range []window{
 		{"15 minutes", last(15 * time.Minute), end.UnixMilli(), false},
 		{"a day", last(24 * time.Hour), end.UnixMilli(), false},
@@ -42,7 +42,7 @@ func (o *storeOptions) screens() (all []screen) {
 			all = append(all, screen{name: name + ", " + w.name, show: show})
 		}
 		console := func(name string, c consoleSearch) {
-			c.target, c.window = o.target(), w
+			c.target, c.window = target, w
 			add(name, c.show)
 		}
 		console("the console's first page", consoleSearch{})
@@ -54,7 +54,7 @@ func (o *storeOptions) screens() (all []screen) {
 		console("a phrase", consoleSearch{text: `"connection reset by peer"`})
 		console("a pod's name", consoleSearch{text: podName("checkout", 0)})
 		console("`*declined*`", consoleSearch{text: "*declined*"})
-		panel := grafanaPanel{o.target(), w}
+		panel := grafanaPanel{target, w}
 		add("Grafana's logs panel", panel.logs)
 		add("Grafana's log volume", panel.volume)
 		add("Grafana's top paths", panel.topPaths)
@@ -257,6 +257,9 @@ func (c *screenClient) note(a storeAnswer) (times []int64) {
 	for _, h := range a.Hits.Hits {
 		ms, _ := h.Sort[0].(float64)
 		times = append(times, int64(ms))
+	}
+	if len(a.Hits.Hits) == 0 && a.Aggregations == nil {
+		c.total = a.Hits.Total
 	}
 	if a.Aggregations == nil {
 		a.Hits.Total = nil

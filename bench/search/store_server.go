@@ -25,6 +25,7 @@ type storeServer struct {
 	name          string
 	binary, kafka string // of Chronik: its program, and the address of its Kafka port
 	foreign       bool   // it is OpenSearch
+	nodes         int    // of Chronik; requests go to the first
 	index         string // the body of the request that creates an index
 
 	launch func(context.Context) error // sets url, pid and halt
@@ -35,14 +36,20 @@ type storeServer struct {
 const storeTimeout = "300s"
 
 func (b *bench) chronikStore(name, binary, dataDir string) *storeServer {
-	s := &storeServer{logServer: logServer{dataDir: dataDir}, name: name, binary: binary, index: `{"settings":{"number_of_shards":1}}`}
+	s := &storeServer{logServer: logServer{dataDir: dataDir}, name: name, binary: binary, nodes: 1, index: `{"settings":{"number_of_shards":1}}`}
 	s.launch = func(ctx context.Context) error {
 		dir, err := os.MkdirTemp(b.dir, "store-")
 		if err != nil {
 			return err
 		}
+		dataDir := func(id int32) string {
+			if s.nodes == 1 {
+				return s.dataDir
+			}
+			return filepath.Join(s.dataDir, fmt.Sprint(id))
+		}
 		nodes, err := fleet.New(fleet.Options{
-			Binary: binary, Dir: dir, Nodes: 1, Direct: true, DataDir: func(int32) string { return s.dataDir },
+			Binary: binary, Dir: dir, Nodes: s.nodes, Direct: true, DataDir: dataDir,
 			Settings: []string{wholeMachine, "search.yield.ms=10000", "search.max.timeout=300000", "log.retention.ms=-1"},
 		})
 		if err != nil {
@@ -52,7 +59,10 @@ func (b *bench) chronikStore(name, binary, dataDir string) *storeServer {
 			return errors.Join(err, nodes.Close())
 		}
 		s.url, s.pid = "http://"+nodes.Node(1).HTTP, nodes.Node(1).Process().PID()
-		s.kafka = nodes.Node(1).Kafka
+		s.kafka, s.otherPIDs = nodes.Node(1).Kafka, nil
+		for _, n := range nodes.Others(1) {
+			s.otherPIDs = append(s.otherPIDs, n.Process().PID())
+		}
 		s.halt = func(ctx context.Context) error { return errors.Join(nodes.Stop(ctx), nodes.Close()) }
 		return nil
 	}
@@ -176,6 +186,7 @@ type visit struct {
 
 	incomplete bool
 	exact      string // what another release of Chronik must return too
+	total      any    // of the last search that only counts
 	counts     string // what OpenSearch must return too
 }
 
