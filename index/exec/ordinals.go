@@ -33,7 +33,17 @@ func (c *column) around(ordinal uint32, test func(term []byte) bool) (s ordinalS
 	from, end := c.indexed.Segment(uint64(ordinal))
 	at := int(ordinal)
 	s.from = uint32(at - gallop(at-int(from), func(i int) bool { return fails(at - 1 - i) }))
-	s.end = uint32(at + 1 + gallop(int(end)-at-1, func(i int) bool { return fails(at + 1 + i) }))
+
+	// Documents mostly begin a span, so its end is far. The first term of a block is the cheapest to read, so those find its block.
+	const block = segment.BlockTerms
+	next := at + block - (at-int(from))%block
+	blocks := gallop((int(end)-next+block-1)/block, func(i int) bool { return fails(next + i*block) })
+	low, high := max(at, next+(blocks-1)*block)+1, min(int(end), next+blocks*block)
+	search := sort.Search
+	if blocks == 0 {
+		search = gallop
+	}
+	s.end = uint32(low + search(high-low, func(i int) bool { return fails(low + i) }))
 	return s, err
 }
 

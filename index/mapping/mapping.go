@@ -70,7 +70,9 @@ func (m *Mapping) With(learned []Field) *Mapping {
 func (m *Mapping) Config() Config { return m.config }
 
 func (c Config) mapping(learned []Field) *Mapping {
-	m := &Mapping{config: c, byPath: map[string]Field{}}
+	const builtIn = 4
+	m := &Mapping{config: c, byPath: make(map[string]Field, builtIn+len(c.Fields)+len(learned))}
+	m.learned = slices.Grow(m.learned, len(learned))
 	if c.parses() {
 		m.rules = rulesOf(c.Parse)
 		zone, _ := timetext.Zone(c.TimeZone) // ParseConfig has reported an unknown one

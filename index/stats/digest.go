@@ -1,9 +1,7 @@
 package stats
 
 import (
-	"cmp"
 	"math"
-	"slices"
 
 	"github.com/chronik-stream/chronik/index/dsl"
 	"github.com/chronik-stream/chronik/index/internal/coder"
@@ -15,8 +13,8 @@ import (
 // Dunning, Ertl: Computing Extremely Accurate Quantiles Using t-Digests (the merging variant, scale function k1).
 type Digest struct {
 	compression float64
-	clusters    []cluster // sorted by mean, then those of merged digests
-	compacted   int       // how many clusters are sorted and compacted
+	clusters    []cluster // sorted by mean
+	loose       bool      // clusters has those of merged digests, which are not joined yet
 	pending     []float64 // numbers that are not in clusters yet
 	min, max    float64
 }
@@ -53,25 +51,36 @@ func (d *Digest) AddAll(numbers []float64) {
 
 // Merge adds the numbers of o.
 func (d *Digest) Merge(o *Digest) {
-	d.clusters, d.pending = append(d.clusters, o.clusters...), append(d.pending, o.pending...)
+	d.AddAll(o.pending)
 	d.min, d.max = min(d.min, o.min), max(d.max, o.max)
-	if len(d.clusters)-d.compacted+len(d.pending) > 5*int(d.compression) {
+	old, next := len(d.clusters)-1, len(o.clusters)-1
+	d.clusters, d.loose = append(d.clusters, o.clusters...), d.loose || next >= 0
+	for to := len(d.clusters) - 1; next >= 0; to-- {
+		if old >= 0 && d.clusters[old].follows(o.clusters[next]) {
+			d.clusters[to], old = d.clusters[old], old-1
+		} else {
+			d.clusters[to], next = o.clusters[next], next-1
+		}
+	}
+	if len(d.clusters) > 5*int(d.compression) {
 		d.compact()
 	}
 }
 
-// compact sorts the clusters and joins neighbors, as long as a cluster stays within one step of the scale.
+func (c cluster) follows(o cluster) bool {
+	return c.mean > o.mean || c.mean == o.mean && c.weight > o.weight
+}
+
+// compact joins neighbors, as long as a cluster stays within one step of the scale.
 func (d *Digest) compact() {
-	if d.compacted < len(d.clusters) {
-		slices.SortFunc(d.clusters, func(a, b cluster) int { return cmp.Or(cmp.Compare(a.mean, b.mean), cmp.Compare(a.weight, b.weight)) })
-	} else if len(d.pending) == 0 {
+	if !d.loose && len(d.pending) == 0 {
 		return
 	}
 	d.takePending()
 	if float64(len(d.clusters)) > d.compression {
 		d.join()
 	}
-	d.compacted = len(d.clusters)
+	d.loose = false
 }
 
 // takePending sorts the pending numbers in among the clusters, which are sorted.
