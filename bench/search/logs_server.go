@@ -189,7 +189,7 @@ func (s *logServer) awaitIdle(ctx context.Context) error {
 			}
 			return ctx.Err()
 		})
-		if err != nil || used.Seconds() < idleShare*(looks*pause).Seconds() && busy < looks/2 {
+		if err != nil || used.Seconds() < idleShare*float64(len(s.pids()))*(looks*pause).Seconds() && busy < looks/2 {
 			return err
 		}
 	}
