@@ -93,6 +93,7 @@ var searchShapes = map[string]string{
 	"a phrase of a stack trace":   `"query":{"match_phrase":{"error.stack_trace":"com.shop.cart.Pool.invoke"}}`,
 	"a word in any field":         `"sort":[{"@timestamp":"desc"}],"query":{"query_string":{"query":"deadlock"}}`,
 	"sort by a number":            `"size":100,"sort":[{"duration_ms":"desc"}]`,
+	"a later page by a number":    `"size":100,"sort":[{"duration_ms":"desc"}],"search_after":[1500]`,
 	"sort by a keyword":           `"size":100,"sort":["service.keyword",{"@timestamp":"desc"}]`,
 	"highlight":                   `"size":100,"query":{"match":{"message":"timeout"}},"highlight":{"fields":{"message":{}}}`,
 	"fields":                      `"size":500,"_source":false,"fields":["service","http.*"],"sort":[{"@timestamp":"desc"}]`,

@@ -26,7 +26,7 @@ func (r *run) countsScores() bool {
 }
 
 // aggregate is the first pass, followed by those of the aggregations that read only the documents of the buckets that they return.
-func (r *run) aggregate(wantsHits bool) error {
+func (r *run) aggregate() error {
 	if err := r.openQuery(r.countsScores()); err != nil || isEmpty(r.query) {
 		return err
 	}
@@ -35,7 +35,6 @@ func (r *run) aggregate(wantsHits bool) error {
 		return err
 	}
 	var later []func() error
-	remember := wantsHits
 	for i, c := range aggs {
 		ranking, err := r.newTermRanking(c)
 		if err != nil {
@@ -48,10 +47,9 @@ func (r *run) aggregate(wantsHits bool) error {
 		if c, is := c.(*compositeCollector); is && r.readsPage(c) {
 			aggs[i] = nil
 			later = append(later, func() error { return r.collectPage(&r.program.aggs[i], r.states[i]) })
-			remember = true
 		}
 	}
-	err = r.countAll(aggs, remember && !r.plan.scores() && r.tuning.remember)
+	err = r.countAll(aggs)
 	r.noteDates(r.program.aggs, r.found.kinds)
 	for i := 0; i < len(later) && err == nil; i++ {
 		err = later[i]()
@@ -77,9 +75,8 @@ func (r *run) collectFrom(docs cursor, c collector, s *state) (err error) {
 	return err
 }
 
-// countAll counts the documents of the open query, and gives them to aggs. With remember, it leaves them in r.matches if
-// opening the query again would cost more.
-func (r *run) countAll(aggs []collector, remember bool) (err error) {
+// countAll counts the documents of the open query, and gives them to aggs.
+func (r *run) countAll(aggs []collector) (err error) {
 	scores := r.countsScores()
 	_, all := r.program.query.(allNode)
 	whole := r.tuning.knownCounts && r.whole(r.query) && r.plan.search.MinScore == nil
@@ -102,13 +99,10 @@ func (r *run) countAll(aggs []collector, remember bool) (err error) {
 		r.found.Total = int64(term.postings.Count)
 		return nil
 	}
-	if remember && !all {
-		r.matches, err = r.newSet()
-	}
 	buffer := r.newBlock()
 	for from := uint64(0); from != end && err == nil; {
 		if done && r.plan.search.TrackTotalHits != nil && r.plan.counted(r.found.Total) {
-			r.found.AtLeast, r.matches = true, nil
+			r.found.AtLeast = true
 			return nil
 		}
 		if scores && !isConstant(r.query) || r.inOrder || !r.tuning.fillBlocks {
@@ -152,9 +146,6 @@ func (r *run) countBlock(aggs []collector, scores bool) (err error) {
 	r.found.Total += int64(len(docs))
 	if scores && len(docs) > 0 {
 		r.found.MaxScore = maxScore(r.found.MaxScore, r.score)
-	}
-	if r.matches != nil {
-		r.matches.add(docs)
 	}
 	return err
 }

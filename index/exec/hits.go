@@ -49,9 +49,6 @@ func (r *run) search(wide int) (enough bool, err error) {
 	if err == nil && r.groups != nil {
 		err = r.groups.keepPostponed(r)
 	}
-	if err == nil && r.deferred {
-		s.enough, err = r.confirm(s.enough)
-	}
 	r.found.AtLeast = r.found.AtLeast || s.inside != nil || r.passed
 	return s.enough || len(r.top) == r.size || r.groups != nil && len(r.groups.groups) >= r.size, err
 }
@@ -162,25 +159,21 @@ func (r *run) offerAll(docs []uint32) (err error) {
 
 // next returns the next matching document. It only counts the documents whose scores are too low.
 func (r *run) next(query chooser, doc uint64) (uint64, error) {
-	if query == nil || math.IsInf(r.least, -1) || r.post != nil || r.verifier != nil && !r.deferred || r.plan.search.MinScore != nil {
+	if query == nil || math.IsInf(r.least, -1) || r.post != nil || r.verifier != nil || r.plan.search.MinScore != nil {
 		return r.query.seek(doc)
 	}
 	left := &r.left
 	*left = leftOut{shareEvery: r.tuning.shareEvery}
 	if r.counted {
 		left.exactly = -1
-	} else if !r.deferred {
+	} else {
 		left.exactly = r.plan.exactly() - r.found.Total
 		left.shareWith(r.chunk.Counted, r.plan.exactly())
 	}
 	doc, err := query.choose(doc, r.least, left)
 	left.share()
 	r.found.AtLeast = r.found.AtLeast || left.more
-	switch {
-	case left.docs == 0:
-	case r.deferred:
-		r.passed = true
-	default:
+	if left.docs > 0 {
 		r.found.Total += left.docs
 		r.found.MaxScore = maxScore(r.found.MaxScore, left.best)
 	}
@@ -215,7 +208,7 @@ func (r *run) offer(doc uint64, score float64) error {
 	case !wanted:
 		r.passed = r.passed || r.verifier != nil
 		return nil
-	case r.verifier != nil && !r.deferred:
+	case r.verifier != nil:
 		if ok, err := r.verifier.holds(doc, r.wanted...); err != nil || !ok {
 			return err
 		}
@@ -247,7 +240,7 @@ func (r *run) wants(doc uint64, score float64) (bool, error) {
 	switch {
 	case r.last != nil && compareKeys(r.key, r.last) > 0:
 		return false, r.cutoffs.learn(doc, r.last)
-	case len(r.top) == r.room() && compareKeys(r.key, r.top[0].Key) > 0:
+	case len(r.top) == r.size && compareKeys(r.key, r.top[0].Key) > 0:
 		return false, r.cutoffs.learn(doc, r.top[0].Key)
 	}
 	return true, nil
@@ -266,7 +259,7 @@ func (r *run) behind(doc uint64) (bool, error) {
 
 // keep adds a hit to the top hits, and evicts the last one if they are full.
 func (r *run) keep(doc uint64, score float64) error {
-	full := len(r.top) == r.room()
+	full := len(r.top) == r.size
 	h := Hit{Topic: r.chunk.Topic, Partition: r.chunk.Partition, Offset: r.offset(doc), Score: score, Key: r.key}
 	if r.groups != nil {
 		return r.groups.keep(r, doc, h)
@@ -287,7 +280,7 @@ func (r *run) keep(doc uint64, score float64) error {
 		r.top[0] = h
 		heap.Fix(&r.top, 0)
 	}
-	if len(r.top) == r.room() && r.bestFirst() {
+	if len(r.top) == r.size && r.bestFirst() {
 		r.least = max(r.least, r.top[0].Score)
 		if len(r.program.sorts) == 1 && r.snapshot.LeastID(doc+1) > r.top[0].Offset {
 			r.least = max(r.least, math.Nextafter(r.top[0].Score, math.Inf(1))) // the rest would lose a tie

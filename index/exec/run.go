@@ -48,7 +48,7 @@ func (p *Plan) Run(ctx context.Context, c *Chunk, stats *Statistics, last []byte
 	wantsHits := r.size > 0
 	if p.countsFirst() {
 		wantsHits = wantsHits && (last == nil || !p.sortsAfter(c.Info, last))
-		if err := r.aggregate(wantsHits); err != nil {
+		if err := r.aggregate(); err != nil {
 			return nil, err
 		}
 		r.counted, wantsHits = true, wantsHits && (r.found.Total > 0 || r.found.AtLeast)
@@ -116,13 +116,12 @@ type run struct {
 
 	// Of the first pass; see count.go.
 	states      []*state
-	block       []uint32   // the current documents
-	blocks      int        // so far
-	unchecked   int        // documents since the last look at the deadline
-	score       float64    // of the block's document, if it needs one
-	bucketsLeft int        // how many more buckets may be created
-	matches     *setCursor // all that it has counted, for the second pass; may be nil
-	counted     bool       // the pass has ended
+	block       []uint32 // the current documents
+	blocks      int      // so far
+	unchecked   int      // documents since the last look at the deadline
+	score       float64  // of the block's document, if it needs one
+	bucketsLeft int      // how many more buckets may be created
+	counted     bool     // the pass has ended
 
 	// Of the second pass.
 	sorts   []*column // by sort key; nil if it needs none, or if the chunk does not know its field
@@ -133,7 +132,6 @@ type run struct {
 	groups  *collapser // has the hits instead of top; nil without collapse
 
 	verifier *decider // checks hits that the index cannot decide, if only the returned ones need it; may be nil
-	deferred bool     // the verifier checks only the best hits, after all are collected; see confirm
 	wanted   []node   // the nodes that the verifier checks: the query and the post filter
 	passed   bool     // some hits were not checked
 }
@@ -163,7 +161,6 @@ func (p *Plan) newRun(ctx context.Context, c *Chunk) (*run, error) {
 		if program.all {
 			r.verifier, r.decide = nil, r.verifier
 		}
-		r.deferred = r.verifier != nil && r.tuning.deferVerify
 	}
 	if err := r.checkPatterns(program.asked.patterns); err != nil {
 		return nil, err
@@ -175,10 +172,6 @@ func (p *Plan) newRun(ctx context.Context, c *Chunk) (*run, error) {
 func (r *run) openQuery(scores bool) (err error) {
 	r.leaves, r.post = 0, nil
 	clear(r.columns) // some can only read forward
-	if r.matches != nil {
-		r.query = &setCursor{marks: r.matches.marks, count: r.matches.count}
-		return nil
-	}
 	r.query, err = r.opener.open(r.program.query, scores, maybe)
 	if err != nil {
 		return err

@@ -51,6 +51,9 @@ type tuning struct {
 }
 
 // shortcuts can each be turned off. The zero value is the plain form of a search, which visits every match by itself.
+//
+// A shortcut stays only if it about halves the CPU time of some row of bench/search. The least gain is that of keepByColumn, in
+// "counting a phrase".
 type shortcuts struct {
 	fillBlocks     bool // count and aggregate in blocks; see cursor_blocks.go
 	keepByColumn   bool // look up the candidates of a conjunction in a column; see segment.Postings.Keep
@@ -59,10 +62,8 @@ type shortcuts struct {
 	scanRanges     bool // see run.nextRange
 	ranks          bool // see ranker
 	cutoffs        bool // see cutoffs
-	deferVerify    bool // see confirm.go
 	anyPath        bool // see any_path.go
 	knownCounts    bool // take totals and terms from the dictionary; see whole.go
-	remember       bool // the second pass reads the matches of the first
 	classes        bool // see classifier
 	compositePages bool // see agg_composite_page.go
 }
@@ -71,7 +72,7 @@ func defaultTuning() tuning {
 	return tuning{
 		shortcuts: shortcuts{
 			fillBlocks: true, keepByColumn: true, unions: true, skipByScore: true, scanRanges: true, ranks: true, cutoffs: true,
-			deferVerify: true, anyPath: true, knownCounts: true, remember: true, classes: true, compositePages: true,
+			anyPath: true, knownCounts: true, classes: true, compositePages: true,
 		},
 		blockDocs: segment.ManyDocs, windowDocs: maxWindowDocs, manyScored: 8, manyRangeTerms: 1024, fewLive: 4,
 		fewMatches: 1024, rangeGrowth: 16, matchesPerHit: 4, waitingPerHit: 16, spareGroups: 64, shareEvery: 256,

@@ -39,20 +39,13 @@ func filtersOf(aggs []aggPlan) (nodes []node) {
 
 // holds reports whether a document matches all nodes.
 func (d *decider) holds(doc uint64, nodes ...node) (bool, error) {
-	return d.holdsAt(d.opener.offset(doc), nodes...)
-}
-
-func (d *decider) holdsAt(offset int64, nodes ...node) (bool, error) {
-	there, err := d.readAt(offset)
+	there, err := d.read(doc)
 	return there && !slices.ContainsFunc(nodes, func(n node) bool { return !d.record.matches(n) }), err
 }
 
 // read reads the record of a document, unless it is gone.
 func (d *decider) read(doc uint64) (there bool, err error) {
-	return d.readAt(d.opener.offset(doc))
-}
-
-func (d *decider) readAt(offset int64) (there bool, err error) {
+	offset := d.opener.offset(doc)
 	if d.known && d.offset == offset {
 		return d.there, nil
 	}

@@ -77,11 +77,11 @@ func TestRecordsConfirmTheIndex(t *testing.T) {
 	}
 }
 
-// Only the records of the top hits are read if they match, and otherwise as many as it takes.
+// Only the records of two pages are read if they match (see nextRange), and otherwise as many as it takes.
 func TestFewRecordsDecideAPage(t *testing.T) {
 	m := testMapping(t, "msg:text")
 	const docs, size = 1000, 10
-	for step, mostAsked := range map[int]int{1: size, 70: 3 * docs / 2} { // between real hits
+	for step, mostAsked := range map[int]int{1: 2 * size, 70: 3 * docs / 2} { // between real hits
 		var records []*brute.Record
 		for i := range docs {
 			msg := "control at hand, nothing remote"
