@@ -146,13 +146,15 @@ func (s *Searcher) others(topics []*Topic) (nodes []int32) {
 func (d *distributedSearch) plan() error {
 	d.learned, d.mappings, d.plans = map[*Topic][]mapping.Field{}, map[string]*mapping.Mapping{}, map[string]*exec.Plan{}
 	var rejection error
+	var m *mapping.Mapping
 	for _, t := range d.topics {
 		d.learned[t] = d.s.learned(t)
 		if err := d.settings.Chunk.Memory.Add(fieldCost * int64(len(t.Config.Fields)+len(d.learned[t]))); err != nil {
 			return err
 		}
-		d.mappings[t.Name] = mapping.NewMapping(t.Config).With(d.learned[t])
-		plan, err := exec.NewPlan(d.search, t.Name, d.mappings[t.Name], d.settings.Chunk)
+		m = m.Reuse(t.Config, d.learned[t])
+		d.mappings[t.Name] = m
+		plan, err := exec.NewPlan(d.search, t.Name, m, d.settings.Chunk)
 		if full := d.settings.Chunk.Memory.Err(); full != nil {
 			return full
 		}
@@ -220,8 +222,8 @@ func (d *distributedSearch) unknown() (names []string) {
 	if d.part {
 		return nil
 	}
-	for i, t := range d.topics {
-		of := d.plans[t.Name].Unknown()
+	for i := 0; i < len(d.topics) && (i == 0 || len(names) > 0); i++ {
+		of := d.plans[d.topics[i].Name].Unknown()
 		if i == 0 {
 			names = of
 		}

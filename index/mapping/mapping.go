@@ -66,6 +66,15 @@ func (m *Mapping) With(learned []Field) *Mapping {
 	return other
 }
 
+// Reuse is NewMapping(config).With(learned), but returns m if that is the same. Neighboring topics mostly have the same fields, and
+// building a mapping takes longer than searching a small topic. m may be nil.
+func (m *Mapping) Reuse(config Config, learned []Field) *Mapping {
+	if m != nil && m.config.Equal(config) && slices.Equal(m.learned, learned) {
+		return m
+	}
+	return NewMapping(config).With(learned)
+}
+
 // Config returns the config that made m. The caller must not change its Fields.
 func (m *Mapping) Config() Config { return m.config }
 

@@ -70,8 +70,9 @@ type chunkTask struct {
 func (s *Server) newExecution(q *message.SearchRequest, search *dsl.Search, limits exec.Limits, memory *budget.Meter) *execution {
 	limits.Memory = memory
 	e := &execution{s: s, search: search, limits: limits, memory: memory}
+	var m *mapping.Mapping
 	for i := 0; i < len(q.Topics) && memory.Err() == nil; i++ {
-		e.addTopic(&q.Topics[i])
+		m = e.addTopic(&q.Topics[i], m)
 	}
 	e.order(e.local)
 	e.order(e.stored)
@@ -87,9 +88,9 @@ func (e *execution) release() {
 	}
 }
 
-func (e *execution) addTopic(t *message.TopicPartitions) {
+// addTopic returns the topic's mapping, which may be m, that of the previous topic.
+func (e *execution) addTopic(t *message.TopicPartitions, m *mapping.Mapping) *mapping.Mapping {
 	var plan *exec.Plan
-	var m *mapping.Mapping
 	for _, partition := range t.Partitions {
 		shard := e.s.o.Keeper.Shard(indexer.ID{Topic: t.ID, Partition: partition})
 		if shard == nil {
@@ -97,7 +98,7 @@ func (e *execution) addTopic(t *message.TopicPartitions) {
 			continue
 		}
 		if plan == nil { // all shards of a topic have the same config, except while it changes
-			m = mapping.NewMapping(shard.Partition().Config).With(mapping.Union(t.Learned, learnedBy(shard)))
+			m = m.Reuse(shard.Partition().Config, mapping.Union(t.Learned, learnedBy(shard)))
 			// The coordinating node has validated the search, so a value that does not fit here fits another topic.
 			made, err := exec.NewPartPlan(e.search, t.Name, m, e.limits)
 			if err != nil { // the coordinating node has a different config, because one of the two is behind
@@ -113,6 +114,7 @@ func (e *execution) addTopic(t *message.TopicPartitions) {
 		}
 		e.parts = append(e.parts, f)
 	}
+	return m
 }
 
 // addShard adds the chunks of a partition, and returns what is known to be missing from it.
