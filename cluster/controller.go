@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -262,10 +263,15 @@ func (t *term) run() {
 	defer balance.Stop()
 	uneven := false // a broker has joined since the last balancing
 	for !t.over() {
+		t.mu.Lock()
+		unsettled := maps.Clone(t.inFlight) // these may commit after the image is read, and would then be proposed again
+		t.mu.Unlock()
 		im := t.meta.Image()
 		actions, interval := t.c.step(im)
 		for _, a := range actions {
-			t.act(a)
+			if a.command == nil || !unsettled[a.broker] {
+				t.act(a)
+			}
 		}
 		t.probeAll(im)
 		if uneven {
