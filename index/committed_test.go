@@ -2,12 +2,15 @@ package index
 
 import (
 	"context"
+	"fmt"
 	"net/url"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/chronik-stream/chronik/index/dsl"
 	"github.com/chronik-stream/chronik/index/indexer"
+	"github.com/chronik-stream/chronik/index/mapping"
 	"github.com/chronik-stream/chronik/index/message"
 	"github.com/chronik-stream/chronik/internal/testkit/indexnode"
 	"github.com/chronik-stream/chronik/partition"
@@ -126,5 +129,27 @@ func TestNodeWithoutAReportIsNotSearched(t *testing.T) {
 	})
 	if a := w.nodes[1].search(`{}`); !a.Partial() || a.Total != 0 {
 		t.Errorf("%d hits from %+v; want an incomplete result", a.Total, a.Shards)
+	}
+}
+
+// With wait=hw, replicas that report all committed records are searched without further rounds. Others are waited for, and the
+// search then knows the fields that they have learned meanwhile.
+func TestOnlyReplicasThatAreBehindAreWaitedFor(t *testing.T) {
+	w := newWorld(t, 2)
+	logs := w.topic("logs", "*", []int32{2})
+	var waits atomic.Int64
+	w.breakNetwork(only(2, message.Kind(&message.WaitRequest{}), func(context.Context) error {
+		waits.Add(1)
+		return nil
+	}))
+	for i := range 20 {
+		w.append(logs, 0, mapping.Record{Value: fmt.Appendf(nil, `{"all":1,"field%d":1}`, i)})
+		for _, field := range []string{fmt.Sprint("field", i), "all"} {
+			before := waits.Load()
+			a := w.nodes[1].search(fmt.Sprintf(`{"wait":"hw","size":0,"aggs":{"a":{"max":{"field":%q}}}}`, field))
+			if a.Partial() || a.Total != int64(i+1) || a.Aggs[0].Value.Value != 1 || field == "all" && waits.Load() > before {
+				t.Fatalf("%s, after %d requests to wait: %s", field, waits.Load()-before, outline(a))
+			}
+		}
 	}
 }

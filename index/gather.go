@@ -44,6 +44,7 @@ type distributedSearch struct {
 	plans    map[string]*exec.Plan
 	targets  []*target            // by topic and partition
 	needs    map[indexer.ID]int64 // the offsets that wait waits for; chooseReplicas computes the missing ones
+	caughtUp bool                 // the replicas have just reported all those offsets, so there is nothing to wait for
 	timedOut bool
 
 	part   bool // see Request
@@ -87,12 +88,14 @@ func (s *Searcher) newDistributedSearch(ctx context.Context, r Request) (*distri
 		age = 0
 	}
 	s.peers.need(ctx, s.others(d.topics), age)
-	// A field may have been learned just now, or an index opened.
+	all := d.chooseReplicas() // first, so that the plans have the fields of all that those replicas have indexed
 	err = d.plan()
-	if err != nil || !d.chooseReplicas() || len(d.unknown()) > 0 {
-		err = d.planAgain(ctx, freshAge)
-		d.chooseReplicas()
+	if err == nil && all && len(d.unknown()) == 0 {
+		d.caughtUp = age == 0 && !slices.ContainsFunc(d.targets, func(t *target) bool { return t.unconfirmed || t.behind })
+		return d, nil
 	}
+	err = d.planAgain(ctx, freshAge) // a field may have been learned just now, or an index opened
+	d.chooseReplicas()
 	return d, err
 }
 
@@ -271,6 +274,7 @@ func (d *distributedSearch) chooseReplicas() (all bool) {
 				latest: t.Config.Start == mapping.StartLatest,
 			}
 			one.replicas = c.order(d.s.replicas(t, partition))
+			one.behind = len(one.replicas) == 0 || !one.replicas[0].has(need)
 			if !one.next() {
 				one.PartitionResult = message.PartitionResult{Absent: true, Failure: d.s.whyNoReplica(t.Partitions[i])}
 				all = false

@@ -32,6 +32,7 @@ type target struct {
 	busy     bool      // the last node that was asked has too many searches
 	unread   bool      // records of hits could not be read
 
+	behind      bool // the first replica lacked need when it was chosen
 	unconfirmed bool // need may be too low: no leader has confirmed the high watermark
 	message.PartitionResult
 }

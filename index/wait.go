@@ -48,9 +48,13 @@ func needed(search *dsl.Search, topic string, partition int32, commits func() []
 const waitStep = message.MaxWait
 
 // wait gives the indexes time to reach the offsets that the search needs. The results show how far they got. It reports
-// whether the search needs any offset.
+// whether they may have advanced since the search was planned.
 func (d *distributedSearch) wait(ctx context.Context) bool {
 	if !slices.ContainsFunc(d.targets, func(t *target) bool { return t.need > 0 || t.unconfirmed }) {
+		return false
+	}
+	if d.caughtUp {
+		d.s.metrics.waited.Observe(0)
 		return false
 	}
 	began := time.Now()
