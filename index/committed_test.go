@@ -137,6 +137,7 @@ func TestNodeWithoutAReportIsNotSearched(t *testing.T) {
 func TestOnlyReplicasThatAreBehindAreWaitedFor(t *testing.T) {
 	w := newWorld(t, 2)
 	logs := w.topic("logs", "*", []int32{2})
+	w.indexed() // the index is open
 	var waits atomic.Int64
 	w.breakNetwork(only(2, message.Kind(&message.WaitRequest{}), func(context.Context) error {
 		waits.Add(1)
@@ -146,7 +147,7 @@ func TestOnlyReplicasThatAreBehindAreWaitedFor(t *testing.T) {
 		w.append(logs, 0, mapping.Record{Value: fmt.Appendf(nil, `{"all":1,"field%d":1}`, i)})
 		for _, field := range []string{fmt.Sprint("field", i), "all"} {
 			before := waits.Load()
-			a := w.nodes[1].search(fmt.Sprintf(`{"wait":"hw","size":0,"aggs":{"a":{"max":{"field":%q}}}}`, field))
+			a := w.nodes[1].search(fmt.Sprintf(`{"wait":"hw","wait_timeout":"20s","size":0,"aggs":{"a":{"max":{"field":%q}}}}`, field))
 			if a.Partial() || a.Total != int64(i+1) || a.Aggs[0].Value.Value != 1 || field == "all" && waits.Load() > before {
 				t.Fatalf("%s, after %d requests to wait: %s", field, waits.Load()-before, outline(a))
 			}
