@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"path/filepath"
+	"sync"
 	"time"
 
 	"github.com/chronik-stream/chronik/cluster"
@@ -294,6 +295,11 @@ func (b *Broker) joinCluster(ctx context.Context, identity *identity, loaded fun
 	if err := b.cluster.Join(ctx); err != nil {
 		return fmt.Errorf("join the Raft group: %w", err)
 	}
+	var staying sync.WaitGroup
+	defer staying.Wait()
+	starting, started := context.WithCancel(ctx)
+	defer started()
+	staying.Go(func() { b.cluster.StayJoined(starting) })
 	if err := b.meta.Ready(ctx); err != nil {
 		return fmt.Errorf("catch up with the metadata log: %w", err)
 	}

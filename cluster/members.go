@@ -207,6 +207,16 @@ func (n *Node) Join(ctx context.Context) error {
 	}
 }
 
+// StayJoined joins the Raft group again whenever this server has left it, until ctx ends. A broker needs that until it has
+// registered: the leader may have decided to remove the server just before it came back.
+func (n *Node) StayJoined(ctx context.Context) {
+	for range deadline.Ticks(ctx, healthInterval) {
+		attempt, cancel := context.WithTimeout(ctx, changeTimeout)
+		_ = n.joinGroup(attempt, n.metadata()) // the next tick tries again, and the start logs that it waits
+		cancel()
+	}
+}
+
 // joinGroup makes one attempt to join the Raft group. Until a leader is heard from, being a member according to the
 // local log proves nothing: this server may have been removed without being notified.
 func (n *Node) joinGroup(ctx context.Context, meta *raftmeta.Node) error {
