@@ -12,6 +12,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"pgregory.net/rapid"
+
+	"github.com/chronik-stream/chronik/internal/testkit/testutil"
 )
 
 func TestPipelinedRepliesKeepTheirOrder(t *testing.T) {
@@ -347,6 +349,11 @@ func TestShutdownFinishesWhatIsOwed(t *testing.T) {
 	col := newCollector()
 	s := startServer(t, Options{}, heartbeatAPI(col.handle))
 	c, idle := s.dial(), s.dial()
+	testutil.Eventually(t, patience, "both connections are accepted", func() bool { // or the kernel may drop one silently
+		accepted := 0
+		s.eachConn(func(*conn) { accepted++ })
+		return accepted == 2
+	})
 	c.send(heartbeats(0, 3))
 	requests := []*Request{col.next(t), col.next(t), col.next(t)}
 	done := make(chan error, 1)
@@ -355,7 +362,7 @@ func TestShutdownFinishesWhatIsOwed(t *testing.T) {
 		defer cancel()
 		done <- s.Shutdown(ctx)
 	}()
-	<-s.stopping
+	s.eachConn(func(c *conn) { <-c.readCtx.Done() })
 	idle.closed()
 	c.trySend(heartbeats(3, 5)) // comes too late
 	for _, r := range requests {
