@@ -21,7 +21,7 @@ export GOFLAGS := $(filter-out $(FLAGS),$(shell $(GO) env GOFLAGS)) $(FLAGS)
 # Vetting is left to lint, which does it once. .ci/run sets RECORD, to find the tests that were only skipped.
 TEST = $(RECORD) $(GO) test -vet=off
 # SUITE runs tests of real nodes, with the binary that build has made. They share the cores, so one package at a time.
-SUITE = CHRONIK_BIN=$${CHRONIK_BIN:-$(CURDIR)/$(BIN)} $(TEST) -count=1 -p 1 -timeout 40m
+SUITE = CHRONIK_BIN=$${CHRONIK_BIN:-$(CURDIR)/$(BIN)} $(TEST) -count=1 -p 1 -timeout 25m
 UNIT_TESTS = $(TEST) -short -p 4 -parallel 3 -timeout 20m -skip '^($(LONG))$$'
 
 # The race detector makes tests several times as long. It skips the SEQUENTIAL packages, which have no goroutines (lint
