@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -210,9 +211,12 @@ func (n *Node) Join(ctx context.Context) error {
 // StayJoined joins the Raft group again whenever this server has left it, until ctx ends. A broker needs that until it has
 // registered: the leader may have decided to remove the server just before it came back.
 func (n *Node) StayJoined(ctx context.Context) {
+	var logged sync.Once
 	for range deadline.Ticks(ctx, healthInterval) {
 		attempt, cancel := context.WithTimeout(ctx, changeTimeout)
-		_ = n.joinGroup(attempt, n.metadata()) // the next tick tries again, and the start logs that it waits
+		if err := n.joinGroup(attempt, n.metadata()); errors.Is(err, ErrRefused) { // other errors pass by themselves
+			logged.Do(func() { n.log.Error("this server may not join the Raft group again; retrying", "err", err) })
+		}
 		cancel()
 	}
 }
