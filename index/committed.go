@@ -3,13 +3,25 @@ package index
 import (
 	"context"
 	"slices"
+	"time"
 
 	"github.com/chronik-stream/chronik/index/indexer"
 	"github.com/chronik-stream/chronik/index/message"
+	"github.com/chronik-stream/chronik/internal/base/uuid"
 )
 
-func (s *Searcher) requestStatus(ctx context.Context, node int32) (*message.StatusResponse, error) {
-	return send[message.StatusResponse](ctx, s, node, &message.StatusRequest{})
+func (s *Searcher) requestStatus(ctx context.Context, of subject) (*message.StatusResponse, error) {
+	return send[message.StatusResponse](ctx, s, of.node, &message.StatusRequest{Topic: of.topic})
+}
+
+// needStatus returns once the status of the other replicas of topics is at most age old. Each GET by id needs a new one, which
+// must not cost more for each other topic that the nodes have.
+func (s *Searcher) needStatus(ctx context.Context, topics []*Topic, age time.Duration) {
+	var only uuid.ID
+	if age == 0 && len(topics) == 1 && s.o.Cluster.ReportsOneTopic() {
+		only = topics[0].ID
+	}
+	s.peers.need(ctx, s.others(topics), only, age)
 }
 
 // commits returns what the in-sync replicas of a partition last reported.
@@ -20,7 +32,7 @@ func (s *Searcher) commits(t *Topic, partition int32) (commits []indexer.Commit)
 		var ok bool
 		if node == s.o.Cluster.NodeID() {
 			c, ok = s.o.Local.Commit(id)
-		} else if k := s.peers.of(node); k != nil {
+		} else if k := s.peers.of(node, t.ID); k != nil {
 			c, ok = k.commits[id]
 		}
 		if ok {

@@ -87,7 +87,7 @@ func (s *Searcher) newDistributedSearch(ctx context.Context, r Request) (*distri
 	if d.search.WaitHighWatermark {
 		age = 0
 	}
-	s.peers.need(ctx, s.others(d.topics), age)
+	s.needStatus(ctx, d.topics, age)
 	all := d.chooseReplicas() // first, so that the plans have the fields of all that those replicas have indexed
 	err = d.plan()
 	if err == nil && all && len(d.unknown()) == 0 {
@@ -101,7 +101,7 @@ func (s *Searcher) newDistributedSearch(ctx context.Context, r Request) (*distri
 
 // planAgain plans again, with learned fields that are at most age old.
 func (d *distributedSearch) planAgain(ctx context.Context, age time.Duration) error {
-	d.s.peers.need(ctx, d.s.others(d.topics), age)
+	d.s.needStatus(ctx, d.topics, age)
 	d.settings.Chunk.Memory.Rewind(d.unplanned)
 	return d.plan()
 }
@@ -242,7 +242,7 @@ func (d *distributedSearch) stillUnknown(ctx context.Context) []string {
 	if len(names) == 0 {
 		return names
 	}
-	d.s.peers.need(ctx, d.s.others(d.topics), 0)
+	d.s.needStatus(ctx, d.topics, 0)
 	for _, t := range d.topics {
 		m := mapping.NewMapping(t.Config).With(d.s.learned(t))
 		names = slices.DeleteFunc(names, func(name string) bool {
@@ -271,12 +271,12 @@ func (d *distributedSearch) chooseReplicas() (all bool) {
 			one.need, one.unconfirmed = need, !known
 			c := choice{
 				self: d.s.o.Cluster.NodeID(), id: one.id, need: one.need, preference: d.search.Options.Preference,
-				latest: t.Config.Start == mapping.StartLatest,
+				tiered: t.Tiered, latest: t.Config.Start == mapping.StartLatest,
 			}
 			one.replicas = c.order(d.s.replicas(t, partition))
 			one.behind = len(one.replicas) == 0 || !one.replicas[0].has(need)
 			if !one.next() {
-				one.PartitionResult = message.PartitionResult{Absent: true, Failure: d.s.whyNoReplica(t.Partitions[i])}
+				one.PartitionResult = message.PartitionResult{Absent: true, Failure: d.s.whyNoReplica(t, partition)}
 				all = false
 			}
 			d.targets = append(d.targets, one)
@@ -286,9 +286,9 @@ func (d *distributedSearch) chooseReplicas() (all bool) {
 }
 
 // whyNoReplica explains that no replica of a partition is known to have an index.
-func (s *Searcher) whyNoReplica(r Replicas) string {
-	for _, node := range r.ISR {
-		if k := s.peers.of(node); k != nil && k.err != nil {
+func (s *Searcher) whyNoReplica(t *Topic, partition int32) string {
+	for _, node := range t.Partitions[partition].ISR {
+		if k := s.peers.of(node, t.ID); k != nil && k.err != nil {
 			return fmt.Sprintf("node %d has not reported its indexes: %v", node, k.err)
 		}
 	}
@@ -321,7 +321,7 @@ func (s *Searcher) status(id indexer.ID, node int32) (st indexer.Status, known b
 	if node == s.o.Cluster.NodeID() {
 		return s.o.Local.Status(id)
 	}
-	if k := s.peers.of(node); k != nil {
+	if k := s.peers.of(node, id.Topic); k != nil {
 		st, known = k.shards[id]
 	}
 	return st, known
@@ -333,7 +333,7 @@ func (s *Searcher) learned(t *Topic) (fields []mapping.Field) {
 		fields = message.UnionFields(fields, s.o.Local.Learned(indexer.ID{Topic: t.ID, Partition: int32(i)}))
 	}
 	for _, node := range s.others([]*Topic{t}) {
-		if k := s.peers.of(node); k != nil {
+		if k := s.peers.of(node, t.ID); k != nil {
 			fields = message.UnionFields(fields, k.learned[t.ID])
 		}
 	}

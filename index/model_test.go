@@ -12,6 +12,7 @@ import (
 	"github.com/chronik-stream/chronik/index/exec"
 	"github.com/chronik-stream/chronik/index/exec/brute"
 	"github.com/chronik-stream/chronik/index/mapping"
+	"github.com/chronik-stream/chronik/internal/base/uuid"
 )
 
 // modelled is a topic with a model of its expected search results.
@@ -75,7 +76,7 @@ func TestAnyNodeAnswersAsAScanDoes(t *testing.T) {
 				w.fill(m, 40)
 				w.indexed()
 				for _, n := range w.nodes {
-					n.searcher.peers.poll(t.Context(), n.searcher.others(w.topics))
+					n.searcher.peers.poll(t.Context(), uuid.ID{}, n.searcher.others(w.topics))
 					for _, body := range searches {
 						m.check(t, n, body)
 					}

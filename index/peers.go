@@ -1,7 +1,9 @@
 package index
 
 import (
+	"cmp"
 	"context"
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -23,12 +25,18 @@ const (
 
 // peers caches the status of the indexes on other nodes. A node is polled for a while after it was last needed.
 type peers struct {
-	request func(ctx context.Context, node int32) (*message.StatusResponse, error)
+	request func(ctx context.Context, of subject) (*message.StatusResponse, error)
 
 	mu     sync.Mutex // guards the fields below
-	known  map[int32]*nodeStatus
+	known  map[subject]*nodeStatus
 	needed map[int32]time.Time
 	hung   map[int32]time.Time // when each node last delayed a search
+}
+
+// subject is what a status covers: the partitions of a topic on a node, or all of the node's if topic is zero.
+type subject struct {
+	node  int32
+	topic uuid.ID
 }
 
 // nodeStatus is the status that a node reported. It is immutable.
@@ -40,15 +48,33 @@ type nodeStatus struct {
 	commits map[indexer.ID]indexer.Commit
 }
 
-func newPeers(send func(ctx context.Context, node int32) (*message.StatusResponse, error)) *peers {
-	return &peers{request: send, known: map[int32]*nodeStatus{}, needed: map[int32]time.Time{}, hung: map[int32]time.Time{}}
+func newPeers(send func(ctx context.Context, of subject) (*message.StatusResponse, error)) *peers {
+	return &peers{request: send, known: map[subject]*nodeStatus{}, needed: map[int32]time.Time{}, hung: map[int32]time.Time{}}
 }
 
-// of returns the known status of a node, or nil.
-func (p *peers) of(node int32) *nodeStatus {
+// of returns the newest status of a node that covers a topic, or nil.
+func (p *peers) of(node int32, topic uuid.ID) *nodeStatus {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.known[node]
+	return p.newestLocked(subject{node, topic})
+}
+
+// newestLocked relies on put, which keeps the status of one topic only while it is newer than that of all.
+func (p *peers) newestLocked(of subject) *nodeStatus {
+	return cmp.Or(p.known[of], p.known[subject{node: of.node}])
+}
+
+// put stores a status, unless a newer one covers it.
+func (p *peers) put(of subject, k *nodeStatus) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if old := p.newestLocked(of); old != nil && old.asked.After(k.asked) {
+		return
+	}
+	if of.topic == (uuid.ID{}) {
+		maps.DeleteFunc(p.known, func(other subject, old *nodeStatus) bool { return other.node == of.node && !old.asked.After(k.asked) })
+	}
+	p.known[of] = k
 }
 
 // hangs records that a node has delayed a search.
@@ -76,11 +102,11 @@ func (p *peers) want(nodes []int32) {
 	}
 }
 
-// need starts polling nodes, and returns once their status is at most age old.
-func (p *peers) need(ctx context.Context, nodes []int32, age time.Duration) {
+// need starts polling nodes, and returns once their status of a topic is at most age old. A zero topic means all.
+func (p *peers) need(ctx context.Context, nodes []int32, topic uuid.ID, age time.Duration) {
 	p.want(nodes)
-	p.poll(ctx, slices.DeleteFunc(slices.Clone(nodes), func(node int32) bool {
-		k := p.of(node)
+	p.poll(ctx, topic, slices.DeleteFunc(slices.Clone(nodes), func(node int32) bool {
+		k := p.of(node, topic)
 		return k != nil && time.Since(k.asked) < age
 	}))
 }
@@ -92,7 +118,7 @@ func (p *peers) run(ctx context.Context) {
 	for {
 		select {
 		case <-tick.C:
-			p.poll(ctx, p.due())
+			p.poll(ctx, uuid.ID{}, p.due())
 		case <-ctx.Done():
 			return
 		}
@@ -107,7 +133,7 @@ func (p *peers) due() (nodes []int32) {
 	for node, last := range p.needed {
 		if now.Sub(last) > pollFor {
 			delete(p.needed, node)
-			delete(p.known, node)
+			maps.DeleteFunc(p.known, func(of subject, _ *nodeStatus) bool { return of.node == node })
 			delete(p.hung, node)
 			continue
 		}
@@ -117,14 +143,14 @@ func (p *peers) due() (nodes []int32) {
 }
 
 // poll requests reports from nodes in parallel. If the caller gives up, that does not count against them.
-func (p *peers) poll(caller context.Context, nodes []int32) {
+func (p *peers) poll(caller context.Context, topic uuid.ID, nodes []int32) {
 	ctx, cancel := context.WithTimeout(caller, reportWithin)
 	defer cancel()
 	var asking sync.WaitGroup
 	for _, node := range nodes {
 		asking.Go(func() {
 			k := &nodeStatus{asked: time.Now()}
-			r, err := p.request(ctx, node)
+			r, err := p.request(ctx, subject{node, topic})
 			if err != nil && caller.Err() != nil {
 				return
 			}
@@ -132,11 +158,7 @@ func (p *peers) poll(caller context.Context, nodes []int32) {
 			if err == nil {
 				k.take(r)
 			}
-			p.mu.Lock()
-			defer p.mu.Unlock()
-			if old := p.known[node]; old == nil || !old.asked.After(k.asked) {
-				p.known[node] = k
-			}
+			p.put(subject{node, topic}, k)
 		})
 	}
 	asking.Wait()

@@ -51,7 +51,7 @@ func (s *Searcher) behind(
 	topics := slices.DeleteFunc(slices.Clone(s.o.Cluster.Topics(tenant)), func(t *Topic) bool {
 		return byTopic[t.Name] == nil
 	})
-	s.peers.need(ctx, s.others(topics), age)
+	s.needStatus(ctx, topics, age)
 	byNode = map[int32][]message.PartitionOffset{}
 	for _, t := range topics {
 		for _, end := range byTopic[t.Name] {

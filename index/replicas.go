@@ -27,6 +27,7 @@ type choice struct {
 	id         indexer.ID
 	need       int64  // the index must have all offsets below it
 	preference string // of the client; empty: none
+	tiered     bool   // a replica downloads the tiered chunks that it searches
 	latest     bool   // search.start: an index begins where its log ended when it was made
 }
 
@@ -40,8 +41,8 @@ type choice struct {
 //	is still indexing, or is complete: the leader stops once a follower has caught up
 //	has not recently delayed a search
 //	preference, where the client has one, so that the same pages come from the same index
-//	is this node
-//	lags least, in steps of a second
+//	lags least, in steps of a second, so that a search does not lack much that the previous one found on another replica
+//	is this node, unless the topic is tiered: only one replica should download its chunks, whichever node is asked
 //	hash of the partition and the node, so that one partition always warms the same caches
 func (c *choice) order(replicas []replica) []replica {
 	replicas = slices.DeleteFunc(replicas, func(r replica) bool { return !r.known })
@@ -59,8 +60,8 @@ func (c *choice) order(replicas []replica) []replica {
 			by = cmp.Compare(c.hash(a.node), c.hash(b.node))
 		}
 		return cmp.Or(by,
-			trueFirst(a.node == c.self, b.node == c.self),
 			cmp.Compare(a.Lag/time.Second, b.Lag/time.Second),
+			trueFirst(a.node == c.self && !c.tiered, b.node == c.self && !c.tiered),
 			cmp.Compare(c.hash(a.node), c.hash(b.node)),
 			cmp.Compare(a.node, b.node),
 		)

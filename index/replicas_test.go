@@ -31,6 +31,8 @@ func TestChoiceOfReplicas(t *testing.T) {
 		"stopped, and outdated":        {0, []replica{at(1, func(r *replica) { r.Active, r.Degraded = false, true }), at(2, good)}, 2},
 		"unless it is catching up":     {0, []replica{at(1, func(r *replica) { r.Lag = time.Hour }), at(2, good)}, 2},
 		"unless it let a search wait":  {0, []replica{at(1, func(r *replica) { r.slow = true }), at(2, good)}, 2},
+		"unless it lags seconds more":  {0, []replica{at(1, func(r *replica) { r.Lag = 2 * time.Second }), at(2, good)}, 2},
+		"but not a moment more":        {0, []replica{at(1, func(r *replica) { r.Lag = time.Second / 2 }), at(2, good)}, 1},
 		"then the least lag":           {0, []replica{at(2, func(r *replica) { r.Lag = 3 * time.Second }), at(3, good)}, 3},
 		"what is known":                {0, []replica{{node: 1}, at(2, func(r *replica) { r.Lag = time.Hour })}, 2},
 	} {
@@ -66,6 +68,24 @@ func TestChoiceOfReplicas(t *testing.T) {
 	}
 	if len(nodes) != 2 {
 		t.Error("all preferences go to one node")
+	}
+}
+
+func TestAllNodesSearchATieredPartitionOnOneReplica(t *testing.T) {
+	used := map[int32]bool{}
+	for partition := range int32(20) {
+		chosen := map[int32]bool{}
+		for self := range int32(4) { // node 0 has no replica
+			c := choice{self: self, id: indexer.ID{Partition: partition}, tiered: true}
+			node := c.order([]replica{{node: 1, known: true}, {node: 2, known: true}, {node: 3, known: true}})[0].node
+			chosen[node], used[node] = true, true
+		}
+		if len(chosen) != 1 {
+			t.Errorf("partition %d is searched on %v", partition, chosen)
+		}
+	}
+	if len(used) != 3 {
+		t.Errorf("all partitions are searched on %v", used)
 	}
 }
 

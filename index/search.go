@@ -35,6 +35,8 @@ type Topic struct {
 	ReplicationFactor int
 	// Copied marks a mirror topic, or a promoted one. Its records name the schemas of another registry.
 	Copied bool
+	// Tiered is remote.storage.enable.
+	Tiered bool
 	// Index is search.index.name. It selects the topic as Name does.
 	Index string
 	// Overrides has the configs that are set on the topic. It is shared and read-only.
@@ -56,6 +58,8 @@ type Cluster interface {
 	Exists(tenant, topic string) bool
 	// MayRead reports whether who has the READ permission on the topic.
 	MayRead(who Principal, topic string) bool
+	// ReportsOneTopic reports whether all nodes accept message.StatusRequest.Topic.
+	ReportsOneTopic() bool
 	// Call is message.Client.Call.
 	Call(ctx context.Context, node int32, body []byte) ([]byte, error)
 }

@@ -205,7 +205,7 @@ func (s *Searcher) Topics(ctx context.Context, who Principal, patterns []string,
 	if err != nil {
 		return nil, err
 	}
-	s.peers.need(ctx, s.others(topics), time.Second)
+	s.needStatus(ctx, topics, time.Second)
 	all := make([]TopicStatus, len(topics))
 	for i, t := range topics {
 		all[i] = s.statusOf(t)

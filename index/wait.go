@@ -62,7 +62,7 @@ func (d *distributedSearch) wait(ctx context.Context) bool {
 	defer cancel()
 	d.needs = map[indexer.ID]int64{}
 	for !(d.settleNeeds(ctx) && d.reached(ctx)) && ctx.Err() == nil {
-		d.s.peers.need(ctx, d.s.others(d.topics), freshAge)
+		d.s.needStatus(ctx, d.topics, freshAge)
 		d.chooseReplicas()
 	}
 	d.s.metrics.waited.Observe(time.Since(began).Seconds())

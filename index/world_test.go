@@ -124,6 +124,9 @@ func (n *node) keepActive(topic *Topic, p int32, active bool) {
 
 func (n *node) NodeID() int32 { return n.id }
 
+// ReportsOneTopic differs among the nodes, so that the tests cover both kinds of request.
+func (n *node) ReportsOneTopic() bool { return n.id%2 == 1 }
+
 func (n *node) Topics(string) []*Topic {
 	n.w.mu.Lock()
 	defer n.w.mu.Unlock()

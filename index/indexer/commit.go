@@ -12,12 +12,12 @@ type Commit struct {
 	Confirmed bool
 }
 
-// Commits returns the Commit of every replica that Keep was called for, whether or not its index is open.
-func (k *Keeper) Commits() []Commit {
-	shards := k.all()
-	commits := make([]Commit, len(shards))
-	for i, s := range shards {
-		commits[i] = s.Commit()
+// Commits returns the Commit of every wanted replica that Keep was called for, whether or not its index is open.
+func (k *Keeper) Commits(wanted func(ID) bool) (commits []Commit) {
+	for _, s := range k.all() {
+		if wanted(s.id) {
+			commits = append(commits, s.Commit())
+		}
 	}
 	return commits
 }

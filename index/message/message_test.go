@@ -51,7 +51,7 @@ func messages() []Message {
 func newMessages() []Message {
 	return []Message{
 		&putRequest{transfer{1, 2}, "tenant", 0, []byte{wireVersion, 9}}, &getRequest{transfer{1, 2}}, &pieceResponse{[]byte{1}},
-		&ProgressRequest{5}, &ProgressResponse{6},
+		&ProgressRequest{5}, &ProgressResponse{6}, &StatusRequest{uuid.ID{7}},
 		&SearchRequest{Raw: dsl.Raw{Values: url.Values{}}, AllTerms: true, Candidates: map[string][]string{"a>b": {"x", "y"}}},
 	}
 }
@@ -66,7 +66,10 @@ func TestMessagesArriveAsTheyWereSent(t *testing.T) {
 			t.Errorf("%+v arrives as %+v, %v", m, got, err)
 		}
 		for i := range data {
-			if q, is := m.(*SearchRequest); decode(data[:i], empty(m)) == nil && !(is && q.AllTerms) { // its last parts are optional
+			q, isSearch := m.(*SearchRequest)
+			_, isStatus := m.(*StatusRequest)
+			restIsOptional := isSearch && q.AllTerms || isStatus && i == 0
+			if decode(data[:i], empty(m)) == nil && !restIsOptional {
 				t.Errorf("%T is read from %d of its %d bytes", m, i, len(data))
 			}
 		}

@@ -10,10 +10,16 @@ import (
 	"github.com/chronik-stream/chronik/internal/base/uuid"
 )
 
-// StatusRequest asks a node for the state of all its partitions.
-type StatusRequest struct{}
+// StatusRequest asks a node for the state of its partitions.
+type StatusRequest struct {
+	Topic uuid.ID // zero means all topics; release 0.6 rejects any other
+}
 
-func (*StatusRequest) code(*coder.Coder) {}
+func (q *StatusRequest) code(c *coder.Coder) {
+	if c.Optional(q.Topic != uuid.ID{}) {
+		c.Raw(q.Topic[:])
+	}
+}
 
 // StatusResponse has the progress of a node's indexes, and the commit points of its replicas.
 type StatusResponse struct {

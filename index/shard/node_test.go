@@ -64,6 +64,7 @@ func (n *node) start() {
 }
 
 func (n *node) NodeID() int32                        { return 1 }
+func (n *node) ReportsOneTopic() bool                { return true }
 func (n *node) Topics(string) []*index.Topic         { return []*index.Topic{n.topic} }
 func (n *node) MayRead(index.Principal, string) bool { return true }
 

@@ -90,7 +90,7 @@ func (s *Server) Handle(ctx context.Context, request message.Message) (message.M
 	case *message.WaitRequest:
 		return s.wait(ctx, q), nil
 	case *message.StatusRequest:
-		return s.report(), nil
+		return s.report(q.Topic), nil
 	case *message.HiddenRequest:
 		return &message.HiddenResponse{Some: slices.ContainsFunc(q.Partitions, s.o.Keeper.HidesPlainRecords)}, nil
 	case *message.RebuildRequest:

@@ -30,15 +30,19 @@ func (s *Server) Commit(id indexer.ID) (_ indexer.Commit, known bool) {
 	return s.ifStillLeader(c), known
 }
 
-// report returns the same for all partitions.
-func (s *Server) report() *message.StatusResponse {
-	r := &message.StatusResponse{Commits: s.o.Keeper.Commits()}
+// report returns the same for the partitions of a topic, or of all topics if that is zero.
+func (s *Server) report(topic uuid.ID) *message.StatusResponse {
+	wanted := func(id indexer.ID) bool { return topic == uuid.ID{} || id.Topic == topic }
+	r := &message.StatusResponse{Commits: s.o.Keeper.Commits(wanted)}
 	for i, c := range r.Commits {
 		r.Commits[i] = s.ifStillLeader(c)
 	}
 	learned := map[uuid.ID][]mapping.Field{}
 	for _, shard := range s.o.Keeper.Shards() {
 		id := shard.Partition().ID
+		if !wanted(id) {
+			continue
+		}
 		r.Shards = append(r.Shards, message.ShardReport{ID: id, Status: shard.Status()})
 		if fields := learnedBy(shard); len(fields) > 0 {
 			learned[id.Topic] = message.UnionFields(learned[id.Topic], fields)

@@ -11,6 +11,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/security/acl"
 	"github.com/chronik-stream/chronik/internal/security/authz"
 	"github.com/chronik-stream/chronik/internal/service/savedsearch"
+	"github.com/chronik-stream/chronik/raftmeta"
 )
 
 // others implements index.Cluster.
@@ -19,6 +20,10 @@ type others struct{ n *Node }
 func (c others) NodeID() int32 { return c.n.o.NodeID }
 
 func (c others) Topics(tenant string) []*index.Topic { return c.n.topics.of(tenant) }
+
+func (c others) ReportsOneTopic() bool {
+	return c.n.o.Meta.Image().FeatureLevel() >= raftmeta.ResilienceLevel
+}
 
 func (c others) Exists(tenant, topic string) bool {
 	_, ok := c.n.o.Meta.Image().Topic(tenant, topic)

@@ -111,7 +111,7 @@ func searchTopic(img *raftmeta.Image, t *raftmeta.Topic, latest bool) *index.Top
 	cfg = cfg.ForTopic(t.Name)
 	cfg.Latest, cfg.Key = latest, cfg.Key || latest
 	topic := &index.Topic{Tenant: t.Tenant, Name: t.Name, ID: t.ID, Config: cfg, Partitions: make([]index.Replicas, len(t.Partitions))}
-	topic.ReplicationFactor, topic.Copied = t.ReplicationFactor(), config.IsCopied(t.Config)
+	topic.ReplicationFactor, topic.Copied, topic.Tiered = t.ReplicationFactor(), config.IsCopied(t.Config), config.Tiered(t.Config)
 	topic.Index, topic.Overrides = t.Config[config.SearchIndexName], t.Config
 	for i := range t.Partitions {
 		p := &t.Partitions[i]
