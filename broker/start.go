@@ -385,7 +385,8 @@ func (b *Broker) proposeUntil(ctx context.Context, what string, cmd raftmeta.Com
 		if err == nil || ctx.Err() != nil || errors.As(err, &rejected) || errors.Is(err, raftmeta.ErrClosed) {
 			return result, wrap(what, err)
 		}
-		b.logger.Warn("the metadata log did not respond; retrying", "what", what, "err", err)
+		b.logger.Warn("the metadata log did not respond; retrying. If most nodes run, check the firewall and the MTU of this node's peer port",
+			"what", what, "err", err)
 		select {
 		case <-ctx.Done():
 			return result, wrap(what, ctx.Err())

@@ -3,6 +3,8 @@ package config
 import (
 	"math"
 	"slices"
+	"strconv"
+	"time"
 )
 
 // Layers holds the broker configs by source. Invalid values, which only another release can have written, are ignored.
@@ -70,10 +72,23 @@ func ResolveTopic(overrides map[string]string, b Layers) *Resolved {
 	if overrides[LifecyclePolicy] != "" { // Elasticsearch's default applies instead of Kafka's
 		r.replaceDefault("retention.ms", "-1")
 	}
+	if Searchable(overrides) && overrides["retention.ms"] != "" && slices.Contains(r.value("cleanup.policy").list, "delete") {
+		r.shortenSegments()
+	}
 	if slices.Contains(r.value("cleanup.policy").list, "compact") { // otherwise a result would depend on when the cleaner last ran
 		r.replaceDefault(SearchLatest, "true")
 	}
 	return r
+}
+
+// shortenSegments lowers the default of segment.ms to a quarter of retention.ms, because retention deletes only whole segments.
+// Otherwise searches would find records for eight days although a lifecycle policy deletes them after one.
+func (r *Resolved) shortenSegments() {
+	const shortest = 5 * time.Minute // retention is not checked more often
+	retention := r.Millis("retention.ms")
+	if age := max(retention/4, shortest); retention != NoLimit && age < r.Millis("segment.ms") {
+		r.replaceDefault("segment.ms", strconv.FormatInt(age.Milliseconds(), 10))
+	}
 }
 
 // replaceDefault gives a key another value if it has its built-in default.

@@ -1,7 +1,9 @@
 package config
 
 import (
+	"maps"
 	"math"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -197,6 +199,29 @@ func TestTopicConfigFields(t *testing.T) {
 		if _, set := overrides[k.Name]; !set && k.unsupported == "" {
 			t.Errorf("topic config %s is accepted but has no field: nothing can act on it", k.Name)
 		}
+	}
+}
+
+// A record of a searchable topic outlives the topic's retention.ms by at most a quarter, or five minutes.
+func TestSegmentsFollowTheRetentionOfASearchableTopic(t *testing.T) {
+	const week = 7 * 24 * time.Hour
+	for ms := int64(1); ms < math.MaxInt64/3; ms *= 3 {
+		topic := settings{"search.enable": "true", "retention.ms": strconv.FormatInt(ms, 10)}
+		r := ResolveTopic(topic, Layers{})
+		if got, want := r.Millis("segment.ms"), min(max(r.Millis("retention.ms")/4, 5*time.Minute), week); got != want.Truncate(time.Millisecond) {
+			t.Errorf("retention.ms=%d: segments of %v, want %v", ms, got, want)
+		}
+	}
+	for _, other := range []settings{{"search.enable": "false"}, {"retention.ms": "-1"}, {"cleanup.policy": "compact"}, {"segment.ms": weekInMs}} {
+		topic := settings{"search.enable": "true", "retention.ms": "1000"}
+		maps.Copy(topic, other)
+		if got := ResolveTopic(topic, Layers{}).Millis("segment.ms"); got != week {
+			t.Errorf("%v: segments of %v", topic, got)
+		}
+	}
+	operator := Layers{DynamicDefault: settings{"log.roll.ms": weekInMs}}
+	if got := ResolveTopic(settings{"search.enable": "true", "retention.ms": "1000"}, operator).Millis("segment.ms"); got != week {
+		t.Errorf("with log.roll.ms: segments of %v", got)
 	}
 }
 

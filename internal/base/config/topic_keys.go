@@ -112,7 +112,8 @@ func storageKeys() []*Key {
 			"Size at which a segment is closed, in bytes. Retention and compaction work on closed segments.",
 			atLeast(14), from("log.segment.bytes")),
 		key("segment.ms", TypeLong, weekInMs,
-			"Age at which a segment is closed even if it is not full, in ms.",
+			"Age at which a segment is closed even if it is not full, in ms. In a searchable topic with its own retention.ms, "+
+				"the default is a quarter of that, between 5 minutes and 7 days.",
 			atLeast(1), from("log.roll.ms"), fromUnit("log.roll.hours", time.Hour)),
 		key("segment.jitter.ms", TypeLong, "0",
 			"Maximum random time that is subtracted from segment.ms, so that partitions do not all roll at once.",
