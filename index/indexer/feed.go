@@ -44,9 +44,9 @@ type feed struct {
 }
 
 // size chooses how much a time slice may index.
-func (f *feed) size(r chunk.Range, crowded bool) {
+func (f *feed) size(r chunk.Range, large bool) {
 	f.maxDocs, f.maxBytes, f.end = batchDocs, batchBytes, r.End
-	if r.End-r.From > farBehind && !crowded {
+	if large {
 		f.maxDocs, f.maxBytes = catchUpDocs, catchUpBytes
 	}
 }

@@ -74,8 +74,16 @@ func (q *queue) Charge(tenant string, cost time.Duration, now time.Time, cores f
 	q.account(tenant).owes += cost
 }
 
-// Due reports whether a shard is waiting for a time slice.
-func (q *queue) Due(now time.Time) bool { return len(q.isDue) > 0 || q.Agenda.Due(now) }
+// Urgent reports whether a shard without a backlog is waiting for a time slice. Only such a shard would notice a longer wait.
+func (q *queue) Urgent(now time.Time) bool {
+	q.admit(now)
+	for s := range q.isDue {
+		if !s.backlog {
+			return true
+		}
+	}
+	return false
+}
 
 // admit moves the shards that are due to their accounts, and returns the Agenda's wait for the next one.
 func (q *queue) admit(now time.Time) time.Duration {

@@ -47,6 +47,32 @@ func (q *schedule) backlog(d time.Duration, cost func(tenant string) time.Durati
 	return used, turns
 }
 
+// Large batches may delay only partitions that are far behind anyway.
+func TestOnlyAPartitionWithoutABacklogIsUrgent(t *testing.T) {
+	q := newSchedule(1)
+	for range 8 {
+		q.Add(&Shard{backlog: true}, q.now)
+	}
+	q.Add(&Shard{}, q.now.Add(time.Second))
+	if q.Urgent(q.now) {
+		t.Error("a partition is urgent before it is due")
+	}
+	q.now = q.now.Add(time.Second)
+	for waiting := true; waiting; {
+		if !q.Urgent(q.now) {
+			t.Fatal("the partition without a backlog waits, but is not urgent")
+		}
+		s, _ := q.take()
+		waiting = s.backlog
+		if waiting {
+			q.Add(s, q.now)
+		}
+	}
+	if q.Urgent(q.now) {
+		t.Error("a partition is urgent after its time slice")
+	}
+}
+
 // With 0.4 cores a batch that took 120 ms of CPU is paid for after 300 ms.
 func TestWorkIsPaidForByRest(t *testing.T) {
 	const ms = time.Millisecond

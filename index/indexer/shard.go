@@ -36,6 +36,7 @@ type Shard struct {
 	asked       atomic.Bool   // see awaitsCopy: the peers have once had no chunk to copy
 	passTurn    chan struct{} // held by the pass of Compare, and from close on
 
+	backlog  bool                       // used only by Keeper.takeTurns: the last time slice left the index far behind
 	scrubAt  time.Time                  // used only by Keeper.scrub: when the next one is due
 	compared compared                   // used only by Keeper.compareAll
 	restored weak.Pointer[latest.Cache] // guarded by passTurn: the cache that has the saved results

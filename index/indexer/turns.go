@@ -15,7 +15,7 @@ const (
 	batchDocs  = 1000
 	batchBytes = 1 << 20
 	// Larger batches cost less per document but make other partitions wait longer. They are used only for a partition
-	// that is far behind while no other partition is waiting.
+	// that is far behind, while all waiting partitions are too.
 	catchUpDocs  = 10_000
 	catchUpBytes = 4 << 20
 	farBehind    = 5000
@@ -196,7 +196,8 @@ func (s *Shard) advance(set *chunk.Set, p Partition, f *feed) (more bool, err er
 		return true, nil
 	}
 	s.keeper.limitChunks(set, p)
-	f.size(r, s.keeper.queue.Due(s.keeper.opt.Now()))
+	s.backlog = r.End-r.From > farBehind
+	f.size(r, s.backlog && !s.keeper.queue.Urgent(s.keeper.opt.Now()))
 	if unwritten := set.Unwritten(r.From); unwritten > 0 && unwritten+min(r.End-r.From, int64(f.maxDocs)) > batchDocs {
 		f.early = true // so that a crash loses at most one batch
 		set.StartWrite(r.From)
@@ -205,6 +206,7 @@ func (s *Shard) advance(set *chunk.Set, p Partition, f *feed) (more bool, err er
 	if err := f.run(s, set, p, r, visible); err != nil {
 		return false, err
 	}
+	s.backlog = r.End-f.at > farBehind
 	if live {
 		s.visible(f, set.Next() >= visible)
 		s.expect(set.Next())

@@ -71,12 +71,5 @@ func (a *Agenda[K]) Next(now time.Time) (k K, wait time.Duration, due bool) {
 	return k, 0, true
 }
 
-// Due reports whether any key is due.
-func (a *Agenda[K]) Due(now time.Time) bool {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	return len(a.dates) > 0 && !a.dates[0].at.After(now)
-}
-
 // Sooner returns a channel that is signaled when a key may be due earlier than Next last reported.
 func (a *Agenda[K]) Sooner() <-chan struct{} { return a.sooner }

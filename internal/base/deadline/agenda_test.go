@@ -45,9 +45,6 @@ func TestAgendaAgreesWithAList(t *testing.T) {
 				default:
 				}
 				first, some := earliest()
-				if due := some && !first.After(now); a.Due(now) != due {
-					t.Fatalf("somebody is due: %t, not %t", !due, due)
-				}
 				k, wait, due := a.Next(now)
 				switch {
 				case due && (!some || !list[k].Equal(first) || first.After(now)):
