@@ -308,6 +308,14 @@ type checked struct {
 
 	matcher *valueMatcher // the matcher behind accept, if any; it can check any document
 	lead    *lead         // used by choose; nil before that, or if there is none
+
+	seen, found int64 // of a phrase: documents with its rarest word that were read in blocks, and the matches among them
+}
+
+// rarestWordSuffices reports whether nearly all documents with the rarest word of a phrase have had the phrase so far. It is then
+// cheaper to check each of them than to read the lists of the other words first.
+func (c *checked) rarestWordSuffices() bool {
+	return c.matcher != nil && c.matcher.tuning.rarestWord && c.found > c.seen-c.seen/8
 }
 
 func newChecked(c cursor, accept func(doc uint64) (bool, error)) cursor {

@@ -207,10 +207,22 @@ func (c *without) drop(docs []uint32) ([]uint32, error) {
 }
 
 func (c *checked) fill(from uint64, to []uint32) (docs []uint32, next uint64, err error) {
-	docs, next, err = c.cursor.fill(from, to)
+	words := []cursor{c.cursor}
+	if all, is := c.cursor.(*allOf); is && c.matcher != nil {
+		words = all.order
+		if c.seen == 0 { // a small sample
+			to = to[:segment.BlockDocs]
+		}
+	}
+	docs, next, err = words[0].fill(from, to)
+	seen := len(docs)
+	if err == nil && !c.rarestWordSuffices() {
+		docs, err = keepAll(words[1:], docs)
+	}
 	if err == nil {
 		docs, err = keepIf(docs, c.accept)
 	}
+	c.seen, c.found = c.seen+int64(seen), c.found+int64(len(docs))
 	return docs, next, err
 }
 

@@ -286,7 +286,7 @@ func (o *opener) phraseInValues(candidates cursor, n phraseNode, f mapping.Field
 		}
 		return found, err
 	}}
-	if matcher.wanted != nil {
+	if matcher.wanted != nil && o.chunk.Record != nil {
 		c.matcher = matcher
 	}
 	return c, nil

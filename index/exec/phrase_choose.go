@@ -50,8 +50,6 @@ type lead struct {
 	of  *checked
 	all *allOf // the phrase's candidates
 
-	seen, found int64 // documents that countAll received, and those that it counted
-
 	least   float64
 	longest uint32 // the longest text that can score least with one occurrence of the lead
 }
@@ -154,12 +152,11 @@ func (l *lead) passBlock(left *leftOut) error {
 	return l.countAll(docs, left)
 }
 
-// countAll counts the matches among documents with the lead. If nearly all of those have had the phrase so far, it is
-// cheaper to check each than to read the lists of the other words first.
+// countAll counts the matches among documents with the lead.
 func (l *lead) countAll(docs []uint32, left *leftOut) (err error) {
-	precise := l.of.matcher != nil && l.found > l.seen-l.seen/8
+	precise := l.of.rarestWordSuffices()
 	before := left.docs
-	l.seen += int64(len(docs))
+	l.of.seen += int64(len(docs))
 	for _, word := range l.all.order {
 		if t := word.(*termCursor); !precise && t != l.termCursor {
 			docs, err = t.keep(docs)
@@ -183,6 +180,6 @@ func (l *lead) countAll(docs []uint32, left *leftOut) (err error) {
 			left.addUnscored(1)
 		}
 	}
-	l.found += left.docs - before
+	l.of.found += left.docs - before
 	return nil
 }

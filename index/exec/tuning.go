@@ -57,6 +57,7 @@ type tuning struct {
 type shortcuts struct {
 	fillBlocks     bool // count and aggregate in blocks; see cursor_blocks.go
 	keepByColumn   bool // look up the candidates of a conjunction in a column; see segment.Postings.Keep
+	rarestWord     bool // see checked.rarestWordSuffices
 	unions         bool // see union
 	skipByScore    bool // see chooser
 	scanRanges     bool // see run.nextRange
@@ -72,7 +73,7 @@ func defaultTuning() tuning {
 	return tuning{
 		shortcuts: shortcuts{
 			fillBlocks: true, keepByColumn: true, unions: true, skipByScore: true, scanRanges: true, ranks: true, cutoffs: true,
-			anyPath: true, knownCounts: true, classes: true, compositePages: true,
+			rarestWord: true, anyPath: true, knownCounts: true, classes: true, compositePages: true,
 		},
 		blockDocs: segment.ManyDocs, windowDocs: maxWindowDocs, manyScored: 8, manyRangeTerms: 1024, fewLive: 4,
 		fewMatches: 1024, rangeGrowth: 16, matchesPerHit: 4, waitingPerHit: 16, spareGroups: 64, shareEvery: 256,

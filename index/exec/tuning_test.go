@@ -43,7 +43,7 @@ func randomTuning(rng *rand.Rand) tuning {
 	return tuning{
 		shortcuts: shortcuts{
 			fillBlocks: on(), keepByColumn: on(), unions: on(), skipByScore: on(), scanRanges: on(), ranks: on(), cutoffs: on(),
-			anyPath: on(), knownCounts: on(), classes: on(), compositePages: on(),
+			rarestWord: on(), anyPath: on(), knownCounts: on(), classes: on(), compositePages: on(),
 		},
 		blockDocs:        pick(rng, d.blockDocs, 128, 128+rng.IntN(d.blockDocs-128)),
 		windowDocs:       pick(rng, d.windowDocs, 64, 256),
