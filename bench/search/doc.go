@@ -33,8 +33,8 @@
 //	           warm. With --beside, the other binary loads the lines, and this one searches a copy of its data. All
 //	           servers must return the same hits and buckets. This part runs only with --store
 //	features   each command that moves data, each HTTP route, and each type of query and aggregation, at two sizes and
-//	           beside a reference: OpenSearch, kcat, or Chronik's own fast path. This part runs only if --only names it,
-//	           as `make bench-features` does
+//	           beside a reference: OpenSearch, kcat, or Chronik's own fast path. Searches also run on three nodes with
+//	           twelve partitions. This part runs only if --only names it, as `make bench-features` does
 //
 // The corpora come from integration/corpus. Each row shows how busy other processes kept the machine. CPU costs
 // depend least on that.

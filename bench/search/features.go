@@ -18,6 +18,7 @@ type featureOptions struct {
 	Dir        string
 	Match      *regexp.Regexp
 	OpenSearch bool
+	Cluster    bool
 	OneSize    bool
 }
 
@@ -27,6 +28,7 @@ func (o *featureOptions) define(f *flag.FlagSet) {
 	f.BoolVar(&o.OneSize, "features-one-size", false, "measure only those lines, and not ten times as many")
 	f.StringVar(&o.Dir, "features-dir", "", "keep the loaded data of that part in this `directory` for the next run")
 	f.TextVar(o.Match, "features-match", o.Match, "measure only the rows whose names match this `regexp`, and their references")
+	f.BoolVar(&o.Cluster, "features-cluster", true, "also measure its searches on three nodes with twelve partitions")
 	f.BoolVar(&o.OpenSearch, "features-opensearch", true, "compare that part with OpenSearch")
 }
 
@@ -36,6 +38,7 @@ type feature struct {
 	covers    []string // the routes, commands and types that it stands for
 	reference string   // the name of another row, or openSearch
 	most      float64  // the target, as a multiple of the reference
+	search    bool     // it is also measured on a cluster
 	flat      bool     // its job is the same at any size
 	writes    bool     // it runs after all others, which its indexing would disturb
 
@@ -99,19 +102,22 @@ func (b *bench) measureFeaturesAt(ctx context.Context, lines int, features []fea
 		return err
 	}
 	for i, f := range features {
-		takers := slices.DeleteFunc(slices.Clone(clients), func(c *featureClient) bool { return c.foreign && f.reference != openSearch })
+		takers := slices.DeleteFunc(slices.Clone(clients), func(c *featureClient) bool { return !c.takes(f) })
 		costs, r := b.sampleInTurns(f, takers), &results[i]
 		r.Small, r.Ours = r.Ours, costs[0]
 		for at, c := range takers[1:] {
-			if c.foreign {
+			switch {
+			case c.foreign:
 				r.OpenSearch = costs[1+at]
-			} else {
+			case c.nodes > 1:
+				r.Cluster = costs[1+at]
+			default:
 				r.Beside = costs[1+at]
 			}
 		}
 		fmt.Fprintf(b.log, "%d lines: %s: %s\n", lines, f.name, costs)
-		if costs[0].err != nil {
-			err = errors.Join(err, fmt.Errorf("%s: %w", f.name, costs[0].err))
+		if failure := errors.Join(r.Ours.err, r.Cluster.err); failure != nil {
+			err = errors.Join(err, fmt.Errorf("%s: %w", f.name, failure))
 		}
 	}
 	return errors.Join(err, ctx.Err())

@@ -38,10 +38,21 @@ type featureClient struct {
 func (c *featureClient) days() int     { return max(2, min(c.lines/5000, 1000)) }
 func (c *featureClient) subjects() int { return max(2, min(c.lines/1000, 5000)) }
 
+// takes reports whether a row is measured on this server.
+func (c *featureClient) takes(f feature) bool {
+	if c.foreign {
+		return f.reference == openSearch
+	}
+	return c.nodes == 1 || f.search
+}
+
 // featureClients starts this binary and the servers to compare it with.
 func (b *bench) featureClients(ctx context.Context, lines int) (clients []*featureClient, err error) {
 	kept := filepath.Join(cmp.Or(b.Features.Dir, b.dir), fmt.Sprint("lines-", lines))
 	servers := []*storeServer{b.chronikStore("this binary", b.Bin, filepath.Join(kept, "chronik"))}
+	if b.Features.Cluster {
+		servers = append(servers, b.clusterStore(filepath.Join(kept, "cluster")))
+	}
 	if b.Beside != "" {
 		servers = append(servers, b.chronikStore("the other binary", b.Beside, filepath.Join(kept, "beside")))
 	}
@@ -91,9 +102,9 @@ func (c *featureClient) load() error {
 	if err := c.start(c.ctx); err != nil {
 		return err
 	}
-	fill := func(index string, lines int, action func(i int) string) error {
+	fill := func(index string, shards, lines int, action func(i int) string) error {
 		g := newLogLines(lines)
-		for err := c.create(c.ctx, index); g.next < lines || err != nil; {
+		for err := c.create(c.ctx, index, shards); g.next < lines || err != nil; {
 			if err != nil {
 				return err
 			}
@@ -106,11 +117,11 @@ func (c *featureClient) load() error {
 		return nil
 	}
 	withoutID := func(int) string { return createAction }
-	err := errors.Join(fill(logsIndex, c.lines, withoutID), fill("docs", c.lines/5, func(i int) string {
+	err := errors.Join(fill(logsIndex, c.shards, c.lines, withoutID), fill("docs", c.shards, c.lines/5, func(i int) string {
 		return fmt.Sprintf("{\"index\":{\"_id\":%q}}\n", []string{fmt.Sprint("d", i/2), "busy"}[i%2])
 	}))
 	for day := 0; day < c.days() && err == nil; day++ {
-		err = fill(fmt.Sprintf("day-%03d", day), 200, withoutID)
+		err = fill(fmt.Sprintf("day-%03d", day), 1, 200, withoutID)
 	}
 	if err == nil && !c.foreign {
 		err = errors.Join(c.register(), c.chronik("consume logs -n 1 --group readers"))

@@ -32,6 +32,7 @@ type featureResult struct {
 	Name       string      `json:"name"`
 	Small      featureCost `json:"small"`
 	Ours       featureCost `json:"ours"`
+	Cluster    featureCost `json:"cluster"`
 	Beside     featureCost `json:"beside"`
 	OpenSearch featureCost `json:"opensearch"`
 
@@ -83,8 +84,8 @@ func writeFeatures(w io.Writer, results []featureResult) {
 	if len(results) == 0 {
 		return
 	}
-	fmt.Fprint(w, "| row | CPU at a tenth, ms | CPU, ms | time, ms | the other binary | reference | its CPU | ratio | |\n",
-		"| --- | --: | --: | --: | --: | --- | --: | --: | --- |\n")
+	fmt.Fprint(w, "| row | CPU at a tenth, ms | CPU, ms | time, ms | three nodes | the other binary | reference | its CPU | ratio | |\n",
+		"| --- | --: | --: | --: | --: | --: | --- | --: | --: | --- |\n")
 	for _, r := range slices.SortedStableFunc(slices.Values(results), func(a, b featureResult) int { return cmp.Compare(b.Excess, a.Excess) }) {
 		ratio, verdict := "", "met"
 		if r.ReferenceCPU > 0 {
@@ -98,7 +99,7 @@ func writeFeatures(w io.Writer, results []featureResult) {
 		case ratio == "" && r.Ours.CPU >= negligible:
 			verdict = "no reference"
 		}
-		fmt.Fprintf(w, "| %s | %s | %s | %s | %s | %s | %s | %s | %s |\n",
-			r.Name, r.Small, r.Ours, bar.Number(r.Ours.Time), r.Beside, r.Reference, featureCost{CPU: r.ReferenceCPU}, ratio, verdict)
+		fmt.Fprintf(w, "| %s | %s | %s | %s | %s | %s | %s | %s | %s | %s |\n",
+			r.Name, r.Small, r.Ours, bar.Number(r.Ours.Time), r.Cluster, r.Beside, r.Reference, featureCost{CPU: r.ReferenceCPU}, ratio, verdict)
 	}
 }

@@ -121,7 +121,7 @@ func aggregating(aggs string) string {
 // searchFeatures has a row for each type that has an example.
 func searchFeatures() (all []feature) {
 	add := func(name, topic, body string) {
-		f := feature{name: name, covers: []string{name}, reference: openSearch, most: searchTarget, run: func(c *featureClient) error {
+		f := feature{name: name, covers: []string{name}, search: true, reference: openSearch, most: searchTarget, run: func(c *featureClient) error {
 			text, err := c.find("POST /" + topic + "/_search?timeout=60s {" + body + "}")
 			if err == nil && bytes.Contains(text, []byte(`"total":{"value":0,`)) && name != "query match_none" {
 				err = fmt.Errorf("nothing matches: %.300s", text)

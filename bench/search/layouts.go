@@ -15,8 +15,6 @@ import (
 	"github.com/chronik-stream/chronik/bench/bar"
 )
 
-const layoutPartitions = 12
-
 // layoutOptions are the flags of the part layouts.
 type layoutOptions struct {
 	Lines      int
@@ -34,8 +32,7 @@ func (o *layoutOptions) define(f *flag.FlagSet) {
 // measureLayouts loads the same lines into each layout, and compares the CPU time of all nodes.
 func measureLayouts(ctx context.Context, b *bench) (err error) {
 	dir := filepath.Join(cmp.Or(b.Layouts.Dir, b.dir), fmt.Sprint("layouts-", b.Layouts.Lines))
-	three, one := b.chronikStore("three nodes", b.Bin, filepath.Join(dir, "three")), b.chronikStore("one node", b.Bin, filepath.Join(dir, "one"))
-	three.nodes, three.index = 3, fmt.Sprintf(`{"settings":{"number_of_shards":%d,"number_of_replicas":2}}`, layoutPartitions)
+	three, one := b.clusterStore(filepath.Join(dir, "three")), b.chronikStore("one node", b.Bin, filepath.Join(dir, "one"))
 	servers := []*storeServer{three, one}
 	defer func() {
 		for _, s := range servers {
@@ -49,7 +46,7 @@ func measureLayouts(ctx context.Context, b *bench) (err error) {
 	var reference *storeServer
 	if b.Layouts.OpenSearch {
 		reference = b.openSearchStore(dir + "-opensearch")
-		reference.index = strings.Replace(reference.index, `"number_of_shards":1`, fmt.Sprintf(`"number_of_shards":%d`, layoutPartitions), 1)
+		reference.shards = three.shards
 		servers = append(servers, reference)
 		if err := os.Chmod(b.dir, 0o755); err != nil { // it runs as another user
 			return err
@@ -83,7 +80,7 @@ func (b *bench) loadLayouts(ctx context.Context, three, one *storeServer, lines,
 			return err
 		}
 		before, err := s.cpu()
-		if err := errors.Join(err, s.create(ctx, logsIndex)); err != nil {
+		if err := errors.Join(err, s.create(ctx, logsIndex, s.shards)); err != nil {
 			return err
 		}
 		marks[i] = []time.Duration{before}
@@ -127,7 +124,7 @@ func (s *storeServer) loadAndStop(ctx context.Context, lines *peerLines) error {
 	if err := s.start(ctx); err != nil {
 		return err
 	}
-	return errors.Join(s.create(ctx, logsIndex), s.loadBulks(ctx, lines.bulks, lines.count), s.stop(ctx))
+	return errors.Join(s.create(ctx, logsIndex, s.shards), s.loadBulks(ctx, lines.bulks, lines.count), s.stop(ctx))
 }
 
 // loadAs sends the lines of l with the action that each one's number gives.
@@ -149,7 +146,7 @@ func (s *storeServer) loadAs(ctx context.Context, l *peerLines, action func(numb
 // loadDocuments fills the topic docs, whose documents have ids.
 func (s *storeServer) loadDocuments(ctx context.Context, l *peerLines) error {
 	withID := func(number int) string { return fmt.Sprintf(`{"index":{"_index":"docs","_id":"d%d"}}`, number) }
-	return errors.Join(s.create(ctx, "docs"), s.loadAs(ctx, l, withID), s.awaitLines(ctx, "docs", l.count))
+	return errors.Join(s.create(ctx, "docs", s.shards), s.loadAs(ctx, l, withID), s.awaitLines(ctx, "docs", l.count))
 }
 
 // loadSmallTopics deals the lines to the topics small-*, and also writes all of them to the topic whole.

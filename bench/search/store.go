@@ -173,7 +173,7 @@ func (b *bench) loadStore(ctx context.Context, s *storeServer) error {
 	began, noted, anonymous := time.Now(), time.Now(), int64(0)
 	used, err := s.cpuOf(func() error {
 		for number := range o.Topics {
-			if err := s.create(ctx, o.topic(number)); err != nil {
+			if err := s.create(ctx, o.topic(number), s.shards); err != nil {
 				return err
 			}
 			for next, end := number*o.Lines/o.Topics, (number+1)*o.Lines/o.Topics; next < end; {

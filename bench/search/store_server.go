@@ -26,7 +26,8 @@ type storeServer struct {
 	binary, kafka string // of Chronik: its program, and the address of its Kafka port
 	foreign       bool   // it is OpenSearch
 	nodes         int    // of Chronik; requests go to the first
-	index         string // the body of the request that creates an index
+	shards        int    // of a large index
+	settings      string // the others of each index
 
 	launch func(context.Context) error // sets url, pid and halt
 	halt   func(context.Context) error // nil while it is stopped
@@ -36,7 +37,8 @@ type storeServer struct {
 const storeTimeout = "300s"
 
 func (b *bench) chronikStore(name, binary, dataDir string) *storeServer {
-	s := &storeServer{logServer: logServer{dataDir: dataDir}, name: name, binary: binary, nodes: 1, index: `{"settings":{"number_of_shards":1}}`}
+	s := &storeServer{logServer: logServer{dataDir: dataDir}, name: name, binary: binary, nodes: 1, shards: 1}
+	s.settings = `"number_of_replicas":0`
 	s.launch = func(ctx context.Context) error {
 		dir, err := os.MkdirTemp(b.dir, "store-")
 		if err != nil {
@@ -69,9 +71,16 @@ func (b *bench) chronikStore(name, binary, dataDir string) *storeServer {
 	return s
 }
 
+// clusterStore is this binary on three nodes, whose large topics have twelve partitions with three replicas.
+func (b *bench) clusterStore(dataDir string) *storeServer {
+	s := b.chronikStore("three nodes", b.Bin, dataDir)
+	s.nodes, s.shards, s.settings = 3, 12, `"number_of_replicas":2`
+	return s
+}
+
 func (b *bench) openSearchStore(dataDir string) *storeServer {
-	s := &storeServer{logServer: logServer{dataDir: dataDir}, name: "OpenSearch", foreign: true}
-	s.index = `{"settings":{"number_of_shards":1,"number_of_replicas":0,"requests.cache.enable":false}}`
+	s := &storeServer{logServer: logServer{dataDir: dataDir}, name: "OpenSearch", foreign: true, shards: 1}
+	s.settings = `"number_of_replicas":0,"requests.cache.enable":false`
 	s.launch = func(ctx context.Context) error {
 		prefix, err := opensearch.Install(ctx, ".")
 		if err != nil {
@@ -139,8 +148,8 @@ func (s *storeServer) evict() error {
 	})
 }
 
-func (s *storeServer) create(ctx context.Context, index string) error {
-	_, err := s.call(ctx, http.MethodPut, "/"+index, []byte(s.index))
+func (s *storeServer) create(ctx context.Context, index string, shards int) error {
+	_, err := s.call(ctx, http.MethodPut, "/"+index, fmt.Appendf(nil, `{"settings":{"number_of_shards":%d,%s}}`, shards, s.settings))
 	return err
 }
 
