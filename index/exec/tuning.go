@@ -52,8 +52,7 @@ type tuning struct {
 
 // shortcuts can each be turned off. The zero value is the plain form of a search, which visits every match by itself.
 //
-// A shortcut stays only if it about halves the CPU time of some row of bench/search. The least gain is that of keepByColumn, in
-// "counting a phrase".
+// A shortcut stays only if it about halves the CPU time of some row of bench/search. The least gain is that of keepByColumn.
 type shortcuts struct {
 	fillBlocks     bool // count and aggregate in blocks; see cursor_blocks.go
 	keepByColumn   bool // look up the candidates of a conjunction in a column; see segment.Postings.Keep
