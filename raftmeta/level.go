@@ -41,7 +41,8 @@ const (
 	// topics that follow their lifecycle policy, more mapping types, and the topic configs for parsing and for ids.
 	SafeDefaultsLevel = 7
 	// ResilienceLevel is the level of the release after 0.6. Everything in that release which 0.6 cannot follow needs it.
-	// It brought AlterUser.Intent, the topic config search.mapping.meta, and requests for the search status of one topic.
+	// It brought AlterUser.Intent, the topic config search.mapping.meta, requests for the search status of one topic, and
+	// compressed objects in tiered storage and backups.
 	ResilienceLevel = 8
 
 	// MinLevel is the lowest level for which this release has a behavior.

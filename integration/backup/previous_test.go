@@ -11,7 +11,7 @@ import (
 )
 
 // TestStoreOfThePreviousRelease reads and restores a store that the previous release wrote, and has that release read
-// the objects that this one adds.
+// the objects that this one adds. Once the feature level is raised, that release refuses the new points.
 func TestStoreOfThePreviousRelease(t *testing.T) {
 	previous, current := os.Getenv("CHRONIK_PREVIOUS"), binary
 	if previous == "" {
@@ -67,4 +67,11 @@ func TestStoreOfThePreviousRelease(t *testing.T) {
 	s.run("chronik cluster upgrade", "chronik backup restore logs --as copy --point="+oldPoint, "chronik status --check")
 	s.expectLines("copy", each)
 	s.awaitCount(1, "logs", written)
+	extend(s) // with compressed objects
+	testutil.Must(t, s.Stop(s.bounded()))
+	restore(current)
+
+	binary = previous
+	own := t.TempDir()
+	newSite(t, own, 1, quickly(own, "--restore", store)...).failsToStart("use a newer one")
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math/rand/v2"
 	"net/http"
 	"net/http/httptest"
 	"net/http/httputil"
@@ -172,10 +173,12 @@ func (s *site) measureReplay(client *kgo.Client, bucket *slowBucket) {
 	const size, each = 100 << 10, 1300 // a little less than a segment
 	const records, gib = 4 * each, 4 * each * size / float64(1<<30)
 	s.run("chronik topic create bulk -c segment.bytes=134217728"+tiering, "chronik topic alter bulk --set local.retention.bytes=-2 --set remote.log.copy.disable=true")
+	value := make([]byte, size)
+	_, _ = rand.NewChaCha8([32]byte{}).Read(value) // so that a replay downloads as much as it delivers
 	for range records / 100 {
 		var round []*kgo.Record
 		for range 100 {
-			round = append(round, &kgo.Record{Topic: "bulk", Value: make([]byte, size)})
+			round = append(round, &kgo.Record{Topic: "bulk", Value: value})
 		}
 		testutil.Must(s.t, client.ProduceSync(s.bounded(), round...).FirstErr())
 	}

@@ -6,6 +6,7 @@ import (
 	"crypto/md5"
 	"fmt"
 	"hash"
+	"hash/crc32"
 	"io"
 
 	"github.com/chronik-stream/chronik/internal/base/budget"
@@ -16,19 +17,35 @@ import (
 )
 
 // Upload assembles an object from batches. It reads them twice, first to verify them and compute the checksum, and then
-// as the request body, so that a large object needs little memory. Their files stay open until Release.
+// as the request body. It also compresses them twice, so that a large object needs little memory and no disk space. Their files
+// stay open until Release.
 //
 // Call Fill once, then Body once, and Release in any case.
 type Upload struct {
-	Read   Reader
-	Memory *budget.Pool
-	Holder string // of the memory for one view
+	Read     Reader
+	Memory   *budget.Pool
+	Holder   string // of the memory for one view
+	Compress bool   // the object has zstd frames; see Decompress
 
 	views    []log.View
 	sequence batches.Sequence
 	next     int64
-	size     int64
-	sum      hash.Hash
+	object   digest
+	framer   framer
+}
+
+// digest is the size and the checksums of what is written to it.
+type digest struct {
+	size int64
+	crc  uint32
+	md5  hash.Hash
+}
+
+var castagnoli = crc32.MakeTable(crc32.Castagnoli)
+
+func (d *digest) Write(p []byte) (int, error) {
+	d.size, d.crc = d.size+int64(len(p)), crc32.Update(d.crc, castagnoli, p)
+	return d.md5.Write(p)
 }
 
 // Fill adds the batches from an offset up to limit, and passes each to take, which must not keep it. It ends the object
@@ -36,7 +53,7 @@ type Upload struct {
 func (u *Upload) Fill(ctx context.Context, from, limit int64, take func(record.Batch), full func(log.View) bool) error {
 	u.next = from
 	u.sequence = batches.From(0)
-	u.sum = md5.New()
+	u.object.md5, u.framer.to = md5.New(), &u.object
 	var piece Piece
 	for u.next < limit {
 		view, err := u.Read(u.next)
@@ -47,12 +64,26 @@ func (u *Upload) Fill(ctx context.Context, from, limit int64, take func(record.B
 		if view.Size() == 0 {
 			return fmt.Errorf("the log has no batch from offset %d to %d", u.next, limit)
 		}
-		if err := u.add(ctx, &piece, view, take); err != nil || full(view) {
+		if err := u.add(ctx, &piece, view, take); err != nil {
 			return err
 		}
+		if full(view) {
+			break
+		}
 	}
-	return nil
+	u.framer.flush()
+	return u.framer.err
 }
+
+// Position returns how many bytes the object has before the batch that take is called with, or after Fill in all. A download can
+// begin and end there.
+func (u *Upload) Position() int64 {
+	u.framer.flush()
+	return u.object.size
+}
+
+// CRC returns the CRC-32C of the object so far.
+func (u *Upload) CRC() uint32 { return u.object.crc }
 
 // add verifies that the batches of a view continue the object.
 func (u *Upload) add(ctx context.Context, piece *Piece, view log.View, take func(record.Batch)) error {
@@ -73,25 +104,32 @@ func (u *Upload) add(ctx context.Context, piece *Piece, view log.View, take func
 			return fmt.Errorf("%w after offset %d: %w", log.ErrCorrupt, u.next, err)
 		}
 		take(b)
+		if u.Compress {
+			u.framer.add(b)
+		} else {
+			_, _ = u.object.Write(b) // a hash does not fail
+		}
 		u.next = b.NextOffset()
 		rest = after
 	}
-	_, _ = u.sum.Write(piece.Data) // a hash does not fail
-	u.size += int64(len(piece.Data))
 	return nil
 }
 
 // Body returns the batches from their files, followed by footer, which may be nil.
 func (u *Upload) Body(footer []byte) objstore.Body {
-	_, _ = u.sum.Write(footer) // a hash does not fail
-	return objstore.Body{Size: u.size + int64(len(footer)), MD5: [md5.Size]byte(u.sum.Sum(nil)), Open: func() io.Reader {
+	_, _ = u.object.Write(footer) // a hash does not fail
+	return objstore.Body{Size: u.object.size, MD5: [md5.Size]byte(u.object.md5.Sum(nil)), Open: func() io.Reader {
 		var parts []io.Reader
 		for _, view := range u.views {
 			for _, r := range view.Ranges() {
 				parts = append(parts, io.NewSectionReader(r.File, r.Off, r.Len))
 			}
 		}
-		return io.MultiReader(append(parts, bytes.NewReader(footer))...)
+		content := io.MultiReader(parts...)
+		if u.Compress {
+			content = &frameReader{original: content, frames: u.framer.frames}
+		}
+		return io.MultiReader(content, bytes.NewReader(footer))
 	}}
 }
 

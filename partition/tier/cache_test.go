@@ -56,10 +56,14 @@ func TestThousandReadersStayWithinTheCache(t *testing.T) {
 }
 
 func FuzzFooter(f *testing.F) {
-	f.Add((&footer{[]block{{From: 3, MaxTime: 5}, {From: 9, Pos: 100}}, []log.Aborted{{ProducerID: 1, First: 4, Marker: 12}}}).encode())
+	blocks, aborted := []block{{From: 3, MaxTime: 5}, {From: 9, Pos: 100}}, []log.Aborted{{ProducerID: 1, First: 4, Marker: 12}}
+	f.Add((&footer{blocks, aborted, nil}).encode())
+	f.Add((&footer{blocks, aborted, []int64{0, 40}}).encode())
 	testutil.Fuzz(f, func(t *testing.T, data []byte) {
-		if decoded, err := decodeFooter(data); err == nil && string(decoded.encode()) != string(data) {
-			t.Errorf("%x is encoded as %x", data, decoded.encode())
+		for _, compressed := range []bool{false, true} {
+			if decoded, err := decodeFooter(data, compressed); err == nil && string(decoded.encode()) != string(data) {
+				t.Errorf("%x is encoded as %x", data, decoded.encode())
+			}
 		}
 	})
 }

@@ -2,6 +2,7 @@ package tier
 
 import (
 	"bytes"
+	"cmp"
 	"compress/gzip"
 	"context"
 	"crypto/rand"
@@ -20,7 +21,8 @@ import (
 )
 
 const (
-	formatVersion = 1
+	// The versions of lists. The second is that of a manifest or page with a compressed object, which release 0.6 must not use.
+	plainFormat, compressedFormat = 1, 2
 	// maxListBytes bounds a list after decompression.
 	maxListBytes = 64 << 20
 
@@ -70,7 +72,10 @@ type list interface{ version() *int }
 
 // putList stores JSON with gzip, whose checksum getList verifies.
 func (f folder) putList(ctx context.Context, name string, l list) error {
-	*l.version() = formatVersion
+	*l.version() = plainFormat
+	if m, is := l.(*manifest); is && slices.ContainsFunc(m.Extents, extent.isCompressed) {
+		m.Version = compressedFormat
+	}
 	var packed bytes.Buffer
 	w, _ := gzip.NewWriterLevel(&packed, gzip.BestSpeed) // the level is valid
 	if err := errors.Join(json.NewEncoder(w).Encode(l), w.Close()); err != nil {
@@ -100,9 +105,9 @@ func (f folder) decodeList(name string, packed []byte, l list) (int64, error) {
 	switch {
 	case err != nil:
 		return 0, f.corrupt(name, err)
-	case *l.version() != formatVersion:
-		return 0, fmt.Errorf("%s%s has format %d, and this release reads %d: use a newer one",
-			f.prefix, name, *l.version(), formatVersion)
+	case *l.version() != plainFormat && *l.version() != compressedFormat:
+		return 0, fmt.Errorf("%s%s has format %d, and this release reads up to %d: use a newer one",
+			f.prefix, name, *l.version(), compressedFormat)
 	}
 	return int64(len(text)), nil
 }
@@ -121,16 +126,19 @@ type extent struct {
 	Name    string `json:"name"`
 	From    int64  `json:"from"`
 	Next    int64  `json:"next"`
-	Bytes   int64  `json:"bytes"`    // of the batches
+	Bytes   int64  `json:"bytes"`    // of the batches, as they are in a log
 	MaxTime int64  `json:"max_time"` // the largest timestamp, or -1
 	Newest  int64  `json:"newest"`   // for retention: MaxTime, or else the time of the upload
 
-	FooterBytes int64  `json:"footer_bytes,omitempty"` // 0 in a page
-	MD5         []byte `json:"md5,omitempty"`          // of the whole object
+	CompressedBytes int64  `json:"compressed_bytes,omitempty"` // of the batches; 0 unless the object is compressed
+	FooterBytes     int64  `json:"footer_bytes,omitempty"`     // 0 in a page
+	MD5             []byte `json:"md5,omitempty"`              // of the whole object
 }
 
-func (e *extent) isPage() bool { return e.FooterBytes == 0 }
-func (e *extent) size() int64  { return e.Bytes + e.FooterBytes }
+func (e extent) isCompressed() bool { return e.CompressedBytes > 0 }
+func (e extent) isPage() bool       { return e.FooterBytes == 0 }
+func (e extent) footerPos() int64   { return cmp.Or(e.CompressedBytes, e.Bytes) }
+func (e extent) size() int64        { return e.footerPos() + e.FooterBytes }
 
 // manifest lists the objects of a partition in the order of their offsets. A page is a manifest with only Extents, all
 // of which are objects. Offsets that no object covers have no records.

@@ -46,7 +46,7 @@ func newMetrics(n *Node) *metrics {
 		uploaded:   counter("chronik_tier_uploaded_bytes_total", "Records and index chunks uploaded to tiered storage."),
 		downloaded: counter("chronik_tier_downloaded_bytes_total", "Records and index chunks requested from tiered storage."),
 		stored: gauge("chronik_tier_stored_bytes",
-			"Records and index chunks in tiered storage, of the partitions that this node leads."),
+			"Records, before compression, and index chunks in tiered storage, of the partitions that this node leads."),
 		waiting: gauge("chronik_tier_upload_lag_bytes",
 			"Closed segments that wait for their upload. Rising: the object store is down or too slow."),
 		stalled: gauge("chronik_tier_upload_stalled_seconds",

@@ -14,6 +14,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/base/objstore"
 	"github.com/chronik-stream/chronik/partition/log"
 	"github.com/chronik-stream/chronik/partition/logread"
+	"github.com/chronik-stream/chronik/raftmeta"
 	"github.com/chronik-stream/chronik/wire/record"
 )
 
@@ -44,32 +45,47 @@ type footer struct {
 	blocks []block
 	// aborted has every aborted transaction with records in the object, even if its marker comes later, by first offset.
 	aborted []log.Aborted
+	// frames has the position of each block in a compressed object, and is empty otherwise. All other positions count the original bytes.
+	frames []int64
 }
 
 func (f *footer) encode() []byte {
 	var out []byte
-	for _, part := range []any{[2]uint32{uint32(len(f.blocks)), uint32(len(f.aborted))}, f.blocks, f.aborted} {
+	for _, part := range []any{[2]uint32{uint32(len(f.blocks)), uint32(len(f.aborted))}, f.blocks, f.aborted, f.frames} {
 		out, _ = binary.Append(out, binary.BigEndian, part) // all have a fixed size
 	}
 	return binary.BigEndian.AppendUint32(out, crc32.Checksum(out, castagnoli))
 }
 
-func decodeFooter(data []byte) (*footer, error) {
+func decodeFooter(data []byte, compressed bool) (*footer, error) {
 	const counts, sum = 8, 4
 	if len(data) < counts+sum {
 		return nil, errors.New("its footer is truncated")
 	}
 	body := data[:len(data)-sum]
 	blocks, aborted := int(binary.BigEndian.Uint32(body)), int(binary.BigEndian.Uint32(body[4:]))
-	blockBytes := blocks * binary.Size(block{})
+	frames := 0
+	if compressed {
+		frames = blocks
+	}
 	if crc32.Checksum(body, castagnoli) != binary.BigEndian.Uint32(data[len(body):]) || blocks < 2 ||
-		len(body) != counts+blockBytes+aborted*binary.Size(log.Aborted{}) {
+		len(body) != counts+blocks*binary.Size(block{})+aborted*binary.Size(log.Aborted{})+frames*8 {
 		return nil, errors.New("its footer does not match its checksum")
 	}
-	f := &footer{make([]block, blocks), make([]log.Aborted, aborted)}
-	_, blocksErr := binary.Decode(body[counts:], binary.BigEndian, f.blocks)
-	_, abortedErr := binary.Decode(body[counts+blockBytes:], binary.BigEndian, f.aborted)
-	return f, errors.Join(blocksErr, abortedErr)
+	f, rest := &footer{make([]block, blocks), make([]log.Aborted, aborted), make([]int64, frames)}, body[counts:]
+	for _, part := range []any{f.blocks, f.aborted, f.frames} {
+		n, _ := binary.Decode(rest, binary.BigEndian, part) // the sizes were checked
+		rest = rest[n:]
+	}
+	return f, nil
+}
+
+// stored returns where a block begins in the store.
+func (f *footer) stored(block int) int64 {
+	if len(f.frames) > 0 {
+		return f.frames[block]
+	}
+	return f.blocks[block].Pos
 }
 
 // blockOf returns the block in which to look for offset.
@@ -99,8 +115,10 @@ func (f *footer) abortedIn(from, end int64) (found []log.Aborted) {
 // draft is a log object that is being assembled from a log.
 type draft struct {
 	extent
+	upload     *logread.Upload
 	blockBytes int64
 	blocks     []block
+	frames     []int64
 	aborted    map[int64]log.Aborted // by marker
 	epochs     epochs.History
 }
@@ -108,7 +126,7 @@ type draft struct {
 // add records the next batch of the object.
 func (d *draft) add(b record.Batch) {
 	if n := len(d.blocks); n == 0 || d.Bytes-d.blocks[n-1].Pos >= d.blockBytes {
-		d.blocks = append(d.blocks, block{From: d.Next, Pos: d.Bytes, MaxTime: record.NoTimestamp})
+		d.beginBlock(record.NoTimestamp)
 	}
 	last := &d.blocks[len(d.blocks)-1]
 	last.MaxTime, last.CRC = max(last.MaxTime, b.MaxTimestamp()), crc32.Update(last.CRC, castagnoli, b)
@@ -116,26 +134,36 @@ func (d *draft) add(b record.Batch) {
 	d.Next, d.Bytes, d.MaxTime = b.NextOffset(), d.Bytes+int64(len(b)), max(d.MaxTime, b.MaxTimestamp())
 }
 
-// finish returns the body: the batches of upload, then the footer.
-func (d *draft) finish(upload *logread.Upload) objstore.Body {
+func (d *draft) beginBlock(maxTime int64) {
+	d.blocks = append(d.blocks, block{From: d.Next, Pos: d.Bytes, MaxTime: maxTime})
+	if d.upload.Compress {
+		d.CompressedBytes = d.upload.Position()
+		d.frames = append(d.frames, d.CompressedBytes)
+	}
+}
+
+// finish returns the body: the batches, then the footer.
+func (d *draft) finish() objstore.Body {
+	d.beginBlock(0)
 	byFirst := func(a, b log.Aborted) int { return cmp.Compare(a.First, b.First) }
-	f := footer{append(d.blocks, block{From: d.Next, Pos: d.Bytes}), slices.SortedFunc(maps.Values(d.aborted), byFirst)}
-	body := upload.Body(f.encode())
-	d.FooterBytes, d.MD5 = body.Size-d.Bytes, body.MD5[:]
+	f := footer{d.blocks, slices.SortedFunc(maps.Values(d.aborted), byFirst), d.frames}
+	body := d.upload.Body(f.encode())
+	d.FooterBytes, d.MD5 = body.Size-d.footerPos(), body.MD5[:]
 	return body
 }
 
 // putObject uploads the batches from an offset up to limit, and returns the object and the updated epoch history.
 func (l *leader) putObject(ctx context.Context, from, limit int64) (extent, epochs.History, error) {
 	n := l.node
-	d := &draft{
-		extent:     extent{Name: newName(logFolder, l.seq(), "log"), From: from, Next: from, MaxTime: record.NoTimestamp},
-		blockBytes: n.sizes.block, aborted: map[int64]log.Aborted{}, epochs: l.head.Epochs,
+	upload := &logread.Upload{
+		Memory: n.o.Memory, Holder: memoryHolder, Compress: l.img.FeatureLevel() >= raftmeta.ResilienceLevel,
+		Read: func(from int64) (log.View, error) { return l.read(from, limit, int(min(pieceBytes, n.sizes.object))) },
 	}
-	upload := &logread.Upload{Memory: n.o.Memory, Holder: memoryHolder, Read: func(from int64) (log.View, error) {
-		return l.read(from, limit, int(min(pieceBytes, n.sizes.object)))
-	}}
 	defer upload.Release()
+	d := &draft{
+		extent: extent{Name: newName(logFolder, l.seq(), "log"), From: from, Next: from, MaxTime: record.NoTimestamp},
+		upload: upload, blockBytes: n.sizes.block, aborted: map[int64]log.Aborted{}, epochs: l.head.Epochs,
+	}
 	pieces := 0
 	full := func(view log.View) bool {
 		pieces++
@@ -151,6 +179,6 @@ func (l *leader) putObject(ctx context.Context, from, limit int64) (extent, epoc
 	if d.MaxTime == record.NoTimestamp {
 		d.Newest = n.o.Now().UnixMilli()
 	}
-	err := n.put(ctx, l.folder, d.Name, d.finish(upload))
+	err := n.put(ctx, l.folder, d.Name, d.finish())
 	return d.extent, d.epochs, err
 }

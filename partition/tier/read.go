@@ -17,6 +17,7 @@ import (
 	"github.com/chronik-stream/chronik/internal/base/vfs"
 	"github.com/chronik-stream/chronik/partition"
 	"github.com/chronik-stream/chronik/partition/log"
+	"github.com/chronik-stream/chronik/partition/logread"
 	"github.com/chronik-stream/chronik/raftmeta"
 	"github.com/chronik-stream/chronik/wire/record"
 )
@@ -137,7 +138,7 @@ func (r reader) manifest(name string) (*manifest, error) {
 
 func (r reader) footer(o extent) (*footer, error) {
 	return decoded(r, o.Name, o.FooterBytes, func(ctx context.Context) (*footer, int64, error) {
-		content, err := r.node.download(ctx, r.folder, o.Name, o.Bytes, o.FooterBytes)
+		content, err := r.node.download(ctx, r.folder, o.Name, o.footerPos(), o.FooterBytes)
 		if err != nil {
 			return nil, 0, err
 		}
@@ -146,7 +147,7 @@ func (r reader) footer(o extent) (*footer, error) {
 		if err != nil {
 			return nil, 0, err
 		}
-		f, err := decodeFooter(data)
+		f, err := decodeFooter(data, o.isCompressed())
 		if err == nil && f.blocks[len(f.blocks)-1] != (block{From: o.Next, Pos: o.Bytes}) {
 			err = errors.New("it has the footer of another object")
 		}
@@ -380,19 +381,24 @@ func spanName(o extent, first, last int) string { return fmt.Sprintf("%s:%d-%d",
 
 // blocks returns the entry of the cache with the blocks [first, last) of an object.
 func (r reader) blocks(o extent, f *footer, first, last int) (*entry, error) {
-	blocks, size := f.blocks[first:last+1], f.blocks[last].Pos-f.blocks[first].Pos
-	return r.get(r.node.files, spanName(o, first, last), size, func(ctx context.Context) (loaded, error) {
-		return r.node.loadFile(func(path string) (any, error) { return path, r.downloadBlocks(ctx, o, blocks, path) })
+	return r.get(r.node.files, spanName(o, first, last), f.blocks[last].Pos-f.blocks[first].Pos, func(ctx context.Context) (loaded, error) {
+		return r.node.loadFile(func(path string) (any, error) { return path, r.downloadBlocks(ctx, o, f, first, last, path) })
 	})
 }
 
-// downloadBlocks writes all blocks but the last to a new file, and verifies them.
-func (r reader) downloadBlocks(ctx context.Context, o extent, blocks []block, path string) (err error) {
-	content, err := r.node.download(ctx, r.folder, o.Name, blocks[0].Pos, blocks[len(blocks)-1].Pos-blocks[0].Pos)
+// downloadBlocks writes the original bytes of the blocks [first, last) to a new file, and verifies them.
+func (r reader) downloadBlocks(ctx context.Context, o extent, f *footer, first, last int, path string) (err error) {
+	download, err := r.node.download(ctx, r.folder, o.Name, f.stored(first), f.stored(last)-f.stored(first))
 	if err != nil {
 		return err
 	}
-	defer content.Close()
+	defer download.Close()
+	var content io.Reader = download
+	if o.isCompressed() {
+		original := logread.Decompress(download)
+		defer original.Release()
+		content = original
+	}
 	file, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	if err != nil {
 		return err
@@ -401,14 +407,13 @@ func (r reader) downloadBlocks(ctx context.Context, o extent, blocks []block, pa
 	out := spanWriters.Get().(*bufio.Writer)
 	defer spanWriters.Put(out)
 	out.Reset(struct{ io.Writer }{file}) // without the file's ReadFrom, which would bypass the buffer
-	for i, b := range blocks[:len(blocks)-1] {
-		sum := crc32.New(castagnoli)
-		if _, err := out.ReadFrom(io.TeeReader(io.LimitReader(content, blocks[i+1].Pos-b.Pos), sum)); err != nil {
+	for i := first; i < last; i++ {
+		b, next, sum := f.blocks[i], f.blocks[i+1], crc32.New(castagnoli)
+		if _, err := out.ReadFrom(io.TeeReader(io.LimitReader(content, next.Pos-b.Pos), sum)); err != nil {
 			return fmt.Errorf("download %s%s: %w", r.folder.prefix, o.Name, err)
 		}
 		if sum.Sum32() != b.CRC {
-			return r.folder.corrupt(o.Name,
-				fmt.Sprintf("offsets %d to %d do not match their checksum", b.From, blocks[i+1].From-1))
+			return r.folder.corrupt(o.Name, fmt.Sprintf("offsets %d to %d do not match their checksum", b.From, next.From-1))
 		}
 	}
 	return out.Flush()

@@ -59,6 +59,9 @@ func play(t *testing.T, seed uint64) (read int, err error) {
 			if seed%4 == 3 && w.rng.IntN(10) == 0 {
 				w.loseObject()
 			}
+			if step == 1+int(seed%3)*200 { // the later objects are compressed
+				w.locked(func() { w.must(&raftmeta.RaiseFeatureLevel{Level: raftmeta.ResilienceLevel}) })
+			}
 			switch {
 			case step == 150 && seed%4 == 1:
 				stopCopy = w.rehearse()

@@ -66,6 +66,21 @@ func IsLost(err error) bool {
 	return errors.Is(err, ErrNotFound) || errors.Is(err, ErrCorrupt) || errors.Is(err, ErrArchived)
 }
 
+// Source is the content of an object while it is decoded. It records a read error, so that the caller does not mistake a failed
+// download for a corrupt object.
+type Source struct {
+	io.Reader
+	Err error
+}
+
+func (s *Source) Read(p []byte) (int, error) {
+	n, err := s.Reader.Read(p)
+	if err != nil && err != io.EOF {
+		s.Err = err
+	}
+	return n, err
+}
+
 // mistypedURL matches a malformed URL, which would otherwise become a directory on the node's own disk.
 var mistypedURL = regexp.MustCompile(`(?i)^\s*(s3[an]?|gs|gcs|r2|az|abfss?|https?|file)(:|//)|^[^/]*:/|\?(endpoint|region)=`)
 

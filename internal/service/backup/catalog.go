@@ -2,6 +2,7 @@ package backup
 
 import (
 	"bytes"
+	"cmp"
 	"compress/gzip"
 	"context"
 	"encoding/json"
@@ -13,8 +14,19 @@ import (
 	"github.com/chronik-stream/chronik/raftmeta"
 )
 
-// formatVersion is the version of catalogs and of the objects that they refer to.
-const formatVersion = 1
+// The versions of catalogs and of the objects that they refer to.
+const (
+	plainFormat      = 1
+	compressedFormat = 2 // its own objects, and those of tiered storage, may be compressed
+)
+
+// formatOf returns the version of a point with this metadata. Release 0.6 can restore every point of its feature level.
+func formatOf(img *raftmeta.Image) int {
+	if img.FeatureLevel() < raftmeta.ResilienceLevel {
+		return plainFormat
+	}
+	return compressedFormat
+}
 
 // catalog lists the partitions of a point.
 type catalog struct {
@@ -123,11 +135,16 @@ type object struct {
 	Key  string `json:"key"`
 	From int64  `json:"from"`
 	Next int64  `json:"next"`
-	Size int64  `json:"size"`
-	CRC  uint32 `json:"crc32c"` // of all bytes: the CRC of a batch does not cover its offset
+	Size int64  `json:"size"`   // of the batches
+	CRC  uint32 `json:"crc32c"` // of the object: the CRC of a batch does not cover its offset
+	// CompressedSize is the size of the object, if that is compressed.
+	CompressedSize int64 `json:"compressed_size,omitempty"`
 	// Tail marks a small object that ends at a cut. Several in a row are later merged into one.
 	Tail bool `json:"tail,omitempty"`
 }
+
+// stored returns the size of the object in the store.
+func (o object) stored() int64 { return cmp.Or(o.CompressedSize, o.Size) }
 
 func sizeOf(objects []object) (size int64) {
 	for _, o := range objects {
@@ -155,7 +172,7 @@ func getCompressed(ctx context.Context, store objstore.Store, key string, read f
 		return err
 	}
 	defer content.Close()
-	packed := &download{Reader: content}
+	packed := &objstore.Source{Reader: content}
 	r, err := gzip.NewReader(packed)
 	if err == nil {
 		err = read(r)
@@ -163,24 +180,10 @@ func getCompressed(ctx context.Context, store objstore.Store, key string, read f
 	if err == nil {
 		_, err = io.Copy(io.Discard, r) // the checksum comes last
 	}
-	if packed.err == nil && err != nil {
+	if packed.Err == nil && err != nil {
 		return fmt.Errorf("%s: %w: %v", key, objstore.ErrCorrupt, err)
 	}
-	return packed.err
-}
-
-// download records a read error, so that a failed download is not mistaken for corruption.
-type download struct {
-	io.Reader
-	err error
-}
-
-func (d *download) Read(p []byte) (int, error) {
-	n, err := d.Reader.Read(p)
-	if err != nil && err != io.EOF {
-		d.err = err
-	}
-	return n, err
+	return packed.Err
 }
 
 func putJSON(ctx context.Context, store objstore.Store, key string, v any) error {
@@ -193,8 +196,8 @@ func getJSON(ctx context.Context, store objstore.Store, key string, v any) error
 
 func (p Point) readCatalog(ctx context.Context, store objstore.Store) (c catalog, err error) {
 	err = getJSON(ctx, store, p.catalogKey(), &c)
-	if err == nil && c.Version != formatVersion {
-		err = fmt.Errorf("point %s has format %d, and this release reads %d: use a newer one", p.ID(), c.Version, formatVersion)
+	if err == nil && c.Version != plainFormat && c.Version != compressedFormat {
+		err = fmt.Errorf("point %s has format %d, and this release reads up to %d: use a newer one", p.ID(), c.Version, compressedFormat)
 	}
 	return c, err
 }

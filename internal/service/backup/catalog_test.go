@@ -28,7 +28,7 @@ func (s oneDownload) Get(context.Context, string) (io.ReadCloser, error) {
 func TestReadOfABadCatalog(t *testing.T) {
 	store, err := objstore.Open(t.TempDir())
 	testutil.Must(t, err)
-	testutil.Must(t, putJSON(t.Context(), store, "catalog", catalog{Version: formatVersion}))
+	testutil.Must(t, putJSON(t.Context(), store, "catalog", catalog{Version: plainFormat}))
 	content, err := store.Get(t.Context(), "catalog")
 	testutil.Must(t, err)
 	whole, err := io.ReadAll(content)
@@ -68,7 +68,7 @@ func TestPointWithADroppedTopic(t *testing.T) {
 	}
 	p := Point{Cluster: img.ClusterID(), Index: img.Index()}
 	testutil.Must(t, putCompressed(t.Context(), store, p.metadataKey(), func(w io.Writer) error { return raftmeta.WriteImage(w, img) }))
-	testutil.Must(t, putJSON(t.Context(), store, p.catalogKey(), catalog{Version: formatVersion, Dropped: []uuid.ID{topic}}))
+	testutil.Must(t, putJSON(t.Context(), store, p.catalogKey(), catalog{Version: plainFormat, Dropped: []uuid.ID{topic}}))
 	c, err := p.open(t.Context(), store)
 	testutil.Must(t, err)
 	if _, exists := c.img.TopicByID(topic); exists {

@@ -272,7 +272,7 @@ func (a *attempt) ask(ctx context.Context, leader int32, positions []int) ([]out
 	if !ok {
 		return nil, errors.New("the partition has no leader")
 	}
-	req := uploadRequest{Point: a.point, Term: a.img.Term()}
+	req := uploadRequest{Point: a.point, Term: a.img.Term(), Compress: formatOf(a.img) == compressedFormat}
 	for _, at := range positions {
 		e := a.entries[at]
 		t, _ := a.img.TopicByID(e.Topic)
@@ -301,7 +301,7 @@ func (a *attempt) count(done int, bytes int64) {
 
 // commit makes the point the successor of the point that it builds on. It fails if that already has a successor.
 func (a *attempt) commit(ctx context.Context) error {
-	if err := putJSON(ctx, a.store, a.point.catalogKey(), catalog{formatVersion, a.entries, a.contents().topics(), a.dropped}); err != nil {
+	if err := putJSON(ctx, a.store, a.point.catalogKey(), catalog{formatOf(a.img), a.entries, a.contents().topics(), a.dropped}); err != nil {
 		return err
 	}
 	if _, err := a.point.readCatalog(ctx, a.store); err != nil {

@@ -48,7 +48,7 @@ func newMetrics(n *Node) *metrics {
 		})
 	return &metrics{
 		uploaded: with.NewCounter(prometheus.CounterOpts{
-			Name: "chronik_backup_uploaded_bytes_total", Help: "Records that this node has uploaded for backups.",
+			Name: "chronik_backup_uploaded_bytes_total", Help: "Records that this node has uploaded for backups, after compression.",
 		}),
 		failures: with.NewCounter(prometheus.CounterOpts{
 			Name: "chronik_backup_failures_total",

@@ -26,16 +26,15 @@ const (
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // putObject uploads the batches from an offset up to limit.
-func (u *uploader) putObject(ctx context.Context, key string, l *log.Log, from, limit int64) (object, error) {
+func (u *uploader) putObject(ctx context.Context, key string, l *log.Log, from, limit int64, compress bool) (object, error) {
 	o := object{Key: key, From: from, Next: from}
-	upload := &logread.Upload{Memory: u.memory, Holder: memoryHolder, Read: func(from int64) (log.View, error) {
+	upload := &logread.Upload{Memory: u.memory, Holder: memoryHolder, Compress: compress, Read: func(from int64) (log.View, error) {
 		return u.read(ctx, l, from, limit)
 	}}
 	defer upload.Release()
 	take := func(b record.Batch) {
 		o.Next = b.NextOffset()
 		o.Size += int64(len(b))
-		o.CRC = crc32.Update(o.CRC, castagnoli, b)
 	}
 	pieces := 0
 	full := func(log.View) bool {
@@ -48,9 +47,13 @@ func (u *uploader) putObject(ctx context.Context, key string, l *log.Log, from, 
 	if err := upload.Fill(ctx, from, limit, take, full); err != nil {
 		return o, err
 	}
+	o.CRC = upload.CRC()
+	if compress {
+		o.CompressedSize = upload.Position()
+	}
 	err := u.store.Put(ctx, key, upload.Body(nil))
 	if err == nil {
-		u.uploaded.Add(float64(o.Size))
+		u.uploaded.Add(float64(o.stored()))
 	}
 	return o, err
 }
@@ -66,24 +69,29 @@ func (o object) read(ctx context.Context, store objstore.Store, sequence *batche
 		return err
 	}
 	defer content.Close()
-	source := &download{Reader: content}
-	in, crc := bufio.NewReader(source), uint32(0)
+	crc := crc32.New(castagnoli)
+	source := &objstore.Source{Reader: io.TeeReader(io.LimitReader(content, o.stored()), crc)}
+	if o.CompressedSize > 0 {
+		original := logread.Decompress(source.Reader)
+		defer original.Release()
+		source.Reader = original
+	}
+	in := bufio.NewReader(source)
 	var piece []byte
 	for left := o.Size; left > 0; left -= int64(len(piece)) {
 		piece, err = o.readPiece(in, piece[:0], left, sequence)
-		if source.err != nil {
-			err = source.err
+		if source.Err != nil {
+			err = source.Err
 		}
 		if err == nil {
-			crc = crc32.Update(crc, castagnoli, piece)
 			err = take(piece)
 		}
 		if err != nil {
 			return fmt.Errorf("object %s: %w", o.Key, err)
 		}
 	}
-	if crc != o.CRC {
-		return fmt.Errorf("object %s: %w: its checksum is %08x, want %08x", o.Key, objstore.ErrCorrupt, crc, o.CRC)
+	if crc.Sum32() != o.CRC {
+		return fmt.Errorf("object %s: %w: its checksum is %08x, want %08x", o.Key, objstore.ErrCorrupt, crc.Sum32(), o.CRC)
 	}
 	return nil
 }

@@ -318,6 +318,10 @@ func (n *Node) planRestore(ctx context.Context, c *contents, req TopicRestore) (
 		cmd.State[state.StartKey(e.Number)] = strconv.FormatInt(start, 10)
 		job.Bytes += e.Bytes
 	}
+	if len(cmd.Tiers) > 0 && formatOf(c.img) > formatOf(n.o.Meta.Image()) { // its tiered objects are copied as they are
+		return nil, reject("the tiered records of topic %s may be compressed, which needs feature level %d: run `chronik cluster upgrade` first",
+			req.Topic, raftmeta.ResilienceLevel)
+	}
 	if enable, set := req.Config["remote.storage.enable"]; set && len(cmd.Tiers) > 0 && !strings.EqualFold(enable, "true") {
 		return nil, reject("topic %s has records in tiered storage, so it must be restored with remote.storage.enable=true", req.Topic)
 	}

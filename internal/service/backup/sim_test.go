@@ -61,6 +61,10 @@ func play(t *testing.T, seed uint64) (restores int, violation error) {
 		all.Go(func() { _ = w.dir.Run(ctx) })
 		all.Go(func() { w.transact(ctx, d) })
 		all.Go(func() { w.work(ctx, d) })
+		all.Go(func() { // the later objects are compressed
+			time.Sleep(time.Duration(seed%5) * 3 * time.Second)
+			w.must(&raftmeta.RaiseFeatureLevel{Level: raftmeta.ResilienceLevel})
+		})
 		for range 2 {
 			all.Go(func() { w.control(ctx, d) })
 		}

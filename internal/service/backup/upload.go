@@ -39,6 +39,8 @@ type uploadRequest struct {
 	Point Point
 	Term  uint64 // of the point's entry
 	Tasks []task
+	// Compress follows from the point's metadata. The leader's own may have a higher feature level by now.
+	Compress bool `json:",omitempty"`
 }
 
 type task struct {
@@ -86,7 +88,7 @@ func (u *uploader) serve(ctx context.Context, req uploadRequest) ([]outcome, err
 			continue
 		}
 		uploads.Go(func() error {
-			next, err := u.extend(ctx, req.Point, t, began)
+			next, err := u.extend(ctx, req, t, began)
 			if err != nil {
 				next = outcome{Copy: t.Copy}
 				next.Copy.Failure = fmt.Sprintf("%.500s", err)
@@ -112,8 +114,8 @@ func (u *uploader) checkStore(ctx context.Context, p Point) error {
 }
 
 // extend uploads the missing records of one partition, for up to one turn. After an error, the old copy is still valid.
-func (u *uploader) extend(ctx context.Context, p Point, t task, began time.Time) (outcome, error) {
-	r := u.replica(t.Copy.partitionID)
+func (u *uploader) extend(ctx context.Context, req uploadRequest, t task, began time.Time) (outcome, error) {
+	p, r := req.Point, u.replica(t.Copy.partitionID)
 	if r == nil {
 		return outcome{}, errors.New("the leader has not opened the partition")
 	}
@@ -138,7 +140,7 @@ func (u *uploader) extend(ctx context.Context, p Point, t task, began time.Time)
 		return outcome{t.Copy, true}, nil
 	}
 	lowprio.Enter()
-	next, err := u.upload(ctx, p, t, r, now, began)
+	next, err := u.upload(ctx, req, t, r, now, began)
 	if err == nil && (l.EndOffset() < cut || l.StartOffset() < cut && l.EpochAt(cut-1) != now.lastEpoch) {
 		err = errors.New("the log was truncated during the upload")
 	}
@@ -221,9 +223,9 @@ func (s logState) keep(objects []object, objectBytes int64) []object {
 }
 
 func (u *uploader) upload(
-	ctx context.Context, p Point, t task, r *partition.Replica, s logState, began time.Time,
+	ctx context.Context, req uploadRequest, t task, r *partition.Replica, s logState, began time.Time,
 ) (entry, error) {
-	l, history := r.Log(), r.History()
+	p, l, history := req.Point, r.Log(), r.History()
 	var objects []object
 	if s.extends {
 		var err error
@@ -245,7 +247,7 @@ func (u *uploader) upload(
 	}
 	merges := e.End < t.Copy.End // then the result is no tail, or it would be uploaded again and again
 	for first := true; e.End < s.cut && (first || time.Since(began) < u.turnLength); first = false {
-		o, err := u.putObject(ctx, p.newKey(e.partitionID, "log"), l, e.End, s.cut)
+		o, err := u.putObject(ctx, p.newKey(e.partitionID, "log"), l, e.End, s.cut, req.Compress)
 		if start := history.StartOffset(); errors.Is(err, log.ErrOffsetOutOfRange) && start > e.End { // retention was faster
 			objects, e.Start, e.End = nil, start, start
 			continue

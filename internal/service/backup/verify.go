@@ -112,7 +112,7 @@ func (e *entry) check(ctx context.Context, store objstore.Store, audit *objstore
 		}
 		sequence := batches.From(0) // across objects, as the restored log demands
 		for _, o := range objects {
-			err := audit.Check(o.Key, o.Size, func() error { return o.read(ctx, store, &sequence, func([]byte) error { return nil }) })
+			err := audit.Check(o.Key, o.stored(), func() error { return o.read(ctx, store, &sequence, func([]byte) error { return nil }) })
 			switch {
 			case err == nil:
 				checked(o.Size)
