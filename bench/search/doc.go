@@ -24,10 +24,11 @@
 //	           $CHRONIK_OPENSEARCH names an installation
 //	logs       log lines with ids through _bulk into one node: CPU for indexing, index bytes, and CPU for each kind of
 //	           search, substrings included. With --beside, it alternates with another Chronik binary, which must return
-//	           the same hits and scores, and reports the median ratio of the pairs
-//	peers      application lines, and Kubernetes lines with a shipper's metadata, through _bulk into one node: CPU, memory,
-//	           disk, and twelve requests. It alternates with the binaries that --beside and --victorialogs name, and with
-//	           OpenSearch if --peers-opensearch is set. All must return the same counts
+//	           the same results, and reports the median ratio of the pairs
+//	peers      application lines, Kubernetes lines with a shipper's metadata, or the lines of a file, through _bulk into one
+//	           node: CPU, memory, disk, and up to twelve requests. It alternates with the binaries that --beside and
+//	           --victorialogs name, and with OpenSearch if --peers-opensearch is set. All must return the same counts,
+//	           except that other products may split real text differently, which it prints
 //	store      millions of those lines, which stay in the directory that --store names for the next run. It sends the
 //	           requests of the console and of Grafana for 15 minutes, a day and all time, first after a restart and then
 //	           warm. With --beside, the other binary loads the lines, and this one searches a copy of its data. All

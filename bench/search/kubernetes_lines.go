@@ -41,9 +41,9 @@ func newPod(rng *rand.Rand) *pod {
 	return p
 }
 
-// kubernetesLine returns a function that generates lines of about 1.2 KB, as Filebeat ships them from Kubernetes. One in fifty
-// has a stack trace, and one in a hundred arrives up to ten minutes late.
-func kubernetesLine() func(after time.Time) []byte {
+// kubernetesLine returns a function that generates lines of about 1.3 KB, as Filebeat ships them from Kubernetes. Half of those without an
+// error have a long message. One in fifty has a stack trace, and one in a hundred arrives up to ten minutes late.
+func kubernetesLine(long messageKinds) func(after time.Time) []byte {
 	g, rng := newTracer(), rand.New(rand.NewPCG(8, 8))
 	pods := make([]*pod, kubernetesPods)
 	for i := range pods {
@@ -61,14 +61,16 @@ func kubernetesLine() func(after time.Time) []byte {
 		message := t.message(rng, s, ms)
 		if s.level == "error" {
 			stream = "stderr"
+		} else if rng.IntN(2) == 0 {
+			message = long.next(rng)
 		}
 		if s.level == "error" && rng.IntN(5) < 2 {
 			message += stackTrace(rng, p.service)
 		}
 		p.offset += len(message) + 120
-		return fmt.Appendf(nil, `{"@timestamp":%q,"level":%q,"service":%q,"stream":%q,"message":%q,"trace_id":%q,"path":%q,`+
+		return fmt.Appendf(nil, `{"@timestamp":%q,"level":%q,"service":%q,"stream":%q,"message":%s,"trace_id":%q,"path":%q,`+
 			`"duration_ms":%d,%s"offset":%d}}`, at.Add(time.Duration(rng.IntN(40e6))).Format("2006-01-02T15:04:05.000Z"),
-			s.level, p.service, stream, message, t.id, t.path, ms, p.metadata, p.offset)
+			s.level, p.service, stream, quote(message), t.id, t.path, ms, p.metadata, p.offset)
 	}
 }
 

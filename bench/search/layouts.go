@@ -39,7 +39,7 @@ func measureLayouts(ctx context.Context, b *bench) (err error) {
 			err = errors.Join(err, s.stop(context.WithoutCancel(ctx)))
 		}
 	}()
-	lines, few := lineKinds[0].generate(b.Layouts.Lines), lineKinds[0].generate(b.Layouts.Lines/20)
+	lines, few := applicationLines.generate(b.Layouts.Lines, newTracer().next), applicationLines.generate(b.Layouts.Lines/20, newTracer().next)
 	if err := once(dir, func() error { return b.loadLayouts(ctx, three, one, lines, few) }); err != nil {
 		return err
 	}

@@ -61,7 +61,7 @@ func screenRows(lines *peerLines) (rows []layoutRow) {
 }
 
 func requestRows(lines *peerLines) (rows []layoutRow) {
-	for _, r := range lines.requests() {
+	for _, r := range lines.requests {
 		rows = append(rows, searchRow(r.name, r.body))
 	}
 	return rows

@@ -20,41 +20,67 @@ import (
 type lineKind struct {
 	name       string
 	partitions int
-	podField   string
-	generator  func() func(after time.Time) []byte
+	podField   string // empty if the lines have none
 }
 
-var lineKinds = []lineKind{
-	{"application", 1, "pod", func() func(time.Time) []byte { return newTracer().next }},
-	{"Kubernetes", 6, "kubernetes.pod.name", kubernetesLine},
-}
+var (
+	applicationLines = lineKind{"application", 1, "pod"}
+	kubernetesLines  = lineKind{"Kubernetes", 6, "kubernetes.pod.name"}
+)
 
-// peersSpan is the time that the lines cover.
+// peersSpan is the time that generated lines cover.
 const peersSpan = 6 * time.Hour
 
 // peerLines is the input of every server.
 type peerLines struct {
 	lineKind
-	count int
-	bulks [][]byte
-	pod   string // one that has logged
+	count        int
+	bulks        [][]byte
+	messageField string
+	requests     []peerRequest
+	// real means that the lines have text from real logs. Other products split that into other words, so their counts can differ.
+	real bool
 }
 
-func (k lineKind) generate(count int) *peerLines {
-	l, next := &peerLines{lineKind: k, count: count}, k.generator()
+func (l *peerLines) add(line []byte) {
+	if l.count%(bulkLines/2) == 0 {
+		l.bulks = append(l.bulks, nil)
+	}
+	bulk := &l.bulks[len(l.bulks)-1]
+	*bulk = append(append(append(*bulk, createAction...), line...), '\n')
+	l.count++
+}
+
+func (k lineKind) generate(count int, next func(after time.Time) []byte) *peerLines {
+	l := &peerLines{lineKind: k, messageField: "message"}
 	for i := range count {
 		line := next(logsBegin.Add(peersSpan / time.Duration(count) * time.Duration(i)))
-		if i%(bulkLines/2) == 0 {
-			l.bulks = append(l.bulks, nil)
-		}
-		bulk := &l.bulks[len(l.bulks)-1]
-		*bulk = append(append(append(*bulk, createAction...), line...), '\n')
+		l.add(line)
 		if i == count/2 {
 			_, rest, _ := bytes.Cut(bytes.Replace(line, []byte(`"pod":{"name":`), []byte(`"pod":`), 1), []byte(`"pod":"`))
-			l.pod = string(rest[:bytes.IndexByte(rest, '"')])
+			l.requests = generatedRequests(count, k.podField, string(rest[:bytes.IndexByte(rest, '"')]))
 		}
 	}
 	return l
+}
+
+// readLines returns the lines that a value of --peers-kind names.
+func (o *peersOptions) readLines(kind string) (*peerLines, error) {
+	switch {
+	case kind == "application":
+		return applicationLines.generate(o.Lines, newTracer().next), nil
+	case kind != "kubernetes":
+		return readLog(kind)
+	case o.Loghub == "":
+		return kubernetesLines.generate(o.Lines, kubernetesLine(generatedKinds())), nil
+	}
+	long, err := loghubKinds(o.Loghub)
+	if err != nil {
+		return nil, err
+	}
+	lines := kubernetesLines.generate(o.Lines, kubernetesLine(long))
+	lines.real = true
+	return lines, nil
 }
 
 // contender is a server of the part peers, with an empty index.
@@ -67,8 +93,9 @@ type contender struct {
 
 // serverKind is a kind of server.
 type serverKind struct {
-	name  string
-	start func(context.Context, *peerLines) (*contender, error)
+	name      string
+	isChronik bool
+	start     func(context.Context, *peerLines) (*contender, error)
 }
 
 func (b *bench) peers() []serverKind {
@@ -83,15 +110,15 @@ func (b *bench) peers() []serverKind {
 			return s.contender(l.close), nil
 		}
 	}
-	all := []serverKind{{"Chronik", chronik(b.Bin)}}
+	all := []serverKind{{"Chronik", true, chronik(b.Bin)}}
 	if b.Beside != "" {
-		all = append(all, serverKind{"the other binary", chronik(b.Beside)})
+		all = append(all, serverKind{"the other binary", true, chronik(b.Beside)})
 	}
 	if b.Peers.VictoriaLogs != "" {
-		all = append(all, serverKind{"VictoriaLogs", b.startVictoriaLogs})
+		all = append(all, serverKind{"VictoriaLogs", false, b.startVictoriaLogs})
 	}
 	if b.Peers.OpenSearch {
-		all = append(all, serverKind{"OpenSearch", func(ctx context.Context, lines *peerLines) (*contender, error) {
+		all = append(all, serverKind{"OpenSearch", false, func(ctx context.Context, lines *peerLines) (*contender, error) {
 			s, stop, err := b.startOpenSearch(ctx, lines.partitions)
 			if err != nil {
 				return nil, err
@@ -120,7 +147,8 @@ func numberAfter(response []byte, before string) string {
 // peersOptions are the flags of the part peers.
 type peersOptions struct {
 	Lines        int
-	Kind         string
+	Kinds        string
+	Loghub       string
 	Steady, Rest time.Duration
 	VictoriaLogs string
 	OpenSearch   bool
@@ -128,7 +156,8 @@ type peersOptions struct {
 
 func (o *peersOptions) define(f *flag.FlagSet) {
 	f.IntVar(&o.Lines, "peers-lines", 500_000, "log lines of the part peers")
-	f.StringVar(&o.Kind, "peers-kind", "", "measure only these `lines`: application or kubernetes")
+	f.StringVar(&o.Kinds, "peers-kind", "application,kubernetes", "the `lines` of that part: application, kubernetes, or the path of a log file")
+	f.StringVar(&o.Loghub, "peers-loghub", "", "make the long Kubernetes messages from the samples in this `directory` of loghub")
 	f.DurationVar(&o.Rest, "peers-rest", 12*time.Second, "how long a server of that part is idle before its disk is measured")
 	f.DurationVar(&o.Steady, "peers-steady", 10*time.Second, "how long that part sends 500 lines a second")
 	f.StringVar(&o.VictoriaLogs, "victorialogs", "", "compare that part with this `binary` of VictoriaLogs")
@@ -138,11 +167,12 @@ func (o *peersOptions) define(f *flag.FlagSet) {
 // measurePeers loads each kind of lines into each server in turn, and reports the medians of the rounds.
 func measurePeers(ctx context.Context, b *bench) error {
 	peers := b.peers()
-	for _, kind := range lineKinds {
-		if !strings.EqualFold(kind.name, b.Peers.Kind) && b.Peers.Kind != "" {
-			continue
+	for kind := range strings.SplitSeq(b.Peers.Kinds, ",") {
+		lines, err := b.Peers.readLines(kind)
+		if err != nil {
+			return err
 		}
-		lines, runs := kind.generate(b.Peers.Lines), make([][]workloadRun, len(peers))
+		runs := make([][]workloadRun, len(peers))
 		for round := range b.Rounds {
 			for i := range peers {
 				which := (round + i) % len(peers) // so that none always runs first
@@ -152,12 +182,16 @@ func measurePeers(ctx context.Context, b *bench) error {
 				}
 				runs[which] = append(runs[which], run)
 				if want := runs[0][0].results; !slices.Equal(run.results, want) {
-					return fmt.Errorf("%s counts %v, and Chronik %v", peers[which].name, run.results, want)
+					difference := fmt.Sprintf("%s counts %v, and Chronik %v", peers[which].name, run.results, want)
+					if !lines.real || peers[which].isChronik {
+						return errors.New(difference)
+					}
+					fmt.Fprintln(b.log, difference)
 				}
 			}
 		}
 		for i, c := range runs[0][0].costs {
-			name := fmt.Sprintf("%s lines: %s", kind.name, c.name)
+			name := fmt.Sprintf("%s lines: %s", lines.name, c.name)
 			ours := func(round int) float64 { return runs[0][round].costs[i].value }
 			b.report.add(name, b.median(ours), c.unit, 0, nil)
 			for which := 1; which < len(peers); which++ {
@@ -193,7 +227,7 @@ func (b *bench) runPeer(ctx context.Context, p serverKind, lines *peerLines) (ru
 	}
 	add("CPU until searchable", "µs a line", perLine(ingest.Microseconds()))
 	add("peak memory", "MB", float64(memory.Peak)/1e6)
-	for _, r := range lines.requests() {
+	for _, r := range lines.requests {
 		var count string
 		cpu, err := s.leastCPU(func() (err error) {
 			count, err = s.ask(ctx, r)
@@ -242,7 +276,7 @@ func (s *contender) steadyCPU(ctx context.Context, lines *peerLines, length time
 		defer tick.Stop()
 		for i := range seconds {
 			bulk := bytes.SplitAfter(lines.bulks[i%len(lines.bulks)], []byte("\n"))
-			if err := s.load(ctx, bytes.Join(bulk[:2*rate], nil)); err != nil {
+			if err := s.load(ctx, bytes.Join(bulk[:min(2*rate, len(bulk))], nil)); err != nil {
 				return err
 			}
 			<-tick.C

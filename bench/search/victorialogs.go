@@ -27,7 +27,8 @@ func (b *bench) startVictoriaLogs(ctx context.Context, lines *peerLines) (*conte
 	s := &contender{logServer: &logServer{url: "http://" + address, dataDir: dir, pid: cmd.Process.Pid}}
 	s.close = func() error { return errors.Join(cmd.Process.Signal(syscall.SIGTERM), cmd.Wait(), os.RemoveAll(dir)) }
 	s.load = func(ctx context.Context, bulk []byte) error {
-		return s.post(ctx, "/insert/elasticsearch/_bulk?_msg_field=message&_time_field=@timestamp&_stream_fields="+lines.podField, bulk)
+		return s.post(ctx, "/insert/elasticsearch/_bulk?_time_field=@timestamp&_msg_field="+url.QueryEscape(lines.messageField)+
+			"&_stream_fields="+lines.podField, bulk)
 	}
 	s.ask = func(ctx context.Context, r peerRequest) (string, error) {
 		text, err := s.call(ctx, http.MethodGet, "/select/logsql/query?query="+url.QueryEscape(r.logsQL), nil)

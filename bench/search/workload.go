@@ -57,7 +57,7 @@ type workloadCost struct {
 }
 
 // measureWorkload loads log lines into a new node and searches them, several times. With --beside, it alternates between
-// the two binaries, which must return the same hits, scores and buckets, and reports the median of the pairs' ratios.
+// the two binaries, which must return the same results, and reports the median of the pairs' ratios.
 func measureWorkload(ctx context.Context, b *bench) error {
 	binaries := []string{b.Bin}
 	if b.Beside != "" {
@@ -148,7 +148,7 @@ func (b *bench) runWorkload(ctx context.Context, binary string, lines [][]byte) 
 	return run, nil
 }
 
-// result returns the total, the hits and the aggregations of one search of a class.
+// result returns the total, the sorted hits and the aggregations of one search of a class. Scores depend on the layout of the index.
 func (s *logServer) result(ctx context.Context, c queryClass) (string, error) {
 	text, err := s.searchLogs(ctx, `{"track_total_hits":true,`+c.body(rand.New(rand.NewPCG(4, 4)))+`}`)
 	if err != nil {
@@ -158,12 +158,15 @@ func (s *logServer) result(ctx context.Context, c queryClass) (string, error) {
 		Hits struct {
 			Total struct{ Value int }
 			Hits  []struct {
-				ID    string  `json:"_id"`
-				Score float64 `json:"_score"`
+				ID   string `json:"_id"`
+				Sort []any
 			}
 		}
 		Aggregations any
 	}
 	err = json.Unmarshal(text, &found)
-	return fmt.Sprint(found), err
+	if len(found.Hits.Hits) > 0 && found.Hits.Hits[0].Sort == nil {
+		found.Hits.Hits = nil
+	}
+	return errorBound.ReplaceAllString(fmt.Sprint(found), ""), err
 }
