@@ -36,13 +36,13 @@ const (
 	// and from completing with fewer replicas in sync than before. A broker with a full disk also hands over its partitions.
 	// It brought PatchShare and ShareLoss too.
 	AvailabilityLevel = 6
-	// SafeDefaultsLevel is the level of release 0.6. From here on, peers must prove the gossip key, and the index of tiered records
-	// has the present format. It brought ReportDamage.Intact, aliases, alerts with thresholds, the stored state of notifications,
+	// SafeDefaultsLevel is the level of release 0.6. From here on, peers must prove the gossip key.
+	// It brought ReportDamage.Intact, aliases, alerts with thresholds, the stored state of notifications,
 	// topics that follow their lifecycle policy, more mapping types, and the topic configs for parsing and for ids.
 	SafeDefaultsLevel = 7
 	// ResilienceLevel is the level of the release after 0.6. Everything in that release which 0.6 cannot follow needs it.
 	// It brought AlterUser.Intent, the topic config search.mapping.meta, requests for the search status of one topic, and
-	// compressed objects in tiered storage and backups.
+	// compressed objects in tiered storage and backups. From here on, the index of tiered records has the present layout.
 	ResilienceLevel = 8
 
 	// MinLevel is the lowest level for which this release has a behavior.

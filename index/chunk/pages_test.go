@@ -88,7 +88,12 @@ func TestASearchAfterAStartChecksWhatItReads(t *testing.T) {
 		return segments[0]
 	}
 
-	s, _ := restart(func(dir string) { edit(segmentIn(dir), flipMiddle) }) // in the dictionary of msg
+	s, _ := restart(func(dir string) {
+		edit(segmentIn(dir), func(content []byte) []byte {
+			content[len(content)/4] ^= 1 // in the largest dictionary of msg, which comes first
+			return content
+		})
+	})
 	if docs, verified, err := countLevel(t, s, "level"); docs != want || verified || err != nil {
 		t.Errorf("beside a corrupt page: %d documents, verified %t, %v", docs, verified, err)
 	}

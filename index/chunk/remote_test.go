@@ -63,7 +63,8 @@ func TestRemote(t *testing.T) {
 		}
 		return docs, err
 	}
-	if docs, err := read(intact, false); docs != 1 || err != nil || requests > 4 || downloaded > int64(len(intact))/20 {
+	// The term is a variable, so it takes the dictionary and the counts of a column too.
+	if docs, err := read(intact, false); docs != 1 || err != nil || requests > 6 || downloaded > int64(len(intact))/14 {
 		t.Errorf("a rare term: %d documents, %v, in %d requests for %d of %d bytes", docs, err, requests, downloaded, len(intact))
 	}
 	want, err := read(intact, true)

@@ -1,25 +1,17 @@
 package exec
 
 import (
-	"cmp"
 	"slices"
 	"strings"
 
 	"github.com/chronik-stream/chronik/index/mapping"
 	"github.com/chronik-stream/chronik/index/pattern"
+	"github.com/chronik-stream/chronik/index/segment"
 )
 
-// A phrase or a pattern without a field asks whether any value of a record passes a test. mapping.ValueField has only the
-// words of those values, but the learned paths have most strings whole, so the index can usually decide without the
-// record. It takes a pivot, which is a word that every passing value has:
-//
-//   - A document passes if a path has the pivot and a string that passes.
-//   - It fails if no such string passes, and those paths have the pivot as often as ValueField has it. Then the pivot
-//     is in no other value: not in a mapped field, a number or a record that is not JSON.
-//
-// A mapped keyword has no words, so it cannot have the pivot, but a document passes if one of its keywords does.
-//
-// Only the other documents need their records, and those with a string that neither the index nor a template can decide.
+// A phrase or a pattern without a field asks whether any value of a record passes a test. mapping.ValueField gets its words from
+// many fields, whose texts the index mostly has. So the search takes a pivot, which is a word that every passing value has, and
+// tests the fields that have it in a document. It needs the record only if the index lacks one of those texts.
 
 // anyPath decides a test for documents that are asked in ascending order.
 type anyPath struct {
@@ -27,32 +19,24 @@ type anyPath struct {
 	pivot node // a termNode or a patternNode on ValueField
 	test  *textTest
 
-	opened bool             // the fields below are set; a chunk without candidates does not pay for them
-	lines  *templateMatcher // of the records that are not JSON
-	isLine *column          // nil unless the topic parses its lines
+	opened bool         // the fields below are set; a chunk without candidates does not pay for them
+	lines  *textMatcher // of the records that are not JSON
+	isLine *column      // nil unless the topic parses its lines
 	paths  []pivotPath
-	words  []pivotWord
-	partly bool // words lacks some, so no document is known to fail
+	partly bool // paths lacks some, so no document is known to fail
 
-	keywords []*valueMatcher // of the mapped keywords, the last one that passed first; nil until a document needs them
+	keywords []*textMatcher // of the mapped keywords, the last one that passed first; nil until a document needs them
 }
 
-// pivotPath is a learned path that has the pivot in some documents.
+// pivotPath is a field that has the pivot in some documents.
 type pivotPath struct {
 	docs    cursor
-	matcher *valueMatcher
-}
-
-// pivotWord is a word of the pivot in ValueField, and in each of the paths.
-type pivotWord struct {
-	term  string
-	all   *termCursor
-	paths []*termCursor
+	matcher *textMatcher
 }
 
 // newAnyPath returns nil if the index cannot help with a test on the values of f. Every value that passes matches all
 // implied nodes.
-func (o *opener) newAnyPath(f mapping.Field, implied []node, test textTest) (*anyPath, error) {
+func (o *opener) newAnyPath(f mapping.Field, implied []node, test *textTest) (*anyPath, error) {
 	if f.Path != mapping.ValueField || f.Analyzer != mapping.DefaultAnalyzer || !o.made.SharesIDs(f) || !o.tuning.anyPath {
 		return nil, nil
 	}
@@ -60,7 +44,7 @@ func (o *opener) newAnyPath(f mapping.Field, implied []node, test textTest) (*an
 	if pivot == nil || err != nil {
 		return nil, err
 	}
-	return &anyPath{o: o, pivot: pivot, test: &test}, nil
+	return &anyPath{o: o, pivot: pivot, test: test}, nil
 }
 
 // pivotAmong returns the rarest word, and else a pattern, or nil. A word with a digit comes after the others, because it
@@ -91,10 +75,10 @@ func (o *opener) pivotAmong(nodes []node) (best node, err error) {
 	return best, nil
 }
 
-// decide returns passes, fails or inRecord. a may be nil.
+// decide returns passes, fails or undecided. a may be nil.
 func (a *anyPath) decide(doc uint64) (verdict, error) {
 	if a == nil {
-		return inRecord, nil
+		return undecided, nil
 	}
 	if !a.opened {
 		a.opened = true
@@ -111,7 +95,7 @@ func (a *anyPath) decide(doc uint64) (verdict, error) {
 	if v, err := a.lines.decide(doc); err != nil || v == passes || v == fails && !parsed {
 		return v, err
 	}
-	undecided := a.partly || parsed
+	needsMore := a.partly || parsed
 	for _, p := range a.paths {
 		at, err := p.docs.seek(doc)
 		v := fails
@@ -121,25 +105,18 @@ func (a *anyPath) decide(doc uint64) (verdict, error) {
 		if err != nil || v == passes {
 			return v, err
 		}
-		undecided = undecided || v == inRecord
+		needsMore = needsMore || v == undecided
 	}
-	for i := 0; i < len(a.words) && !undecided; i++ {
-		elsewhere, err := a.words[i].isElsewhere(doc)
-		if err != nil {
-			return untested, err
-		}
-		undecided = elsewhere
-	}
-	if undecided {
+	if needsMore {
 		return a.decideByKeywords(doc)
 	}
 	return fails, nil
 }
 
-// decideByKeywords returns passes or inRecord.
+// decideByKeywords returns passes or undecided.
 func (a *anyPath) decideByKeywords(doc uint64) (verdict, error) {
 	if a.keywords == nil {
-		a.keywords = []*valueMatcher{}
+		a.keywords = []*textMatcher{}
 		for _, f := range a.o.made.Fields() {
 			if declared, is := f.Declared(); is {
 				f = declared
@@ -147,7 +124,7 @@ func (a *anyPath) decideByKeywords(doc uint64) (verdict, error) {
 			if f.Kind != mapping.Keyword || f.IsLearnedString() || !inValue(f) || a.o.chunk.Fields[f.Path].Docs == 0 {
 				continue
 			}
-			a.keywords = append(a.keywords, a.o.newValueMatcher(f, &textTest{plainPhrase: &plainPhrase{}, test: a.test.test}))
+			a.keywords = append(a.keywords, a.o.newTextMatcher(f, a.test))
 		}
 	}
 	for i, matcher := range a.keywords {
@@ -156,7 +133,7 @@ func (a *anyPath) decideByKeywords(doc uint64) (verdict, error) {
 			return v, err
 		}
 	}
-	return inRecord, nil
+	return undecided, nil
 }
 
 // inValue reports whether ValueField has the words of a field.
@@ -167,92 +144,51 @@ func inValue(f mapping.Field) bool {
 // holds is like decide, but reads the record if it must. n is the node of the test.
 func (a *anyPath) holds(doc uint64, records *decider, n node) (bool, error) {
 	v, err := a.decide(doc)
-	if err != nil || v != inRecord {
+	if err != nil || v != undecided {
 		return v == passes, err
 	}
 	return records.holds(doc, n)
 }
 
-// isElsewhere reports whether a document has the word outside the paths.
-func (w *pivotWord) isElsewhere(doc uint64) (bool, error) {
-	left, err := w.all.frequency(doc)
-	for i := 0; i < len(w.paths) && left > 0 && err == nil; i++ {
-		var times int
-		times, err = w.paths[i].frequency(doc)
-		left -= times
-	}
-	return left > 0, err
-}
-
 func (a *anyPath) open() error {
 	o := a.o
 	defer func(leaves int) { o.leaves = leaves }(o.leaves) // the search does not name these terms
-	a.lines = o.newTemplateMatcher(mapping.Field{Path: mapping.ValueField}, a.test)
+	a.lines = o.newTextMatcher(lineText, a.test)
 	if o.made.Config().Parse != "" {
 		a.isLine = o.indexColumn(mapping.Line)
 	}
-	if err := a.openWords(); err != nil {
-		return err
-	}
+	others := append(o.snapshot.SharedTexts(), segment.OwnValueField)
 	for _, learned := range o.made.Learned() {
 		if !inValue(learned) {
 			continue
 		}
-		if err := a.openPath(learned.WordField()); err != nil {
+		words := learned.WordField()
+		values, _ := words.ValuesField()
+		if at, has := slices.BinarySearch(others[:len(others)-1], words.IndexName()); has {
+			others = slices.Delete(others, at, at+1)
+		}
+		if err := a.openPath(words, values); err != nil {
+			return err
+		}
+	}
+	for _, name := range others {
+		words := mapping.Field{Path: name, Kind: mapping.Text}
+		if err := a.openPath(words, words); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// openWords opens the words of the pivot that ValueField has.
-func (a *anyPath) openWords() error {
-	var words []string
-	switch n := a.pivot.(type) {
-	case termNode:
-		words = []string{n.term}
-	case patternNode:
-		var err error
-		words, err = a.o.expand([]termSpan{{field: mapping.ValueField, Interval: pattern.Candidates(n.pattern), accept: pattern.Matcher(n.pattern)}})
-		if err != nil && err != errTooMany {
-			return err
-		}
-		if err != nil || len(words) > a.o.tuning.maxPivotLists {
-			words, a.partly = nil, true
-		}
-	}
-	for _, word := range words {
-		all, err := a.o.storedTerm(fieldTerm{mapping.ValueField, word}, nil)
-		if err != nil {
-			return err
-		}
-		a.words = append(a.words, pivotWord{term: word, all: all})
-	}
-	return nil
-}
-
-// openPath adds a path if it has the pivot. words is its WordField.
-func (a *anyPath) openPath(words mapping.Field) error {
+// openPath adds a field if its words have the pivot.
+func (a *anyPath) openPath(words, f mapping.Field) error {
 	docs, err := a.pivotIn(words)
-	if err != nil || isEmpty(docs) {
-		return err
-	}
-	if len(a.paths) == a.o.tuning.maxPivotLists {
+	switch {
+	case err != nil || isEmpty(docs):
+	case len(a.paths) == a.o.tuning.maxPivotLists:
 		a.partly = true
-		return nil
-	}
-	f, _ := words.ValuesField()
-	a.paths = append(a.paths, pivotPath{docs, a.o.newValueMatcher(f, a.test)})
-	for i := range a.words {
-		w := &a.words[i]
-		t := fieldTerm{words.IndexName(), w.term}
-		count, countErr := a.o.estimate(t)
-		err = cmp.Or(err, countErr)
-		if err == nil && count > 0 {
-			var c *termCursor
-			c, err = a.o.storedTerm(t, nil)
-			w.paths = append(w.paths, c)
-		}
+	default:
+		a.paths = append(a.paths, pivotPath{docs, a.o.newTextMatcher(f, a.test)})
 	}
 	return err
 }

@@ -149,7 +149,7 @@ func TestValuesDecideWithoutRecords(t *testing.T) {
 		{`{"list":["no connection","connection reset twice"]}`, true, false},
 		{`{"list":["no connection","reset twice"]}`, false, false},
 		{`{"msg":"reset connection","named":"the connection reset it"}`, true, false},
-		{`{"msg":"reset connection","named":"reset the connection"}`, false, true},
+		{`{"msg":"reset connection","named":"reset the connection"}`, false, false},
 		{`{"msg":"reset connection","":"the connection reset it"}`, true, true},
 		{`{"msg":"` + long + `connection reset it"}`, true, false},
 		{`{"msg":["` + long + `connection reset it","twice"]}`, true, true},

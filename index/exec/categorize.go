@@ -14,7 +14,7 @@ import (
 // only in the final result, so the patterns do not depend on where chunks and partitions end. A query on FIELD._pattern
 // finds the records of a pattern from the same masks.
 //
-// A template has the mask of all its documents. Only the others need their value, or their record.
+// A template has the mask of all its documents, unless further parts follow. The others need their text, their value, or their record.
 
 // patternSuffix makes the name by which a query asks for the pattern of a field.
 const patternSuffix = "._pattern"
@@ -87,23 +87,23 @@ func (m messageField) message(x *recordReader) (text string, ok bool) {
 // masks reads the masks of a chunk's documents.
 type masks struct {
 	messageField
-	o         *opener
-	templates []*column // a document has a template in at most one of them
-	values    *column   // of field, if that has a complete column
-	isLine    *column
-	docs      *setCursor // of has; nil until it is needed
-	records   *decider
-	buf       []byte
+	o            *opener
+	texts        []*texts // a document has a template in at most one of them
+	values       *column  // of field, if that has a complete column
+	isLine       *column
+	docs         *setCursor // of has; nil until it is needed
+	records      *decider
+	example, buf []byte
 }
 
 func (o *opener) newMasks(f messageField) *masks {
 	m := &masks{messageField: f, o: o, records: o.newDecider(existsNode{f.fields()})}
 	if f.lines {
 		m.isLine = o.indexColumn(mapping.Line)
-		m.templates = append(m.templates, o.indexColumn(mapping.Field{Path: lineText.TemplatesName()}))
+		m.texts = append(m.texts, o.newTexts(lineText))
 	}
 	if f.known && o.made.Coverage(f.field) == mapping.Indexed {
-		m.templates = append(m.templates, o.indexColumn(mapping.Field{Path: f.field.TemplatesName()}))
+		m.texts = append(m.texts, o.newTexts(f.field))
 		if f.has == nil {
 			m.values = o.indexColumn(f.field)
 		}
@@ -115,17 +115,18 @@ func (o *opener) newMasks(f messageField) *masks {
 
 // classes returns how many classes of documents there are: one for each template.
 func (m *masks) classes() (n uint64) {
-	for _, c := range m.templates {
-		n += c.indexed.Ordinals()
+	for _, t := range m.texts {
+		n += t.First.Ordinals()
 	}
 	return n
 }
 
 // classify implements classifier.
 func (m *masks) classify(docs, classes []uint32) (bool, error) {
-	m.templates[0].indexed.OrdinalsOf(docs, classes)
+	m.texts[0].First.OrdinalsOf(docs, classes)
+	split := m.texts[0].More.Many()
 	for i, class := range classes {
-		if class == 0 {
+		if class == 0 || split {
 			classes[i] = m.classOf(uint64(docs[i]))
 		}
 	}
@@ -134,13 +135,18 @@ func (m *masks) classify(docs, classes []uint32) (bool, error) {
 
 func (m *masks) classOf(doc uint64) uint32 {
 	before := uint64(0)
-	for _, c := range m.templates {
-		if ordinal, _ := c.indexed.Ordinal(doc); ordinal > 0 {
+	for _, t := range m.texts {
+		if ordinal, _ := t.First.Ordinal(doc); ordinal > 0 && !isSplit(t, doc) {
 			return uint32(before + ordinal)
 		}
-		before += c.indexed.Ordinals()
+		before += t.First.Ordinals()
 	}
 	return noClass
+}
+
+func isSplit(t *texts, doc uint64) bool {
+	ordinal, single := t.More.Ordinal(doc)
+	return ordinal > 0 || !single
 }
 
 // keys implements keyer.
@@ -154,14 +160,20 @@ func (m *masks) keys(doc uint64, to *keyList) error {
 
 // of returns the mask of a document, which is valid until the next call. ok is false if it has no message.
 func (m *masks) of(doc uint64) (mask []byte, ok bool, err error) {
-	for _, c := range m.templates {
-		if ordinal, _ := c.indexed.Ordinal(doc); ordinal > 0 {
-			err := c.indexed.Walk(ordinal, false, func(_ uint64, term []byte) {
-				text, _ := mapping.ParseTemplate(term)
-				m.buf = category.Mask(m.buf[:0], text)
-			})
-			return m.buf, err == nil, err
+	for _, t := range m.texts {
+		ordinal, _ := t.First.Ordinal(doc)
+		if ordinal == 0 {
+			continue
 		}
+		text := m.example[:0]
+		if isSplit(t, doc) {
+			text, _, err = t.of(doc)
+		} else {
+			err = t.First.Walk(ordinal, false, func(_ uint64, term []byte) { text = mapping.Template(term).AppendExample(text) })
+			m.example = text
+		}
+		m.buf = category.Mask(m.buf[:0], text)
+		return m.buf, err == nil, err
 	}
 	text, ok, err := m.text(doc)
 	m.buf = category.Mask(m.buf[:0], []byte(text))
@@ -235,7 +247,7 @@ func (r *run) categoryCollector(b *bucketCollector) (collector, error) {
 	const classBytes = 48 // of a knownClass
 	m := r.newMasks(b.plan.messages)
 	b.keys = m
-	if len(m.templates) == 0 {
+	if len(m.texts) == 0 {
 		return b, nil
 	}
 	b.classifier = m
@@ -280,14 +292,14 @@ func (n hasPatternNode) matchedBy(x *recordReader) bool {
 func (o *opener) hasPattern(n hasPatternNode) (cursor, error) {
 	m := o.newMasks(n.messageField)
 	all, err := o.every()
-	if err := cmp.Or(err, o.limits.Memory.Add(int64(m.classes()/4+1))); err != nil {
+	if err := cmp.Or(err, o.limits.Memory.Add(int64(m.classes()))); err != nil {
 		return nil, err
 	}
-	known := make(verdicts, m.classes()/4+1)
+	known := make([]verdict, m.classes())
 	return scored{newChecked(all, func(doc uint64) (bool, error) {
 		class := m.classOf(doc)
-		if class != noClass && known.of(uint64(class)) != untested {
-			return known.of(uint64(class)) == passes, nil
+		if class != noClass && known[class] != untested {
+			return known[class] == passes, nil
 		}
 		mask, ok, err := m.of(doc)
 		v := fails
@@ -295,7 +307,7 @@ func (o *opener) hasPattern(n hasPatternNode) (cursor, error) {
 			v = passes
 		}
 		if class != noClass {
-			known.set(uint64(class), v)
+			known[class] = v
 		}
 		return v == passes, cmp.Or(err, o.ctx.Err())
 	}), 1}, nil

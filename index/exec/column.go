@@ -21,7 +21,8 @@ type column struct {
 	values  [][]byte                                // each once
 	own     func(doc uint64) (term string, _ error) // computes values that the index does not hold; nil if it holds them
 	record  *decider                                // supplies values that the index lacks; nil if it has all
-	asked   bool                                    // values come from the record, and may have duplicates
+	texts   *texts                                  // supplies the strings that have templates; nil without record
+	asked   bool                                    // values come from the record or from texts, and may have duplicates
 	dates   bool                                    // a record that was read has a date
 
 	constant bool // all documents have the same value, or none
@@ -45,7 +46,7 @@ func (o *opener) column(f mapping.Field) (*column, error) {
 		o.inOrder = o.inOrder || !c.constant
 	}
 	if (f.Short() || !indexed) && o.chunk.Record != nil {
-		c.record = o.newDecider(existsNode{[]mapping.Field{f}})
+		c.record, c.texts = o.newDecider(existsNode{[]mapping.Field{f}}), o.newTexts(f)
 	}
 	if o.columns == nil {
 		o.columns = map[mapping.Field]*column{}
@@ -101,7 +102,16 @@ func (c *column) terms(doc uint64) ([][]byte, error) {
 	if err != nil || c.record == nil || !slices.ContainsFunc(c.values, c.field.InRecord) {
 		return c.values, err
 	}
-	return c.ask(doc)
+	text, ok, err := c.texts.of(doc)
+	if err != nil {
+		return nil, err
+	}
+	if !ok {
+		return c.ask(doc)
+	}
+	c.buf = c.field.AppendStringTerm(c.buf, text)
+	c.values, c.asked = append(c.values[:0], c.buf), true
+	return c.values, nil
 }
 
 // ask reads the values from a document's record.

@@ -245,6 +245,10 @@ func (c *compiler) typedValues(value mapping.Field, text string) (nodes []node, 
 	} else if _, err := netip.ParseAddr(text); err != nil || !strings.Contains(text, ":") {
 		return nil, nil
 	}
+	if day, ok := mapping.DayOf(text); ok && c.mapping.mapping.HidesTime() { // the day shows that the time is not that of the record's arrival
+		event, _ := c.mapping.Field("@timestamp")
+		nodes = append(nodes, constantNode{allImplied([]node{inField(event, rangeNode{event, event.DateRange(first, last)}), allWords(day, value)})})
+	}
 	for _, listed := range c.mapping.mapping.Fields() {
 		if listed.Kind != kind && !(listed.Mixed && isDate) {
 			continue

@@ -306,8 +306,8 @@ type checked struct {
 	cursor
 	accept func(doc uint64) (bool, error)
 
-	matcher *valueMatcher // the matcher behind accept, if any; it can check any document
-	lead    *lead         // used by choose; nil before that, or if there is none
+	takesAny bool  // accept can check any document, not only those of cursor
+	lead     *lead // used by choose; nil before that, or if there is none
 
 	seen, found int64 // of a phrase: documents with its rarest word that were read in blocks, and the matches among them
 }
@@ -315,7 +315,7 @@ type checked struct {
 // rarestWordSuffices reports whether nearly all documents with the rarest word of a phrase have had the phrase so far. It is then
 // cheaper to check each of them than to read the lists of the other words first.
 func (c *checked) rarestWordSuffices() bool {
-	return c.matcher != nil && c.matcher.tuning.rarestWord && c.found > c.seen-c.seen/8
+	return c.takesAny && c.found > c.seen-c.seen/8
 }
 
 func newChecked(c cursor, accept func(doc uint64) (bool, error)) cursor {

@@ -208,7 +208,7 @@ func (c *without) drop(docs []uint32) ([]uint32, error) {
 
 func (c *checked) fill(from uint64, to []uint32) (docs []uint32, next uint64, err error) {
 	words := []cursor{c.cursor}
-	if all, is := c.cursor.(*allOf); is && c.matcher != nil {
+	if all, is := c.cursor.(*allOf); is && c.takesAny {
 		words = all.order
 		if c.seen == 0 { // a small sample
 			to = to[:segment.BlockDocs]

@@ -136,6 +136,26 @@ func TestLawAMatchIsLocal(t *testing.T) {
 	})
 }
 
+// The index has no words for the time of day in @timestamp.
+func TestLawACopiedTimestampFindsItsLine(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		zone := time.FixedZone("", 1800*rapid.IntRange(-20, 20).Draw(t, "zone"))
+		layout := rapid.SampledFrom([]string{time.RFC3339, time.RFC3339Nano, "2006-01-02 15:04:05.000 -0700", time.DateTime}).Draw(t, "layout")
+		at := time.Unix(rapid.Int64Range(1.7e9, 1.8e9).Draw(t, "second"), rapid.Int64Range(0, 1e9-1).Draw(t, "nanosecond")).In(zone)
+		written := at.Format(layout)
+		c := drawTopic(t, inJSON("@timestamp", written), inJSON("@timestamp", at.Add(48*time.Hour).Format(layout)), `{"n":1}`)
+		queries := []string{`"` + written + `"`, at.Format(time.DateOnly)}
+		if !strings.Contains(written, " ") {
+			queries = append(queries, readTyped(t, written))
+		}
+		for _, query := range queries {
+			if found := c.find(t, query); !slices.Equal(found, []string{"0"}) {
+				t.Fatalf("%s finds %v, and the first record has %s", query, found, written)
+			}
+		}
+	})
+}
+
 func TestLawWhatYouCopyFindsItsLine(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		line := logLine(t) + " " + logLine(t)

@@ -199,7 +199,7 @@ func (o *opener) text(n textNode) (cursor, error) {
 	return scored{o.newSomeOf(append(cursors, inRecords), 1), 1}, nil
 }
 
-// textInRecords checks the records that unspelled matches, and those with a long string.
+// textInRecords checks the documents that unspelled matches, and those with a string that the column lacks.
 func (o *opener) textInRecords(n textNode, unspelled node) (cursor, error) {
 	if o.chunk.Record == nil {
 		return emptyCursor{}, nil
@@ -219,11 +219,18 @@ func (o *opener) textInRecords(n textNode, unspelled node) (cursor, error) {
 	if isEmpty(candidates) {
 		return candidates, nil
 	}
-	test := patternTest(n.pattern)
-	templates, records := o.newTemplateMatcher(n.field, &test), o.newDecider(n)
+	var term []byte
+	test := &textTest{passes: func(text []byte) bool {
+		term = n.field.AppendStringTerm(term[:0], text)
+		return n.matches(recordValue{text: pattern.Borrowed(text), term: pattern.Borrowed(term)})
+	}}
+	if !n.noStrings && n.equal == "" {
+		test.ofExample = patternTest(n.pattern).ofExample
+	}
+	matcher, records := o.newTextMatcher(n.field.WordField(), test), o.newDecider(n)
 	return newChecked(candidates, func(doc uint64) (bool, error) {
-		if v, err := templates.decide(doc); err != nil || v == passes && !n.noStrings && n.equal == "" {
-			return true, err
+		if v, err := matcher.decide(doc); err != nil || v != undecided {
+			return v == passes, err
 		}
 		return records.holds(doc, n)
 	}), nil
@@ -271,23 +278,19 @@ func (o *opener) phraseInValues(candidates cursor, n phraseNode, f mapping.Field
 	if isEmpty(candidates) {
 		return emptyCursor{}, nil
 	}
-	test := phraseTest(n)
-	test.noDates = n.isDate
-	matcher, records := o.newValueMatcher(f, &test), o.newDecider(n)
+	matcher, records := o.newTextMatcher(f, phraseTest(n)), o.newDecider(n)
 	c := &checked{cursor: candidates, accept: func(doc uint64) (bool, error) {
 		v, err := matcher.decide(doc)
-		if err != nil || v != inRecord || o.chunk.Record == nil {
+		if err != nil || v != undecided || o.chunk.Record == nil {
 			return v != fails, err
 		}
 		found := false
 		there, err := records.read(doc)
 		if there && err == nil {
-			records.record.extractor.Each(n.field, func(text, _ string) { found = found || test.passes(text) })
+			records.record.extractor.Each(n.field, func(text, _ string) { found = found || matcher.passes([]byte(text)) })
 		}
 		return found, err
 	}}
-	if matcher.wanted != nil && o.chunk.Record != nil {
-		c.matcher = matcher
-	}
+	c.takesAny = o.tuning.rarestWord && o.chunk.Record != nil && n.last == nil
 	return c, nil
 }

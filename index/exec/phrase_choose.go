@@ -165,9 +165,6 @@ func (l *lead) countAll(docs []uint32, left *leftOut) (err error) {
 			}
 		}
 	}
-	if l.of.matcher != nil {
-		l.of.matcher.prefetch(docs)
-	}
 	for _, doc := range docs {
 		if left.docs > left.exactly {
 			left.more = true

@@ -70,15 +70,3 @@ func upToSpaces(text []byte, start, end int) []byte {
 	}
 	return text[start:end]
 }
-
-// endIn returns the length of the shortest prefix of a term that has the phrase verbatim and then a space, or 0.
-func (p *plainPhrase) endIn(term []byte) int {
-	text, _ := mapping.StringOf(term)
-	if bytes.HasPrefix(text, p.wanted[1:]) {
-		return len(term) - len(text) + len(p.wanted[1:])
-	}
-	if at := bytes.Index(text, p.wanted); at >= 0 {
-		return len(term) - len(text) + at + len(p.wanted)
-	}
-	return 0
-}

@@ -183,7 +183,10 @@ func keyedLines(rng *rand.Rand, n int) (records []mapping.Record) {
 // A highlight marks a word of a message exactly if the model finds a message that is only that word, or the phrase with it.
 func TestHighlightsAgreeWithBruteForce(t *testing.T) {
 	eachSeed(t, 4, func(t *testing.T, rng *rand.Rand) {
-		records := slices.DeleteFunc(brute.LogLines(rng, 300, 10), func(r *brute.Record) bool { _, is := r.Doc.(brute.Line); return is })
+		records := slices.DeleteFunc(brute.LogLines(rng, 300, 10), func(r *brute.Record) bool { // this test splits words at spaces
+			doc, is := r.Doc.(map[string]any)
+			return !is || strings.ContainsAny(doc["message"].(string), "\"\n")
+		})
 		m := testMapping(t, pick(rng, "_value:text,*", brute.LogFields))
 		m = m.With(openStored(t, m, Info{}, records, nil, sealed).Learned)
 		for range 200 {

@@ -120,9 +120,9 @@ func TestSparseAgreesWithWhole(t *testing.T) {
 				}
 			}
 		}
-		// The first messages are templates as a whole, so a word of theirs also loads the column of templates.
+		// A variable loads its column. The first messages are templates as a whole, so a word of theirs also loads that of the templates.
 		origin, rare := remoteSegments[remote], (*dsl.Search)(nil)
-		for word, share := range map[string]int{"4242": 20, "u42": 10} {
+		for word, share := range map[string]int{"4242": 12, "u42": 8} {
 			rare = parse(t, `{"query":{"match":{"msg":"`+word+`"}}}`)
 			if _, found := search(t, rare, m, remote); found.Total == 0 || origin.loaded > len(origin.data)/share {
 				t.Errorf("%d hits for %s take %d of %d bytes", found.Total, word, origin.loaded, len(origin.data))

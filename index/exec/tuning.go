@@ -26,10 +26,7 @@ type tuning struct {
 	spareGroups   int    // groups of collapse that may accumulate before the last ones are dropped
 	shareEvery    int64  // checked hits after which the count is shared with other chunks; above 0
 
-	// Phrases and patterns.
-	maxPivotLists   int   // paths that are asked, and words that a pivot with wildcards may stand for
-	ordinalsPerWalk int64 // table entries that can be allocated in the time that checking one value takes; above 0
-	denseReads      uint8 // of adjacent values suggest that their neighbors are needed too; above 0
+	maxPivotLists int // fields that are asked for a phrase or a pattern without a field
 
 	// A table for the ordinals of a column pays off up to so many of them for each matching document.
 	byOrdinal    float64 // if each entry costs as much as a document would without it
@@ -76,8 +73,8 @@ func defaultTuning() tuning {
 		},
 		blockDocs: segment.ManyDocs, windowDocs: maxWindowDocs, manyScored: 8, manyRangeTerms: 1024, fewLive: 4,
 		fewMatches: 1024, rangeGrowth: 16, matchesPerHit: 4, waitingPerHit: 16, spareGroups: 64, shareEvery: 256,
-		maxPivotLists: 32, ordinalsPerWalk: 16 << 10, denseReads: 4,
-		byOrdinal: 0.5, byBlock: 2, byCounter: 16, freeOrdinals: 64,
+		maxPivotLists: 32,
+		byOrdinal:     0.5, byBlock: 2, byCounter: 16, freeOrdinals: 64,
 		spareBuckets: 1000, countedTerms: 1000, rankedTerms: defaultTerms, docsPerBucket: 64, negligibleRatio: 8, termGrowth: 8,
 		maxClassSpans: 4096, docsPerClassSpan: 32, freeClassSpans: 16, maxClassCells: 1 << 20,
 	}

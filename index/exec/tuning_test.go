@@ -57,8 +57,6 @@ func randomTuning(rng *rand.Rand) tuning {
 		spareGroups:      pick(rng, d.spareGroups, 0),
 		shareEvery:       pick(rng, d.shareEvery, 1),
 		maxPivotLists:    pick(rng, d.maxPivotLists, 0, 1),
-		ordinalsPerWalk:  pick(rng, d.ordinalsPerWalk, 1, 20),
-		denseReads:       pick(rng, d.denseReads, 1, 200),
 		byOrdinal:        pick(rng, d.byOrdinal, 0, never),
 		byBlock:          pick(rng, d.byBlock, 0, never),
 		byCounter:        pick(rng, d.byCounter, 0, never),

@@ -68,8 +68,8 @@ type Skipped [reasons]int
 // Builder converts records to documents. It learns fields under search.dynamic and search.headers, and remembers them
 // for later records. It is not safe for concurrent use. The documents do not reference it.
 type Builder struct {
-	// Eager makes it give every text a template with variables, as it does after thousands of different messages. Tests set it
-	// before the first record.
+	// Eager makes it split every text and give it templates with variables, as it does after thousands of different messages. Tests
+	// set it before the first record.
 	Eager bool
 
 	mapping   *Mapping
@@ -79,6 +79,7 @@ type Builder struct {
 	sorted    []Field        // what Learned returned last; nil after a change
 	dynamic   bool           // it learns JSON paths
 	keyFields bool           // see addKeyFields
+	hidesTime bool           // see withoutTimeOfDay
 	root      node           // of the mapped paths
 	objects   []int          // plans of fields that Below made
 	key       int            // plan of KeyField, or none
@@ -92,6 +93,7 @@ type Builder struct {
 
 	sharing bool // ValueField does not repeat the words of other fields; see segment.InValue
 	seen    sightings
+	sources int    // how many textSources it has
 	records uint64 // that AddTo has read
 	latest  int    // the plan of the learned path that was read last, or none
 
@@ -106,6 +108,7 @@ type Builder struct {
 	touched   []int   // the plans that have values, in the order seen
 	skipped   Skipped
 	eventTime int64  // if event has a value
+	sawTime   bool   // it has had a leaf @timestamp
 	name      []byte // of a header's field
 	scanner   scanner
 	parser    *parse.Parser // nil if the topic parses nothing
@@ -113,7 +116,9 @@ type Builder struct {
 	sets      fieldSets
 	words     wordList
 	readings  []reading
+	parts     []part // of readings
 	made      []byte // the terms and templates of readings
+	capitals  []byte // of the value that is being read
 	setTerms  []string
 	setColumn writer.Ref
 
@@ -162,7 +167,7 @@ func (m *Mapping) NewBuilder() *Builder {
 	}
 	b.dynamic = m.config.Dynamic
 	b.sharing = b.value != none && b.plans[b.value].direct
-	b.keyFields = m.config.Key && m.config.readsJSON()
+	b.keyFields, b.hidesTime = m.config.Key && m.config.readsJSON(), m.HidesTime()
 	b.addMapped(Line)
 	b.overflow = b.plan(Field{Path: OverflowField, Kind: Keyword})
 	if f := m.byPath[eventTimePath]; f.IsEventTime() {
@@ -248,7 +253,7 @@ func (b *Builder) collect(r *Record) {
 		b.count[at] = 0
 	}
 	b.forgetIgnored()
-	b.repeated = b.repeated[:0]
+	b.repeated, b.sawTime = b.repeated[:0], false
 	b.buf, b.values, b.touched, b.skipped = b.buf[:0], b.values[:0], b.touched[:0], Skipped{}
 	if b.memory != nil && b.memory.Add(r.cost()) != nil {
 		return

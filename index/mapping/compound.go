@@ -5,6 +5,8 @@ import (
 	"unicode/utf8"
 
 	"github.com/blevesearch/bleve/v2/analysis"
+
+	"github.com/chronik-stream/chronik/index/segment"
 )
 
 // Elasticsearch's standard tokenizer keeps api.example.org, don't and 1,000 in one piece, and ours splits them, so that
@@ -55,7 +57,7 @@ func (compoundAnalyzer) Analyze(text []byte) analysis.TokenStream {
 // joins reports whether Unicode's word boundary rules keep the characters on both sides of text[at] in one word.
 func joins(text []byte, at int) bool {
 	c := text[at]
-	if c != '.' && c != '\'' && c != ':' && c != ',' && c != ';' {
+	if !mayJoin(c) {
 		return false
 	}
 	before, _ := utf8.DecodeLastRune(text[:at])
@@ -65,6 +67,8 @@ func joins(text []byte, at int) bool {
 	}
 	return c != ',' && c != ';' && isAlphabetic(before) && isAlphabetic(after)
 }
+
+func mayJoin(c byte) bool { return c == '.' || c == '\'' || c == ':' || c == ',' || c == ';' }
 
 // isAlphabetic reports whether r is a letter of a script that separates its words.
 func isAlphabetic(r rune) bool {
@@ -78,8 +82,8 @@ type wordList struct {
 	words []listedWord
 
 	// Of the last text.
-	variables []wordRange // its ASCII words with a digit, without the compounds and the words inside others
-	constants int         // its other words, likewise
+	variables []wordRange // the words for which its template has placeholders
+	constants int         // its other words, without the compounds and the words inside others
 }
 
 type wordRange struct{ start, end int }
@@ -87,11 +91,29 @@ type wordRange struct{ start, end int }
 // listedWord is a word in wordList.buf.
 type listedWord struct {
 	wordRange
-	digit bool // see HasDigit
+	variable bool // see segment.IsVariable
+	replaced bool // it is one of wordList.variables. Those are listed in their order
 }
 
-func (l *wordList) addRange(start, end int) {
-	l.words = append(l.words, listedWord{wordRange{start, end}, HasDigit(l.buf[start:end])})
+func (l *wordList) addRange(start, end int, replaced bool) {
+	l.words = append(l.words, listedWord{wordRange{start, end}, segment.IsVariable(l.buf[start:end]), replaced})
+}
+
+// replaces adds an ASCII word to the variables or the constants, and reports which. Leaving a variable in its template is always right,
+// so a word that may end an escape stays. A word without a digit is replaced only in an id.
+func (l *wordList) replaces(text []byte, start, end int, digit bool) bool {
+	var replaced bool
+	if n := len(l.variables); digit {
+		replaced = start == 0 || !mayBeginCode[text[start-1]] || escapeLength(text[start-1], text[start:end]) == 0
+	} else if n > 0 && l.variables[n-1].end == start-1 {
+		replaced = text[start-1] == '-' && end < len(text) && text[end] == '-' && segment.IsHexGroup(text[start:end])
+	}
+	if replaced {
+		l.variables = append(l.variables, wordRange{start, end})
+	} else {
+		l.constants++
+	}
+	return replaced
 }
 
 // add appends the terms that compoundAnalyzer returns, in any order. plain reports whether PlainValue can stand for text.
@@ -103,15 +125,20 @@ func (l *wordList) add(text []byte) (plain bool) {
 	}
 	l.buf, l.words, l.variables, l.constants = l.buf[:bytes], l.words[:listed], l.variables[:0], 0
 	for w := (words{input: text}); w.next(); {
-		if w.ascii && w.end-w.start <= maxToken && HasDigit(text[w.start:w.end]) {
-			l.variables = append(l.variables, wordRange{w.start, w.end})
+		if w.ascii && w.end-w.start <= maxToken {
+			l.replaces(text, w.start, w.end, HasDigit(text[w.start:w.end]))
 		} else {
 			l.constants++
 		}
 	}
+	variables := l.variables
 	for _, t := range (compoundAnalyzer{}).Analyze(text) {
+		replaced := len(variables) > 0 && variables[0] == wordRange{t.Start, t.End}
+		if replaced {
+			variables = variables[1:]
+		}
 		l.buf = append(l.buf, t.Term...)
-		l.addRange(len(l.buf)-len(t.Term), len(l.buf))
+		l.addRange(len(l.buf)-len(t.Term), len(l.buf), replaced)
 	}
 	return false
 }
@@ -172,16 +199,17 @@ func (l *wordList) addASCII(text []byte) bool {
 		if i-start > maxToken || i < len(text) && mayBeginCode[text[i]] && ColorCodeLength(text[i:]) > 0 {
 			return false
 		}
-		l.words = append(l.words, listedWord{wordRange{base + start, base + i}, found&foundDigit != 0})
-		if found&foundDigit != 0 {
-			l.variables = append(l.variables, wordRange{start, i})
+		digit := found&foundDigit != 0
+		if digit || segment.IsHexGroup(text[start:i]) {
+			l.words = append(l.words, listedWord{wordRange{base + start, base + i}, true, l.replaces(text, start, i, digit)})
 		} else {
+			l.words = append(l.words, listedWord{wordRange: wordRange{base + start, base + i}})
 			l.constants++
 		}
 		if isDigit(text[start]) || start > 0 && mayBeginCode[text[start-1]] {
 			for _, part := range innerWords(text, start, i) {
 				if part.end > 0 {
-					l.addRange(base+part.start, base+part.end)
+					l.addRange(base+part.start, base+part.end, false)
 				}
 			}
 		}
@@ -190,7 +218,7 @@ func (l *wordList) addASCII(text []byte) bool {
 			compound = start
 		case !continues && compound >= 0:
 			if i-compound <= maxToken {
-				l.addRange(base+compound, base+i)
+				l.addRange(base+compound, base+i, false)
 			}
 			compound = -1
 		}

@@ -32,7 +32,7 @@ func TestConfigReadsItsSettings(t *testing.T) {
 		t.Error(diff)
 	}
 	name := NewMapping(got).String()
-	if want := "layout=9 format=json key=false headers=true dynamic=true max.fields=8 fields=" +
+	if want := "layout=10 format=json key=false headers=true dynamic=true max.fields=8 fields=" +
 		"@timestamp:date,_value:text,latency_ms:long,msg:text(analyzer=en,positions=true),src:ip,user.id:keyword"; name != want {
 		t.Errorf("the mapping calls itself\n%s, not\n%s", name, want)
 	}

@@ -14,7 +14,7 @@ import (
 //	"GET"                    sGET                    any other string, as KeyTerm has it
 //	"2026-01-31T12:00:00Z"   t8000019c13eaf200       a string that is a date, as DateTerm has it
 //	true                     ytrue
-//	a long string, a message …                       LongValue or PlainValue: the record has it
+//	a long string, a message …                       LongValue or PlainValue: its templates or the record have it
 //
 // A second field, Field.WordField, has the words of all strings.
 const (
@@ -147,11 +147,13 @@ func (f Field) appendTerm(dst []byte, leaf leafKind, text []byte) ([]byte, Kind)
 	return term, kind
 }
 
-// stringTerm returns the term that the string text has in f.
-func (f Field) stringTerm(text string) string {
-	term, _ := f.appendTerm(nil, stringLeaf, []byte(text))
-	return string(term)
+// AppendStringTerm appends the term that a string has in f.
+func (f Field) AppendStringTerm(dst, text []byte) []byte {
+	term, _ := f.appendTerm(dst, stringLeaf, text)
+	return term
 }
+
+func (f Field) stringTerm(text string) string { return string(f.AppendStringTerm(nil, []byte(text))) }
 
 // ScalarTerm returns the term of the number or boolean that text spells, for a Dynamic field.
 func ScalarTerm(text string) (term string, ok bool) {
@@ -203,7 +205,7 @@ func TextRanges(prefix string) (terms []Interval, dates Interval) {
 	return terms, dates
 }
 
-// InRecord reports whether only the record has the value behind a term of f.
+// InRecord reports whether a term of f lacks its value. The record has that, and Texts may have it too.
 func (f Field) InRecord(term []byte) bool {
 	switch {
 	case f.Kind != Dynamic:

@@ -46,7 +46,7 @@ func (m *Mapping) NewFieldExtractor(fields []Field) *Extractor {
 		}
 	}
 	b := newBuilder(only.mapping(headers)) // MaxFields is 0, so it learns no other header
-	b.keyFields = m.config.Key && m.config.readsJSON()
+	b.keyFields, b.hidesTime = m.config.Key && m.config.readsJSON(), m.HidesTime()
 	for _, f := range paths {
 		if !slices.ContainsFunc(b.plans, func(p plan) bool { return p.Field == f }) {
 			b.addMapped(f)

@@ -18,7 +18,7 @@ func (b *Builder) addJSON(v []byte) bool {
 
 func (b *Builder) prepareScanner() {
 	b.scanner.visitor = b
-	b.scanner.keepPath = b.dynamic || len(b.objects) > 0 || len(b.mapping.config.Disabled) > 0
+	b.scanner.keepPath = b.dynamic || len(b.objects) > 0 || len(b.mapping.config.Disabled) > 0 || b.hidesTime && b.value != none
 	b.scanner.all = b.value != none || b.scanner.keepPath
 }
 
@@ -41,13 +41,31 @@ func (b *Builder) leaf(n *node, path []byte, kind leafKind, text []byte) {
 		}
 	}
 	if b.value != none {
-		b.addToValue(owner, kind, text)
+		b.addToValue(owner, kind, b.withoutTimeOfDay(path, text))
 	}
 	for _, plan := range b.objects {
 		if b.count[plan] == 0 && isBelow(textOf(path), b.plans[plan].Path) {
 			b.addText(plan, nil)
 		}
 	}
+}
+
+// withoutTimeOfDay returns the text of a leaf for ValueField. Of @timestamp, that has only the day, because words such as 24.400z would
+// be a large part of the index. A search for the whole time looks in @timestamp itself.
+func (b *Builder) withoutTimeOfDay(path, text []byte) []byte {
+	if !b.hidesTime || b.sawTime || string(path) != eventTimePath {
+		return text
+	}
+	b.sawTime = true
+	if day, ok := DayOf(textOf(text)); ok {
+		return text[:len(day)]
+	}
+	return text
+}
+
+// HidesTime reports whether ValueField has only the day of a record's @timestamp, whose whole time is in the field of that name.
+func (m *Mapping) HidesTime() bool {
+	return m.byPath[eventTimePath].IsEventTime() && !m.config.parses()
 }
 
 // addToValue adds a leaf to ValueField. owner is the plan that has it too, or none.

@@ -12,7 +12,7 @@ import (
 
 // Layout is the version of the document layout: terms, analyzers, and statistics. It is part of
 // Mapping.String, so that chunks built with another layout are recognized, and rebuilt.
-const Layout = 9
+const Layout = 10
 
 const layoutPrefix = "layout=%d "
 

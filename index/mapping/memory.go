@@ -26,9 +26,9 @@ func (b *Builder) shed() {
 	if b.parser != nil {
 		b.parser.Shed()
 	}
-	if cap(b.buf)+cap(b.name)+cap(b.made)+cap(b.scanner.scratch)+cap(b.scanner.path)+40*cap(b.values)+96*cap(b.readings)+
+	if cap(b.buf)+cap(b.name)+cap(b.made)+cap(b.scanner.scratch)+cap(b.scanner.path)+40*cap(b.values)+96*cap(b.readings)+64*cap(b.parts)+
 		cap(b.words.buf)+24*cap(b.words.words)+16*cap(b.words.variables) > maxIdleBytes {
-		b.words, b.readings, b.made = wordList{}, nil, nil
+		b.words, b.readings, b.parts, b.made = wordList{}, nil, nil, nil
 		b.buf, b.name, b.scanner.scratch, b.scanner.path, b.values = nil, nil, nil, nil, nil
 	}
 }

@@ -129,7 +129,7 @@ func (b *Builder) dropRepeated(first, lineStart int) {
 		for len(parts) > 0 && parts[0].end < end { // a format finds most values in the order of the line
 			parts = parts[1:]
 		}
-		if !w.digit || len(parts) == 0 || start < parts[0].start {
+		if !w.variable || len(parts) == 0 || start < parts[0].start {
 			kept = append(kept, w)
 		}
 	}

@@ -1,6 +1,8 @@
 package mapping
 
 import (
+	"slices"
+
 	"github.com/chronik-stream/chronik/index/segment"
 	"github.com/chronik-stream/chronik/index/segment/writer"
 )
@@ -12,12 +14,27 @@ import (
 // values that only ValueField has words for.
 type textSource struct {
 	variety
-	name                    string // of the text field. If it is empty, a document's own words go to ValueField
-	templatesName, wordName string
-	own, templates, words   writer.Ref
-	inValue                 segment.Flags // segment.InValue, or 0
-	record                  uint64        // the last Builder.records that it may have given a template
-	dynamic                 bool          // its ids do not count toward the length of ValueField
+	name        string // of the text field. If it is empty, a document's own words go to ValueField
+	own         writer.Ref
+	first, more templateColumns // for the first part of a text, and for the others
+	variables   [segment.VariableColumns]namedColumn
+	capitals    namedColumn
+	inValue     segment.Flags // segment.InValue, or 0
+	record      uint64        // the last Builder.records that it may have given a template
+	dynamic     bool          // its ids do not count toward the length of ValueField
+}
+
+type templateColumns struct{ templates, words namedColumn }
+
+// namedColumn is a field of every batch.
+type namedColumn struct {
+	name  string
+	flags segment.Flags
+	ref   writer.Ref
+}
+
+func (c *namedColumn) in(batch *writer.Batch) *writer.Column {
+	return batch.Column(&c.ref, c.name, c.flags)
 }
 
 // reading is what AddTo adds for a value that is a plain text, or of a Dynamic field.
@@ -27,8 +44,16 @@ type reading struct {
 	note   writer.Note
 	known  bool // note is complete, because the batch has the whole value
 
-	term, template     wordRange // in Builder.made; each is empty if there is none
-	firstWord, endWord int       // in Builder.words
+	term, capitals     wordRange // in Builder.made; each is empty if there is none
+	firstPart, endPart int       // in Builder.parts
+}
+
+// part is a text, or a part of one.
+type part struct {
+	template           wordRange   // in Builder.made; empty if there is none
+	note               writer.Note // if the batch has the template
+	firstWord, endWord int         // in Builder.words. It has none if note is that of a whole template
+	plain              bool        // see wordList.add
 }
 
 // echoPrefix begins the name of the templates for the values of a path that are words only in ValueField.
@@ -56,21 +81,35 @@ func (b *Builder) echoesOf(p *plan) *textSource {
 }
 
 func (b *Builder) newTextSource(name string, inValue bool) *textSource {
-	s := &textSource{templatesName: segment.TemplatesOf(name), wordName: segment.WordsOf(name)}
-	s.varied, s.unique = b.Eager, b.Eager
+	b.sources++
+	s := &textSource{variety: variety{seen: &b.seen, salt: b.sources, varied: b.Eager, unique: b.Eager, split: b.Eager}}
 	if inValue {
 		s.inValue = segment.InValue
 	}
+	columnsOf := func(name string, flags segment.Flags) templateColumns {
+		return templateColumns{namedColumn{name: segment.TemplatesOf(name), flags: flags}, namedColumn{name: segment.WordsOf(name), flags: s.inValue}}
+	}
+	s.first, s.more = columnsOf(name, segment.HasValues), columnsOf(segment.MoreOf(name), segment.Ordered)
+	for i := range s.variables {
+		s.variables[i] = namedColumn{name: segment.VariablesOf(name, i), flags: segment.HasValues | s.inValue}
+	}
+	s.variables[len(s.variables)-1].flags |= segment.Ordered
+	s.capitals = namedColumn{name: capitalsPrefix + name, flags: segment.HasValues}
 	return s
 }
 
-func (s *textSource) templatesIn(batch *writer.Batch) *writer.Column {
-	return batch.Column(&s.templates, s.templatesName, segment.HasValues)
+// columnsOf returns the columns for a part of a value, by its number.
+func (s *textSource) columnsOf(part int) *templateColumns {
+	if part == 0 {
+		return &s.first
+	}
+	return &s.more
 }
 
 // readAll fills b.readings. It stops at an error of b.memory.
 func (b *Builder) readAll(batch *writer.Batch) {
-	b.readings, b.made, b.words.buf, b.words.words = b.readings[:0], b.made[:0], b.words.buf[:0], b.words.words[:0]
+	b.readings, b.parts, b.made = b.readings[:0], b.parts[:0], b.made[:0]
+	b.words.buf, b.words.words = b.words.buf[:0], b.words.words[:0]
 	b.records++
 	for i := 0; i < len(b.values) && b.memory.Err() == nil; i++ {
 		v := &b.values[i]
@@ -99,15 +138,15 @@ func (b *Builder) readAll(batch *writer.Batch) {
 func (b *Builder) read(batch *writer.Batch, r *reading, templated bool) {
 	s, p, text, whole := r.source, &b.plans[r.plan], b.buf[r.start:r.end], b.buf[r.start-1:r.end]
 	if templated {
-		s.values++
-		s.record = b.records // a document has at most one template for a field
+		s.values, s.textBytes = s.values+1, s.textBytes+len(text)
+		s.record = b.records // a document has templates for at most one value of a field
 		if !s.varied {
-			r.note, r.known = s.templatesIn(batch).Recall(whole)
+			r.note, r.known = s.first.templates.in(batch).Recall(whole)
 		}
 		if r.known {
 			return
 		}
-		s.noteWhole(&b.seen, r.plan, whole)
+		s.noteWhole(whole)
 	}
 	kind := Kind(0)
 	if p.Kind == Dynamic {
@@ -116,29 +155,146 @@ func (b *Builder) read(batch *writer.Batch, r *reading, templated bool) {
 			r.source, templated = b.textsOf(p), false
 		}
 	}
-	r.firstWord = len(b.words.words)
-	plain, lineStart := false, len(b.words.buf)
-	if r.source != nil && !(kind == Keyword && IsID(text)) && b.memory.Add(wordsCost(text)) == nil {
-		plain = b.words.add(text)
+	if r.source == nil || kind == Keyword && IsID(text) || b.memory.Add(wordsCost(text)) != nil {
+		text = nil
 	}
-	if plain && len(b.repeated) > 0 && r.plan == b.value && b.count[b.line] > 0 && r.value == &b.values[p.firstValue] {
-		b.dropRepeated(r.firstWord, lineStart)
+	r.firstPart = len(b.parts)
+	varied := templated && s.varied && !s.isProse() && len(text) > 0
+	exact := varied && b.wantsText(r, kind)
+	restorable := exact && b.readParts(batch, r)
+	if !restorable {
+		b.readText(r, text)
 	}
-	r.endWord = len(b.words.words)
-	if plain && string(b.made[r.term.start:r.term.end]) == LongValue {
-		b.setTerm(r, PlainValue)
+	r.endPart = len(b.parts)
+	switch first := &b.parts[r.firstPart]; {
+	case templated && !s.varied:
+		first.template = b.stash(whole)
+	case varied && !exact && b.words.constants > 1:
+		_, recurs := b.readTemplate(batch, s, 0, first, looseTag, text)
+		s.noteTemplates(recurs)
 	}
-	switch start := len(b.made); {
-	case !templated:
-	case !s.varied:
-		b.made = append(b.made, whole...)
-		r.template = wordRange{start, len(b.made)}
-	case !s.isProse() && r.endWord > r.firstWord && b.words.constants > 1:
-		b.readTemplate(batch, r)
-		if r.template.end > 0 && s.unique && plain && kind == Keyword && isMessage(text) {
-			b.setTerm(r, PlainValue)
+	if p.Kind == Dynamic && (restorable || b.isLong(r)) {
+		r.term = b.stash(bytesOf(placeholderFor(b.parts[r.firstPart:])))
+	}
+}
+
+// wantsText reports whether searches need the text of a value from its templates. They do unless the index has the value itself. A parsed
+// line cannot have all its variables, because its fields have some of them.
+func (b *Builder) wantsText(r *reading, kind Kind) bool {
+	if b.plans[r.plan].Kind == Dynamic {
+		return kind == Keyword && (b.isLong(r) || r.source.unique && isMessage(b.buf[r.start:r.end]))
+	}
+	return r.source.name != "" && !b.isRepeated(r)
+}
+
+func (b *Builder) isLong(r *reading) bool {
+	return string(b.made[r.term.start:r.term.end]) == LongValue
+}
+
+// isRepeated reports whether a value is a line whose parsed fields repeat some of it.
+func (b *Builder) isRepeated(r *reading) bool {
+	return len(b.repeated) > 0 && r.plan == b.value && b.count[b.line] > 0 && r.value == &b.values[b.plans[r.plan].firstValue]
+}
+
+// placeholderFor returns the term of a Dynamic field for a string that it does not keep.
+func placeholderFor(parts []part) string {
+	if slices.ContainsFunc(parts, func(p part) bool { return !p.plain }) {
+		return LongValue
+	}
+	return PlainValue
+}
+
+// stash copies a term or a template to b.made.
+func (b *Builder) stash(term []byte) wordRange {
+	b.made = append(b.made, term...)
+	return wordRange{len(b.made) - len(term), len(b.made)}
+}
+
+// readText makes a text one part, without a template.
+func (b *Builder) readText(r *reading, text []byte) {
+	lineStart := len(b.words.buf)
+	p := b.readWords(text)
+	if p.plain && b.isRepeated(r) {
+		b.dropRepeated(p.firstWord, lineStart)
+		p.endWord = len(b.words.words)
+	}
+	b.parts = append(b.parts, p)
+}
+
+func (b *Builder) readWords(text []byte) part {
+	p := part{firstWord: len(b.words.words)}
+	p.plain = b.words.add(text)
+	p.endWord = len(b.words.words)
+	return p
+}
+
+// readParts gives each part of a value a template, so that they give back its text. If one does not get it, the value has no parts.
+func (b *Builder) readParts(batch *writer.Batch, r *reading) (ok bool) {
+	s, text := r.source, b.buf[r.start:r.end]
+	ok, recur, split, variables := true, true, s.split, 0
+	b.capitals = b.capitals[:0]
+	for number := 0; len(text) > 0; number++ {
+		piece, tag := text, byte(exactTag)
+		if split {
+			piece = text[:partLength(text)]
+		}
+		text = text[len(piece):]
+		if number == 0 && len(text) > 0 {
+			tag = continuedTag
+		}
+		if number > 0 && b.readWholePart(batch, s, piece) {
+			continue
+		}
+		b.parts = append(b.parts, b.readWords(piece))
+		used, recurs := b.readTemplate(batch, s, number, &b.parts[len(b.parts)-1], tag, piece)
+		ok, recur = ok && used, recur && recurs
+		for _, v := range b.words.variables {
+			b.capitals = appendCapitals(b.capitals, variables, piece[v.start:v.end])
+			variables++
 		}
 	}
+	s.noteTemplates(recur)
+	if ok {
+		r.capitals = b.stash(b.capitals)
+	} else {
+		b.parts = b.parts[:r.firstPart]
+	}
+	return ok
+}
+
+// readWholePart makes a part a template as a whole if it recurs, and reports whether it does.
+func (b *Builder) readWholePart(batch *writer.Batch, s *textSource, text []byte) bool {
+	start := len(b.made)
+	b.made = append(append(b.made, byte(stringLeaf)), text...)
+	note, inBatch := s.more.templates.in(batch).Recall(b.made[start:])
+	p := part{note: note, plain: note.Plain}
+	switch {
+	case inBatch:
+	case s.admitsPart(b.made[start:]):
+		p = b.readWords(text)
+	default:
+		b.made = b.made[:start]
+		return false
+	}
+	p.template = wordRange{start, len(b.made)}
+	b.parts = append(b.parts, p)
+	return true
+}
+
+// readTemplate gives the part with a number its template with placeholders, if that is used. b.words has just read its text.
+func (b *Builder) readTemplate(batch *writer.Batch, s *textSource, number int, p *part, tag byte, text []byte) (used, recurs bool) {
+	start := len(b.made)
+	b.made = appendTemplate(b.made, tag, text, b.words.variables)
+	p.note, used = s.columnsOf(number).templates.in(batch).Recall(b.made[start:])
+	recurs = used
+	if !used {
+		used, recurs = s.admits(b.made[start:])
+	}
+	used = used || b.Eager
+	if used {
+		p.template = wordRange{start, len(b.made)}
+	}
+	return used, recurs
 }
 
 // readTerm makes the term of a value of a Dynamic field, and notes its kind in the learned field.
@@ -148,7 +304,7 @@ func (b *Builder) readTerm(r *reading) (kind Kind) {
 	b.made, kind = appendDynamicTerm(b.made, r.leaf, text)
 	r.term.end = len(b.made)
 	if kind == Keyword && !b.keeps(p, text) {
-		b.setTerm(r, LongValue)
+		r.term = b.stash(bytesOf(LongValue))
 	}
 	if kind != p.summary.Kind {
 		if joined := join(p.summary, learnedField(p.Path, kind)); joined != p.summary {
@@ -156,21 +312,6 @@ func (b *Builder) readTerm(r *reading) (kind Kind) {
 		}
 	}
 	return kind
-}
-
-func (b *Builder) setTerm(r *reading, term string) {
-	r.term = wordRange{len(b.made), len(b.made) + len(term)}
-	b.made = append(b.made, term...)
-}
-
-// readTemplate gives a reading its template with variables, if that recurs.
-func (b *Builder) readTemplate(batch *writer.Batch, r *reading) {
-	s, start := r.source, len(b.made)
-	b.made = appendTemplate(b.made, b.buf[r.start:r.end], b.words.variables)
-	note, inBatch := s.templatesIn(batch).Recall(b.made[start:])
-	if b.Eager || inBatch && s.recurs() || !inBatch && s.admits(&b.seen, r.plan, b.made[start:]) {
-		r.template, r.note.Template = wordRange{start, len(b.made)}, note.Template
-	}
 }
 
 // addReading adds a value to the current document.
@@ -188,10 +329,9 @@ func (b *Builder) addReading(batch *writer.Batch, r *reading) {
 		return
 	}
 	if !r.known {
-		b.addWords(batch, r)
-	}
-	if r.note.Template > 0 {
-		s.templatesIn(batch).AddNumber(r.note.Template)
+		b.addParts(batch, r)
+	} else if r.note.Template > 0 {
+		s.first.templates.in(batch).AddNumber(r.note.Template)
 	}
 	if s.name != "" {
 		b.ownWords(batch, s).Lengthen(r.note.Length)
@@ -209,31 +349,74 @@ func (b *Builder) ownWords(batch *writer.Batch, s *textSource) *writer.Column {
 	return batch.Column(&s.own, s.name, segment.HasLengths|s.inValue)
 }
 
-// addWords adds the words of a value to the document or to its template, if that is new, and completes its note.
-func (b *Builder) addWords(batch *writer.Batch, r *reading) {
-	s, template := r.source, b.made[r.template.start:r.template.end]
-	_, whole := ParseTemplate(template)
-	var number uint32
-	var ofTemplate *writer.Column
-	if len(template) > 0 && r.note.Template == 0 {
-		number, ofTemplate = s.templatesIn(batch).Intern(template), batch.Column(&s.words, s.wordName, s.inValue)
-	}
-	own := b.ownWords(batch, s)
-	for _, w := range b.words.words[r.firstWord:r.endWord] {
-		word := b.words.buf[w.start:w.end]
-		switch {
-		case len(template) == 0 || !whole && w.digit:
-			own.AddNumber(own.Intern(word))
-		case number > 0:
-			ofTemplate.AddToTemplate(word, number)
-			r.note.Template = number
+// addParts adds the templates, variables and other words of a value, and completes its note.
+func (b *Builder) addParts(batch *writer.Batch, r *reading) {
+	s, variables := r.source, 0
+	for number, p := range b.parts[r.firstPart:r.endPart] {
+		columns, template := s.columnsOf(number), Template(b.made[p.template.start:p.template.end])
+		whole := template.IsWhole()
+		if !whole {
+			variables = b.addOwnWords(batch, s, &p, template, variables)
 		}
-		r.note.Length++
-		if !s.dynamic || !w.digit || !IsID(word) {
-			r.note.Shared++
+		if !whole || p.note.Template == 0 {
+			p.note.Length, p.note.Shared = b.lengthsOf(s, &p)
+		}
+		if len(template) > 0 && p.note.Template == 0 {
+			p.note.Value, p.note.Plain = r.note.Value, p.plain
+			b.addTemplate(batch, columns, &p, template, number == 0 && whole)
+		}
+		if p.note.Template > 0 {
+			columns.templates.in(batch).AddNumber(p.note.Template)
+		}
+		r.note.Length, r.note.Shared = r.note.Length+p.note.Length, r.note.Shared+p.note.Shared
+	}
+	if r.capitals.end > r.capitals.start {
+		capitals := s.capitals.in(batch)
+		capitals.AddNumber(capitals.Intern(b.made[r.capitals.start:r.capitals.end]))
+	}
+}
+
+// addOwnWords adds the words of a part that its template lacks. It returns how many variables the value has so far.
+func (b *Builder) addOwnWords(batch *writer.Batch, s *textSource, p *part, template Template, variables int) int {
+	own, exact := b.ownWords(batch, s), template.has(exactTag, continuedTag)
+	for _, w := range b.words.words[p.firstWord:p.endWord] {
+		column := own
+		if exact && w.replaced {
+			column = s.variables[min(variables, len(s.variables)-1)].in(batch)
+			variables++
+		}
+		if len(template) == 0 || w.variable {
+			column.AddNumber(column.Intern(b.words.buf[w.start:w.end]))
 		}
 	}
-	if number > 0 {
-		s.templatesIn(batch).Remember(number, r.note)
+	return variables
+}
+
+// lengthsOf returns how many words a part has, and how many of them count in ValueField.
+func (b *Builder) lengthsOf(s *textSource, p *part) (length, shared uint32) {
+	for _, w := range b.words.words[p.firstWord:p.endWord] {
+		if !s.dynamic || !w.variable || !IsID(b.words.buf[w.start:w.end]) {
+			shared++
+		}
 	}
+	return uint32(p.endWord - p.firstWord), shared
+}
+
+// addTemplate adds a template with its words, and notes its number. A document need not name a whole value that has no words.
+func (b *Builder) addTemplate(batch *writer.Batch, to *templateColumns, p *part, template Template, isValue bool) {
+	templates, words := to.templates.in(batch), to.words.in(batch)
+	if note, known := templates.Recall(template); known { // from an earlier part of the same text
+		p.note.Template = note.Template
+		return
+	}
+	number, whole := templates.Intern(template), template.IsWhole()
+	for _, w := range b.words.words[p.firstWord:p.endWord] {
+		if whole || !w.variable {
+			words.AddToTemplate(b.words.buf[w.start:w.end], number)
+		}
+	}
+	if !isValue || p.endWord > p.firstWord {
+		p.note.Template = number
+	}
+	templates.Remember(number, p.note)
 }

@@ -18,6 +18,16 @@ func ParseTime(text string) (ms int64, ok bool) {
 	return parseWritten(text)
 }
 
+// DayOf returns the start of a time such as 2026-01-31T12:30:00Z, up to its day. ok is false for any other text.
+func DayOf(text string) (day string, ok bool) {
+	const n = len("2026-01-31")
+	if len(text) <= n || text[4] != '-' || text[7] != '-' || text[n] != 'T' && text[n] != ' ' {
+		return "", false
+	}
+	_, ok = ParseTime(text)
+	return text[:n], ok
+}
+
 func parseWritten(text string) (ms int64, ok bool) {
 	t, ok := timetext.Parse(text)
 	if !ok {

@@ -16,8 +16,7 @@ type Column struct {
 	buf      []byte // of read
 	ordinals uint64
 	walker   *Terms // of Walk
-	at       int    // the part that Ordinal read last
-	fetched  byte   // keeps the compiler from dropping the reads of Prefetch
+	at       int    // the part that was read last
 }
 
 type columnPart struct {
@@ -46,23 +45,20 @@ func (s *Snapshot) Column(field string) *Column {
 	return c
 }
 
-// Terms returns the distinct values of a document in ascending order. They are valid until the next call.
+// Terms returns the distinct values of a document in ascending order, unless the column is Ordered. They are valid until the next call.
 func (c *Column) Terms(doc uint64) ([][]byte, error) {
 	c.terms = c.terms[:0]
-	for i := range c.parts {
-		p := &c.parts[i]
-		if doc < p.first || doc >= p.end {
-			continue
+	p := c.partWith(doc)
+	if p == nil {
+		return c.terms, nil
+	}
+	c.places = p.Values(uint32(doc-p.first), c.places[:0])
+	for _, place := range c.places {
+		term, err := c.term(p, uint64(place)-1)
+		if err != nil {
+			return nil, err
 		}
-		c.places = p.Values(uint32(doc-p.first), c.places[:0])
-		for _, place := range c.places {
-			term, err := c.term(p, uint64(place)-1)
-			if err != nil {
-				return nil, err
-			}
-			c.terms = append(c.terms, term)
-		}
-		break
+		c.terms = append(c.terms, term)
 	}
 	return c.terms, nil
 }
@@ -78,14 +74,10 @@ func (c *Column) Many() bool {
 // Ordinal returns a number for the value of a document, or 0 if it has none. Documents with the same ordinal have the
 // same value; in different segments one value has different ordinals. single is false if the document has several values.
 func (c *Column) Ordinal(doc uint64) (ordinal uint64, single bool) {
-	if c.at == len(c.parts) || doc < c.parts[c.at].first || doc >= c.parts[c.at].end {
-		for c.at = 0; c.at < len(c.parts) && doc >= c.parts[c.at].end; c.at++ {
-		}
-		if c.at == len(c.parts) || doc < c.parts[c.at].first {
-			return 0, true
-		}
+	p := c.partWith(doc)
+	if p == nil {
+		return 0, true
 	}
-	p := &c.parts[c.at]
 	if p.Flags&HasMany == 0 {
 		ordinal = p.numbers.at(doc - p.first)
 	} else if c.places = p.Values(uint32(doc-p.first), c.places[:0]); len(c.places) == 1 {
@@ -97,6 +89,35 @@ func (c *Column) Ordinal(doc uint64) (ordinal uint64, single bool) {
 		return 0, ordinal == 0
 	}
 	return p.before + ordinal, true
+}
+
+// AppendOrdinals appends the ordinals of all values of a document.
+func (c *Column) AppendOrdinals(to []uint32, doc uint64) ([]uint32, error) {
+	p := c.partWith(doc)
+	if p == nil {
+		return to, nil
+	}
+	start := len(to)
+	to = p.Values(uint32(doc-p.first), to)
+	for i, place := range to[start:] {
+		if place == 0 || uint64(place) > p.Field.Terms {
+			return to[:start], ErrFormat
+		}
+		to[start+i] += uint32(p.before)
+	}
+	return to, nil
+}
+
+// partWith returns the part with a document, or nil.
+func (c *Column) partWith(doc uint64) *columnPart {
+	if c.at == len(c.parts) || doc < c.parts[c.at].first || doc >= c.parts[c.at].end {
+		for c.at = 0; c.at < len(c.parts) && doc >= c.parts[c.at].end; c.at++ {
+		}
+		if c.at == len(c.parts) || doc < c.parts[c.at].first {
+			return nil
+		}
+	}
+	return &c.parts[c.at]
 }
 
 // Walk visits the term of an ordinal above 0, and with block also the others of its block of the dictionary. Unlike
@@ -126,24 +147,6 @@ func (c *Column) Walk(ordinal uint64, block bool, visit func(ordinal uint64, ter
 		t.skip(1)
 	}
 	return ErrFormat
-}
-
-// Prefetch reads a little of the dictionary for each of some ordinals, which are above 0. Their cache misses then
-// overlap, instead of delaying each Walk in turn.
-func (c *Column) Prefetch(ordinals []uint32) {
-	const line, lines = 64, 4
-	sum := c.fetched
-	for _, ordinal := range ordinals {
-		p := c.partOf(uint64(ordinal))
-		if p.sparse != nil {
-			continue
-		}
-		at := int(binary.LittleEndian.Uint32(p.blocks[(uint64(ordinal)-p.before-1)/BlockTerms*blockEntry:]))
-		for end := min(at+lines*line, len(p.dictionary)); at < end; at += line {
-			sum += p.dictionary[at]
-		}
-	}
-	c.fetched = sum
 }
 
 // partOf returns the part with an ordinal above 0.
@@ -225,6 +228,22 @@ func (c *Column) Bytes() int64 {
 }
 
 const sliceBytes = 24
+
+// Term returns the term of an ordinal above 0, which is valid until the next call. Like Terms, it keeps the blocks of the dictionary that it
+// reads, but only until they take room bytes.
+func (c *Column) Term(ordinal uint32, room int64) (term []byte, err error) {
+	p := c.partOf(uint64(ordinal))
+	place := uint64(ordinal) - p.before - 1
+	if c.bytes < room || p.knows(place/BlockTerms) {
+		return c.term(p, place)
+	}
+	err = c.Walk(uint64(ordinal), false, func(_ uint64, found []byte) { term = found })
+	return term, err
+}
+
+func (p *columnPart) knows(block uint64) bool {
+	return p.known != nil && p.known[block/groupBlocks] != nil && p.known[block/groupBlocks][block%groupBlocks] != nil
+}
 
 // term returns the term at a position of the dictionary of a part.
 func (c *Column) term(p *columnPart, place uint64) ([]byte, error) {

@@ -3,6 +3,7 @@ package segment_test
 import (
 	"encoding/binary"
 	"errors"
+	"fmt"
 	"math"
 	"os"
 	"path/filepath"
@@ -20,9 +21,12 @@ func sampleSegment(t testing.TB, docs int) []byte {
 	for i := range values {
 		values[i] = map[string]any{"n": i % 300, "tag": []string{"x", "y"}[:i%3], "text": "disk full, disk gone", "said": "disk disk"}
 		values[i]["zone"], values[i]["region"] = []string{"a-disk", "b", "c"}[i%3], []string{"eu", "eu", "us"}[i%3]
+		if i%70 == 20 {
+			values[i]["text"] = fmt.Sprintf("disk 1 2 3 4 A%d 7 7 is gone\n at disk 7 of disk %d", i, i%3)
+		}
 	}
 	path := filepath.Join(t.TempDir(), "s")
-	if err := written(t, 0, values).Persist(path); err != nil {
+	if err := writtenEagerly(t, 0, values, true).Persist(path); err != nil {
 		t.Fatal(err)
 	}
 	whole, err := os.ReadFile(path)
@@ -100,6 +104,13 @@ func readCorrupt(t *testing.T, whole []byte, at uint32, bytes []byte) {
 		for doc := range s.Docs() {
 			_, _ = c.Terms(doc)
 		}
+	}
+	if p, err := s.Postings("text", []byte("7")); err == nil {
+		readAll(t, p)
+	}
+	texts := mapping.NewTexts(s, mapping.Field{Path: "text", Kind: mapping.Text}, 1000)
+	for doc := range min(s.Docs(), 21) {
+		_, _, _ = texts.Of(doc)
 	}
 	m := s.NewMarker(make([]uint64, s.Docs()/64+1))
 	for _, field := range []string{"n", "tag", "_value"} {

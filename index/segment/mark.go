@@ -36,7 +36,7 @@ func (m *Marker) Add(field string, term []byte) (found bool, err error) {
 				return false, err
 			}
 		}
-		for f := range p.sources(field) {
+		for f := range p.sourcesOfTerm(field, term) {
 			t, err := f.find(term)
 			if t != nil {
 				found, err = true, m.add(p, t)
@@ -136,16 +136,14 @@ func (m *Marker) add(p *part, t *Terms) error {
 		l := t.Documents()
 		return m.mark(p, &l)
 	}
-	s := m.scanOf(p, column)
-	err := s.addTerm(t)
-	s.repeats = nil
-	return err
+	return m.scanOf(p, column).addTerm(t)
 }
 
 // Finish sets the remaining marks, and returns the approximate number of documents so far.
 func (m *Marker) Finish() (docs uint64, err error) {
 	var block [BlockDocs]uint32
 	for _, s := range m.scans {
+		s.repeats = nil // marks need no frequencies
 		for n := 1; n > 0; {
 			n, err = s.Next(&block)
 			if err != nil {

@@ -19,10 +19,11 @@ import (
 
 // plainDoc is a document in the form that needs no decoding.
 type plainDoc struct {
-	id       int64
-	terms    map[string][]string // by field; those of a column are sorted and distinct
-	template bool                // the words of msg are stored as a template
-	deleted  bool
+	id        int64
+	terms     map[string][]string // by field; those of a column are sorted and distinct
+	template  bool                // the words of msg are stored as a template
+	variables int                 // how many of those, at the end, are variables instead
+	deleted   bool
 }
 
 var (
@@ -78,8 +79,11 @@ func (x *plainIndex) generate(n int) (docs []*plainDoc) {
 		}
 		words := slices.Repeat([]string{fmt.Sprint("w", message[i]%7)}, 1+message[i]/36<<(message[i]%4*2))
 		terms["msg"] = append(words, "all", fmt.Sprint("m", message[i]))
+		for range tags[i] * (form[i] / 2) {
+			terms["msg"] = append(terms["msg"], fmt.Sprint("w", x.IntN(9)))
+		}
 		terms[segment.ValueField] = append(slices.Clone(terms["msg"]), fmt.Sprint("w", pod[i]), fmt.Sprint("n", i))
-		docs = append(docs, &plainDoc{id: id, terms: terms, template: form[i] > 0})
+		docs = append(docs, &plainDoc{id: id, terms: terms, template: form[i] > 0, variables: tags[i] * (form[i] / 2)})
 	}
 	return docs
 }
@@ -133,12 +137,26 @@ func addDocs(b *writer.Batch, docs []*plainDoc) {
 			continue
 		}
 		msg.Lengthen(uint32(len(words)))
-		text, all := strings.Join(words, " "), column(segment.TemplatesOf("msg"), segment.HasValues)
-		all.AddString(text)
-		for i := 0; i < len(words) && !templates[text]; i++ {
-			column(segment.WordsOf("msg"), segment.InValue).AddToTemplate([]byte(words[i]), all.Intern([]byte(text)))
+		words, variables := words[:len(words)-d.variables], words[len(words)-d.variables:]
+		for i, word := range variables {
+			at, flags := min(i, segment.VariableColumns-1), segment.HasValues|segment.InValue
+			if at == segment.VariableColumns-1 {
+				flags |= segment.Ordered
+			}
+			column(segment.VariablesOf("msg", at), flags).AddString(word)
 		}
-		templates[text] = true
+		name, flags, partWords := "msg", segment.HasValues, len(words)
+		if d.variables > 0 {
+			partWords = 2
+		}
+		for part := range slices.Chunk(words, partWords) {
+			text, all := strings.Join(part, " "), column(segment.TemplatesOf(name), flags)
+			all.AddString(text)
+			for i := 0; i < len(part) && !templates[name+text]; i++ {
+				column(segment.WordsOf(name), segment.InValue).AddToTemplate([]byte(part[i]), all.Intern([]byte(text)))
+			}
+			templates[name+text], name, flags = true, segment.MoreOf("msg"), segment.Ordered
+		}
 	}
 }
 

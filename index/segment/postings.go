@@ -62,8 +62,8 @@ func (p *Postings) open(part *part, term []byte) error {
 		}
 		return nil
 	}
-	text := "" // of the previous reader
-	for f := range part.sources(p.Field) {
+	var previous *Field // of the last reader
+	for f := range part.sourcesOfTerm(p.Field, term) {
 		t, err := f.find(term)
 		if t == nil && err == nil {
 			continue
@@ -75,10 +75,10 @@ func (p *Postings) open(part *part, term []byte) error {
 		if err != nil {
 			return err
 		}
-		if text != "" && text != f.text() { // a document may have the word in both
+		if previous != nil && !previous.excludes(f) {
 			p.Exact, p.Repeats = false, true
 		}
-		readers, text = append(readers, r), f.text()
+		readers, previous = append(readers, r), f
 	}
 	if len(readers) > 1 {
 		p.Bytes += int64(len(readers)+1) * mixBytes
@@ -97,8 +97,8 @@ func (p *Postings) readerOf(t *Terms, deleted Bits) (reader, error) {
 		s := newScan(column)
 		err := s.addTerm(t)
 		p.Count += s.left
-		p.Bytes += int64(len(s.choice.set) + 8*cap(s.repeats))
-		p.Exact, p.Repeats = p.Exact && deleted == nil, p.Repeats || s.most > 1
+		p.Bytes += int64(len(s.choice.set) + 2*len(s.repeats))
+		p.Exact, p.Repeats = p.Exact && s.exact && deleted == nil, p.Repeats || s.most > 1 || column.isOrdered()
 		return s, err
 	}
 	l := t.Documents()

@@ -48,12 +48,10 @@ type scan struct {
 	left   uint64 // an upper bound for the remaining matches
 	exact  bool   // left is their number
 
-	repeats []repeat // of a word: the templates that have it several times, ascending
-	most    uint32   // the greatest frequency
-	freqs   []uint32 // of the block that Next read, if there are repeats
+	repeats []uint16 // of a word: by template, how many more times than once it has the word; nil if none has
+	most    uint32   // the greatest frequency; in an ordered column, that of the block
+	freqs   []uint32 // of the block that Next read; nil if all are 1
 }
-
-type repeat struct{ ordinal, freq uint32 }
 
 // newScan returns a scan without values.
 func newScan(column *Field) *scan { return &scan{field: column, at: column.docs, exact: true, most: 1} }
@@ -83,9 +81,14 @@ func (s *scan) addTerm(t *Terms) error {
 		}
 		for i, ordinal := range ordinals[:n] {
 			s.add(uint64(ordinal))
-			if freq := l.Freq(i); freq > 1 {
-				s.repeats, s.most = append(s.repeats, repeat{ordinal, freq}), max(s.most, freq)
+			freq := l.Freq(i)
+			if freq == 1 {
+				continue
 			}
+			if s.repeats == nil {
+				s.repeats = make([]uint16, s.field.Terms+1)
+			}
+			s.repeats[ordinal], s.most = uint16(freq-1), max(s.most, freq) // a template is too short for more
 		}
 	}
 	return nil
@@ -130,7 +133,7 @@ func (s *scan) Next(to *[BlockDocs]uint32) (n int, _ error) {
 		}
 	}
 	s.left -= min(s.left, uint64(n))
-	if s.repeats != nil {
+	if s.repeats != nil && !s.field.isOrdered() {
 		s.findFreqs(to[:n])
 	}
 	return n, nil
@@ -153,21 +156,32 @@ func (s *scan) keep(docs []uint32, first uint32) (n int) {
 
 // nextOfMany scans the values of the next documents.
 func (s *scan) nextOfMany(to *[BlockDocs]uint32) (n int) {
-	f, doc := s.field, s.at
+	f, first := s.field, s.at
 	s.at = min(f.docs, s.at+BlockDocs)
-	var places [BlockDocs]uint32
-	for at, end := f.starts.At(doc), min(f.starts.At(s.at), f.starts.At(f.docs)); at < end; {
+	var places, ends, freqs [BlockDocs]uint32
+	doc := uint64(0) // from first on
+	for at, end := f.starts.At(first), min(f.starts.At(s.at), f.starts.At(f.docs)); at < end; {
 		var found int
 		found, at = f.numbers.packed.find(&s.choice, at, end, &places)
+		if found > 0 && n == 0 {
+			f.starts.Read(first+1, ends[:s.at-first])
+		}
 		for _, place := range places[:found] {
-			for doc+1 < s.at && f.starts.At(doc+1) <= uint64(place) {
+			for first+doc+1 < s.at && ends[doc] <= place {
 				doc++
 			}
-			if n == 0 || to[n-1] != uint32(doc) {
-				to[n] = uint32(doc)
+			if n == 0 || to[n-1] != uint32(first+doc) {
+				to[n] = uint32(first + doc)
 				n++
 			}
+			freqs[n-1]++
+			if s.repeats != nil {
+				freqs[n-1] += s.repeatsIn(uint32(f.numbers.packed.At(uint64(place))))
+			}
 		}
+	}
+	if n > 0 && f.isOrdered() {
+		s.freqs, s.most = append(s.freqs[:0], freqs[:n]...), slices.Max(freqs[:n])
 	}
 	return n
 }
@@ -176,16 +190,17 @@ func (s *scan) findFreqs(docs []uint32) {
 	s.freqs = slices.Grow(s.freqs[:0], BlockDocs)[:len(docs)]
 	s.field.numbers.gather(docs, 0, s.freqs)
 	for i, ordinal := range s.freqs {
-		s.freqs[i] = 1
-		if at, ok := slices.BinarySearchFunc(s.repeats, ordinal, func(r repeat, o uint32) int { return cmp.Compare(r.ordinal, o) }); ok {
-			s.freqs[i] = s.repeats[at].freq
-		}
+		s.freqs[i] = 1 + s.repeatsIn(ordinal)
 	}
+}
+
+func (s *scan) repeatsIn(ordinal uint32) uint32 {
+	return uint32(s.repeats[min(int(ordinal), len(s.repeats)-1)])
 }
 
 // Freq is like List.Freq.
 func (s *scan) Freq(at int) uint32 {
-	if s.repeats == nil {
+	if s.freqs == nil {
 		return 1
 	}
 	return s.freqs[at]
@@ -208,7 +223,7 @@ func (s *scan) Skip(target uint32) error {
 func (s *scan) bound() Bound { return Bound{Freq: s.most, Length: 1} }
 
 func (s *scan) skipWhile(unwanted func(Bound) bool) (docs uint64, ended bool, _ error) {
-	if s.exact && unwanted(s.bound()) {
+	if s.exact && !s.field.isOrdered() && unwanted(s.bound()) {
 		docs, s.left = s.left, 0
 	}
 	return docs, s.left == 0, nil

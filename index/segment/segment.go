@@ -11,7 +11,7 @@ import (
 
 const (
 	// Version is the format version, in the footer of a segment, in Bleve, and in a chunk's manifest.
-	Version = 4
+	Version = 5
 	// MaxDocs is how many documents a segment may have.
 	MaxDocs = 1<<31 - 1
 	// BlockTerms is how many terms a block of a dictionary has.
@@ -33,7 +33,7 @@ const (
 	HasLengths                   // it has each document's length in terms, because it is a text field
 	HasValues                    // it has a column of values by document, instead of posting lists
 	HasMany                      // some document has several values
-	HasPlaces                    // it has term positions
+	HasPlaces                    // it has term positions, or is a column with each document's values in order, and with repeats
 	InValue                      // its terms are also words of ValueField
 	Prefixed                     // in the directory only: it is another field with a prefix before each term
 	HexLetters                   // in the directory only: no term has a letter after f, except in its first byte
@@ -64,8 +64,9 @@ type Segment struct {
 	ids    Packed
 	tail   int      // where the ids begin, which the directory and the footer follow
 	fields []*Field // by name
-	shared []*Field // those with InValue
 	plain  Field    // an empty field
+
+	sourcesOf map[string][]*Field // see sources
 
 	loading *loading // set only in one search's view of a Sparse
 }
@@ -148,7 +149,9 @@ func openDirectory(data []byte) (*Segment, error) {
 	if in.bad {
 		return nil, ErrFormat
 	}
+	s.sourcesOf = make(map[string][]*Field, len(s.fields))
 	for _, f := range s.fields {
+		s.addSource(f)
 		if !s.link(f) {
 			return nil, ErrFormat
 		}
@@ -158,12 +161,9 @@ func openDirectory(data []byte) (*Segment, error) {
 
 // link finds the other fields that f refers to, and reports whether they are valid.
 func (s *Segment) link(f *Field) (ok bool) {
-	if f.Flags&InValue != 0 {
-		s.shared = append(s.shared, f)
-	}
 	if text, is := TextOfWords(f.Name); is {
 		f.templates = s.Field(TemplatesOf(text))
-		if !f.templates.isSingle() || f.Flags&HasValues != 0 {
+		if !f.templates.isSingle() && !f.templates.isOrdered() || f.Flags&HasValues != 0 {
 			return false
 		}
 		f.listed = f.templates.Terms + 1
@@ -176,7 +176,12 @@ func (s *Segment) link(f *Field) (ok bool) {
 }
 
 // isSingle reports whether f exists, and is a column with at most one value for each document.
-func (f *Field) isSingle() bool { return f != nil && f.Flags&^HexTerms == HasValues }
+func (f *Field) isSingle() bool { return f != nil && f.Flags&^(HexTerms|InValue) == HasValues }
+
+// Ordered are the flags of a column that keeps each document's values in order, and with repeats.
+const Ordered = HasValues | HasMany | HasPlaces
+
+func (f *Field) isOrdered() bool { return f != nil && f.Flags&Ordered == Ordered }
 
 // resolvePrefixed gives each Prefixed field the bytes and the flags of its source.
 func (s *Segment) resolvePrefixed() error {
@@ -209,7 +214,8 @@ func (s *Segment) readField(in *source) (*Field, error) {
 	f.Flags &^= HexLetters
 	f.Terms = in.number()
 	at := in.number()
-	if in.bad || f.Flags >= Prefixed || f.Flags&(HasValues|HasMany) == HasMany || at > uint64(len(s.data)) || f.Terms > uint64(len(s.data)) {
+	conflicts := f.Flags&(HasValues|HasMany) == HasMany || f.Flags&(HasValues|HasLengths) == HasValues|HasLengths
+	if in.bad || f.Flags >= Prefixed || conflicts || at > uint64(len(s.data)) || f.Terms > uint64(len(s.data)) {
 		return nil, ErrFormat
 	}
 	rest := source{data: s.data[at:]}

@@ -16,11 +16,17 @@ import (
 // written indexes some values.
 func written(t rapid.TB, first int, values []map[string]any) *segment.Memory {
 	t.Helper()
+	return writtenEagerly(t, first, values, false)
+}
+
+func writtenEagerly(t rapid.TB, first int, values []map[string]any, eager bool) *segment.Memory {
+	t.Helper()
 	config, err := mapping.ParseConfig(map[string]string{mapping.KeyFields: "tag:keyword,n:long,text:text,said:text(positions=true),_value:text,*"})
 	if err != nil {
 		t.Fatal(err)
 	}
 	builder := mapping.NewMapping(config).NewBuilder()
+	builder.Eager = eager
 	return indextest.Segment(t, func(batch *writer.Batch) {
 		for i, value := range values {
 			raw, err := json.Marshal(value)

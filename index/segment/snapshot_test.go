@@ -181,7 +181,6 @@ func TestColumnsAgreeWithDocuments(t *testing.T) {
 				}
 				ordinals := make([]uint32, len(docs))
 				c.OrdinalsOf(docs, ordinals)
-				c.Prefetch(slices.DeleteFunc(slices.Clone(ordinals), func(o uint32) bool { return o == 0 || o == segment.NoOrdinal }))
 				least, greatest, known := c.OrdinalBounds(docs)
 				if known && (slices.Min(ordinals) < least || slices.Max(ordinals) > greatest) {
 					t.Fatalf("%s: %v are not within %d and %d", field, ordinals, least, greatest)

@@ -1,8 +1,10 @@
 package backup
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -26,7 +28,7 @@ func TestStoreOfThePreviousRelease(t *testing.T) {
 		return s
 	}
 	const each = 4000
-	written := 0
+	written, upgraded := 0, false
 	extend := func(s *site) {
 		client := s.client(kgo.ProducerBatchMaxBytes(8000))
 		s.produce(client, "logs", written, written+each)
@@ -34,7 +36,16 @@ func TestStoreOfThePreviousRelease(t *testing.T) {
 		written += each
 		s.awaitTiered(client, "logs", int64(written))
 		s.expectLines("logs", written)
-		s.awaitCount(1, "logs", written)
+		if binary == previous || upgraded {
+			s.awaitCount(1, "logs", written)
+		} else { // the stored index chunks have another layout, and the previous release still needs them
+			s.eventually(func() error {
+				if _, err := s.search(1, "logs", `{}`); !strings.Contains(fmt.Sprint(err), "chronik cluster upgrade") {
+					return fmt.Errorf("the search does not say what it lacks: %v", err)
+				}
+				return nil
+			})
+		}
 		s.run("chronik backup now", "chronik backup verify")
 	}
 	restore := func(release string) {
@@ -67,6 +78,7 @@ func TestStoreOfThePreviousRelease(t *testing.T) {
 	s.run("chronik cluster upgrade", "chronik backup restore logs --as copy --point="+oldPoint, "chronik status --check")
 	s.expectLines("copy", each)
 	s.awaitCount(1, "logs", written)
+	upgraded = true
 	extend(s) // with compressed objects
 	testutil.Must(t, s.Stop(s.bounded()))
 	restore(current)

@@ -84,12 +84,15 @@ func logStatements(rng *rand.Rand) (statements []func(line int) string) {
 		}
 		return strings.Join(some, " ")
 	}
+	frames := []string{words(4), words(3) + " 7", words(5), words(3), words(4)}
 	variables := []func(line int) string{
 		func(int) string { return "" },
 		func(line int) string { return fmt.Sprint(" ", line) },
 		func(line int) string { return fmt.Sprint(" ", line, " ms") },
 		func(int) string { return fmt.Sprint(" ", rng.IntN(4)) },
 		func(int) string { return fmt.Sprintf(" b%011x", rng.Uint64()>>20) },
+		func(line int) string { return fmt.Sprintf(" %d %d W%d 7 %[2]d 7", line/100, rng.IntN(9), line%3) },
+		func(line int) string { return fmt.Sprintf(` "%s %d" "%s"`, frames[line%5], line%7, frames[line%3]) },
 	}
 	for range 14 {
 		before, variable, after := words(2+rng.IntN(4)), pick(rng, variables...), pick(rng, "", " "+words(1+rng.IntN(3)))
@@ -99,5 +102,12 @@ func logStatements(rng *rand.Rand) (statements []func(line int) string) {
 	return append(statements,
 		func(int) string { return words(2 + rng.IntN(10)) }, // prose
 		func(line int) string { return fmt.Sprint("Failure in worker ", line%50, stack) },
+		func(line int) string {
+			trace := "Failure of an order"
+			for range 1 + rng.IntN(12) {
+				trace += fmt.Sprint("\n\tat ", pick(rng, frames...), " ", rng.IntN(30))
+			}
+			return trace
+		},
 	)
 }

@@ -166,7 +166,11 @@ func (r *Record) readLeaves(path string, value any) {
 			r.readLeaves(path, inner)
 		}
 	case string:
-		r.at("_value").addText(value)
+		if path == "@timestamp" { // which the generators write in ISO 8601
+			r.at("_value").addText(value[:min(len(value), len(time.DateOnly))])
+		} else {
+			r.at("_value").addText(value)
+		}
 		for _, word := range Words(value) {
 			if path != "" && mapping.IsID([]byte(word)) {
 				r.at("_value").ids++

@@ -35,6 +35,7 @@ type Note struct {
 	Template       uint32 // its number; 0 if it has no words, so that documents need not name it
 	Value          uint32 // the number of a term in another Column
 	Length, Shared uint32 // its words, and how many of them count in segment.ValueField
+	Plain          bool   // it is plain ASCII text
 }
 
 // Name returns the name of the field.

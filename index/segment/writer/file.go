@@ -148,15 +148,23 @@ func (f *file) addNumbers(name string, d *dictionary, numbers []uint32) (key str
 func (f *file) survey(d *dictionary, v *values) {
 	counts, zones := zeros(f.counts, d.terms+1), zeros(f.zones, d.terms+1)
 	f.counts, f.zones = counts, zones
-	docs, start := len(v.numbers), func(doc int) int { return doc }
-	if d.flags&segment.HasMany != 0 {
-		docs, start = len(v.starts)-1, func(doc int) int { return int(v.starts[doc]) }
-	}
-	for zone := (docs - 1) / segment.ZoneDocs; zone >= 0; zone-- {
-		for _, ordinal := range v.numbers[start(zone*segment.ZoneDocs):start(min(docs, (zone+1)*segment.ZoneDocs))] {
+	if d.flags&segment.HasMany == 0 {
+		for doc, ordinal := range slices.Backward(v.numbers) {
 			counts[ordinal]++
-			zones[ordinal] = uint32(zone)
+			zones[ordinal] = uint32(doc / segment.ZoneDocs)
 		}
+		return
+	}
+	for doc := uint32(len(v.starts) - 1); doc > 0; doc-- {
+		for _, ordinal := range v.numbers[v.starts[doc-1]:v.starts[doc]] {
+			if zones[ordinal] != doc { // for now, one more than the document that was counted last
+				counts[ordinal]++
+				zones[ordinal] = doc
+			}
+		}
+	}
+	for ordinal, doc := range zones {
+		zones[ordinal] = (max(doc, 1) - 1) / segment.ZoneDocs
 	}
 }
 

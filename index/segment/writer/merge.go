@@ -227,7 +227,7 @@ func (m *merger) open(flags segment.Flags) error {
 		if p.field == nil {
 			continue
 		}
-		if (p.field.Flags^flags)&^(segment.HexTerms|segment.HasMany) != 0 || flags&segment.HasValues != 0 && flags&segment.HasLengths != 0 {
+		if (p.field.Flags^flags)&^(segment.HexTerms|segment.HasMany) != 0 {
 			return segment.ErrFormat
 		}
 		size += p.field.DictionaryBytes()

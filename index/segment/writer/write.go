@@ -145,7 +145,7 @@ func (b *builder) writeColumn(c *Column, docs int) {
 		b.dictionary.add(c.textOf(&c.terms[t.id]), nil)
 		c.ordinals[t.id] = uint32(place) + 1
 	}
-	if c.hasMany() {
+	if c.flags&segment.HasMany != 0 || c.hasMany() {
 		b.dictionary.flags |= segment.HasMany
 		c.collectMany(&b.values, docs)
 	} else {
@@ -167,7 +167,7 @@ func (c *Column) hasMany() bool {
 	return false
 }
 
-// collectMany gathers the distinct values of each document.
+// collectMany gathers the values of each document: all of an Ordered column, and else the distinct ones.
 func (c *Column) collectMany(v *values, docs int) {
 	v.starts, v.numbers = v.starts[:0], v.numbers[:0]
 	entries := c.entries
@@ -176,8 +176,11 @@ func (c *Column) collectMany(v *values, docs int) {
 		for ; len(entries) > 0 && entries[0].doc == doc; entries = entries[1:] {
 			v.numbers = append(v.numbers, c.ordinals[entries[0].term-1])
 		}
-		slices.Sort(v.numbers[start:])
-		v.starts, v.numbers = append(v.starts, uint32(start)), v.numbers[:start+len(slices.Compact(v.numbers[start:]))]
+		v.starts = append(v.starts, uint32(start))
+		if c.flags&segment.HasPlaces == 0 {
+			slices.Sort(v.numbers[start:])
+			v.numbers = v.numbers[:start+len(slices.Compact(v.numbers[start:]))]
+		}
 	}
 	v.starts = append(v.starts, uint32(len(v.numbers)))
 }

@@ -122,7 +122,7 @@ func New(life context.Context, o Options) (*Node, error) {
 		Dir: o.Dir, Settings: func() indexer.Settings { return n.settings.now().indexing },
 		Now: o.Now, Logger: o.Logger, Registerer: o.Registerer, Waiting: waits.p99, Quota: o.Indexing,
 		Budget: o.Budget, MaxUnsealed: o.MaxOpen / 2, Schemas: o.Schemas, Tier: o.Tier,
-		Upgraded: func() bool { return o.Meta.Image().FeatureLevel() >= raftmeta.SafeDefaultsLevel }, // it brought the current layout
+		Upgraded: func() bool { return o.Meta.Image().FeatureLevel() >= raftmeta.ResilienceLevel }, // it brought the current layout
 	})
 	if err != nil {
 		return nil, err

@@ -78,8 +78,7 @@ func Content(t T, segments []*segment.Segment, deleted []*roaring.Bitmap) (lines
 	s, fields := Snapshot(t, segments, deleted), map[string]segment.Flags{}
 	for _, one := range segments {
 		for _, f := range one.Fields() {
-			_, isWords := segment.TextOfWords(f.Name)
-			if !isWords && !segment.IsTemplates(f.Name) { // the text field has their words
+			if segment.TextOf(f.Name) == f.Name && !segment.IsTemplates(f.Name) { // the text field has the words of the others
 				fields[f.Name] |= f.Flags
 			}
 		}
