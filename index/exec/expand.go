@@ -14,30 +14,6 @@ import (
 // errTooMany stops an expansion.
 var errTooMany = errors.New("too many terms")
 
-// expand returns the sorted terms of spans without their prefixes, or errTooMany if there are more than MaxExpansions.
-func (o *opener) expand(spans []termSpan) ([]string, error) {
-	found, seen := map[string]bool{}, 0
-	for _, s := range spans {
-		err := o.snapshot.EachTerm(s.field, []byte(s.Lo), []byte(s.End), func(term []byte, _ uint64) error {
-			seen++
-			if seen%checkEvery == 0 && o.ctx.Err() != nil {
-				return o.ctx.Err()
-			}
-			if s.accept == nil || s.accept(term) {
-				found[string(term[len(s.prefix):])] = true
-			}
-			if len(found) > o.limits.MaxExpansions {
-				return errTooMany
-			}
-			return nil
-		})
-		if err != nil {
-			return nil, err
-		}
-	}
-	return slices.Sorted(maps.Keys(found)), nil
-}
-
 func (o *opener) tooMany(err error, f mapping.Field, what string) error {
 	if err == errTooMany {
 		return dsl.Errorf(dsl.TooManyClauses, "%s on field [%s] matches more than %d terms of one index chunk [search.max.expansions]", what, f.Path, o.limits.MaxExpansions)
@@ -45,12 +21,26 @@ func (o *opener) tooMany(err error, f mapping.Field, what string) error {
 	return err
 }
 
-// matching returns the terms that match a pattern, or errTooMany.
+// matching returns the sorted terms of a field with positions that match a pattern, or errTooMany if there are more than MaxExpansions.
 func (o *opener) matching(f mapping.Field, p pattern.Pattern) ([]string, error) {
 	if err := o.checkDictionary(f, p); err != nil {
 		return nil, err
 	}
-	return o.expand(o.termSpans(f, pattern.Candidates(p), pattern.Matcher(p)))
+	found, terms := map[string]bool{}, o.selection(termSpan{Interval: pattern.Candidates(p), accept: pattern.Matcher(p)})
+	err := o.snapshot.EachTerm(f.IndexName(), terms.Lo, terms.End, func(term []byte, _ uint64) error {
+		wanted, err := terms.Accept(term)
+		if wanted {
+			found[string(term)] = true
+		}
+		if len(found) > o.limits.MaxExpansions {
+			return errTooMany
+		}
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	return slices.Sorted(maps.Keys(found)), nil
 }
 
 func (o *opener) checkDictionary(f mapping.Field, p pattern.Pattern) error {
@@ -80,8 +70,13 @@ func (o *opener) anyMatching(f mapping.Field, p pattern.Pattern) (cursor, error)
 // termsIn opens the documents with a term in an interval that passes accept, which may be nil. They score 1.
 // Every term that passes contains text.
 func (o *opener) termsIn(f mapping.Field, i mapping.Interval, accept func(term []byte) bool, text segment.Contained) (cursor, error) {
+	own := termSpan{field: f.IndexName(), Interval: i, accept: accept, text: text}
+	ids, err := o.idSpans(f, own)
+	if err != nil {
+		return nil, err
+	}
 	var spans []termSpan
-	for _, s := range o.termSpans(f, i, accept) {
+	for _, s := range append(ids, own) {
 		terms, err := o.snapshot.CountTerms(s.field, []byte(s.Lo), []byte(s.End))
 		if err != nil {
 			return nil, err
@@ -95,14 +90,14 @@ func (o *opener) termsIn(f mapping.Field, i mapping.Interval, accept func(term [
 	}
 	return o.marked(func(m *segment.Marker) (err error) {
 		for i := 0; i < len(spans) && err == nil; i++ {
-			err = m.AddAll(spans[i].field, o.selection(spans[i], text))
+			err = m.AddAll(spans[i].field, o.selection(spans[i]))
 		}
 		return err
 	})
 }
 
-// selection returns the terms of a span, all of which contain text. Walking them ends with the search.
-func (o *opener) selection(s termSpan, text segment.Contained) segment.Selection {
+// selection returns the terms of a span. Walking them ends with the search.
+func (o *opener) selection(s termSpan) segment.Selection {
 	seen := 0
 	accept := func(term []byte) (bool, error) {
 		seen++
@@ -111,7 +106,7 @@ func (o *opener) selection(s termSpan, text segment.Contained) segment.Selection
 		}
 		return s.accept == nil || s.accept(term), nil
 	}
-	return segment.Selection{Lo: []byte(s.Lo), End: []byte(s.End), Accept: accept, Text: text, Separators: s.separators}
+	return segment.Selection{Lo: []byte(s.Lo), End: []byte(s.End), Accept: accept, Text: s.text, Separators: s.separators}
 }
 
 // pattern opens the documents with a matching term. Each scores as its best term.

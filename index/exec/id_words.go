@@ -2,34 +2,92 @@ package exec
 
 import (
 	"cmp"
+	"strconv"
+	"strings"
 
 	"github.com/chronik-stream/chronik/index/mapping"
 	"github.com/chronik-stream/chronik/index/segment"
 )
 
-// A chunk indexes a string that is one id only as a whole, so a search for words also looks for ids in the
+// A chunk indexes a value that is one id only as a whole, so a search for words also looks for ids in the
 // fields that mapping.Mapping.IDSources lists. An id scores like a keyword, whichever of them has it.
 
 // isSharedID reports whether a term of f may be indexed under other fields.
 func (o *opener) isSharedID(f mapping.Field, term string) bool {
-	return f.Kind == mapping.Text && mapping.IsID([]byte(term)) && o.made.SharesIDs(f)
+	return f.Kind == mapping.Text && (mapping.IsID([]byte(term)) || isNumberIn(f, term)) && o.made.SharesIDs(f)
+}
+
+// isNumberIn reports whether a word of f may be a JSON number. The words of a path are only those of its strings.
+func isNumberIn(f mapping.Field, word string) bool {
+	return f.Path == mapping.ValueField && mapping.IsNumberID([]byte(word))
 }
 
 // homesOf returns the fields of the index and their terms that together have the documents of a term of f.
-func (o *opener) homesOf(f mapping.Field, term string) []fieldTerm {
-	homes := []fieldTerm{{f.IndexName(), term}}
-	if o.isSharedID(f, term) {
-		for _, name := range o.made.IDSources(f) {
-			homes = append(homes, fieldTerm{name, mapping.IDPrefix + term})
+func (o *opener) homesOf(f mapping.Field, term string) (homes []fieldTerm, _ error) {
+	homes = []fieldTerm{{f.IndexName(), term}}
+	if !o.isSharedID(f, term) {
+		return homes, nil
+	}
+	for _, name := range o.made.IDSources(f) {
+		if isNumberIn(f, term) {
+			number, _ := mapping.ScalarTerm(term)
+			homes = append(homes, fieldTerm{name, number})
+		}
+		if !mapping.IsID([]byte(term)) {
+			continue
+		}
+		spellings, _, err := o.spellingsOf(name, term)
+		if err != nil {
+			return nil, err
+		}
+		for _, spelling := range spellings {
+			homes = append(homes, fieldTerm{name, spelling})
 		}
 	}
-	return homes
+	return homes, nil
+}
+
+// spellingsOf returns the ways in which the ids of a field may begin with a text in lower case, as the starts of terms. capitals
+// reports whether the field has any id with capitals.
+func (o *opener) spellingsOf(field, text string) (starts []string, capitals bool, _ error) {
+	fields, err := o.snapshot.CountTerms(mapping.CapitalIDsField, []byte(field), []byte(field+"\x00"))
+	if err != nil || fields == 0 {
+		return []string{mapping.IDPrefix + text}, false, err
+	}
+	starts = []string{mapping.IDPrefix}
+	for i := 0; i < len(text) && len(starts) > 0; i++ {
+		var longer []string
+		for _, start := range starts {
+			for _, c := range casesOf(text[i]) {
+				terms, err := o.snapshot.CountTerms(field, []byte(start+c), []byte(start+c+"\xff"))
+				if err := cmp.Or(err, o.ctx.Err()); err != nil {
+					return nil, true, err
+				}
+				if terms > 0 {
+					longer = append(longer, start+c)
+				}
+			}
+		}
+		starts = longer
+	}
+	return starts, true, nil
+}
+
+func casesOf(c byte) []string {
+	if 'a' <= c && c <= 'z' {
+		return []string{string(c), string(c - 'a' + 'A')}
+	}
+	return []string{string([]byte{c})}
 }
 
 // sharedID opens the documents with an id. weigh may be nil.
 func (o *opener) sharedID(n termNode, weigh *bm25) (cursor, error) {
+	homes, err := o.homesOf(n.field, n.term)
+	if err != nil {
+		return nil, err
+	}
 	var cursors []cursor
-	for _, home := range o.homesOf(n.field, n.term) {
+	for _, home := range homes {
 		postings, err := o.snapshot.Postings(home.field, []byte(home.term))
 		if err != nil {
 			return nil, err
@@ -54,6 +112,27 @@ func (o *opener) sharedID(n termNode, weigh *bm25) (cursor, error) {
 	return scored{o.newSomeOf(cursors, 1), weigh.score(1, 0)}, nil
 }
 
+// docsWith counts the documents that have a term. One may have an id in several fields.
+func (o *opener) docsWith(n termNode) (docs uint64, _ error) {
+	if !o.isSharedID(n.field, n.term) {
+		return o.snapshot.Count(n.field.IndexName(), []byte(n.term))
+	}
+	all, err := o.sharedID(n, nil)
+	if err != nil {
+		return 0, err
+	}
+	if term, is := documentsOf(all).(*termCursor); is && term.postings.Exact {
+		return term.postings.Count, nil
+	}
+	buffer := o.newBlock()
+	for from := uint64(0); from != end && err == nil; {
+		var block []uint32
+		block, from, err = all.fill(from, buffer)
+		docs += uint64(len(block))
+	}
+	return docs, err
+}
+
 // anyTermIn opens the documents that have any of the terms of a field, which score 1.
 func (o *opener) anyTermIn(f mapping.Field, terms []string) (cursor, error) {
 	if len(terms) == 0 {
@@ -67,17 +146,16 @@ func (o *opener) anyTermIn(f mapping.Field, terms []string) (cursor, error) {
 	return o.marked(func(m *segment.Marker) error {
 		for _, term := range terms {
 			read := !sparse && !o.isSharedID(f, term)
-			for _, home := range o.homesOf(f, term) {
-				found, err := m.Add(home.field, []byte(home.term))
-				if err := cmp.Or(err, o.ctx.Err()); err != nil {
-					return err
-				}
+			homes, err := o.homesOf(f, term)
+			for i := 0; i < len(homes) && err == nil; i++ {
+				var found bool
+				found, err = m.Add(homes[i].field, []byte(homes[i].term))
 				read = read || found
 			}
-			if !read {
-				continue
+			if err == nil && read {
+				err = o.leaf()
 			}
-			if err := o.leaf(); err != nil {
+			if err := cmp.Or(err, o.ctx.Err()); err != nil {
 				return err
 			}
 		}
@@ -90,27 +168,77 @@ type termSpan struct {
 	field string
 	mapping.Interval
 	accept func(term []byte) bool
-	prefix string // is not part of the word
 
-	separators string // no term that passes has one of these bytes
+	text       segment.Contained // is in every term that passes
+	separators string            // no term that passes has one of these bytes
 }
 
 // notInIDs are common in the strings among which ids are looked for.
 const notInIDs = " /-:"
 
-// termSpans returns the spans that hold the terms of f which lie in an interval and pass accept. The first span is f's
-// own.
-func (o *opener) termSpans(f mapping.Field, i mapping.Interval, accept func(term []byte) bool) []termSpan {
-	all := []termSpan{{field: f.IndexName(), Interval: i, accept: accept}}
-	for _, name := range o.made.IDSources(f) {
-		within := mapping.Interval{Lo: mapping.IDPrefix + i.Lo, End: mapping.IDPrefix + i.End}
-		if i.End == "" {
-			within.End += "\xff"
-		}
-		all = append(all, termSpan{name, within, func(term []byte) bool {
-			word := term[len(mapping.IDPrefix):] // every term in the interval has the prefix
-			return (accept == nil || accept(word)) && mapping.IsID(word)
-		}, mapping.IDPrefix, notInIDs})
+// idSpans returns the spans of other fields that hold the words of f which own describes.
+func (o *opener) idSpans(f mapping.Field, own termSpan) (spans []termSpan, _ error) {
+	wanted := func(word []byte) bool { return own.Contains(word) && (own.accept == nil || own.accept(word)) }
+	start := own.Lo // of all those words
+	for !strings.HasPrefix(own.End, start) {
+		start = start[:len(start)-1]
 	}
-	return all
+	var lowered []byte
+	for _, name := range o.made.IDSources(f) {
+		starts, capitals, err := o.spellingsOf(name, start)
+		if err != nil {
+			return nil, err
+		}
+		s := termSpan{field: name, text: own.text, separators: notInIDs, accept: func(term []byte) bool {
+			word := term[len(mapping.IDPrefix):] // every term in the interval has the prefix
+			if capitals {
+				lowered = mapping.AppendLower(lowered[:0], word)
+				word = lowered
+			}
+			return wanted(word) && mapping.IsID(word)
+		}}
+		if capitals {
+			s.text = segment.Contained{}
+		}
+		for _, spelling := range starts {
+			s.Interval = mapping.Interval{Lo: spelling, End: spelling + "\xff"}
+			spans = append(spans, s)
+		}
+		if f.Path == mapping.ValueField && countOthers([]byte(start)) == 0 && countOthers(own.text.Bytes) <= own.text.Lacking {
+			spans = append(spans, numberSpans(name, start, wanted)...)
+		}
+	}
+	return spans, nil
+}
+
+// countOthers returns how many bytes of a text are not digits.
+func countOthers(text []byte) (n int) {
+	for _, c := range text {
+		if c < '0' || c > '9' {
+			n++
+		}
+	}
+	return n
+}
+
+// numberSpans returns the numbers of a field that are ids, and wanted words with a start. Those of each length are adjacent.
+func numberSpans(field, start string, wanted func(word []byte) bool) (spans []termSpan) {
+	var word []byte
+	accept := func(term []byte) bool {
+		n, whole := mapping.WholeOf(term)
+		word = strconv.AppendInt(word[:0], n, 10)
+		return whole && mapping.IsNumberID(word) && wanted(word)
+	}
+	add := func(least, greatest string) {
+		numbers, _, _ := mapping.NumberRanges(&mapping.Bound{Text: least}, &mapping.Bound{Text: greatest}) // both are numbers
+		spans = append(spans, termSpan{field: field, Interval: numbers, accept: accept})
+	}
+	if start == "" {
+		add("1"+strings.Repeat("0", mapping.MinNumberID-1), strings.Repeat("9", mapping.MaxNumberID))
+		return spans
+	}
+	for more := max(mapping.MinNumberID-len(start), 0); len(start)+more <= mapping.MaxNumberID; more++ {
+		add(start+strings.Repeat("0", more), start+strings.Repeat("9", more))
+	}
+	return spans
 }

@@ -141,14 +141,11 @@ func (o *opener) statistics(n node, fields map[string]mapping.FieldCount) (*Stat
 		if _, known := s.terms[key]; known {
 			continue
 		}
-		for _, home := range o.homesOf(t.field, t.term) {
-			docs, err := o.snapshot.Count(home.field, []byte(home.term))
-			err = cmp.Or(err, o.ctx.Err())
-			if err != nil {
-				return nil, err
-			}
-			s.terms[key] += docs
+		docs, err := o.docsWith(t)
+		if err := cmp.Or(err, o.ctx.Err()); err != nil {
+			return nil, err
 		}
+		s.terms[key] = docs
 	}
 	return s, nil
 }

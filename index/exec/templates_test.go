@@ -69,3 +69,51 @@ func TestTemplatesChangeNoResult(t *testing.T) {
 		}
 	}
 }
+
+// The index has some values only whole, or only as templates and variables. Their words find what they find in the records.
+func TestWordsOfIDsAndMessagesAgreeWithRecords(t *testing.T) {
+	eachSeed(t, 6, func(t *testing.T, rng *rand.Rand) {
+		spell := func(alphabet string, n int) string {
+			text := make([]byte, n)
+			for i := range text {
+				text[i] = alphabet[rng.IntN(len(alphabet))]
+			}
+			return string(text)
+		}
+		var values, words []string
+		word := func() string {
+			next := pick(rng, spell("12", 3+rng.IntN(5)), spell("19", 17+rng.IntN(3)), spell("aAb1", 7+rng.IntN(3)), spell("abC", 4), "0"+spell("12", 5))
+			words = append(words, next)
+			return next
+		}
+		for range 40 + rng.IntN(4) {
+			number := "2" + spell("120", 2+rng.IntN(4)) + pick(rng, "1", "1", "1", "1.0", "1.5", "1e1")
+			number = pick(rng, "", "", "", "-") + pick(rng, number, number, spell("19", 17+rng.IntN(3)))
+			message := fmt.Sprintf("job %s-%s-%s took %s ms in all\n\tat step \"%s of the job\"", word(), word(), word(), word(), word())
+			words = append(words, strings.TrimPrefix(number, "-"))
+			values = append(values, fmt.Sprintf(`{"id":%q,"n":%s,"list":[%q,%[2]s],"msg":%[4]q}`, word(), number, word(), message))
+		}
+		plain, plainChunks := layouts[4].open(t, values)
+		m, chunks := pick(rng, layouts[0], layouts[2], layouts[6]).open(t, values)
+		for range 150 {
+			at := rng.IntN(len(words) - 1)
+			w, cut := pick(rng, strings.ToLower, strings.ToUpper)(words[at]), 1+rng.IntN(3)
+			query := pick(rng, "", "", "id:", "list:", "msg:") + pick(rng,
+				w, w[:len(w)-cut]+"*", "*"+w[cut:], "*"+w[1:len(w)-1]+"*", w[:1]+"?"+w[2:], w+"~1", "/"+w[:cut]+".*/", "("+w+" OR "+words[at+1]+")",
+				`"`+w+" "+words[at+1]+`"`, `"took `+w+`"`, `"all at step `+w+`"`, w+"-"+words[at+1][:cut]+"*")
+			if got, want := outcomeOf(t, query, m, chunks), outcomeOf(t, query, plain, plainChunks); got != want {
+				t.Fatalf("%s finds %s, and the records have %s", query, got, want)
+			}
+		}
+	})
+}
+
+// A parsed line has its words in its template, and its keywords have them again.
+func TestAWordOfALineAndOfItsKeywordCountsOnce(t *testing.T) {
+	m := mappingOf(t, map[string]string{mapping.KeyFields: "user:keyword,_value:text", mapping.KeyParse: "_value:logfmt"})
+	records := []mapping.Record{{Value: []byte("action=login result=ok user=ann")}}
+	c := buildChunk(t, m, Info{Topic: "t", End: 1}, [][]mapping.Record{records}, true).open(t, nil, false)
+	if _, found := search(t, parse(t, `{"size":0,"query":{"match":{"_value":"ann"}}}`), m, c); found.Total != 1 {
+		t.Errorf("one record counts %d times", found.Total)
+	}
+}

@@ -117,7 +117,12 @@ func (b *Builder) assemble(offset int64) *document.Document {
 				term = PlainValue
 			}
 			of(p.Field).terms, all[v.plan] = append(of(p.Field).terms, term), append(all[v.plan], term)
-			if kind == Keyword && IsID(text) {
+			isID, capitals := isIDInAnyCase(text)
+			if kind == Keyword && capitals {
+				marks := of(Field{Path: CapitalIDsField})
+				marks.flags, marks.terms = 0, append(marks.terms, p.name)
+			}
+			if kind == Keyword && isID || v.leaf == numberLeaf && IsNumberID(text) {
 				text = nil
 			}
 			if hasWords(kind) {

@@ -102,25 +102,25 @@ type Builder struct {
 	memory *budget.Meter // accounts for collected data; collection stops after its error
 
 	// The state for one record, reused for the next.
-	buf       []byte  // what values point into
-	values    []value // in the order seen
-	count     []int   // of values, by plan
-	touched   []int   // the plans that have values, in the order seen
-	skipped   Skipped
-	eventTime int64  // if event has a value
-	sawTime   bool   // it has had a leaf @timestamp
-	name      []byte // of a header's field
-	scanner   scanner
-	parser    *parse.Parser // nil if the topic parses nothing
-	repeated  []wordRange   // of the record; see noteRepeated
-	sets      fieldSets
-	words     wordList
-	readings  []reading
-	parts     []part // of readings
-	made      []byte // the terms and templates of readings
-	capitals  []byte // of the value that is being read
-	setTerms  []string
-	setColumn writer.Ref
+	buf                   []byte  // what values point into
+	values                []value // in the order seen
+	count                 []int   // of values, by plan
+	touched               []int   // the plans that have values, in the order seen
+	skipped               Skipped
+	eventTime             int64  // if event has a value
+	sawTime               bool   // it has had a leaf @timestamp
+	name                  []byte // of a header's field
+	scanner               scanner
+	parser                *parse.Parser // nil if the topic parses nothing
+	repeated              []wordRange   // of the record; see noteRepeated
+	sets                  fieldSets
+	words                 wordList
+	readings              []reading
+	parts                 []part // of readings
+	made                  []byte // the terms and templates of readings
+	capitals              []byte // of the value that is being read
+	setTerms              []string
+	setColumn, capitalIDs writer.Ref
 
 	identified, tombstones, ids writer.Ref // see addVersion
 }

@@ -1,32 +1,55 @@
 package mapping
 
-import "strings"
+import (
+	"bytes"
+	"strings"
+)
 
-// A string of a learned path is indexed whole and by its words. That is cheap for common words, but an id is a new dictionary
-// entry each time, and a trace id alone would be a third of the index of a log line. So a string that is one id is only indexed
-// whole, and a search for the word also looks in the fields that Mapping.IDSources lists:
+// A value of a learned path is indexed whole and by its words. That is cheap for common words, but an id is a new dictionary
+// entry each time, and a trace id alone would be a third of the index of a log line. So a string that is one id, and a large whole
+// number, are only indexed whole. A search for the word also looks in the fields that Mapping.IDSources lists:
 //
 //	{"trace":"4bf92f3577b34da6"}      =trace has s4bf92f3577b34da6, and #trace has nothing
+//	{"uid":"CHhAvVGS1DHFjwGM9"}       =uid has sCHhAvVGS1DHFjwGM9, and CapitalIDsField has =uid
+//	{"offset":1048576}                =offset has the number, and ValueField has nothing
 //
 // The ids of learned paths do not count toward the length of ValueField.
+
+// CapitalIDsField has the index names of the fields in which a document has an id with capitals. A search tries all spellings of a word
+// only in those.
+const CapitalIDsField = ":capital_ids"
 
 const minID = 8
 
 // IsID reports whether text is one word that looks like an id: it has at least minID bytes, and a digit among them. The
 // tokenizer does not change such a text.
 func IsID(text []byte) bool {
+	is, capitals := isIDInAnyCase(text)
+	return is && !capitals
+}
+
+func isIDInAnyCase(text []byte) (is, capitals bool) {
 	if len(text) < minID || len(text) > maxToken {
-		return false
+		return false, false
 	}
 	digits := false
 	for i, c := range text {
 		point := c == '.' && i > 0 && i+1 < len(text) && isDigit(text[i-1]) && isDigit(text[i+1])
-		if class[c] != letter && !point {
-			return false
+		if class[c] != letter && class[c] != upper && !point {
+			return false, false
 		}
-		digits = digits || isDigit(c)
+		digits, capitals = digits || isDigit(c), capitals || class[c] == upper
 	}
-	return digits && innerWords(text, 0, len(text))[0].end == 0
+	is = digits && innerWords(text, 0, len(text))[0].end == 0
+	return is, is && capitals
+}
+
+// The least and the most digits of a number that is an id. Smaller numbers recur, and larger ones need not be exact.
+const MinNumberID, MaxNumberID = 5, 18
+
+// IsNumberID reports whether text is such a number, as it is usually written.
+func IsNumberID(text []byte) bool {
+	return MinNumberID <= len(text) && len(text) <= MaxNumberID && text[0] != '0' && len(bytes.TrimLeft(text, "0123456789")) == 0
 }
 
 // IDPrefix comes before an id in the terms of IDSources.

@@ -127,7 +127,7 @@ func (b *Builder) readAll(batch *writer.Batch) {
 			r.source, single = b.textsOf(p), b.count[b.line] > 0 && i == p.firstValue // parsed values follow the line
 		case p.Kind != Dynamic || v.leaf == stringLeaf:
 			r.source = b.textsOf(p)
-		case b.shares(p):
+		case b.shares(p) && !IsNumberID(b.buf[v.start:v.end]):
 			r.source = b.echoesOf(p)
 		}
 		b.read(batch, r, single && r.source != nil && r.source.record != b.records && v.end-v.start <= maxTemplate)
@@ -155,7 +155,11 @@ func (b *Builder) read(batch *writer.Batch, r *reading, templated bool) {
 			r.source, templated = b.textsOf(p), false
 		}
 	}
-	if r.source == nil || kind == Keyword && IsID(text) || b.memory.Add(wordsCost(text)) != nil {
+	isID := false
+	if kind == Keyword {
+		isID, r.note.CapitalID = isIDInAnyCase(text)
+	}
+	if r.source == nil || isID || b.memory.Add(wordsCost(text)) != nil {
 		text = nil
 	}
 	r.firstPart = len(b.parts)
@@ -325,6 +329,9 @@ func (b *Builder) addReading(batch *writer.Batch, r *reading) {
 		values.AddNumber(r.note.Value)
 		values.Lengthen(1)
 	}
+	if r.note.CapitalID {
+		batch.Column(&b.capitalIDs, CapitalIDsField, 0).AddString(p.name)
+	}
 	if s == nil {
 		return
 	}
@@ -362,7 +369,7 @@ func (b *Builder) addParts(batch *writer.Batch, r *reading) {
 			p.note.Length, p.note.Shared = b.lengthsOf(s, &p)
 		}
 		if len(template) > 0 && p.note.Template == 0 {
-			p.note.Value, p.note.Plain = r.note.Value, p.plain
+			p.note.Value, p.note.CapitalID, p.note.Plain = r.note.Value, r.note.CapitalID, p.plain
 			b.addTemplate(batch, columns, &p, template, number == 0 && whole)
 		}
 		if p.note.Template > 0 {

@@ -8,12 +8,15 @@ func AppendWords(dst, text []byte) (_ []byte, ok bool) {
 		if !w.ascii || w.end-w.start > maxToken || innerWords(text, w.start, w.end)[0].end > 0 {
 			return dst, false
 		}
-		for _, c := range text[w.start:w.end] {
-			if class[c] == upper {
-				c += 'a' - 'A'
-			}
-			dst = append(dst, c)
-		}
+		dst = AppendLower(dst, text[w.start:w.end])
 	}
 	return dst, true
+}
+
+// AppendLower appends a text with its ASCII letters in lower case.
+func AppendLower(dst, text []byte) []byte {
+	for _, c := range text {
+		dst = append(dst, asciiWords[c].lower)
+	}
+	return dst
 }

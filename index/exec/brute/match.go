@@ -246,7 +246,7 @@ func (m *Model) bm25(field, term string, r *Record) float64 {
 	docs := m.count(frequency{field: field, what: ofField}, func(r *Record) float64 { return oneIf(r.has(field)) }, m.Indexed, m.Deleted)
 	have := m.count(frequency{field: field, term: term}, func(r *Record) float64 { return oneIf(slices.Contains(r.field(field).terms, term)) }, m.Indexed)
 	idf := math.Log(1 + (docs-have+0.5)/(have+0.5))
-	if r.Kinds.Of(field) != mapping.Text || m.Dynamic && mapping.IsID([]byte(term)) {
+	if r.Kinds.Of(field) != mapping.Text || m.Dynamic && (mapping.IsID([]byte(term)) || field == "_value" && mapping.IsNumberID([]byte(term))) {
 		return idf
 	}
 	length := func(r *Record) float64 {

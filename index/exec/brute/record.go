@@ -180,6 +180,9 @@ func (r *Record) readLeaves(path string, value any) {
 		r.readString(path+keywordSuffix, value)
 	case json.Number:
 		r.at("_value").addText(value.String())
+		if path != "" && mapping.IsNumberID([]byte(value)) {
+			r.at("_value").ids++
+		}
 		if text := value.String(); strings.Contains(text, ".") && strings.HasSuffix(text, "0") { // 1.5 finds 1.50
 			r.at("_value").addText(strings.TrimSuffix(strings.TrimRight(text, "0"), "."))
 		}

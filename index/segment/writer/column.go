@@ -36,6 +36,7 @@ type Note struct {
 	Value          uint32 // the number of a term in another Column
 	Length, Shared uint32 // its words, and how many of them count in segment.ValueField
 	Plain          bool   // it is plain ASCII text
+	CapitalID      bool   // it is an id with capitals
 }
 
 // Name returns the name of the field.
