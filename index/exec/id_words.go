@@ -183,7 +183,16 @@ func (o *opener) idSpans(f mapping.Field, own termSpan) (spans []termSpan, _ err
 	for !strings.HasPrefix(own.End, start) {
 		start = start[:len(start)-1]
 	}
-	var lowered []byte
+	var numbers []mapping.Interval
+	if f.Path == mapping.ValueField && countOthers([]byte(start)) == 0 && countOthers(own.text.Bytes) <= own.text.Lacking {
+		numbers = mapping.NumberIDs(start)
+	}
+	var spelled []byte
+	wantedNumber := func(term []byte) bool {
+		n, whole := mapping.WholeOf(term)
+		spelled = strconv.AppendInt(spelled[:0], n, 10)
+		return whole && mapping.IsNumberID(spelled) && wanted(spelled)
+	}
 	for _, name := range o.made.IDSources(f) {
 		starts, capitals, err := o.spellingsOf(name, start)
 		if err != nil {
@@ -192,8 +201,8 @@ func (o *opener) idSpans(f mapping.Field, own termSpan) (spans []termSpan, _ err
 		s := termSpan{field: name, text: own.text, separators: notInIDs, accept: func(term []byte) bool {
 			word := term[len(mapping.IDPrefix):] // every term in the interval has the prefix
 			if capitals {
-				lowered = mapping.AppendLower(lowered[:0], word)
-				word = lowered
+				spelled = mapping.AppendLower(spelled[:0], word)
+				word = spelled
 			}
 			return wanted(word) && mapping.IsID(word)
 		}}
@@ -204,8 +213,15 @@ func (o *opener) idSpans(f mapping.Field, own termSpan) (spans []termSpan, _ err
 			s.Interval = mapping.Interval{Lo: spelling, End: spelling + "\xff"}
 			spans = append(spans, s)
 		}
-		if f.Path == mapping.ValueField && countOthers([]byte(start)) == 0 && countOthers(own.text.Bytes) <= own.text.Lacking {
-			spans = append(spans, numberSpans(name, start, wanted)...)
+		for _, ofLength := range numbers {
+			larger, err := o.snapshot.CountTerms(name, []byte(ofLength.Lo), mapping.TypeEnd([]byte(ofLength.Lo)))
+			if err != nil {
+				return nil, err
+			}
+			if larger == 0 {
+				break
+			}
+			spans = append(spans, termSpan{field: name, Interval: ofLength, accept: wantedNumber})
 		}
 	}
 	return spans, nil
@@ -219,26 +235,4 @@ func countOthers(text []byte) (n int) {
 		}
 	}
 	return n
-}
-
-// numberSpans returns the numbers of a field that are ids, and wanted words with a start. Those of each length are adjacent.
-func numberSpans(field, start string, wanted func(word []byte) bool) (spans []termSpan) {
-	var word []byte
-	accept := func(term []byte) bool {
-		n, whole := mapping.WholeOf(term)
-		word = strconv.AppendInt(word[:0], n, 10)
-		return whole && mapping.IsNumberID(word) && wanted(word)
-	}
-	add := func(least, greatest string) {
-		numbers, _, _ := mapping.NumberRanges(&mapping.Bound{Text: least}, &mapping.Bound{Text: greatest}) // both are numbers
-		spans = append(spans, termSpan{field: field, Interval: numbers, accept: accept})
-	}
-	if start == "" {
-		add("1"+strings.Repeat("0", mapping.MinNumberID-1), strings.Repeat("9", mapping.MaxNumberID))
-		return spans
-	}
-	for more := max(mapping.MinNumberID-len(start), 0); len(start)+more <= mapping.MaxNumberID; more++ {
-		add(start+strings.Repeat("0", more), start+strings.Repeat("9", more))
-	}
-	return spans
 }

@@ -45,11 +45,27 @@ func isIDInAnyCase(text []byte) (is, capitals bool) {
 }
 
 // The least and the most digits of a number that is an id. Smaller numbers recur, and larger ones need not be exact.
-const MinNumberID, MaxNumberID = 5, 18
+const minNumberID, maxNumberID = 5, 18
 
 // IsNumberID reports whether text is such a number, as it is usually written.
 func IsNumberID(text []byte) bool {
-	return MinNumberID <= len(text) && len(text) <= MaxNumberID && text[0] != '0' && len(bytes.TrimLeft(text, "0123456789")) == 0
+	return minNumberID <= len(text) && len(text) <= maxNumberID && text[0] != '0' && len(bytes.TrimLeft(text, "0123456789")) == 0
+}
+
+// NumberIDs returns the terms of the numbers that are ids and begin with some digits, as ascending intervals. Those of each length
+// are adjacent.
+func NumberIDs(start string) (terms []Interval) {
+	between := func(least, greatest string) Interval {
+		numbers, _, _ := NumberRanges(&Bound{Text: least}, &Bound{Text: greatest}) // both are numbers
+		return numbers
+	}
+	if start == "" {
+		return []Interval{between("1"+strings.Repeat("0", minNumberID-1), strings.Repeat("9", maxNumberID))}
+	}
+	for more := max(minNumberID-len(start), 0); len(start)+more <= maxNumberID; more++ {
+		terms = append(terms, between(start+strings.Repeat("0", more), start+strings.Repeat("9", more)))
+	}
+	return terms
 }
 
 // IDPrefix comes before an id in the terms of IDSources.

@@ -174,7 +174,7 @@ func (b *Builder) read(batch *writer.Batch, r *reading, templated bool) {
 	case templated && !s.varied:
 		first.template = b.stash(whole)
 	case varied && !exact && b.words.constants > 1:
-		_, recurs := b.readTemplate(batch, s, 0, first, looseTag, text)
+		_, recurs := b.readTemplate(batch, r, 0, first, looseTag, text)
 		s.noteTemplates(recurs)
 	}
 	if p.Kind == Dynamic && (restorable || b.isLong(r)) {
@@ -250,7 +250,7 @@ func (b *Builder) readParts(batch *writer.Batch, r *reading) (ok bool) {
 			continue
 		}
 		b.parts = append(b.parts, b.readWords(piece))
-		used, recurs := b.readTemplate(batch, s, number, &b.parts[len(b.parts)-1], tag, piece)
+		used, recurs := b.readTemplate(batch, r, number, &b.parts[len(b.parts)-1], tag, piece)
 		ok, recur = ok && used, recur && recurs
 		for _, v := range b.words.variables {
 			b.capitals = appendCapitals(b.capitals, variables, piece[v.start:v.end])
@@ -286,13 +286,13 @@ func (b *Builder) readWholePart(batch *writer.Batch, s *textSource, text []byte)
 }
 
 // readTemplate gives the part with a number its template with placeholders, if that is used. b.words has just read its text.
-func (b *Builder) readTemplate(batch *writer.Batch, s *textSource, number int, p *part, tag byte, text []byte) (used, recurs bool) {
-	start := len(b.made)
+func (b *Builder) readTemplate(batch *writer.Batch, r *reading, number int, p *part, tag byte, text []byte) (used, recurs bool) {
+	s, start := r.source, len(b.made)
 	b.made = appendTemplate(b.made, tag, text, b.words.variables)
 	p.note, used = s.columnsOf(number).templates.in(batch).Recall(b.made[start:])
 	recurs = used
 	if !used {
-		used, recurs = s.admits(b.made[start:])
+		used, recurs = s.admits(b.made[start:], tag != looseTag && (b.plans[r.plan].Kind != Dynamic || b.isLong(r)))
 	}
 	used = used || b.Eager
 	if used {

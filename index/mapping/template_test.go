@@ -133,13 +133,13 @@ func TestTemplatesAreBounded(t *testing.T) {
 			return fmt.Sprintf("Mozilla/5.0 (X11; Linux x86_64) Firefox/%d.0", chance.IntN(2000))
 		}, wholeBytes, 100},
 		"access logs": {func(i int) string {
-			return fmt.Sprintf(`10.0.%d.7 - - [%d] "GET /%s.html HTTP/1.1" 200 "Mozilla/5.0 (%s; Linux x86_64)"`, i%256, i, word()[:1], word())
-		}, wholeBytes + unsplitBytes, 10},
+			return fmt.Sprintf(`10.0.%d.7 - - [%d] "GET /%s.html HTTP/1.1" 200 "Mozilla/5.0 (%s; Linux x86_64)"`, i%256, i, word()[:1], (word() + "gg")[:3])
+		}, wholeBytes + unsplitBytes, 20},
 		"ids": {func(int) string {
 			id := fmt.Sprintf("%016X%016x", chance.Uint64(), chance.Uint64())
 			return "request " + strings.Join([]string{id[:8], id[8:12], id[12:16], id[16:20], id[20:]}, "-") + " has been served"
 		}, wholeBytes, 10},
-		"prose": {func(int) string { return prose(8) + "7" }, wholeBytes + variableBytes, 90},
+		"prose": {func(int) string { return prose(8) + "7" }, wholeBytes, 100},
 		"each twice": {func(i int) string {
 			if i%2 == 0 {
 				pair = prose(20)

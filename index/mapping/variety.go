@@ -11,7 +11,7 @@ const (
 	variableBytes, textBytesPerVariableByte = 256 << 10, 8
 	// The same for whole parts, which save a document their variables.
 	partBytes, textBytesPerPartByte = 64 << 10, 32
-	// Texts are split once the templates of those with several parts take this many bytes. Until then, their words are faster to find.
+	// Texts are split once the templates of those with several parts would take this many bytes. Until then, their words are faster to find.
 	unsplitBytes = 128 << 10
 
 	// A field whose first values are nearly all different, as ids and times are, does not use up its whole templates.
@@ -70,23 +70,23 @@ func (v *variety) noteTemplates(recur bool) {
 	}
 }
 
-// admits reports whether a template with placeholders is used: it has been before, or there is room for it. A loose one must also
-// recur. The others take the place of a whole value, or spare searches a record.
-func (v *variety) admits(t Template) (used, recurs bool) {
+// admits reports whether a template with placeholders is used: it has been before, or there is room for it. It must also
+// recur, unless a search would otherwise have to read the record.
+func (v *variety) admits(t Template, inRecord bool) (used, recurs bool) {
 	if v.seen.has(^v.salt, t) {
 		return true, true
 	}
 	recurs = v.seen.see(v.salt, t)
-	if !recurs && t.has(looseTag) || v.misses >= proseMisses || v.variableBytes > variableBytes+v.textBytes/textBytesPerVariableByte {
-		return false, recurs
-	}
-	v.variableBytes += len(t)
-	if t.has(exactTag) && !v.split && partLength(t) < len(t) {
+	if !recurs && !v.split && t.has(exactTag) && partLength(t) < len(t) {
 		v.unsplitBytes += len(t)
 		if v.unsplitBytes > unsplitBytes {
 			v.split, v.misses = true, 0
 		}
 	}
+	if !recurs && !inRecord || v.misses >= proseMisses || v.variableBytes > variableBytes+v.textBytes/textBytesPerVariableByte {
+		return false, recurs
+	}
+	v.variableBytes += len(t)
 	v.seen.see(^v.salt, t)
 	return true, recurs
 }
