@@ -206,11 +206,11 @@ func (o *opener) idSpans(f mapping.Field, own termSpan) (spans []termSpan, _ err
 			}
 			return wanted(word) && mapping.IsID(word)
 		}}
-		if capitals {
-			s.text = segment.Contained{}
-		}
 		for _, spelling := range starts {
-			s.Interval = mapping.Interval{Lo: spelling, End: spelling + "\xff"}
+			s.Interval = mapping.Interval{Lo: mapping.IDPrefix + own.Lo, End: mapping.IDPrefix + cmp.Or(own.End, "\xff")}
+			if capitals {
+				s.Interval, s.text = mapping.Interval{Lo: spelling, End: spelling + "\xff"}, segment.Contained{}
+			}
 			spans = append(spans, s)
 		}
 		for _, ofLength := range numbers {

@@ -103,7 +103,7 @@ func New(o Options) (*Node, error) {
 		return nil, err
 	}
 	n := &Node{
-		o: o, sizes: sizes{object: 128 << 20, block: 64 << 10, span: 8 << 20, page: 256},
+		o: o, sizes: sizes{object: 128 << 20, block: 96 << 10, span: 8 << 20, page: 256},
 		started: o.Now(), ticking: time.Now(), ranges: fair.NewPool(parallelRanges), reading: fair.NewPool(chunkShares),
 	}
 	n.sharing.seenBy, n.suspects = map[int32]int64{}, make(chan suspect, 1)
