@@ -144,6 +144,21 @@ func TestLossWithoutACopy(t *testing.T) {
 		"chronik backup now", "chronik backup verify")
 }
 
+// TestVerifyNamesANewerDamagedPoint checks the newest complete point, as it always does.
+func TestVerifyNamesANewerDamagedPoint(t *testing.T) {
+	t.Parallel()
+	store := t.TempDir()
+	s := newSite(t, store, 1, quickly(store)...)
+	s.run("chronik serve ", "chronik topic create logs", "chronik backup now", "echo new | chronik produce logs", "chronik backup now")
+	points := s.points()
+	testutil.Must(t, s.Stop(s.bounded()))
+	testutil.Must(t, os.WriteFile(newest(t, filepath.Join(store, "points"), "-complete")+"-damaged", nil, 0o600))
+	out := s.run("chronik backup verify --object-store " + store)
+	if !strings.Contains(out, points[1]+", is partial or damaged") || !strings.Contains(out, "Backup "+points[0]) {
+		t.Errorf("of the points %v, it says: %s", points, out)
+	}
+}
+
 // TestSecondStore restores without the first store, repairs the first from the second, and expires the copies.
 func TestSecondStore(t *testing.T) {
 	t.Parallel()

@@ -14,6 +14,8 @@ import (
 	"path/filepath"
 	"slices"
 
+	"github.com/dustin/go-humanize"
+
 	"github.com/chronik-stream/chronik/internal/base/vfs"
 )
 
@@ -84,8 +86,8 @@ func create(path string) (f *os.File, err error) {
 func write(f *os.File, content io.Reader, body Body) error {
 	usage, err := vfs.OS{}.Usage(filepath.Dir(f.Name()))
 	if reserve := min(usage.Total/10, maxReserve); err == nil && usage.Free-body.Size < reserve {
-		return fmt.Errorf("the file system of the object store is nearly full: %d MiB are free, and %d MiB must stay free",
-			usage.Free>>20, reserve>>20)
+		return fmt.Errorf("the file system of the object store is nearly full: an object of %s does not fit, because %s are free and %s must stay free",
+			humanize.IBytes(uint64(body.Size)), humanize.IBytes(uint64(usage.Free)), humanize.IBytes(uint64(reserve)))
 	}
 	sum := md5.New()
 	n, err := io.Copy(io.MultiWriter(f, sum), content)

@@ -313,6 +313,12 @@ func (c *backupVerifyCmd) find(a *client.App) (store objstore.Store, p backup.Po
 	if err == nil {
 		p, err = choice.Find(a.Ctx, store)
 	}
+	if err == nil {
+		choice.Broken = true
+		if newest, err := choice.Find(a.Ctx, store); err == nil && newest.ID() != p.ID() {
+			a.Note("warning", fmt.Sprintf("the newest backup, %s, is partial or damaged, so this checks the newest complete one", newest.ID()))
+		}
+	}
 	if err != nil && c.ObjectStore == "" && filepath.IsAbs(location) {
 		err = fmt.Errorf("%w\nThe store is a directory of the node: run the command there, or give --object-store", err)
 	}

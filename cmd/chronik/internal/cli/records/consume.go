@@ -296,6 +296,9 @@ func (c *ConsumeCmd) giveUp(a *client.App, rest *Unread, mine *share) error {
 	if len(rest.Left) == 0 || mine.hasNoneOf(maps.Keys(rest.Left)) {
 		return nil
 	}
+	if errors.Is(err, kerr.KafkaStorageError) { // its text names only the disk
+		err = fmt.Errorf("%w\nThe leader cannot read these records from its disk or from tiered storage. `chronik status` shows the cause", err)
+	}
 	return fmt.Errorf("topic %s was not read to its end: %w", c.Topic, cmp.Or(err, fmt.Errorf("%w for %v. Try a longer --timeout", client.ErrNoRecords, c.Timeout)))
 }
 
