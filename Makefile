@@ -194,6 +194,7 @@ differential: # Compare 10,000 generated searches with a real OpenSearch, which 
 	$(TEST) -count=1 -v -timeout 40m ./integration/differential $(DIFFERENTIALFLAGS)
 
 bucket-test: # Back up and tier to real S3 servers, SeaweedFS and rclone, which micromamba installs (one test needs root)
+	./integration/setup.sh textlogs
 	$(TEST) -count=1 -v -timeout 20m -skip '^Test(TieredFigures|ReplayDownloadsOnce)$$' ./integration/backup
 
 upgrade-test: build $(PREVIOUS) # Roll three nodes from PREVIOUS to this build, back and forward, under load; and share a store with it
