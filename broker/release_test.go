@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -50,10 +51,9 @@ func TestADirectoryOfEachReleaseOpensWhole(t *testing.T) {
 				n.holdsFormats(format)
 				n.stop()
 			}
-			sameLayout := format >= 6
 			for _, segment := range sealed {
-				if _, err := os.Stat(segment); (err == nil) != sameLayout {
-					t.Errorf("the sealed segment %s must be kept only if it has this release's layout: %v", segment, err)
+				if _, err := os.Stat(segment); !errors.Is(err, fs.ErrNotExist) {
+					t.Errorf("the sealed segment %s has an earlier layout, and must be replaced: %v", segment, err)
 				}
 			}
 		})
