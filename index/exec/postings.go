@@ -41,14 +41,6 @@ func (c *termCursor) score() float64 {
 	return c.weigh.score(c.postings.Freq(c.at), c.postings.Length(c.at))
 }
 
-// frequency returns how often a document has the term. It advances c as seek does.
-func (c *termCursor) frequency(doc uint64) (int, error) {
-	if at, err := c.seek(doc); err != nil || at != doc {
-		return 0, err
-	}
-	return int(c.postings.Freq(c.at)), nil
-}
-
 // count reads what the scores of the block need.
 func (c *termCursor) count() {
 	if !c.counted {
