@@ -18,7 +18,7 @@ import (
 )
 
 const (
-	// aggregationGrace is how long after the deadline merging the aggregations may take.
+	// aggregationGrace is how long after the deadline merging the aggregations, and reading the records of their hits, may take.
 	aggregationGrace = 900 * time.Millisecond
 	// fetchGrace is how long after the deadline reading the records of a page may take.
 	fetchGrace = 2 * time.Second

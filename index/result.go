@@ -16,7 +16,9 @@ import (
 
 // buildResult builds the Answer from the merged result, with the records of the page.
 func (d *distributedSearch) buildResult(ctx context.Context, found *exec.Partial, deadline time.Time) (*Answer, error) {
-	aggs, err := d.aggregations(ctx, found, deadline)
+	aggregating, cancel := context.WithDeadline(ctx, deadline.Add(aggregationGrace))
+	defer cancel()
+	aggs, err := d.aggregations(aggregating, found)
 	if err != nil {
 		return nil, err
 	}
@@ -46,11 +48,11 @@ func (d *distributedSearch) buildResult(ctx context.Context, found *exec.Partial
 	}
 	found.Total = max(found.Total-int64(a.Removed), 0)
 	a.Total, a.AtLeast, a.Counted = found.Tracked(d.search)
-	a.TopHits, err = d.topHits(ctx, a.Aggs)
+	a.TopHits, err = d.topHits(aggregating, a.Aggs)
 	if err != nil {
 		return nil, err
 	}
-	a.TimedOut = d.timedOut || errors.Is(ctx.Err(), context.DeadlineExceeded) &&
+	a.TimedOut = d.timedOut || errors.Is(aggregating.Err(), context.DeadlineExceeded) &&
 		slices.ContainsFunc(d.targets, func(t *target) bool { return t.unread })
 	for _, t := range d.targets {
 		a.Shards = append(a.Shards, t.shard())
@@ -74,18 +76,16 @@ func (d *distributedSearch) buildResult(ctx context.Context, found *exec.Partial
 }
 
 // aggregations finishes the aggregations of found. If the time runs out, they are empty, and all partitions count as timed out.
-func (d *distributedSearch) aggregations(ctx context.Context, found *exec.Partial, deadline time.Time) ([]exec.AggResult, error) {
+func (d *distributedSearch) aggregations(ctx context.Context, found *exec.Partial) ([]exec.AggResult, error) {
 	if len(d.search.Aggs) == 0 {
 		return nil, nil
 	}
-	bounded, cancel := context.WithDeadline(ctx, deadline.Add(aggregationGrace))
-	defer cancel()
-	aggs, err := exec.Aggregations(bounded, d.search, d.settings.Chunk, found)
+	aggs, err := exec.Aggregations(ctx, d.search, d.settings.Chunk, found)
 	if !errors.Is(err, context.DeadlineExceeded) {
 		return aggs, err
 	}
 	d.aggregationsTimedOut()
-	nothing, _ := exec.Merge(ctx, d.search) // it has no buckets to stop at
+	nothing, _ := exec.Merge(context.WithoutCancel(ctx), d.search) // it has no buckets to stop at
 	return exec.Aggregations(context.WithoutCancel(ctx), d.search, d.settings.Chunk, nothing)
 }
 
